@@ -224,6 +224,9 @@ func usageNames(usages []x509.ExtKeyUsage) []string {
 	return names
 }
 
+// reasonDue begins the reason for a leaf that has no other fault than its age.
+const reasonDue = "expires on "
+
 // misfit says why a pair cannot stay what the leaf needs, or "".
 func (ca authority) misfit(pair Pair, want leaf, algorithm Algorithm, now time.Time) string {
 	cert, err := parseLeaf(pair)
@@ -253,7 +256,7 @@ func (ca authority) misfitCert(cert *x509.Certificate, _ []byte, want leaf, algo
 	case left <= 0:
 		return "expired on " + cert.NotAfter.Format(time.DateOnly)
 	case left < lifetime/3 && renewable:
-		return "expires on " + cert.NotAfter.Format(time.DateOnly)
+		return reasonDue + cert.NotAfter.Format(time.DateOnly)
 	}
 	return ""
 }

@@ -5,9 +5,7 @@
 package pki
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -36,6 +34,9 @@ type Spec struct {
 	// certificate and, unless it is complete, requests for what is missing.
 	// The algorithm and the lifetimes are then those of new keys only.
 	External bool
+	// PostponeRenewal makes Ensure and Examine keep a leaf that fits until it
+	// has expired, also in the last third of its lifetime.
+	PostponeRenewal bool
 }
 
 // Host is one machine that gets a server and a peer certificate.
@@ -82,33 +83,6 @@ func (e *Error) Unwrap() error { return e.err }
 
 // Hint says what to do, in one line.
 func (e *Error) Hint() string { return e.hint }
-
-// OpenClient reads what is needed to talk to the cluster as muster itself: the
-// CA's certificate and the healthcheck client's pair. It changes nothing.
-func OpenClient(dir string) (ca []byte, client Pair, err error) {
-	d := directory{root: dir, lookOnly: true}
-	for _, file := range []struct {
-		name string
-		into *[]byte
-	}{
-		{caCert, &ca},
-		{healthcheckClient + ".crt", &client.Cert},
-		{healthcheckClient + ".key", &client.Key},
-	} {
-		text, err := d.read(file.name)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, Pair{}, &Error{
-				err:  fmt.Errorf("read the certificates in %s: %w", dir, err),
-				hint: "run muster apply to create them; if the cluster exists, set pki.dir to the directory that it was created with",
-			}
-		}
-		if err != nil {
-			return nil, Pair{}, fmt.Errorf("read the certificates in %s: %w", dir, err)
-		}
-		*file.into = text
-	}
-	return ca, client, nil
-}
 
 // check reports what would make the spec unsafe or useless.
 func (s Spec) check() error {

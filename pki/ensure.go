@@ -295,6 +295,9 @@ func (r *issuing) existing(want leaf) (pair Pair, reason string, err error) {
 		judge = r.ca.externalMisfit
 	}
 	reason = judge(pair, want, r.spec.Algorithm, r.now)
+	if r.spec.PostponeRenewal && strings.HasPrefix(reason, reasonDue) {
+		reason = ""
+	}
 	if reason == "" && r.due != nil {
 		cert, err := parseLeaf(pair)
 		if err != nil {

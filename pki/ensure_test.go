@@ -288,6 +288,14 @@ func TestLeafIsReplaced(t *testing.T) {
 		{name: "a third of the lifetime left and a bit", later: oneYear*2/3 - 24*time.Hour, want: nil},
 		{name: "less than a third left", later: oneYear*2/3 + 24*time.Hour, want: everyLeaf(), reason: "expires on "},
 		{name: "expired", later: oneYear + time.Hour, want: everyLeaf(), reason: "expired on "},
+		{name: "postponed", later: oneYear - time.Hour, want: nil,
+			spoil: func(_ *testing.T, _ string, s *Spec) { s.PostponeRenewal = true }},
+		{name: "postponed and expired", later: oneYear + time.Hour, want: everyLeaf(), reason: "expired on ",
+			spoil: func(_ *testing.T, _ string, s *Spec) { s.PostponeRenewal = true }},
+		{name: "postponed, with a new address", later: oneYear - time.Hour, want: []string{server0, "hosts/controller-0/peer.crt"}, reason: "its names have changed",
+			spoil: func(_ *testing.T, _ string, s *Spec) {
+				s.PostponeRenewal, s.Hosts[0].SANs = true, []string{"10.240.0.99"}
+			}},
 		{name: "another algorithm", want: everyLeaf(), reason: "its key is not rsa-2048",
 			spoil: func(_ *testing.T, _ string, s *Spec) { s.Algorithm = RSA2048 }},
 		{name: "another lifetime", want: nil,
