@@ -29,6 +29,16 @@ func (s *State) Prune(ctx context.Context) error {
 	return s.changer().Prune(ctx)
 }
 
+// checkPruned asks for a new plan if a dead member is to be removed that the plan did not know.
+// It counts towards the quorum, and can block every restart.
+func (s *State) checkPruned(members plan.Members) error {
+	dead, _ := members.Prune(s.Members.Wanted()) // the new plan checks the quorum
+	if dead == nil {
+		return nil
+	}
+	return s.allow(*dead)
+}
+
 // ChangeMembers makes the changes of the members that the plan lists.
 func (s *State) ChangeMembers(ctx context.Context) error { return s.changer().Complete(ctx) }
 

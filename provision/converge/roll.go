@@ -105,6 +105,9 @@ func (s *State) restartUnhealthy(ctx context.Context) error {
 		return err
 	}
 	if len(healthy) > 0 {
+		if err := s.checkPruned(c.AskAll(ctx).Members); err != nil {
+			return err
+		}
 		if err := s.Members.SaveFirst(ctx); err != nil {
 			return err
 		}
