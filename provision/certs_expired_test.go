@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
@@ -15,13 +16,15 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/hint"
 	"muster/provision/observed"
+	"muster/provision/plan"
 )
 
-// expire lets time pass for a cluster: every leaf, and the CA too if told so,
-// is replaced, here and on the hosts, by one of the same name and key that
-// expired an hour ago. Then the members are started anew.
-func (l *lab) expire(withCA bool) {
+// age lets time pass for a cluster: every leaf, and the CA too if told so, is
+// replaced, here and on the hosts, by one of the same name and key that is two
+// days old and has the given time left.
+func (l *lab) age(left time.Duration, withCA bool) {
 	l.t.Helper()
 	dir := l.cluster.PKI.Dir
 	ca, err := tls.LoadX509KeyPair(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"))
@@ -40,7 +43,7 @@ func (l *lab) expire(withCA bool) {
 			l.t.Fatal(err)
 		}
 		template := *old
-		template.NotBefore, template.NotAfter = time.Now().Add(-48*time.Hour), time.Now().Add(-time.Hour)
+		template.NotBefore, template.NotAfter = time.Now().Add(-48*time.Hour), time.Now().Add(left)
 		template.SignatureAlgorithm, template.AuthorityKeyId = x509.UnknownSignatureAlgorithm, nil
 		der, err := x509.CreateCertificate(rand.Reader, &template, ca.Leaf, old.PublicKey, ca.PrivateKey)
 		if err != nil {
@@ -81,6 +84,12 @@ func (l *lab) expire(withCA bool) {
 			put(i, "/etc/muster/pki/ca.crt", text)
 		}
 	}
+}
+
+// expire ages the certificates until they have expired, and restarts the members.
+func (l *lab) expire(withCA bool) {
+	l.t.Helper()
+	l.age(-time.Hour, withCA)
 	for i := range l.cluster.Hosts {
 		l.sh(i, "systemctl stop musterd; systemctl start --no-block musterd")
 	}
@@ -121,4 +130,25 @@ func TestExpiredCertificatesAreRenewed(t *testing.T) {
 		t.Errorf("in the end: %q", c.problems())
 	}
 	l.mustChangeNothing()
+}
+
+// The error names the certificate and not the quorum, and its hint leads to a whole cluster.
+func TestReplaceWithExpiredCertificates(t *testing.T) {
+	l := newLab(t, 3)
+	l.mustApply()
+	l.put(0, "k1", "v")
+	l.expire(false)
+	l.console(l.hosts[2], "systemctl stop musterd && rm -rf /var/lib/muster")
+	_, err := Replace(l.context(), l.cluster, l.opts, "controller-2")
+	if err == nil || !strings.Contains(err.Error(), "healthcheck-client.crt: it expired on") || !strings.Contains(hint.Of(err), "remove controller-2 from the inventory and run muster apply") {
+		t.Fatalf("error %v, hint %q", err, hint.Of(err))
+	}
+	l.opts.Confirm = func(context.Context, *plan.Plan) (bool, error) { return true, nil }
+	l.loadHosts("", l.hosts[:2]...)
+	l.mustApply()
+	l.load("")
+	l.mustReplace("controller-2")
+	if got := l.keys(2); got["k1"] != "v" {
+		t.Errorf("the new member has %v", got)
+	}
 }

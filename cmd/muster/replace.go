@@ -25,7 +25,8 @@ too, and the alarm ends.
 
 replace removes the dead member from the cluster, installs the host, and adds it
 as a learner, which is promoted when it has caught up. Old data on the host is
-moved aside, not deleted. Otherwise replace does the same as apply.
+moved aside, not deleted. Certificates that are still valid are not renewed.
+Otherwise replace does the same as apply.
 
 The other members keep serving; a majority of them must be healthy. A healthy
 member is not replaced.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -18,6 +19,15 @@ import (
 
 // errNoQuorum is the error of a replacement that the cluster cannot agree on.
 var errNoQuorum = hint.Add(errors.New("no member answers, and without a majority no member can be replaced"), "start the other members first (see muster status), or create the cluster again from a snapshot (muster restore)")
+
+// cannotAsk returns the error of a replacement without a valid client certificate.
+func (s *State) cannotAsk(cause error) error {
+	err := fmt.Errorf("ask the members: %w", cause)
+	if len(s.Bundle.CA) == 0 {
+		return hint.Add(err, "set pki.dir to the directory that the cluster was created with, or run muster certs recover")
+	}
+	return hint.Add(err, fmt.Sprintf("remove %s from the inventory and run muster apply to renew the certificates, then undo that edit and run this command again", strings.Join(s.Replaces, ", ")))
+}
 
 // markReplaced finds the members to replace, whose data is lost, useless or wrong. It finds none
 // where the member is healthy or is the new one already.

@@ -4,12 +4,9 @@ package converge
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"net/url"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/pki"
@@ -61,35 +58,6 @@ func New(r *engine.Run, store *pki.Store, programs install.Source, timeout time.
 	return s, s.UpdateWant()
 }
 
-// Use makes a bundle the one that the hosts should have and that the members are asked with.
-func (s *State) Use(bundle pki.Bundle) error {
-	s.Identify(bundle)
-	return s.UpdateWant()
-}
-
-// Identify is Use without a change of what the hosts should have.
-func (s *State) Identify(bundle pki.Bundle) {
-	s.Bundle = bundle
-	s.Members.CA, s.Members.Client = bundle.CA, bundle.HealthcheckClient
-}
-
-// Created reports certificates that were created on the workstation, and uses the bundle.
-func (s *State) Created(bundle pki.Bundle, made []pki.Change) error {
-	for _, m := range made {
-		s.Changed("certificates", fmt.Sprintf("created %s (%s)", m.Path, m.Reason))
-	}
-	return s.Use(bundle)
-}
-
-// MakeCertificates creates the CA and the certificates that are missing on the workstation.
-func (s *State) MakeCertificates(ctx context.Context) error {
-	bundle, made, err := s.PKI.Ensure(ctx, desired.Certificates(s.Cluster))
-	if err != nil {
-		return engine.Local(err)
-	}
-	return s.Created(bundle, made)
-}
-
 // SetBootstraps sets what the members are told about their cluster. Hosts that are not listed
 // create it.
 func (s *State) SetBootstraps(bootstraps map[string]desired.Bootstrap) error {
@@ -116,23 +84,6 @@ func (s *State) UpdateWant() error {
 		a.Want = apiserver.Want(a, s.Bundle)
 	}
 	return nil
-}
-
-// keepRenewed keeps the certificates that kubeadm has renewed: it has the CA of a cluster that it
-// created, and renews at every upgrade.
-func (s *State) keepRenewed(h *engine.Host) {
-	spec := desired.Certificates(s.Cluster)
-	kept := map[string]bool{}
-	for _, f := range h.Want.Files {
-		stem, isCert := strings.CutSuffix(f.Path, ".crt")
-		have := h.Facts.Files[f.Path].Text
-		if isCert && have != "" && s.Bundle.Succeeds(spec, h.Name, path.Base(stem), []byte(have), time.Now()) {
-			kept[f.Path], kept[stem+".key"] = true, true
-		}
-	}
-	for i := range h.Want.Files {
-		h.Want.Files[i].Kept = kept[h.Want.Files[i].Path]
-	}
 }
 
 // GatherFacts reads the state of a host, and measures its disk if there is no data yet.

@@ -15,24 +15,39 @@ import (
 // Survey determines what each host should have from the facts of all hosts, the certificates
 // on the workstation and the answers of the members. It changes nothing.
 func (s *State) Survey(ctx context.Context) error {
-	bundle, toMake, err := pki.Examine(s.Cluster.PKI.Dir, desired.Certificates(s.Cluster))
+	bundle, toMake, err := pki.Examine(s.Cluster.PKI.Dir, s.certificateSpec())
 	if err != nil {
 		return engine.Local(err)
 	}
 	s.Identify(bundle)
 	s.toMake, s.keepsRenewed = toMake, true
 	s.Roster, s.Members.Replaced = membership.Roster{}, nil
-	running := s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
-	if len(running) > 0 && len(bundle.CA) > 0 && len(bundle.HealthcheckClient.Cert) > 0 {
-		if err := s.Ask(ctx, running); err != nil {
-			return engine.Local(err)
-		}
+	if err := s.askRunning(ctx); err != nil {
+		return engine.Local(err)
 	}
 	s.leaveOutLost()
 	if err := s.assignRoles(); err != nil {
 		return err
 	}
 	return s.UpdateWant()
+}
+
+// askRunning asks the running members for the roster. The bundle lacks a client certificate that
+// is to be renewed, so it uses the one in the directory.
+func (s *State) askRunning(ctx context.Context) error {
+	running := s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
+	if len(running) == 0 {
+		return nil
+	}
+	client, err := pki.ValidClient(s.Cluster.PKI.Dir)
+	switch {
+	case err == nil:
+		s.Members.Client = client
+		return s.Ask(ctx, running)
+	case len(s.Replaces) > 0:
+		return s.cannotAsk(err)
+	}
+	return nil // apply creates the certificate, and asks then
 }
 
 // Ask asks the members of some hosts for the roster.

@@ -1,0 +1,80 @@
+package converge
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"muster/pki"
+	"muster/provision/desired"
+	"muster/provision/engine"
+)
+
+// Use makes a bundle the one that the hosts should have and that the members are asked with.
+func (s *State) Use(bundle pki.Bundle) error {
+	s.Identify(bundle)
+	return s.UpdateWant()
+}
+
+// Identify is Use without a change of what the hosts should have.
+func (s *State) Identify(bundle pki.Bundle) {
+	s.Bundle = bundle
+	s.Members.CA, s.Members.Client = bundle.CA, bundle.HealthcheckClient
+}
+
+// Created reports certificates that were created on the workstation, and uses the bundle.
+func (s *State) Created(bundle pki.Bundle, made []pki.Change) error {
+	for _, m := range made {
+		s.Changed("certificates", fmt.Sprintf("created %s (%s)", m.Path, m.Reason))
+	}
+	return s.Use(bundle)
+}
+
+// MakeCertificates creates the CA and the certificates that are missing on the workstation.
+func (s *State) MakeCertificates(ctx context.Context) error {
+	spec := s.certificateSpec()
+	bundle, made, err := s.PKI.Ensure(ctx, spec)
+	if err == nil && spec.PostponeRenewal {
+		err = s.warnOfPostponed()
+	}
+	if err != nil {
+		return engine.Local(err)
+	}
+	return s.Created(bundle, made)
+}
+
+// certificateSpec returns the certificates that the operation needs. A replacement postpones
+// their renewal: that would restart members while the quorum depends on each of them.
+func (s *State) certificateSpec() pki.Spec {
+	spec := desired.Certificates(s.Cluster)
+	spec.PostponeRenewal = len(s.Replaces) > 0
+	return spec
+}
+
+// warnOfPostponed reports the certificates that are still due for renewal.
+func (s *State) warnOfPostponed() error {
+	_, due, err := pki.Examine(s.Cluster.PKI.Dir, desired.Certificates(s.Cluster))
+	if len(due) > 0 {
+		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("certificates are due for renewal (%s %s); run muster certs renew after the replacement", due[0].Path, due[0].Reason))
+	}
+	return err
+}
+
+// keepRenewed keeps the certificates that kubeadm has renewed: it has the CA of a cluster that it
+// created, and renews at every upgrade.
+func (s *State) keepRenewed(h *engine.Host) {
+	spec := desired.Certificates(s.Cluster)
+	kept := map[string]bool{}
+	for _, f := range h.Want.Files {
+		stem, isCert := strings.CutSuffix(f.Path, ".crt")
+		have := h.Facts.Files[f.Path].Text
+		if isCert && have != "" && s.Bundle.Succeeds(spec, h.Name, path.Base(stem), []byte(have), time.Now()) {
+			kept[f.Path], kept[stem+".key"] = true, true
+		}
+	}
+	for i := range h.Want.Files {
+		h.Want.Files[i].Kept = kept[h.Want.Files[i].Path]
+	}
+}
