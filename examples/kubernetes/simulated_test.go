@@ -298,16 +298,18 @@ func (s *simulation) settle(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pods.Stop()
-	for {
+	for open := true; open; {
 		select {
-		case <-nodes.ResultChan():
-		case <-pods.ResultChan():
+		case _, open = <-nodes.ResultChan():
+		case _, open = <-pods.ResultChan():
 		case <-time.After(settledAfter):
 			return
 		case <-ctx.Done():
 			return
 		}
 	}
+	// The server has closed a watch, so further changes cannot be seen.
+	<-ctx.Done()
 }
 
 func (a *apiserver) createNodes(ctx context.Context, first, end int) error {
