@@ -79,13 +79,13 @@ func TestSimulatedNodes(t *testing.T) {
 	}
 	theirs, ours := medians(rounds["etcd"]), medians(rounds["musterd"])
 	var table strings.Builder
-	fmt.Fprintf(&table, "\n| %d nodes, %d pods | etcd | musterd | ratio | standard error |\n| --- | ---: | ---: | ---: | ---: |\n", *simulated, 3**simulated)
+	fmt.Fprintf(&table, "\n| %d nodes, %d pods | etcd | musterd | ratio | standard error | ratio of each round |\n| --- | ---: | ---: | ---: | ---: | --- |\n", *simulated, 3**simulated)
 	for i, their := range theirs {
 		var ratios []float64
 		for round := range rounds["etcd"] {
 			ratios = append(ratios, ratio(rounds["etcd"][round][i], rounds["musterd"][round][i]))
 		}
-		fmt.Fprintf(&table, "| %s | %.1f | %.1f | %.2f | %.2f |\n", their.name, their.value, ours[i].value, ratio(their, ours[i]), stat.StdErr(stat.StdDev(ratios, nil), float64(len(ratios))))
+		fmt.Fprintf(&table, "| %s | %.1f | %.1f | %.2f | %.2f | %.2f |\n", their.name, their.value, ours[i].value, ratio(their, ours[i]), stat.StdErr(stat.StdDev(ratios, nil), float64(len(ratios))), ratios)
 	}
 	t.Log(table.String())
 	if ours[0].value < theirs[0].value {
