@@ -309,6 +309,11 @@ func (c *randomConfig) startAgent() {
 			}
 		}
 	}
+	c.serve(ring)
+}
+
+func (c *randomConfig) serve(ring agent.Agent) {
+	c.t.Helper()
 	c.socket = c.path("agent")
 	listener, err := net.Listen("unix", c.socket)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,8 +47,10 @@ type identity struct {
 	// public is nil if ssh does not know it before it uses the private half: then the
 	// keys of the agent come first, even this one.
 	public ssh.PublicKey
-	cert   *ssh.Certificate
-	unlock func() (ssh.Signer, error)
+	// certAsPublic is in the place of the public half: in the file itself or in FILE.pub.
+	certAsPublic *userCertificate
+	certBeside   *userCertificate // in FILE-cert.pub
+	unlock       func() (ssh.Signer, error)
 	// problem is why the file has no usable private key; nil if it has one.
 	problem error
 }
@@ -67,8 +68,13 @@ func (k *keyring) identity(path string) *identity {
 }
 
 func (k *keyring) read(path string) *identity {
-	id := &identity{path: path}
-	id.public, id.cert = readPublic(path+".pub"), readCertificate(path+"-cert.pub")
+	if cert := readCertificate(path); cert != nil {
+		return &identity{path: path, certAsPublic: cert}
+	}
+	id := &identity{path: path, certAsPublic: readCertificate(path + ".pub"), certBeside: readCertificate(path + "-cert.pub")}
+	if id.certAsPublic == nil {
+		id.public = readPublic(path + ".pub")
+	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		id.problem = hint.Add(fmt.Errorf("read the identity file: %w", err), "correct identityFile, or run ssh-add to use a key of the agent")
@@ -127,14 +133,6 @@ func readPublic(path string) ssh.PublicKey {
 	return public
 }
 
-func readCertificate(path string) *ssh.Certificate {
-	cert, _ := readPublic(path).(*ssh.Certificate)
-	if cert == nil || cert.CertType != ssh.UserCert {
-		return nil
-	}
-	return cert
-}
-
 // agentKey is the name of an offer without an identity file.
 const agentKey = "a key of the agent"
 
@@ -157,19 +155,29 @@ func (k *keyring) offers(h hop, held []ssh.Signer) (offers []offer, problems []e
 	var files []offer
 	var identities []*identity
 	for _, path := range h.identityFiles {
-		id := k.identity(path)
-		identities = append(identities, id)
+		identities = append(identities, k.identity(path))
+	}
+	addCertificate := func(list []offer, cert *userCertificate) []offer {
+		signer, err := k.certified(h, cert, identities, held)
+		if err == nil {
+			return append(list, opened(cert.path, signer))
+		}
+		// Another certificate must not hide why the key of the inventory was refused.
+		if !h.identityGiven || cert.path == h.identityFiles[0] {
+			problems = append(problems, err)
+		}
+		return list
+	}
+	for _, id := range identities {
 		if id.public != nil || id.unlock != nil {
 			files = append(files, k.offerOf(id))
-		}
-		if id.cert != nil && len(h.certificateFiles) == 0 { // ssh uses one kind or the other
-			if signer := k.certified(id.cert, identities, held); signer != nil {
-				files = append(files, opened(path+"-cert.pub", signer))
-			}
 		}
 		if id.problem != nil && (h.identityGiven || !errors.Is(id.problem, fs.ErrNotExist)) {
 			k.log.Debug("identity file is not usable", "reason", id.problem)
 			problems = append(problems, id.problem)
+		}
+		for _, cert := range id.certificates(h) {
+			files = addCertificate(files, cert)
 		}
 	}
 	for _, path := range h.certificateFiles {
@@ -178,9 +186,7 @@ func (k *keyring) offers(h hop, held []ssh.Signer) (offers []offer, problems []e
 			problems = append(problems, hint.Add(fmt.Errorf("%s has no SSH user certificate", path), "correct CertificateFile in the SSH configuration"))
 			continue
 		}
-		if signer := k.certified(cert, identities, held); signer != nil {
-			offers = append(offers, opened(path, signer))
-		}
+		offers = addCertificate(offers, cert)
 	}
 	var inAgent, others []offer
 	for _, signer := range held {
@@ -232,33 +238,6 @@ func (k *keyring) unlocked(id *identity) (ssh.Signer, error) {
 	k.asking.Add(1)
 	defer k.asking.Add(-1)
 	return id.unlock()
-}
-
-// certified returns a certificate with its private key; nil if that is missing.
-func (k *keyring) certified(cert *ssh.Certificate, identities []*identity, held []ssh.Signer) ssh.Signer {
-	for _, signer := range held {
-		if sameKey(signer.PublicKey(), cert) {
-			return signer
-		}
-	}
-	private := slices.Clone(held)
-	for _, id := range identities {
-		public := id.public
-		if public == nil && id.cert != nil {
-			public = id.cert.Key
-		}
-		if public != nil && id.unlock != nil {
-			private = append(private, &fileKey{public: public, identity: id, ring: k})
-		}
-	}
-	for _, signer := range private {
-		if sameKey(signer.PublicKey(), cert.Key) {
-			if certified, err := ssh.NewCertSigner(cert, signer); err == nil {
-				return certified
-			}
-		}
-	}
-	return nil
 }
 
 // fileKey is the private key of an identity file, unlocked when it has to sign.
