@@ -144,7 +144,8 @@ type storeDir struct {
 	number uint64
 }
 
-// stage moves a store from another place into the directory, durably.
+// stage puts a store from another place into the directory, durably. The source stays
+// complete, because the next start removes a store that has not become current.
 func (d *directory) stage(from string) (storeDir, error) {
 	s := storeDir{d: d, number: d.number + 1}
 	s.path = d.fs.PathJoin(d.path, storeName(s.number))
@@ -154,13 +155,8 @@ func (d *directory) stage(from string) (storeDir, error) {
 	if err := d.fs.RemoveAll(s.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return storeDir{}, err
 	}
-	if err := d.fs.Rename(from, s.path); err != nil {
-		return storeDir{}, err
-	}
-	for _, dir := range []string{d.path, d.fs.PathDir(from)} {
-		if err := disk.SyncDir(d.fs, dir); err != nil {
-			return storeDir{}, errors.Join(err, s.remove())
-		}
+	if err := linkFiles(d.fs, from, s.path); err != nil {
+		return storeDir{}, errors.Join(err, s.remove())
 	}
 	return s, nil
 }
@@ -211,6 +207,31 @@ func makeDir(fs vfs.FS, path string) error {
 		}
 	}
 	return nil
+}
+
+// linkFiles creates a directory with hard links to the files of another one, durably. It
+// copies them if the file system has no hard links. Pebble never changes a file that it
+// finds when it opens a store.
+func linkFiles(fs vfs.FS, from, to string) error {
+	names, err := fs.List(from)
+	if err != nil {
+		return err
+	}
+	if err := makeDir(fs, to); err != nil {
+		return err
+	}
+	for _, name := range names {
+		source, target := fs.PathJoin(from, name), fs.PathJoin(to, name)
+		// vfs.LinkOrCopy gives up at EPERM, which Linux returns for such a file system.
+		err := fs.Link(source, target)
+		if err != nil && !disk.IsFault(err) {
+			err = vfs.Copy(fs, source, target)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return disk.SyncDir(fs, to)
 }
 
 // syncFiles makes the files in a directory without subdirectories durable.

@@ -146,11 +146,11 @@ func readPosition(dir string, opts mvcc.Options) (Position, error) {
 	return s.Position, nil
 }
 
-// Install replaces the whole state with the checkpoint in dir, which must be on the
-// same file system and is removed by the call. Concurrent reads see the state before
-// or after; observers are notified. After a crash or an error the state is
-// completely the old or completely the new one; after an error it is the old one. If
-// that cannot be guaranteed, the machine returns ErrClosed from then on.
+// Install replaces the whole state with the checkpoint in dir, and then removes dir.
+// Concurrent reads see the state before or after; observers are notified. After a crash
+// the state is completely the new one, or completely the old one, and dir can be
+// installed again. After an error it is the old one. If that cannot be guaranteed, the
+// machine returns ErrClosed from then on.
 func (m *Machine) Install(dir string) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -199,6 +199,9 @@ func (m *Machine) Install(dir string) error {
 	}
 	if m.v2Observer != nil {
 		m.v2Observer(nil)
+	}
+	if err := m.opts.FS.RemoveAll(dir); err != nil {
+		m.log.Warn("cannot remove the installed checkpoint", "path", dir, "error", err)
 	}
 	return nil
 }

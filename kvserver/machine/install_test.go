@@ -8,11 +8,14 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/disk"
 )
 
 const incomingDir = "data/incoming"
@@ -229,7 +232,8 @@ func TestInstallBesideReads(t *testing.T) {
 }
 
 // TestInstallCrash crashes at every operation of the file system that an
-// installation makes. What is left must open as the old state or the new one.
+// installation makes. What is left must open as the new state, or as the old one
+// with a checkpoint that can be installed again.
 func TestInstallCrash(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	m := openMem(t, mem)
@@ -239,6 +243,9 @@ func TestInstallCrash(t *testing.T) {
 	}
 	closeMachine(t, m)
 	checkpointAt(t, mem)
+	if err := disk.SyncDir(mem, mem.PathDir(incomingDir)); err != nil {
+		t.Fatal(err)
+	}
 
 	g := newGenerator(t)
 	var mu sync.Mutex
@@ -283,6 +290,12 @@ func TestInstallCrash(t *testing.T) {
 			t.Fatalf("crash %d of %d: values %q at index %d, want %d", i, len(crashes), got, index, want)
 		}
 		seen[got]++
+		if got == "10 old" {
+			if err := m.Install(incomingDir); err != nil {
+				t.Fatalf("crash %d of %d: %v", i, len(crashes), err)
+			}
+			mustValues(t, m, "20 new")
+		}
 		closeMachine(t, m)
 	}
 	t.Logf("%v", seen)
@@ -341,6 +354,25 @@ func TestInstallFailure(t *testing.T) {
 	t.Logf("%d operations failed the installation", failed)
 	if failed < 5 {
 		t.Error("hardly any failure was tried")
+	}
+}
+
+func TestInstallWithoutHardLinks(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openMem(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpLink {
+			return syscall.EPERM
+		}
+		return nil
+	})))
+	defer closeMachine(t, m)
+	checkpointAt(t, mem)
+	if err := m.Install(incomingDir); err != nil {
+		t.Fatal(err)
+	}
+	mustValues(t, m, "20 new")
+	if _, err := mem.Stat(incomingDir); err == nil {
+		t.Error("the checkpoint is still there")
 	}
 }
 

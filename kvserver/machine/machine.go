@@ -102,6 +102,9 @@ func (m *Machine) Applied() (index, term uint64) {
 	return s.Index, s.Term
 }
 
+// Position is how far the log has been applied. The caller must not change it.
+func (m *Machine) Position() Position { return m.state.Load().Position }
+
 // Members is the member list, by ID.
 func (m *Machine) Members() []Member {
 	members := slices.Clone(m.state.Load().members)
