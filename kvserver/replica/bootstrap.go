@@ -120,10 +120,10 @@ func (b *bootstrapper) bootstrap() error {
 	switch {
 	case b.identity.Founded:
 		return b.complete()
-	case b.identity.Joined:
-		return nil
 	case b.snapshots.index() > 0:
-		b.markBootstrapped() // stopped between creating the state and marking it
+		b.markBootstrapped() // stopped between creating or receiving the state and marking it
+		return nil
+	case b.identity.Joined:
 		return nil
 	}
 	if err := b.check.askAll(b.ctx); err != nil {

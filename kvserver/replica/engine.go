@@ -204,6 +204,15 @@ func (e *engine) replaceRaft() {
 		e.fail(fmt.Errorf("stop raft after a snapshot: %w", err))
 		return
 	}
+	// raft may have stopped between receiving another snapshot and installing it. The new
+	// instance would skip the entries of that snapshot.
+	if err := e.snapshots.finish(); err != nil && !errors.Is(err, errDiscarded) {
+		e.fail(err)
+		return
+	}
+	applied, _ := e.machine.Applied()
+	e.progress.advance(applied)
+	e.membersChanged()
 	e.transport.reopen()
 	e.logger.Info("restarting raft: a received snapshot replaced a diverged raft log")
 	if err := e.startRaft(); err != nil {

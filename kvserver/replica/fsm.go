@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -111,6 +112,9 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	f.metrics.SnapshotInstalls.Inc()
 	defer f.metrics.SnapshotInstalls.Dec()
 	if err := f.snapshots.restore(); err != nil {
+		if !errors.Is(err, errDiscarded) {
+			f.fail(err) // raft would continue with a record that does not match the store
+		}
 		return err
 	}
 	applied, _ := f.machine.Applied()

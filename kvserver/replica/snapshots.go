@@ -44,7 +44,7 @@ var errOutdated = errors.New("replaced by a received snapshot")
 // To send a snapshot, it streams a checkpoint of the current store, which may be
 // newer than the recorded index; Open returns the position of the checkpoint. To
 // receive one, it unpacks the stream next to the store and records it as staged
-// before it confirms the snapshot to raft; restore then renames it into place. If
+// before it confirms the snapshot to raft; restore then installs it. If
 // the member stops in between, the next start completes the installation.
 type snapshots struct {
 	files   vfs.FS
@@ -72,6 +72,18 @@ type snapshotRecord struct {
 	// Staged is true from the moment a received snapshot is complete on disk until
 	// it has replaced the store.
 	Staged bool `json:"staged,omitempty"`
+}
+
+// recordAt describes a store that is at the position.
+func recordAt(position machine.Position) snapshotRecord {
+	record := snapshotRecord{
+		Format: snapshotFormat, Index: position.Index, Term: position.Term,
+		ConfigurationIndex: position.ConfigurationIndex, Applied: position.Index,
+	}
+	if position.Configuration != nil {
+		record.Configuration = raft.DecodeConfiguration(position.Configuration)
+	}
+	return record
 }
 
 func (r snapshotRecord) meta() *raft.SnapshotMeta {
@@ -120,25 +132,6 @@ func openSnapshots(files vfs.FS, dir string, m *machine.Machine, logger *slog.Lo
 	return s, nil
 }
 
-// finish completes an install that a crash interrupted.
-func (s *snapshots) finish() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.current == nil {
-		return nil
-	}
-	if s.current.Staged {
-		s.logger.Info("resuming the installation of a received snapshot", "index", s.current.Index)
-		if err := s.takeOverLocked(); err != nil {
-			return err
-		}
-	}
-	if applied, _ := s.machine.Applied(); applied < s.current.Applied {
-		return hint.Add(fmt.Errorf("the store has applied index %d, but the snapshot record says index %d: the data directory is damaged", applied, s.current.Applied), "restore it from a backup or replace the member")
-	}
-	return nil
-}
-
 // bootstrap records the initial state of a new cluster, which is in the store.
 func (s *snapshots) bootstrap(configuration raft.Configuration) error {
 	s.mu.Lock()
@@ -147,30 +140,6 @@ func (s *snapshots) bootstrap(configuration raft.Configuration) error {
 		Format: snapshotFormat, Index: bootstrapIndex, Term: bootstrapTerm,
 		Configuration: configuration, ConfigurationIndex: bootstrapIndex, Applied: bootstrapIndex,
 	})
-}
-
-// restore puts the staged snapshot in place.
-func (s *snapshots) restore() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.current == nil || !s.current.Staged {
-		return errors.New("restore: there is no received snapshot")
-	}
-	return s.takeOverLocked()
-}
-
-func (s *snapshots) takeOverLocked() error {
-	staged := filepath.Join(s.dir, stagedDir)
-	if applied, _ := s.machine.Applied(); applied < s.current.Applied {
-		if err := s.machine.Install(staged); err != nil {
-			return fmt.Errorf("install the received snapshot at index %d: %w", s.current.Index, err)
-		}
-	} else if err := s.files.RemoveAll(staged); err != nil {
-		return fmt.Errorf("remove a staged snapshot: %w", err)
-	}
-	done := *s.current
-	done.Staged = false
-	return s.recordLocked(done)
 }
 
 // Create implements raft.SnapshotStore, for a snapshot taken here and for one
@@ -216,11 +185,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, s.files.RemoveAll(dir))
 	}
-	record := snapshotRecord{Index: position.Index, Term: position.Term, ConfigurationIndex: position.ConfigurationIndex}
-	if position.Configuration != nil {
-		record.Configuration = raft.DecodeConfiguration(position.Configuration)
-	}
-	meta := record.meta()
+	meta := recordAt(position).meta()
 	meta.Size = size
 	return meta, &removeOnClose{stream, s.files, dir}, nil
 }
@@ -300,7 +265,7 @@ func (k *snapshotSink) Cancel() error {
 		return nil
 	}
 	k.unpacker.abort()
-	return k.store.files.RemoveAll(filepath.Join(k.store.dir, stagedDir))
+	return k.store.removeStaged()
 }
 
 type emptyReader struct{}

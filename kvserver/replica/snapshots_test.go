@@ -33,19 +33,23 @@ func (l *lines) count(text string) int {
 func (c *testCluster) cut() {
 	c.t.Helper()
 	for i, m := range c.members {
-		if m.Replica == nil {
-			continue
+		if m.Replica != nil {
+			c.cutLog(i)
 		}
-		c.linearize(i)
-		instance := m.currentRaft()
-		settings := instance.ReloadableConfig()
-		settings.TrailingLogs = 1
-		if err := instance.ReloadConfig(settings); err != nil {
-			c.t.Fatal(err)
-		}
-		if err := instance.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			c.t.Fatal(err)
-		}
+	}
+}
+
+func (c *testCluster) cutLog(i int) {
+	c.t.Helper()
+	c.linearize(i)
+	instance := c.members[i].currentRaft()
+	settings := instance.ReloadableConfig()
+	settings.TrailingLogs = 1
+	if err := instance.ReloadConfig(settings); err != nil {
+		c.t.Fatal(err)
+	}
+	if err := instance.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		c.t.Fatal(err)
 	}
 }
 
@@ -425,25 +429,7 @@ func TestInstallReplacesRaftWhenTheLogDiverged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			listed, err := from.List()
-			if err != nil || len(listed) != 1 {
-				t.Fatalf("snapshots are %v, %v", listed, err)
-			}
-			meta, stream, err := from.Open(listed[0].ID)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer stream.Close()
-			sink, err := into.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := io.Copy(sink, stream); err != nil {
-				t.Fatal(err)
-			}
-			if err := sink.Close(); err != nil {
-				t.Fatal(err)
-			}
+			stage(t, from, into)
 			log := openTestLog(t, filepath.Join(dir))
 			if err := log.StoreLogs(commands(test.term, 1, test.last)); err != nil {
 				t.Fatal(err)

@@ -138,7 +138,7 @@ func (r *Replica) open() error {
 		return err
 	}
 	r.snapshots.onReceive = func(took time.Duration) { r.config.Metrics.SnapshotSeconds.Observe(took.Seconds()) }
-	if err := r.snapshots.finish(); err != nil {
+	if err := r.snapshots.finish(); err != nil && !errors.Is(err, errDiscarded) {
 		return err
 	}
 	r.check = newDataLossCheck(r.local)

@@ -67,6 +67,9 @@ func OpenStopped(dir, copied string, logger *slog.Logger) (_ *Stopped, err error
 	}
 	s.snapshots.machine = s.machine
 	if err := s.snapshots.finish(); err != nil {
+		if errors.Is(err, errDiscarded) { // the data ends before the index that Inspect has reported
+			err = hint.Add(err, "start this member once, so that it returns to its earlier data, and try again")
+		}
 		return nil, errors.Join(err, s.Close())
 	}
 	index, term := s.snapshots.position()
