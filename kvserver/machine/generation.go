@@ -148,9 +148,9 @@ func readPosition(dir string, opts mvcc.Options) (Position, error) {
 
 // Install replaces the whole state with the checkpoint in dir, and then removes dir.
 // Concurrent reads see the state before or after; observers are notified. After a crash
-// the state is completely the new one, or completely the old one, and dir can be
-// installed again. After an error it is the old one. If that cannot be guaranteed, the
-// machine returns ErrClosed from then on.
+// the state is completely the new one or completely the old one. With the old one, dir
+// can be installed again. After an error it is the old one. If that cannot be guaranteed,
+// the machine returns ErrClosed from then on.
 func (m *Machine) Install(dir string) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()

@@ -132,13 +132,15 @@ func TestEveryCrashPointOfAnInstall(t *testing.T) {
 func TestUnusableSnapshotIsDiscarded(t *testing.T) {
 	for damage, pattern := range map[string]string{"no directory": "", "no tables": "*.sst", "no manifest": "MANIFEST-*"} {
 		for _, test := range []struct {
-			name             string
-			hasData, running bool
+			name                      string
+			hasData, running, restart bool
 		}{
-			{"found at the start", true, false},
-			{"found while running", true, true},
-			{"first snapshot, found at the start", false, false},
-			{"first snapshot, found while running", false, true},
+			{"found at the start", true, false, true},
+			{"found while running", true, true, false},
+			{"found before a restart", true, true, true},
+			{"first snapshot, found at the start", false, false, true},
+			{"first snapshot, found while running", false, true, false},
+			{"first snapshot, found before a restart", false, true, true},
 		} {
 			t.Run(damage+", "+test.name, func(t *testing.T) {
 				c, learner := newLearner(t)
@@ -156,12 +158,14 @@ func TestUnusableSnapshotIsDiscarded(t *testing.T) {
 				stage(t, c.members[0].snapshots, m.snapshots)
 				removeMatches(t, filepath.Join(m.stagedPath(), pattern))
 				if test.running {
-					if err := m.snapshots.restore(); err == nil {
-						t.Fatal("the snapshot was installed")
+					if err := m.snapshots.restore(); !errors.Is(err, errDiscarded) {
+						t.Fatalf("the snapshot was not discarded: %v", err)
 					}
 				}
-				c.stop(learner)
-				c.start(learner)
+				if test.restart {
+					c.stop(learner)
+					c.start(learner)
+				}
 				if last := m.currentRaft().LastIndex(); last != confirmed {
 					t.Errorf("the log ends at %d, and ended at %d before the snapshot", last, confirmed)
 				}
