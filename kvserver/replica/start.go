@@ -152,6 +152,7 @@ func (r *Replica) open() error {
 	r.transport = newTransport(r.port, r.Member(), r.config.Metrics, hashicorpLogger("raft-net", r.logger), r.stalled, r.log.awaitDurable)
 	r.transport.stopped, r.transport.current = r.ctx.Done(), r.isCurrent
 	r.transport.detector, r.transport.view = r.detector, r.view
+	r.transport.adapt = redundant{r.log, r.snapshots, r.transport.closed}.adapt
 	r.transport.election, r.transport.patience = r.config.ElectionTimeout, r.config.ElectionTimeout/8
 	r.peers = newPeers(r.port)
 	if r.guard.isRemoved(r.Member()) {

@@ -39,6 +39,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 //   - raft sees the answer of a follower only when the entries that it confirms are
 //     synced here, too; see lateSync.
 //   - This member can send messages to its own raft; see commitReceiver.
+//   - A snapshot or entries that arrive late or twice do no harm; see redundant.
 //   - A leader's heartbeat is answered here when raft cannot answer it because it
 //     waits for the disk. The leader only wants to know whether this member runs and
 //     follows it. raft's state is read and not changed.
@@ -61,10 +62,12 @@ type transport struct {
 	election, patience time.Duration
 	// onCommitSent, unless nil, is called when a commit index was sent to a member.
 	onCommitSent func(member, index uint64)
-	incoming     chan raft.RPC
-	consuming    sync.Once
-	closed       chan struct{}
-	shutting     sync.Once
+	// adapt returns what raft gets for a message of another member.
+	adapt     func(raft.RPC) raft.RPC
+	incoming  chan raft.RPC
+	consuming sync.Once
+	closed    chan struct{}
+	shutting  sync.Once
 }
 
 // resendInterval is how often a message to a member that is down is sent again.
@@ -104,6 +107,7 @@ func newTransport(port *peerport.Port, self uint64, counts *metrics.Replica, log
 		current:  func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
 		detector: newFailureDetector(),
 		view:     func() (uint64, uint64) { return 0, 0 },
+		adapt:    func(rpc raft.RPC) raft.RPC { return rpc },
 		patience: time.Second,
 		incoming: make(chan raft.RPC),
 		closed:   make(chan struct{}),
@@ -122,6 +126,7 @@ func (t *transport) receive() {
 			}
 			term, _ := t.view()
 			t.detector.observe(rpc.Command, term)
+			rpc = t.adapt(rpc)
 			select {
 			case t.incoming <- rpc:
 			default: // raft is busy

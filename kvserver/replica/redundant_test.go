@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// silence stops the raft of a leader, so that a test can send its messages. It returns their header and term.
+func (m *testMember) silence(t *testing.T) (raft.RPCHeader, uint64) {
+	t.Helper()
+	term := m.currentRaft().CurrentTerm()
+	if err := m.currentRaft().Shutdown().Error(); err != nil {
+		t.Fatal(err)
+	}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(m.Member())), Addr: []byte(m.transport.LocalAddr())}, term
+}
+
+func (m *testMember) target() (raft.ServerID, raft.ServerAddress) {
+	return serverID(m.config.Self.ID), memberAddress{peerURLs: m.config.Self.PeerURLs}.address()
+}
+
+// The leader and one follower have the writes. Then the follower gets a snapshot from before them,
+// and the leader is lost.
+func TestLateSnapshotDeletesNoConfirmedEntry(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		t.Run(fmt.Sprint("the follower has a later snapshot: ", compacted), func(t *testing.T) {
+			c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 5 * testElection })
+			i := c.leader()
+			others := c.followers(i)
+			leader, follower := c.members[i], c.members[others[0]]
+			c.fill(i, 5, "old")
+			listed, err := leader.snapshots.List()
+			if err != nil {
+				t.Fatal(err)
+			}
+			meta, stream, err := leader.snapshots.Open(listed[0].ID)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer stream.Close()
+			c.linearize(others[1])
+			c.stop(others[1])
+			c.fill(i, 5, "new")
+			if compacted {
+				c.cutLog(others[0])
+			}
+
+			header, term := leader.silence(t)
+			request := &raft.InstallSnapshotRequest{
+				RPCHeader: header, Term: term, SnapshotVersion: meta.Version, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
+				Size: meta.Size, Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+			}
+			var response raft.InstallSnapshotResponse
+			id, address := follower.target()
+			if err := leader.transport.InstallSnapshot(id, address, request, &response, stream); err != nil || !response.Success {
+				t.Errorf("the answer to the snapshot is %+v, %v", response, err)
+			}
+			c.stop(i)
+
+			c.start(others[1])
+			c.put(others[1], "after", "v")
+			for k := range 5 {
+				if got := c.members[others[1]].value(fmt.Sprint("k", k)); got != "new" {
+					t.Errorf("k%d is %q: an acknowledged write is lost", k, got)
+				}
+			}
+		})
+	}
+}
+
+// The leader did not get the answer to the first entries after a snapshot.
+func TestEntriesAfterASnapshotMayArriveAgain(t *testing.T) {
+	c, learner := newLearner(t)
+	c.joined(learner)
+	c.fallBehind(learner)
+	c.heal()
+	leader, m := c.members[0], c.members[learner]
+	eventually(t, "the snapshot", func() bool { return m.value("k19") == "new" })
+	c.mustCatchUp(learner, "new", "one entry")
+	c.mustCatchUp(learner, "new", "two entries")
+
+	header, term := leader.silence(t)
+	index, indexTerm := m.snapshots.position()
+	if first, err := m.log.FirstIndex(); err != nil || first != index+1 {
+		t.Fatalf("the log begins at %d (%v), and the snapshot ends at %d", first, err, index)
+	}
+	for name, test := range map[string]struct {
+		entries []*raft.Log
+		want    bool
+	}{
+		"one entry":                   {commands(term, index+1, index+1), true},
+		"two entries":                 {commands(term, index+1, index+2), true},
+		"entries of a different term": {commands(term+1, index+1, index+2), false},
+	} {
+		request := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index, PrevLogTerm: indexTerm, Entries: test.entries}
+		var response raft.AppendEntriesResponse
+		id, address := m.target()
+		if err := leader.transport.AppendEntries(id, address, request, &response); err != nil || response.Success != test.want {
+			t.Errorf("%s: accepted is %v (%v), want %v", name, response.Success, err, test.want)
+		}
+	}
+}
+
+func TestAnchorAt(t *testing.T) {
+	const previous, last = 10, 13
+	for _, test := range []struct{ first, want uint64 }{
+		{0, previous}, // an empty log
+		{5, previous},
+		{10, previous},
+		{11, 11},
+		{13, 13},
+		{14, previous},
+	} {
+		request := &raft.AppendEntriesRequest{PrevLogEntry: previous, PrevLogTerm: 1, Entries: commands(2, previous+1, last)}
+		anchorAt(request, test.first)
+		wantTerm := uint64(2)
+		if test.want == previous {
+			wantTerm = 1
+		}
+		if request.PrevLogEntry != test.want || request.PrevLogTerm != wantTerm || uint64(len(request.Entries)) != last-test.want {
+			t.Errorf("log from %d: %d entries after index %d of term %d, want them after %d of term %d",
+				test.first, len(request.Entries), request.PrevLogEntry, request.PrevLogTerm, test.want, wantTerm)
+		}
+	}
+}
