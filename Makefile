@@ -82,7 +82,7 @@ test-unit: ## run the tests that need neither root nor Docker
 	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
 	cd kvserver/rpcserver/conformance && $(GO) vet . && $(GO) test $(TESTFLAGS) .
 	cd kvserver/chaos && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
-	cd kvserver/benchmark && $(GO) vet ./grpcload ./turns && $(GO) test $(TESTFLAGS) ./grpcload ./turns
+	cd kvserver/benchmark && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
 
 test-crashes: ## simulate a crash after every file operation of a member, and start it again
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash

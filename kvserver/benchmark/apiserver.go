@@ -3,8 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 )
 
 // The load of a kube-apiserver: updates that compare the revision, lists in pages, watches of
@@ -40,7 +41,7 @@ type mixed struct {
 	mu             sync.Mutex
 	updates, pages []float64 // ms
 	events         atomic.Int64
-	failed         error
+	writes         atomic.Int64 // that were acknowledged; each made a revision
 }
 
 func objectKey(i int) string { return fmt.Sprintf("%snamespace-%d/pod-%06d", objectPrefix, i%20, i) }
@@ -80,7 +81,8 @@ func measureMixed(ctx context.Context, c *cluster, client *clientv3.Client, resu
 	add("page of a list, p99", "ms", lowerIsBetter, quantile(m.pages, 99))
 	add("server CPU per update", "us", lowerIsBetter, float64(cpu.Microseconds())/float64(len(m.updates)))
 	add("resident memory", "MiB", lowerIsBetter, memory/(1<<20))
-	return nil
+	// Leases that expire, and requests at the end of a part, make further revisions.
+	return c.checkRevision(ctx, 1+objects+m.writes.Load(), math.MaxInt64)
 }
 
 // quantile returns a percentile of values.
@@ -112,19 +114,10 @@ func (m *mixed) measure(ctx context.Context, c *cluster, duration time.Duration,
 func (m *mixed) run(ctx context.Context, duration time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
-	var working sync.WaitGroup
+	working, ctx := errgroup.WithContext(ctx)
 	do := func(count int, work func(context.Context) error) {
 		for range count {
-			working.Go(func() {
-				for ctx.Err() == nil {
-					if err := work(ctx); err != nil && ctx.Err() == nil {
-						m.mu.Lock()
-						m.failed = errors.Join(m.failed, err)
-						m.mu.Unlock()
-						cancel()
-					}
-				}
-			})
+			working.Go(func() error { return repeat(ctx, work) })
 		}
 	}
 	do(updaters, m.update)
@@ -132,8 +125,24 @@ func (m *mixed) run(ctx context.Context, duration time.Duration) error {
 	do(watchers, m.watch)
 	do(leases, m.lease)
 	do(1, m.compact)
-	working.Wait()
-	return m.failed
+	return working.Wait()
+}
+
+// repeat does the work until it fails or ctx ends. A request that fails after the end is no error.
+func repeat(ctx context.Context, work func(context.Context) error) error {
+	for !ended(ctx) {
+		if err := work(ctx); err != nil && !ended(ctx) {
+			return err
+		}
+	}
+	return nil
+}
+
+// ended also reads the clock. A server gets the deadline with each request, and on a busy machine its
+// "request timed out" can arrive before the timer of ctx has fired.
+func ended(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
 }
 
 // update changes one object as a kube-apiserver does: it reads it, and writes it unless somebody else
@@ -151,14 +160,18 @@ func (m *mixed) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = m.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", got.Kvs[0].ModRevision)).
+	answer, err := m.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", got.Kvs[0].ModRevision)).
 		Then(clientv3.OpPut(key, m.object())).Else(clientv3.OpGet(key)).Commit()
-	if err == nil {
-		m.mu.Lock()
-		m.updates = append(m.updates, milliseconds(begun))
-		m.mu.Unlock()
+	if err != nil {
+		return err
 	}
-	return err
+	if answer.Succeeded {
+		m.writes.Add(1)
+	}
+	m.mu.Lock()
+	m.updates = append(m.updates, milliseconds(begun))
+	m.mu.Unlock()
+	return nil
 }
 
 func milliseconds(since time.Time) float64 { return float64(time.Since(since).Microseconds()) / 1000 }
@@ -207,12 +220,15 @@ func (m *mixed) lease(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = m.client.Put(ctx, fmt.Sprintf("/registry/events/%x", granted.ID), m.object()[:smallestObject], clientv3.WithLease(granted.ID))
+	if _, err := m.client.Put(ctx, fmt.Sprintf("/registry/events/%x", granted.ID), m.object()[:smallestObject], clientv3.WithLease(granted.ID)); err != nil {
+		return err
+	}
+	m.writes.Add(1)
 	select {
 	case <-time.After(50 * time.Millisecond):
 	case <-ctx.Done():
 	}
-	return err
+	return nil
 }
 
 // compact removes the history from before the last interval.

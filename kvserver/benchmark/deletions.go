@@ -13,10 +13,12 @@ const deletedKeys = 300_000
 // measureDeletions lists prefixes from which many keys were deleted, and prefixes of the same size
 // from which none were.
 func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, results table, _ func() error) error {
+	writes := 0
 	for prefix, keys := range map[string]int{"emptied/": deletedKeys, "halved/": deletedKeys, "half/": deletedKeys / 2} {
 		if err := c.fill(ctx, prefix, keys); err != nil {
 			return err
 		}
+		writes += fillWrites(keys)
 	}
 	const step = 5000
 	for first := 0; first < deletedKeys; first += step {
@@ -25,6 +27,7 @@ func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, 
 				if _, err := client.Delete(ctx, filledKey(prefix, first), clientv3.WithRange(filledKey(prefix, first+step))); err != nil {
 					return err
 				}
+				writes++
 			}
 		}
 	}
@@ -50,5 +53,5 @@ func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, 
 			results.add(list.name, "ms", lowerIsBetter, c.kind.name, milliseconds(begun))
 		}
 	}
-	return nil
+	return c.checkWrites(ctx, writes)
 }

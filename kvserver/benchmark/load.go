@@ -89,7 +89,7 @@ func measureRequests(ctx context.Context, t tools, kind kind, size int, o option
 		return err
 	}
 	results.add(fmt.Sprintf("%d member(s): resident memory after that", size), "MiB", lowerIsBetter, kind.name, memory/(1<<20))
-	return c.checkRevision(ctx, int64(puts)+1)
+	return c.checkWrites(ctx, puts)
 }
 
 // put writes one key with a value of the usual size.
@@ -128,9 +128,14 @@ func (c *cluster) leaderAndFollower(ctx context.Context) (leader, follower []str
 	return leader, follower, nil
 }
 
-// checkRevision refuses numbers that were not work: every put is in every
-// member's store.
-func (c *cluster) checkRevision(ctx context.Context, want int64) error {
+// checkWrites verifies that every member of a new cluster has applied exactly this number of writes.
+func (c *cluster) checkWrites(ctx context.Context, writes int) error {
+	return c.checkRevision(ctx, int64(writes)+1, int64(writes)+1)
+}
+
+// checkRevision verifies the revision of every member. A server that answers without writing would
+// look fast otherwise.
+func (c *cluster) checkRevision(ctx context.Context, least, most int64) error {
 	for _, endpoint := range c.endpoints() {
 		client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
 		if err != nil {
@@ -141,8 +146,8 @@ func (c *cluster) checkRevision(ctx context.Context, want int64) error {
 		if err != nil {
 			return err
 		}
-		if answer.Header.Revision != want {
-			return fmt.Errorf("%s is at revision %d instead of %d after the load", endpoint, answer.Header.Revision, want)
+		if revision := answer.Header.Revision; revision < least || revision > most {
+			return fmt.Errorf("%s is at revision %d instead of %d after the load", endpoint, revision, least)
 		}
 	}
 	return nil
@@ -219,7 +224,7 @@ func measureLarge(ctx context.Context, t tools, kind kind, keys int, results tab
 		return err
 	}
 	results.add(name+"disk", "MiB", lowerIsBetter, kind.name, disk/(1<<20))
-	return nil
+	return c.checkWrites(ctx, fillWrites(keys))
 }
 
 // measureList times what a list in pages asks: some keys of a prefix and how
@@ -249,9 +254,14 @@ func (c *cluster) measureList(ctx context.Context, name string, results table) e
 	return nil
 }
 
+const keysPerFill = 100
+
+// fillWrites is how many transactions fill sends.
+func fillWrites(keys int) int { return (keys + keysPerFill - 1) / keysPerFill }
+
 // fill writes keys with values of 256 bytes, 100 a transaction.
 func (c *cluster) fill(ctx context.Context, prefix string, keys int) error {
-	const perTxn, writers = 100, 32
+	const writers = 32
 	client, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints()})
 	if err != nil {
 		return err
@@ -266,7 +276,7 @@ func (c *cluster) fill(ctx context.Context, prefix string, keys int) error {
 		writing.Go(func() {
 			for first := range batches {
 				var puts []clientv3.Op
-				for i := first; i < min(first+perTxn, keys); i++ {
+				for i := first; i < min(first+keysPerFill, keys); i++ {
 					puts = append(puts, clientv3.OpPut(filledKey(prefix, i), value))
 				}
 				if _, err := client.Txn(ctx).Then(puts...).Commit(); err != nil {
@@ -275,7 +285,7 @@ func (c *cluster) fill(ctx context.Context, prefix string, keys int) error {
 			}
 		})
 	}
-	for first := 0; first < keys && ctx.Err() == nil; first += perTxn {
+	for first := 0; first < keys && ctx.Err() == nil; first += keysPerFill {
 		batches <- first
 	}
 	close(batches)

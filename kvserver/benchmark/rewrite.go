@@ -71,7 +71,7 @@ func measureRewrites(ctx context.Context, c *cluster, client *clientv3.Client, r
 	results.add(name+"server CPU per write", "us", lowerIsBetter, c.kind.name, float64((after-before).Microseconds())/rewrites)
 	results.add(name+"list of 500 keys meanwhile, median", "ms", lowerIsBetter, c.kind.name, median(lists))
 	results.add(name+"resident memory", "MiB", lowerIsBetter, c.kind.name, memory/(1<<20))
-	return nil
+	return c.checkWrites(ctx, rewrites/putsPerTxn)
 }
 
 // rewrite writes the keys until the next compaction is due, and returns the revision.
