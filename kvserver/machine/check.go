@@ -111,7 +111,7 @@ func checkOverlap(ops []*pb.RequestOp) (map[string]struct{}, adt.IntervalTree, e
 		}
 	}
 
-	puts := make(map[string]struct{})
+	puts := make(map[string]struct{}, len(ops))
 	for _, op := range ops {
 		nested := op.GetRequestTxn()
 		if nested == nil {
@@ -157,7 +157,7 @@ func addPut(puts, except map[string]struct{}, deletes adt.IntervalTree, key stri
 			return ErrDuplicateKey
 		}
 	}
-	if deletes.Intersects(adt.NewStringAffinePoint(key)) {
+	if deletes.Len() > 0 && deletes.Intersects(adt.NewStringAffinePoint(key)) {
 		return ErrDuplicateKey
 	}
 	puts[key] = struct{}{}

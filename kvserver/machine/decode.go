@@ -10,7 +10,7 @@ import (
 
 // decodeRequest returns nil for invalid bytes. Parts of the request may point into them.
 func decodeRequest(encoded []byte) *pb.InternalRaftRequest {
-	if r, ok := decodePut(encoded); ok {
+	if r, ok := decodeWrite(encoded); ok {
 		return r
 	}
 	r := &pb.InternalRaftRequest{}
@@ -20,17 +20,17 @@ func decodeRequest(encoded []byte) *pb.InternalRaftRequest {
 	return r
 }
 
-// putRequest is a request with its parts, in one allocation.
-type putRequest struct {
+// writeRequest is a request with its parts, in one allocation.
+type writeRequest struct {
 	pb.InternalRaftRequest
 	header pb.RequestHeader
 	put    pb.PutRequest
 }
 
-// decodePut decodes the most frequent request, a put, in less time than the protobuf library. It is not
-// ok for all others, and for what no member writes.
-func decodePut(encoded []byte) (*pb.InternalRaftRequest, bool) {
-	r := &putRequest{}
+// decodeWrite decodes the most frequent requests, puts and transactions, in less time than the protobuf
+// library, which copies every value. It is not ok for all others, and for what no member writes.
+func decodeWrite(encoded []byte) (*pb.InternalRaftRequest, bool) {
+	r := &writeRequest{}
 	ok := eachField(encoded, func(number protowire.Number, _ uint64, data []byte) bool {
 		switch {
 		case number == 100 && data != nil && r.Header == nil:
@@ -39,10 +39,55 @@ func decodePut(encoded []byte) (*pb.InternalRaftRequest, bool) {
 		case number == 4 && data != nil && r.Put == nil:
 			r.Put = &r.put
 			return decodePutFields(data, r.Put)
+		case number == 6 && data != nil && r.Txn == nil:
+			r.Txn = &pb.TxnRequest{}
+			return decodeTxn(data, r.Txn)
 		}
 		return false
 	})
-	return &r.InternalRaftRequest, ok && r.Put != nil
+	return &r.InternalRaftRequest, ok && (r.Put != nil || r.Txn != nil)
+}
+
+func decodeTxn(encoded []byte, into *pb.TxnRequest) bool {
+	return eachField(encoded, func(number protowire.Number, _ uint64, data []byte) (ok bool) {
+		switch {
+		case number == 1 && data != nil:
+			compare := &pb.Compare{}
+			into.Compare, ok = append(into.Compare, compare), proto.Unmarshal(data, compare) == nil
+		case number == 2 && data != nil:
+			into.Success, ok = appendOp(into.Success, data)
+		case number == 3 && data != nil:
+			into.Failure, ok = appendOp(into.Failure, data)
+		}
+		return ok
+	})
+}
+
+// putOp is an operation with its parts, in one allocation.
+type putOp struct {
+	pb.RequestOp
+	request pb.RequestOp_RequestPut
+	put     pb.PutRequest
+}
+
+// appendOp decodes an operation. It is not ok for a nested transaction: the library limits the depth of
+// the whole request, and all members must refuse the same.
+func appendOp(ops []*pb.RequestOp, encoded []byte) ([]*pb.RequestOp, bool) {
+	const putField = 2
+	if number, _, _ := protowire.ConsumeTag(encoded); number != putField {
+		op := &pb.RequestOp{}
+		ok := proto.Unmarshal(encoded, op) == nil && op.GetRequestTxn() == nil
+		return append(ops, op), ok
+	}
+	op := &putOp{}
+	ok := eachField(encoded, func(number protowire.Number, _ uint64, data []byte) bool {
+		if number != putField || data == nil || op.Request != nil {
+			return false
+		}
+		op.request.RequestPut, op.Request = &op.put, &op.request
+		return decodePutFields(data, &op.put)
+	})
+	return append(ops, &op.RequestOp), ok
 }
 
 func decodeHeader(encoded []byte, into *pb.RequestHeader) bool {

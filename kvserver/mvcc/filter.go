@@ -17,7 +17,7 @@ const (
 )
 
 // keyFilter knows keys that certainly do not exist, so that their first put need not search the store.
-// It is a Bloom filter. Writers add their keys from the moment at which the store is opened, and one
+// It is a Bloom filter. Writers add new keys from the moment at which the store is opened, and one
 // scan adds those from before.
 type keyFilter struct {
 	seed     maphash.Seed

@@ -249,9 +249,9 @@ func (w *Writer) write(rev Revision, kind byte, record Record) error {
 	}
 	name := string(record.Key)
 	w.written[name] = op.Value
-	w.store.filter.add(record.Key)
 	switch kind {
 	case kindCreate:
+		w.store.filter.add(record.Key)
 		w.grown = append(w.grown, growth{name, +1})
 	case kindTombstone:
 		w.grown = append(w.grown, growth{name, -1})
