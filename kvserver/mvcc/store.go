@@ -142,6 +142,8 @@ func pebbleOptions(opts Options, cache *pebble.Cache, tables *tables) *pebble.Op
 	o.Experimental.SpanPolicyFunc = tables.policy
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		// Merges and scans have a cost for each block, and Pebble's 4 KiB hold few versions.
+		o.Levels[i].BlockSize = 16 << 10
 	}
 	return o
 }
