@@ -156,7 +156,7 @@ bench-faults: ## compare how long musterd and etcd pause after faults (10 minute
 	examples/lab/require ip:iproute2 iptables:iptables
 	cd kvserver/benchmark && $(GO) run . -parts faults $(BENCHFLAGS)
 
-bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated nodes (50 to 80 minutes and the builds of Kubernetes)
+bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated nodes (40 to 80 minutes and the builds of Kubernetes)
 	examples/lab/require ssh-keygen:openssh-client
 	cd examples/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -simulated-nodes $(NODES) $(TESTFLAGS)
 
