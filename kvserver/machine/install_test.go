@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -251,7 +252,7 @@ func TestInstallCrash(t *testing.T) {
 	var mu sync.Mutex
 	var crashes []*vfs.MemFS
 	installing := false
-	fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	fs := errorfs.Wrap(lockedMem{mem, &mu}, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if installing && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
@@ -450,4 +451,23 @@ func TestInstallRefusesOtherFiles(t *testing.T) {
 	}
 	mustValues(t, m, "10 old")
 	putAll(t, m, 11, "old", 10)
+}
+
+// lockedMem holds a lock during the operations of a MemFS that take its own read lock twice. A CrashClone
+// between the two would deadlock.
+type lockedMem struct {
+	*vfs.MemFS
+	mu *sync.Mutex
+}
+
+func (m lockedMem) Link(from, to string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.MemFS.Link(from, to)
+}
+
+func (m lockedMem) Lock(name string) (io.Closer, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.MemFS.Lock(name)
 }
