@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	// filterKeys is for how many keys a filter is made at least. It takes one byte for each.
-	filterKeys = 2 << 20
+	// filterWords is the size of a new filter: 2 MiB.
+	filterWords = 1 << 18
+	// keysPerWord is how full a filter gets. It then takes about one of 100 missing keys for an existing one.
+	keysPerWord = 5
 	// filterScan is how many keys are read for a filter when the store is opened. A store with more has
 	// none until it is opened again with fewer.
 	filterScan = 500_000
-	filterBits = 4 // that are set for a key
 )
 
 // keyFilter knows keys that certainly do not exist, so that their first put need not search the store.
@@ -21,10 +22,25 @@ const (
 // scan adds those from before.
 type keyFilter struct {
 	seed     maphash.Seed
-	bits     []atomic.Uint64
 	complete atomic.Bool
 	stop     context.CancelFunc
 	scan     sync.WaitGroup
+
+	// These are for the goroutine of the Writers.
+	parts []filterPart // the last one gets the new keys
+	keys  int64        // in the store
+}
+
+// filterPart has the four bits of a key in one word, so that a lookup is one access to memory.
+type filterPart []atomic.Uint64
+
+func (p filterPart) place(hash uint64) (word *atomic.Uint64, bits uint64) {
+	return &p[(hash>>32)*uint64(len(p))>>32], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63) | 1<<(hash>>18&63)
+}
+
+func (p filterPart) add(hash uint64) {
+	word, bits := p.place(hash)
+	word.Or(bits)
 }
 
 // startFilter begins a filter. No Writer may have been made before.
@@ -37,7 +53,8 @@ func (s *Store) startFilter() {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	f := &keyFilter{seed: maphash.MakeSeed(), bits: make([]atomic.Uint64, filterKeys/8), stop: stop}
+	first := make(filterPart, filterWords)
+	f := &keyFilter{seed: maphash.MakeSeed(), parts: []filterPart{first}, keys: keys, stop: stop}
 	s.filter = f
 	if keys == 0 {
 		f.complete.Store(true)
@@ -47,7 +64,7 @@ func (s *Store) startFilter() {
 	f.scan.Go(func() {
 		defer s.cache.beginScan()()
 		err := view.Visit(ctx, lowestKey, noUpperEnd, func(r Record) (bool, error) {
-			f.add(r.Key)
+			first.add(maphash.Bytes(f.seed, r.Key))
 			return true, nil
 		})
 		_ = view.Close() // always nil
@@ -55,41 +72,42 @@ func (s *Store) startFilter() {
 	})
 }
 
-// places calls fn with the bits of a key until it returns false.
-func (f *keyFilter) places(key []byte, fn func(word *atomic.Uint64, bit uint64) bool) {
-	sum := maphash.Bytes(f.seed, key)
-	step := sum>>32 | 1
-	for range filterBits {
-		at := sum % uint64(len(f.bits)*64)
-		if !fn(&f.bits[at/64], 1<<(at%64)) {
-			return
-		}
-		sum += step
+func (f *keyFilter) add(key []byte) {
+	if f != nil {
+		f.parts[len(f.parts)-1].add(maphash.Bytes(f.seed, key))
 	}
 }
 
-func (f *keyFilter) add(key []byte) {
+// resize triples the filter when the store has more keys than it is made for. It counts the keys that exist and
+// not those that were added: keys that come and go would take memory without end.
+func (f *keyFilter) resize(grown []growth) {
 	if f == nil {
 		return
 	}
-	f.places(key, func(word *atomic.Uint64, bit uint64) bool {
-		if word.Load()&bit == 0 {
-			word.Or(bit)
-		}
-		return true
-	})
+	for _, key := range grown {
+		f.keys += key.by
+	}
+	words := 0
+	for _, part := range f.parts {
+		words += len(part)
+	}
+	if f.keys > int64(words)*keysPerWord {
+		f.parts = append(f.parts, make(filterPart, 2*words))
+	}
 }
 
 // lacks reports whether a key certainly does not exist.
-func (f *keyFilter) lacks(key []byte) (missing bool) {
+func (f *keyFilter) lacks(key []byte) bool {
 	if f == nil || !f.complete.Load() {
 		return false
 	}
-	f.places(key, func(word *atomic.Uint64, bit uint64) bool {
-		missing = word.Load()&bit == 0
-		return !missing
-	})
-	return missing
+	hash := maphash.Bytes(f.seed, key)
+	for _, part := range f.parts {
+		if word, bits := part.place(hash); word.Load()&bits == bits {
+			return false
+		}
+	}
+	return true
 }
 
 // close ends the scan.

@@ -280,6 +280,7 @@ func (s *Store) Commit(w *Writer) error {
 	}
 	s.written.Add(w.bytes)
 	s.tables.measure(w.bytes, w.versions)
+	s.filter.resize(w.grown)
 	// First, because the hash must be computed before the compaction is purged.
 	s.compactions.add(w.compacted)
 	s.tally.advance(grown, head.Current, func() { s.lists.commit(&head, &s.head, w.written) })
