@@ -15,7 +15,7 @@ const deletedKeys = 300_000
 func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, results table, _ func() error) error {
 	writes := 0
 	for prefix, keys := range map[string]int{"emptied/": deletedKeys, "halved/": deletedKeys, "half/": deletedKeys / 2} {
-		if err := c.fill(ctx, prefix, keys); err != nil {
+		if err := fill(ctx, client, prefix, 0, keys); err != nil {
 			return err
 		}
 		writes += fillWrites(keys)

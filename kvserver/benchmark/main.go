@@ -106,15 +106,10 @@ func run(ctx context.Context, o options) error {
 		"rewrites":  {rewritten, rewritten},
 		"deletions": {{"deleted keys", with(1, measureDeletions)}},
 		"apiserver": {{"load of a kube-apiserver", with(3, measureMixed)}},
+		"growth":    {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
 	}
 	for _, size := range sizes {
 		steps["requests"] = append(steps["requests"], step{fmt.Sprintf("requests, %d member(s)", size), func(k kind, pass func() error) error { return measureRequests(ctx, tools, k, size, o, results, pass) }})
-	}
-	// A small store is measured again after each larger one: its load is so short that the machine's speed at that moment decides.
-	for i := range keys {
-		for _, n := range slices.Backward(keys[:i+1]) {
-			steps["growth"] = append(steps["growth"], step{fmt.Sprintf("%d keys", n), func(k kind, _ func() error) error { return measureLarge(ctx, tools, k, n, growth) }})
-		}
 	}
 	begun := time.Now()
 	for round := range o.rounds {
