@@ -26,6 +26,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/tools/cache"
+	watchtools "k8s.io/client-go/tools/watch"
 )
 
 var (
@@ -144,6 +147,7 @@ type simulation struct {
 	nodesReady, podsRun    time.Duration
 	late                   map[string]bool
 	writes                 []time.Duration
+	failedWrites           int
 	cpuBefore, cpu, memory float64
 }
 
@@ -235,6 +239,7 @@ func (s *simulation) figures() []figure {
 		{"nodes whose leases were always renewed in time", float64(*simulated - len(s.late)), false},
 		{"nodes ready, per second", float64(*simulated-1) / s.nodesReady.Seconds(), false},
 		{"pods running, per second", float64(3**simulated) / s.podsRun.Seconds(), false},
+		{"writes to the store meanwhile that succeeded, %", 100 * float64(len(s.writes)) / float64(len(s.writes)+s.failedWrites), false},
 		{"write to the store meanwhile, median, ms", s.writes[len(s.writes)/2].Seconds() * 1000, true},
 		{"write to the store meanwhile, p99, ms", s.writes[len(s.writes)*99/100].Seconds() * 1000, true},
 		{"processor time of the store, s", s.cpu - s.cpuBefore, true},
@@ -242,20 +247,44 @@ func (s *simulation) figures() []figure {
 	}
 }
 
-// makeNodes creates the nodes from first to before end, and returns how long it took until all were ready.
+// makeNodes creates the nodes from first to before end, and returns how long it took until all were ready. It
+// watches them, because repeated lists of all nodes would keep kube-apiserver busy.
 func (s *simulation) makeNodes(t *testing.T, first, end int) time.Duration {
 	t.Helper()
-	began := time.Now()
-	if err := s.api.createNodes(t.Context(), first, end); err != nil {
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	nodes := s.api.clients.CoreV1().Nodes()
+	before, err := nodes.List(ctx, fromCache)
+	if err != nil {
 		t.Fatal(err)
 	}
-	poll(t, 50*time.Millisecond, 10*time.Minute, "the nodes", func() error {
-		ready, err := s.api.readyNodes(t.Context())
-		if err == nil && ready < end {
-			err = fmt.Errorf("%d of %d are ready", ready, end)
+	ready := map[string]bool{}
+	note := func(node *corev1.Node) {
+		if isReady(node) {
+			ready[node.Name] = true
 		}
+	}
+	for i := range before.Items {
+		note(&before.Items[i])
+	}
+	began := time.Now()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return s.api.createNodes(ctx, first, end) })
+	group.Go(func() error {
+		if first >= end {
+			return nil
+		}
+		_, err := watchtools.Until(ctx, before.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: nodes.Watch}, func(event watch.Event) (bool, error) {
+			if node, ok := event.Object.(*corev1.Node); ok {
+				note(node)
+			}
+			return len(ready) >= end, nil
+		})
 		return err
 	})
+	if err := group.Wait(); err != nil {
+		t.Fatalf("%d of %d nodes are ready: %v", len(ready), end, err)
+	}
 	return time.Since(began)
 }
 
@@ -329,19 +358,10 @@ func (a *apiserver) createNodes(ctx context.Context, first, end int) error {
 // fromCache lets kube-apiserver answer without the store.
 var fromCache = metav1.ListOptions{ResourceVersion: "0"}
 
-func (a *apiserver) readyNodes(ctx context.Context) (ready int, err error) {
-	nodes, err := a.clients.CoreV1().Nodes().List(ctx, fromCache)
-	if err != nil {
-		return 0, err
-	}
-	for _, node := range nodes.Items {
-		if slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		}) {
-			ready++
-		}
-	}
-	return ready, nil
+func isReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
 }
 
 func (a *apiserver) createDeployments(ctx context.Context, part, pods int) error {
@@ -396,11 +416,17 @@ func (a *apiserver) lateNodes(ctx context.Context) map[string]bool {
 	return late
 }
 
-// timeWrites writes to the store beside kube-apiserver.
+// timeWrites writes to the store beside kube-apiserver until ctx ends. It completes the last write, because that
+// is likely to be a slow one.
 func (s *simulation) timeWrites(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
-		if _, err := s.store.client.Put(ctx, "/benchmark/probe", began.String()); err == nil {
+		write, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		_, err := s.store.client.Put(write, "/benchmark/probe", began.String())
+		cancel()
+		if err != nil {
+			s.failedWrites++
+		} else {
 			s.writes = append(s.writes, time.Since(began))
 		}
 		waitFor(ctx, 20*time.Millisecond)
