@@ -107,8 +107,11 @@ func nanoseconds(t time.Time) uint64 { return uint64(max(0, t.UnixNano())) } //n
 func readLog(r io.Reader, do func(*raft.Log) error) error {
 	in := bufio.NewReader(r)
 	header := make([]byte, len(logHeader))
-	if _, err := io.ReadFull(in, header); err != nil || string(header) != logHeader {
-		return errors.Join(hint.Add(errors.New("it is no log in a format that this version reads"), "use a newer version"), err)
+	if _, err := io.ReadFull(in, header); err != nil {
+		return noEOF(err)
+	}
+	if string(header) != logHeader {
+		return hint.Add(errors.New("it is no log in a format that this version reads"), "use a newer version")
 	}
 	for {
 		var n [5]uint64

@@ -30,15 +30,19 @@ func (d directory) Put(ctx context.Context, name string, content io.Reader) erro
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	file, err := os.OpenFile(path+partSuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	// Each writer has its own file: a former leader can still be writing the same object.
+	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+partSuffix)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(file, content)
-	if err = errors.Join(err, ctx.Err(), file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, os.Remove(path+partSuffix))
+	if err = errors.Join(err, ctx.Err(), file.Sync(), file.Close()); err == nil {
+		err = os.Rename(file.Name(), path)
 	}
-	return errors.Join(os.Rename(path+partSuffix, path), disk.SyncDir(vfs.Default, filepath.Dir(path)))
+	if err != nil {
+		return errors.Join(err, os.Remove(file.Name()))
+	}
+	return disk.SyncDir(vfs.Default, filepath.Dir(path))
 }
 
 // Get implements Store.

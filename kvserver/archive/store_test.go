@@ -101,3 +101,41 @@ func TestPlaces(t *testing.T) {
 		}
 	}
 }
+
+// A former leader and the new one can write the same object at the same time. Their encrypted contents differ.
+func TestTwoWritersOfOneObject(t *testing.T) {
+	const first, second = "the first writer", "the second writer, whose content is longer"
+	for _, c := range []struct {
+		name     string
+		firstEnd error
+		want     string
+	}{{"both finish", io.EOF, first}, {"the first fails", errors.New("broken"), second}} {
+		for kind, place := range places(t) {
+			t.Run(c.name+" in "+kind, func(t *testing.T) {
+				store, err := place.Open()
+				if err != nil {
+					t.Fatal(err)
+				}
+				meanwhile := readerFunc(func([]byte) (int, error) {
+					if err := store.Put(t.Context(), "a/1", strings.NewReader(second)); err != nil {
+						t.Errorf("the second writer: %v", err)
+					}
+					return 0, io.EOF
+				})
+				end := readerFunc(func([]byte) (int, error) { return 0, c.firstEnd })
+				err = store.Put(t.Context(), "a/1", io.MultiReader(strings.NewReader(first[:4]), meanwhile, strings.NewReader(first[4:]), end))
+				if (err == nil) != errors.Is(c.firstEnd, io.EOF) {
+					t.Errorf("the first writer: %v", err)
+				}
+				content, err := store.Get(t.Context(), "a/1")
+				if err != nil {
+					t.Fatal(err)
+				}
+				got, err := io.ReadAll(content)
+				if err = errors.Join(err, content.Close()); err != nil || string(got) != c.want {
+					t.Errorf("the object is %q, %v; want %q", got, err, c.want)
+				}
+			})
+		}
+	}
+}
