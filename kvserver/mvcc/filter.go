@@ -10,7 +10,7 @@ import (
 const (
 	// filterWords is the size of a new filter: 2 MiB.
 	filterWords = 1 << 18
-	// keysPerWord is how full a filter gets. It then takes about one of 100 missing keys for an existing one.
+	// keysPerWord is how many keys a filter is made for. Each full part reports about 1 % of the missing keys as present.
 	keysPerWord = 5
 	// filterScan is how many keys are read for a filter when the store is opened. A store with more has
 	// none until it is opened again with fewer.
