@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -207,13 +208,31 @@ func (n *node) sort() {
 	}
 }
 
+// bufferedBytes is the longest body for which net/http sets Content-Length.
+const bufferedBytes = 2048
+
+// ignoreLengthNearLimit removes Content-Length if only one answer has it and that answer is almost too long for it.
+// Times are written without trailing zeros, so equal answers of two servers differ by some bytes.
+func ignoreLengthNearLimit(a, b http.Header) {
+	const name, near = "Content-Length", 128
+	lengths := slices.Concat(a[name], b[name])
+	if len(lengths) != 1 {
+		return
+	}
+	if length, err := strconv.Atoi(lengths[0]); err == nil && length > bufferedBytes-near && length <= bufferedBytes {
+		a.Del(name)
+		b.Del(name)
+	}
+}
+
 // compare sends the request to both servers and compares the answers. It returns
 // musterd's.
 func (p pair) compare(t *testing.T, r request) (status int, body string) {
 	t.Helper()
-	want := r.describe(r.ask(t, p.etcd))
+	etcdStatus, etcdHeader, etcdBody := r.ask(t, p.etcd)
 	status, header, body := r.ask(t, p.ours)
-	if diff := cmp.Diff(want, r.describe(status, header, body)); diff != "" {
+	ignoreLengthNearLimit(etcdHeader, header)
+	if diff := cmp.Diff(r.describe(etcdStatus, etcdHeader, etcdBody), r.describe(status, header, body)); diff != "" {
 		t.Fatalf("%v: the answers differ (-etcd +musterd)\n%s", r, diff)
 	}
 	return status, body

@@ -418,3 +418,24 @@ func launchThree(t *testing.T, change func(i int, c *kvserver.Config)) (servers 
 	}
 	return servers, endpoints
 }
+
+// TestLongAnswers compares answers of about the length from which on they are sent in chunks.
+func TestLongAnswers(t *testing.T) {
+	t.Parallel()
+	p := startPair(t)
+	const keys = 8
+	put := func(key, length int) {
+		p.compare(t, request{method: "PUT", path: fmt.Sprintf("/v2/keys/a/%d", key), form: "ttl=1000&value=" + strings.Repeat("x", length)})
+	}
+	for range 5 {
+		for key := range keys {
+			put(key, 0)
+		}
+		_, body := p.compare(t, request{method: "GET", path: "/v2/keys/a?sorted=true"})
+		for length := bufferedBytes - 16; length < bufferedBytes+16; length++ {
+			put(0, length-len(body))
+			p.compare(t, request{method: "GET", path: "/v2/keys/a?sorted=true"})
+			p.compare(t, request{method: "HEAD", path: "/v2/keys/a?sorted=true"})
+		}
+	}
+}
