@@ -22,7 +22,7 @@ type call struct {
 	err      error
 	done     chan struct{} // nil until somebody asks
 	deadline time.Time     // that the client has set, or zero
-	limit    int64         // set by Limit, in Unix nanoseconds, or 0
+	limit    time.Time     // set by Limit, or zero
 	after    map[*func()]struct{}
 }
 
@@ -95,7 +95,7 @@ func (c *call) end(err error) {
 // expire ends the context if its time is over.
 func (c *call) expire(now time.Time) {
 	c.mu.Lock()
-	over := c.limit != 0 && now.UnixNano() > c.limit || !c.deadline.IsZero() && now.After(c.deadline)
+	over := !c.limit.IsZero() && now.After(c.limit) || !c.deadline.IsZero() && now.After(c.deadline)
 	c.mu.Unlock()
 	if over {
 		c.end(context.DeadlineExceeded)
@@ -106,14 +106,14 @@ func (c *call) expire(now time.Time) {
 // Unlimit is called in time. It replaces context.WithTimeout, which takes longer.
 func (s *stream) Limit(timeout time.Duration) {
 	s.call.mu.Lock()
-	s.call.limit = s.conn.server.clock.Load() + int64(timeout+tick)
+	s.call.limit = time.Now().Add(timeout)
 	s.call.mu.Unlock()
 }
 
 // Unlimit ends the part that began with Limit.
 func (s *stream) Unlimit() {
 	s.call.mu.Lock()
-	s.call.limit = 0
+	s.call.limit = time.Time{}
 	s.call.mu.Unlock()
 }
 
@@ -136,7 +136,6 @@ func (s *Server) expire() {
 			if ticks%trimTicks == 0 {
 				s.workers.trim()
 			}
-			s.clock.Store(now.UnixNano())
 			s.mu.Lock()
 			for c := range s.conns {
 				c.expire(now)

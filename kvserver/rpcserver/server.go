@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -55,7 +54,6 @@ type Server struct {
 	base    context.Context // of all requests
 	cancel  context.CancelFunc
 	workers *workers
-	clock   atomic.Int64 // Unix nanoseconds at the last tick
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}
@@ -69,7 +67,6 @@ type Server struct {
 func New(config Config) *Server {
 	s := &Server{config: config, workers: &workers{}, listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}}
 	s.base, s.cancel = context.WithCancel(context.Background())
-	s.clock.Store(time.Now().UnixNano())
 	go s.expire()
 	return s
 }
