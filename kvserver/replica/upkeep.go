@@ -118,20 +118,22 @@ func halfTime(ctx context.Context) (pause func()) {
 
 // watchDisk logs once per incident that the disk does not respond; the transport
 // stops acting as the leader in the meantime. If the disk does not recover, the
-// member stops.
+// member stops. One observation is not enough: after a pause of the process, every write
+// in progress is as old as the pause.
 func (u *upkeep) watchDisk(ctx context.Context) {
-	reported := false
+	var reported, stalledBefore bool
+	var longestBefore time.Duration
 	for tick(ctx, u.interval()) {
 		stalled, now := u.stalled(), time.Now()
 		longest := max(u.log.stalled(now), u.disk.Stalled(now))
-		if stalled && !reported {
+		if stalled && stalledBefore && !reported {
 			u.logger.Error("the disk does not respond; this member gives up leadership", "for", longest)
 		}
-		reported = stalled
-		if longest > u.config.WriteTimeout {
+		if min(longest, longestBefore) > u.config.WriteTimeout {
 			u.fail(hint.Add(fmt.Errorf("a write to the disk has not ended for %v", longest.Round(time.Second)), "check the disk of %s, then start the member again", u.config.Dir))
 			return
 		}
+		reported, stalledBefore, longestBefore = stalled && stalledBefore, stalled, longest
 	}
 }
 
