@@ -371,3 +371,38 @@ func TestForcedClusterBeginsABranch(t *testing.T) {
 		}
 	}
 }
+
+// A member that was killed during a write has left its temporary file.
+func TestAbandonedFilesAreRemoved(t *testing.T) {
+	const snapshot = "a1/snapshot-00000000000000000007-2-1.db.zst"
+	files := []struct {
+		name  string
+		age   time.Duration
+		stays bool
+	}{
+		{snapshot + ".123.part", 2 * time.Hour, false},
+		{snapshot + ".age.part", 2 * time.Hour, false}, // of an older version
+		{"a1/verified-1.123.part", 2 * time.Hour, false},
+		{snapshot + ".456.part", time.Minute, true}, // a former leader can still be writing it
+		{"a1/notes.123.part", 2 * time.Hour, true},
+		{"a1/verified-1", 2 * time.Hour, true},
+	}
+	place := archive.Place{URL: t.TempDir()}
+	check(t, os.Mkdir(filepath.Join(place.URL, "a1"), 0o700))
+	for _, f := range files {
+		path, written := filepath.Join(place.URL, f.name), time.Now().Add(-f.age)
+		check(t, os.WriteFile(path, nil, 0o600))
+		check(t, os.Chtimes(path, written, written))
+	}
+	store, err := place.Open()
+	check(t, err)
+	servers, _ := start(t, func(c *kvserver.Config) {
+		c.Archive = kvserver.Archive{Place: place, Every: 20 * time.Millisecond, Keep: time.Hour}
+	}, filepath.Join(t.TempDir(), "member"))
+	awaitArchived(t, store, servers)
+	for _, f := range files {
+		if _, err := os.Stat(filepath.Join(place.URL, f.name)); (err == nil) != f.stays {
+			t.Errorf("%s: %v; want it to stay: %t", f.name, err, f.stays)
+		}
+	}
+}

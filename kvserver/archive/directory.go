@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -43,6 +45,25 @@ func (d directory) Put(ctx context.Context, name string, content io.Reader) erro
 		return errors.Join(err, os.Remove(file.Name()))
 	}
 	return disk.SyncDir(vfs.Default, filepath.Dir(path))
+}
+
+// partName matches the temporary files of Put, and no other files of the user.
+var partName = regexp.MustCompile(`^(?:(?:snapshot|log)-[\d-]+(?:\.db)?\.zst(?:\.age)?|verified-\d+)(?:\.\d+)?\.part$`)
+
+// removeParts removes the temporary files that were last written before a time.
+func (d directory) removeParts(before time.Time) error {
+	return filepath.WalkDir(string(d), func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && partName.MatchString(entry.Name()) {
+			var info fs.FileInfo
+			if info, err = entry.Info(); err == nil && info.ModTime().Before(before) {
+				err = os.Remove(path)
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) { // nothing was written yet, or the writer has finished
+			return nil
+		}
+		return err
+	})
 }
 
 // Get implements Store.

@@ -272,6 +272,7 @@ func (u *uploader) begin(ctx context.Context) error {
 }
 
 func (u *uploader) writeSnapshot(ctx context.Context) (index uint64, err error) {
+	u.removeAbandoned() // first, because the snapshot may need the space
 	image, err := u.Source.Machine().Image()
 	if err != nil {
 		return 0, err
@@ -283,6 +284,15 @@ func (u *uploader) writeSnapshot(ctx context.Context) (index uint64, err error) 
 	}
 	u.next.snapshot, u.next.logged = now, 0
 	return at.Index, u.prune(ctx, now.Add(-u.Keep))
+}
+
+// removeAbandoned removes the temporary files of members that were killed during a write.
+func (u *uploader) removeAbandoned() {
+	if d, ok := u.store.(directory); ok {
+		if err := d.removeParts(time.Now().Add(-2 * stuck)); err != nil {
+			u.Logger.Warn("cannot delete incomplete files of the continuous backup", "in", u.Place.URL, "error", err)
+		}
+	}
 }
 
 // prune deletes what only states before a time need.
