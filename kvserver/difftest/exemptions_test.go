@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -68,6 +70,42 @@ var adjusted = []struct {
 			slices.SortFunc(r.GetLeases(), func(a, b *pb.LeaseStatus) int { return cmp.Compare(a.GetID(), b.GetID()) })
 		}
 	}},
+	{"locks and elections begin a renewal of their lease and cancel it at once: it happens by chance", func(p *pair, _, response proto.Message) {
+		if r, ok := response.(*pb.LeaseLeasesResponse); ok {
+			slices.SortStableFunc(r.GetLeases(), func(a, b *pb.LeaseStatus) int {
+				switch x, y := a.GetID(), b.GetID(); {
+				case p.inSession[x] && p.inSession[y]:
+					return cmp.Compare(x, y)
+				case p.inSession[x]:
+					return 1
+				case p.inSession[y]:
+					return -1
+				default:
+					return 0
+				}
+			})
+		}
+	}},
+}
+
+// noteSession updates inSession after a request.
+func (p *pair) noteSession(request proto.Message, etcds answer) {
+	switch r := request.(type) {
+	case *v3lockpb.LockRequest:
+		p.inSession[r.GetLease()] = true
+	case *v3electionpb.CampaignRequest:
+		p.inSession[r.GetLease()] = true
+	case *v3electionpb.LeaderRequest:
+		p.inSession[-1] = true // etcd's ID for a session without a lease
+	case interface {
+		GetLeader() *v3electionpb.LeaderKey
+	}:
+		p.inSession[r.GetLeader().GetLease()] = true
+	case *pb.LeaseRevokeRequest:
+		if etcds.response != nil {
+			delete(p.inSession, r.GetID())
+		}
+	}
 }
 
 // mask applies the lists, and returns which of the differing fields were set.

@@ -57,6 +57,8 @@ type pair struct {
 	compacting  bool
 	restarts    int
 	restarted   int64 // the revision that was compacted when the servers restarted
+	// inSession has the leases that the services for locks and elections have used.
+	inSession map[int64]bool
 
 	mu      sync.Mutex
 	closers []func() error
@@ -73,7 +75,7 @@ func startPair(t testing.TB, with settings) (*pair, error) {
 		return nil, err
 	}
 	p := &pair{
-		dir: dir, token: "simple", compactions: map[int64]bool{}, watches: newWatches(),
+		dir: dir, token: "simple", compactions: map[int64]bool{}, inSession: map[int64]bool{}, watches: newWatches(),
 		etcd: newSide("etcd"), ours: newSide("ours"),
 	}
 	if with.jwt {

@@ -2,10 +2,12 @@ package difftest
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -35,6 +37,20 @@ func (compactNow) String() string { return "compact the current revision" }
 
 func (compactNow) run(ctx context.Context, p *pair) (answer, error) {
 	return ask("KV.Compact", &pb.CompactionRequest{Revision: p.revision, Physical: true}).run(ctx, p)
+}
+
+// renewOnEtcd renews a lease on one of the servers, as a lock does by chance.
+type renewOnEtcd struct{ id int64 }
+
+func (r renewOnEtcd) String() string { return fmt.Sprintf("renew lease %d on etcd only", r.id) }
+
+func (r renewOnEtcd) run(ctx context.Context, p *pair) (last answer, _ error) {
+	for last = range (keepAlive{nobody, []int64{r.id}}).answers(ctx, p.etcd) {
+		if last.response == nil {
+			return last, fmt.Errorf("etcd answers %v", last)
+		}
+	}
+	return last, nil
 }
 
 // regressions are what random requests have found, each as short as it gets.
@@ -67,6 +83,14 @@ var regressions = []struct {
 		ask("Lease.LeaseGrant", &pb.LeaseGrantRequest{ID: 13, TTL: 200_000}),
 		keepAlive{nobody, []int64{12}},
 		ask("Lease.LeaseLeases", &pb.LeaseLeasesRequest{}),
+	}},
+	{"a lock renews its lease only sometimes", []step{
+		ask("Lease.LeaseGrant", &pb.LeaseGrantRequest{ID: 14, TTL: 400_000}),
+		ask("Lease.LeaseGrant", &pb.LeaseGrantRequest{ID: 15, TTL: 400_000}),
+		call{nobody, "v3lockpb.Lock.Lock", &v3lockpb.LockRequest{Name: k("lock"), Lease: 14}},
+		renewOnEtcd{14},
+		ask("Lease.LeaseLeases", &pb.LeaseLeasesRequest{}),
+		ask("Lease.LeaseRevoke", &pb.LeaseRevokeRequest{ID: 14}),
 	}},
 	{"where the only key was just replaced, the hash is of all that the compaction has left", []step{
 		ask("KV.Put", &pb.PutRequest{Key: k("a"), Value: k("1")}),

@@ -102,6 +102,7 @@ func (c call) run(ctx context.Context, p *pair) (answer, error) {
 		}
 	}
 	want, got := p.both(ctx, func(ctx context.Context, s *side) answer { return answerOf(c.ask(s.as(ctx, c.user), s)) })
+	p.noteSession(c.request, want)
 	if compacts && want.response != nil {
 		p.compactions[compaction.GetRevision()] = true
 		p.compacting = !compaction.GetPhysical()
