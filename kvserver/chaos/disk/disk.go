@@ -40,6 +40,10 @@ type Disk struct {
 	trouble atomic.Pointer[Trouble]
 	dead    atomic.Bool // the power is cut
 
+	// unlinking is held while a name is removed. The library finds a file by any one of its hard links, and
+	// would otherwise use the removed one.
+	unlinking sync.RWMutex
+
 	mu       sync.Mutex
 	refused  time.Time           // when it last stopped refusing what was asked of it
 	contents map[uint64]*content // of files that are open for writing or not synced, by inode

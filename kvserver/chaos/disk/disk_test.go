@@ -1,8 +1,11 @@
 package disk_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -203,4 +206,39 @@ func TestRefusedSince(t *testing.T) {
 func isError(err error, want syscall.Errno) bool {
 	e, ok := err.(*os.PathError)
 	return ok && e.Err == want
+}
+
+// A file stays usable while another hard link to it is removed.
+func TestRemovalOfAnotherLink(t *testing.T) {
+	for name, use := range map[string]func(path string) error{
+		"read": func(path string) error { _, err := os.ReadFile(path); return err },
+		"stat": func(path string) error { _, err := os.Stat(path); return err },
+		"link": func(path string) error { return errors.Join(os.Link(path, path+"2"), os.Remove(path+"2")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, path := newDisk(t)
+			kept, other := filepath.Join(path, "kept"), filepath.Join(path, "dir", "other")
+			write(t, kept, "text", 0, true)
+			if err := os.Mkdir(filepath.Dir(other), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			var done atomic.Bool
+			var using sync.WaitGroup
+			using.Go(func() {
+				for !done.Load() {
+					if err := use(kept); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+			for i := 0; i < 2000 && !t.Failed(); i++ {
+				if err := errors.Join(os.Link(kept, other), os.Remove(other)); err != nil {
+					t.Error(err)
+				}
+			}
+			done.Store(true)
+			using.Wait()
+		})
+	}
 }

@@ -48,6 +48,8 @@ func (d *Disk) handle(path string, flags uint32, mode os.FileMode) (*handle, err
 
 // Open implements fs.NodeOpener.
 func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	n.disk.unlinking.RLock()
+	defer n.disk.unlinking.RUnlock()
 	h, err := n.disk.handle(n.at(""), flags, 0)
 	if err == nil && flags&syscall.O_TRUNC != 0 && h.content != nil {
 		err = h.content.truncate(0)
@@ -103,6 +105,8 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 	if !ok {
 		return nil, syscall.EXDEV
 	}
+	n.disk.unlinking.RLock()
+	defer n.disk.unlinking.RUnlock()
 	inode, errno := n.LoopbackNode.Link(ctx, &other.LoopbackNode, name, out)
 	if errno == 0 {
 		n.disk.changed(change{undo: func() error { return os.Remove(path) }})
@@ -112,9 +116,12 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 
 // Unlink implements fs.NodeUnlinker.
 func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
+	n.disk.unlinking.Lock()
+	defer n.disk.unlinking.Unlock()
 	path, aside := n.at(name), n.disk.aside()
 	err := os.Rename(path, aside)
 	if err == nil {
+		n.RmChild(name) // the library does this only after the lock is released
 		n.disk.changed(change{
 			undo:   func() error { return os.Rename(aside, path) },
 			settle: func() error { return os.Remove(aside) },
@@ -148,9 +155,18 @@ func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, n
 	return 0
 }
 
+// Getattr implements fs.NodeGetattrer.
+func (n *node) Getattr(ctx context.Context, f fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	n.disk.unlinking.RLock()
+	defer n.disk.unlinking.RUnlock()
+	return n.LoopbackNode.Getattr(ctx, f, out)
+}
+
 // Setattr implements fs.NodeSetattrer. Other attributes than the size last at
 // once.
 func (n *node) Setattr(ctx context.Context, f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
+	n.disk.unlinking.RLock()
+	defer n.disk.unlinking.RUnlock()
 	if size, ok := in.GetSize(); ok {
 		h, _ := f.(*handle)
 		if h == nil || h.content == nil {
