@@ -45,7 +45,7 @@ func keepAlive(name string, ids ...int64) call {
 		stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
 		for _, id := range ids {
 			if err == nil {
-				err = stream.Send(&pb.LeaseKeepAliveRequest{ID: id})
+				err = sendError(stream.Send(&pb.LeaseKeepAliveRequest{ID: id}))
 			}
 			if err == nil {
 				response, err = stream.Recv()

@@ -2,7 +2,9 @@ package kvserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"path/filepath"
 	"regexp"
@@ -113,6 +115,15 @@ func freeURL(t testing.TB) url.URL {
 type call struct {
 	name string
 	run  func(ctx context.Context, conn *grpc.ClientConn) (proto.Message, error)
+}
+
+// sendError drops the io.EOF of a stream that the server has ended. The next Recv
+// returns the server's error.
+func sendError(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
 
 func kv[Q, R proto.Message](name string, method func(pb.KVClient, context.Context, Q, ...grpc.CallOption) (R, error), request Q) call {

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/prototext"
@@ -96,6 +97,33 @@ func TestEveryMethodAnswers(t *testing.T) {
 	}
 }
 
+// A server can refuse a stream before the client has sent its request. The comparisons
+// must see the same error as when it refuses later.
+func TestEarlyRefusalIsReported(t *testing.T) {
+	t.Parallel()
+	afterRefusal := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, _ string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+		stream, err := open(ctx, desc, conn, "/absent/Method", options...)
+		if err == nil {
+			_, err = stream.Header() // returns when the server has answered
+		}
+		return stream, err
+	}
+	conn, err := grpc.NewClient(running(t, single(t)).clients[0].Addr().String(),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStreamInterceptor(afterRefusal))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got, want := walk(t, conn, pb.Watch_Watch_FullMethodName, nil), "Unimplemented: unknown service absent"; got != want {
+		t.Errorf("walk: got %q, want %q", got, want)
+	}
+	for _, c := range []call{keepAlive("keep alive", 7), watchOnce("watch", &pb.WatchCreateRequest{})} {
+		if _, err := c.run(t.Context(), conn); status.Code(err) != codes.Unimplemented {
+			t.Errorf("%s: got %v, want the server's error", c.name, err)
+		}
+	}
+}
+
 // walk calls a method and returns its first response as text. A nil request is an empty
 // one.
 func walk(t *testing.T, conn *grpc.ClientConn, method string, request proto.Message) string {
@@ -112,7 +140,7 @@ func walk(t *testing.T, conn *grpc.ClientConn, method string, request proto.Mess
 	}
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
 	if err == nil {
-		err = stream.SendMsg(request)
+		err = sendError(stream.SendMsg(request))
 	}
 	if err == nil {
 		err = stream.CloseSend()

@@ -509,7 +509,7 @@ func watchOnce(name string, r *pb.WatchCreateRequest) call {
 		if err != nil {
 			return nil, err
 		}
-		if err := stream.Send(createRequest(proto.CloneOf(r))); err != nil {
+		if err := sendError(stream.Send(createRequest(proto.CloneOf(r)))); err != nil {
 			return nil, err
 		}
 		return stream.Recv()
