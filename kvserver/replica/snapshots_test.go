@@ -318,16 +318,24 @@ func TestSnapshotMayEndOnRaftsOwnEntry(t *testing.T) {
 	if err := m.Machine().Flush(); err != nil {
 		t.Fatal(err)
 	}
+	// The empty batch of a new leader can come as late as this one.
+	if err := m.currentRaft().Apply(machine.EncodeBatch(m.Member(), nil), 0).Error(); err != nil {
+		t.Fatal(err)
+	}
 	c.stop(0)
 	log := openTestLog(t, filepath.Join(m.config.Dir, "log"))
-	if err := log.StoreLog(&raft.Log{Index: applied + 1, Term: term, Type: raft.LogNoop}); err != nil {
+	last, err := log.LastIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := log.StoreLog(&raft.Log{Index: last + 1, Term: term, Type: raft.LogNoop}); err != nil {
 		t.Fatal(err)
 	}
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
 	s := &snapshots{files: vfs.Default, dir: filepath.Join(m.config.Dir, "snapshots")}
-	if err := s.recordLocked(snapshotRecord{Format: snapshotFormat, Index: applied + 1, Term: term, Applied: applied, Configuration: configuration, ConfigurationIndex: 1}); err != nil {
+	if err := s.recordLocked(snapshotRecord{Format: snapshotFormat, Index: last + 1, Term: term, Applied: applied, Configuration: configuration, ConfigurationIndex: 1}); err != nil {
 		t.Fatal(err)
 	}
 	c.start(0)
