@@ -104,6 +104,18 @@ func TestMemberStartsWhileTheHostIsAsked(t *testing.T) {
 	}
 }
 
+// A member that fails at every start has its ports for a moment, and ss may not
+// find its process. That is no reason to refuse the run that repairs the member.
+func TestBriefSocketDoesNotTakeThePort(t *testing.T) {
+	l := newLab(t, 1)
+	l.mustApply()
+	for _, listing := range []int{1, 2} {
+		l.console(l.hosts[0], "systemctl stop musterd")
+		l.hosts[0].Inject(simulated.Faults{BriefSocketAt: listing})
+		l.mustApply()
+	}
+}
+
 // What is wrong with one host is found before any host is changed, and when it
 // is put right the same command succeeds.
 func TestPreflightFindsIt(t *testing.T) {

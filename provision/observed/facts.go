@@ -32,6 +32,9 @@ type Facts struct {
 	Images  []string
 	Timer   TimerFact
 	Sockets []Socket // listening, TCP
+	// EarlierSockets is the same list a moment before, with the state of the
+	// unit read between the two.
+	EarlierSockets []Socket
 	// SocketsUnknown says that the host cannot tell its sockets.
 	SocketsUnknown bool
 	Files          map[string]FileFact
@@ -209,6 +212,10 @@ func (f *Facts) addText(kind, value string) {
 	case "socket":
 		if s, ok := parseSocket(value); ok {
 			f.Sockets = append(f.Sockets, s)
+		}
+	case "earlier socket":
+		if s, ok := parseSocket(value); ok {
+			f.EarlierSockets = append(f.EarlierSockets, s)
 		}
 	case "sockets":
 		f.SocketsUnknown = true

@@ -22,6 +22,7 @@ missing|flock
 systemd|systemd 252 (252.39-1~deb12u1)
 user|muster:x:998:998:made by muster:/var/lib/muster:/usr/sbin/nologin
 group|
+earlier socket|LISTEN 0 4096 10.0.0.1:2380 0.0.0.0:*
 unit|MainPID=815
 unit|Result=success
 unit|LoadState=loaded
@@ -71,6 +72,7 @@ func TestParseFacts(t *testing.T) {
 			{netip.MustParseAddrPort("[::1]:631"), "", 0},
 			{netip.MustParseAddrPort("127.0.0.53:53"), `("systemd-resolve",pid=99,fd=14)`, 99},
 		},
+		EarlierSockets: []Socket{{netip.MustParseAddrPort("10.0.0.1:2380"), "", 0}},
 		Files: map[string]FileFact{
 			"/etc/muster":                         {Type: "directory", Mode: 0o755, Owner: "root", Group: "root"},
 			"/etc/muster/pki/server.key":          {Type: "regular file", Mode: 0o640, Owner: "root", Group: "muster", SHA256: "e3b0c4"},

@@ -39,6 +39,7 @@ done
 [ -z "$name" ] || getent hosts "$name" >/dev/null || say unresolved "$name"
 say user "$(getent passwd "$user")"
 say group "$(getent group "$group")"
+ss -Hltnp 2>/dev/null | while read -r line; do say 'earlier socket' "$line"; done
 unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done
 if [ -n "$images" ]; then
 	image_facts | while read -r line; do say image "$line"; done

@@ -29,8 +29,14 @@ func PortsExcept(closes func(observed.Socket) bool) Check {
 			if err != nil {
 				continue
 			}
+			takes := func(s observed.Socket) bool { return collide(want, s.Address) && !e.isOurs(s) && !closes(s) }
+			// A member that fails at every start listens for a moment, and its process may be
+			// unknown to ss or to systemd then. Another program is in both lists.
+			if !slices.ContainsFunc(e.Facts.EarlierSockets, takes) {
+				continue
+			}
 			for _, s := range e.Facts.Sockets {
-				if e.isOurs(s) || closes(s) || reported[s.Address] || !collide(want, s.Address) {
+				if !takes(s) || reported[s.Address] {
 					continue
 				}
 				reported[s.Address] = true

@@ -42,6 +42,11 @@ type Faults struct {
 	// whose words begin with this, as at boot, or when a member has been killed.
 	// Once; empty is never.
 	RestartBefore string
+	// BriefSocketAt adds a socket on the peer port to the output of the ss
+	// command with this number, counted from 1 since the fault was set. The
+	// socket has no process, as when a member starts and fails while ss runs.
+	// Once; 0 is never.
+	BriefSocketAt int
 	// DropBefore closes all SSH connections before the first command whose words
 	// begin with this, as when the client is killed. Once; empty is never.
 	DropBefore string
@@ -129,6 +134,17 @@ func occurs(fault *string, command string) bool {
 	}
 	*fault = ""
 	return true
+}
+
+// briefSocket counts an ss command and reports whether its output has the brief socket.
+func (b *faultBox) briefSocket() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.now.BriefSocketAt <= 0 {
+		return false
+	}
+	b.now.BriefSocketAt--
+	return b.now.BriefSocketAt == 0
 }
 
 // command counts a command and reports whether to reboot the host now.

@@ -329,6 +329,9 @@ func ssTool(c *call) error {
 		}
 		fmt.Fprintln(c.out, line)
 	}
+	if c.host.faults.briefSocket() {
+		fmt.Fprintf(c.out, "LISTEN 0 4096 127.0.0.1:%d 0.0.0.0:*\n", c.host.ports.Peer)
+	}
 	return nil
 }
 
