@@ -3,8 +3,6 @@ package simulated
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/klauspost/compress/gzip"
 )
 
 // lines reads lines of any length.
@@ -286,11 +286,11 @@ func sha256sumTool(c *call) error {
 		return c.fail(1, "practice host: --check is not supported")
 	}
 	return c.eachInput(f.Args(), func(name string, r io.Reader) error {
-		h := sha256.New()
-		if _, err := io.Copy(h, r); err != nil {
+		sum, err := checksum(r)
+		if err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(c.out, "%x  %s\n", h.Sum(nil), name)
+		_, err = fmt.Fprintf(c.out, "%x  %s\n", sum, name)
 		return err
 	})
 }
