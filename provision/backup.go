@@ -7,6 +7,7 @@ import (
 	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
@@ -33,6 +34,7 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 	if err := r.Do(ctx, save); err != nil {
 		return nil, diagnose(ctx, r.Run, err)
 	}
+	ledger.Note(cluster, o.Log, func(e *ledger.Entry) { e.Saw(saved.ClusterID, saved.Revision, saved.Time) })
 	return saved, nil
 }
 

@@ -3,11 +3,13 @@ package provision
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/removal"
 )
@@ -71,7 +73,18 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		}
 		return r.Changes(), diagnose(ctx, r.Run, err)
 	}
+	if known, _ := ledger.Read(cluster); reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
+		ledger.Note(cluster, o.Log, (*ledger.Entry).End)
+	}
 	return r.Changes(), nil
+}
+
+// hasAll reports whether the inventory has a host for each member. A reset with an inventory of
+// some hosts does not end the cluster.
+func hasAll(cluster *inventory.Cluster, members []ledger.Member) bool {
+	return !slices.ContainsFunc(members, func(m ledger.Member) bool {
+		return !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Name == m.Name })
+	})
 }
 
 // Remove takes one host out of a running cluster: it transfers the leadership, removes the member
@@ -117,5 +130,8 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		}
 		return r.Changes(), diagnose(ctx, r.Run, err)
 	}
+	ledger.Note(cluster, o.Log, func(e *ledger.Entry) {
+		e.Members = slices.DeleteFunc(e.Members, func(m ledger.Member) bool { return m.Name == host })
+	})
 	return r.Changes(), nil
 }

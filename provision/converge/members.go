@@ -84,7 +84,11 @@ func (s *State) Verify(ctx context.Context) error {
 		return err
 	}
 	s.Roster.Views = views
-	return s.On(s.Hosts, func(h *engine.Host) error { return recordIDs(ctx, h, views[h.Name]) })
+	if err := s.On(s.Hosts, func(h *engine.Host) error { return recordIDs(ctx, h, views[h.Name]) }); err != nil {
+		return err
+	}
+	s.remember()
+	return nil
 }
 
 // recordIDs compares the member with what the host remembers, and records its IDs.

@@ -19,6 +19,7 @@ type View struct {
 	DBSize    int64 // bytes
 	RaftTerm  uint64
 	RaftIndex uint64
+	Revision  int64
 	Learner   bool
 	Errors    []string // alarms and the like
 	Members   []*etcdserverpb.Member
@@ -55,7 +56,7 @@ func askStatus(ctx context.Context, client *clientv3.Client) (View, error) {
 	return View{
 		ClusterID: status.Header.ClusterId, MemberID: status.Header.MemberId,
 		Leader: status.Leader, Version: status.Version, DBSize: status.DbSize,
-		RaftTerm: status.RaftTerm, RaftIndex: status.RaftIndex,
+		RaftTerm: status.RaftTerm, RaftIndex: status.RaftIndex, Revision: status.Header.Revision,
 		Learner: status.IsLearner, Errors: plain(status.Errors),
 	}, nil
 }

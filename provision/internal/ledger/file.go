@@ -1,0 +1,106 @@
+package ledger
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
+	"muster/pki"
+	"muster/provision/hint"
+	"muster/provision/inventory"
+)
+
+// format is the form of the file that this version writes and reads.
+const format = 1
+
+type stored struct {
+	Format int `json:"format"`
+	Entry
+}
+
+// errDamaged is wrapped for a file that is not a ledger.
+var errDamaged = errors.New("it is damaged")
+
+// Dir returns the directory of the cluster's backups beside its inventory.
+func Dir(cluster *inventory.Cluster) string {
+	return filepath.Join(cluster.Dir(), cluster.Name+"-backups")
+}
+
+// Path returns the file of the cluster's ledger.
+func Path(cluster *inventory.Cluster) string { return filepath.Join(Dir(cluster), "ledger.json") }
+
+// Read returns what is remembered of a cluster: the zero Entry if nothing is, and with an error.
+func Read(cluster *inventory.Cluster) (Entry, error) {
+	path := Path(cluster)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Entry{}, nil
+	}
+	if err != nil {
+		return Entry{}, fmt.Errorf("read the ledger: %w", err)
+	}
+	var s stored
+	err = json.Unmarshal(text, &s)
+	switch {
+	case s.Format > format:
+		return Entry{}, hint.Add(fmt.Errorf("%s has format %d, but this muster version reads format %d", path, s.Format, format), "use the muster version that wrote it")
+	case err != nil || s.Format != format:
+		return Entry{}, fmt.Errorf("read %s: %w", path, errDamaged)
+	}
+	return s.Entry, nil
+}
+
+// Update changes what is remembered of a cluster. Other processes see all of the change or
+// nothing. A damaged file is replaced; one of a newer format is left as it is.
+func Update(cluster *inventory.Cluster, change func(*Entry)) error {
+	if err := update(cluster, change); err != nil {
+		return fmt.Errorf("update the ledger of cluster %s: %w", cluster.Name, err)
+	}
+	return nil
+}
+
+// Note is Update for a command that has done its work: a failure is only logged.
+func Note(cluster *inventory.Cluster, log *slog.Logger, change func(*Entry)) {
+	if err := Update(cluster, change); err != nil {
+		log.Info("the workstation cannot remember the state of the cluster", "error", err)
+	}
+}
+
+func update(cluster *inventory.Cluster, change func(*Entry)) error {
+	dir := Dir(cluster)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := pki.KeepOutOfGit(dir); err != nil {
+		return err
+	}
+	lock, err := fileutil.LockFile(filepath.Join(dir, ".ledger.lock"), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	entry, err := Read(cluster)
+	if err != nil && !errors.Is(err, errDamaged) {
+		return err
+	}
+	change(&entry)
+	text, err := json.MarshalIndent(stored{format, entry}, "", "  ")
+	if err != nil {
+		return err
+	}
+	part, err := os.OpenFile(filepath.Join(dir, ".ledger.part"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = part.Write(append(text, '\n'))
+	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
+		return err
+	}
+	return os.Rename(part.Name(), Path(cluster))
+}

@@ -1,0 +1,76 @@
+// Package ledger is what the workstation remembers of a cluster. It outlives the hosts, so it can
+// tell that a cluster existed, and which revisions clients may have seen. It may be lost or
+// outdated: a command must work without it.
+package ledger
+
+import (
+	"slices"
+	"time"
+)
+
+// Entry is what is remembered of one cluster. IDs are hexadecimal.
+type Entry struct {
+	// ClusterID is empty if no cluster was seen, or if it was deleted on purpose.
+	ClusterID string `json:"clusterID,omitempty"`
+	// History and Lineage are what a member of that cluster has last reported. Only musterd
+	// can read the lineage.
+	History string `json:"history,omitempty"`
+	Lineage string `json:"lineage,omitempty"`
+	// Reached is the highest revision of that cluster, and Seen is when it last answered.
+	Reached int64     `json:"reached,omitempty"`
+	Seen    time.Time `json:"seen,omitzero"`
+	// Members are those of that cluster when it was last verified.
+	Members []Member `json:"members,omitempty"`
+
+	// Revision is the highest one of this cluster and of all that it has replaced.
+	Revision int64 `json:"revision,omitempty"`
+	// Replaced are the IDs of the clusters that restores have replaced, oldest first.
+	Replaced []string `json:"replaced,omitempty"`
+	// LeftBehind are members of those clusters whose machines were not in the inventory then.
+	LeftBehind []Member `json:"leftBehind,omitempty"`
+}
+
+// Member is a member of a cluster, and where its clients reach it.
+type Member struct {
+	ClusterID string `json:"clusterID"`
+	Name      string `json:"name"`
+	ClientURL string `json:"clientURL"`
+}
+
+// Saw notes that a cluster has answered with a revision.
+func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
+	if e.ClusterID != clusterID {
+		e.End()
+	}
+	e.ClusterID, e.Seen = clusterID, now.UTC().Truncate(time.Second)
+	e.Reached, e.Revision = max(e.Reached, revision), max(e.Revision, revision)
+}
+
+// End notes that the cluster was ended on purpose. Its successor can have the same ID. The
+// highest revision stays: clients may remember it.
+func (e *Entry) End() {
+	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind}
+}
+
+// Replace notes that a restore replaces clusters and leaves members behind.
+func (e *Entry) Replace(clusterIDs []string, left []Member) {
+	e.Replaced, e.LeftBehind = union(e.Replaced, clusterIDs), union(e.LeftBehind, left)
+}
+
+// Verified notes the members of the cluster. An address that one of them uses is no longer that
+// of a member which was left behind.
+func (e *Entry) Verified(members []Member) {
+	e.Members = members
+	e.LeftBehind = slices.DeleteFunc(e.LeftBehind, func(old Member) bool {
+		return slices.ContainsFunc(members, func(m Member) bool { return m.ClientURL == old.ClientURL })
+	})
+}
+
+func union[T comparable](all, more []T) []T {
+	for _, one := range more {
+		if !slices.Contains(all, one) {
+			all = append(all, one)
+		}
+	}
+	return all
+}
