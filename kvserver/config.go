@@ -46,6 +46,9 @@ type Config struct {
 	// different IDs. It must be the same on every initial member and new for each
 	// restore. It may be empty.
 	RestoreID string
+	// RestoreReplaces are the IDs of the clusters that the restored cluster replaces, in
+	// hexadecimal with commas between. Their members stop when they reach one of its members.
+	RestoreReplaces string
 
 	// ClientTLS and PeerTLS apply to one port each; the cipher suites and versions
 	// below apply to both.

@@ -177,7 +177,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		s.rpc = frontedServer{s.front, s.grpc}
 	}
 	web := httpapi.Config{
-		Replica: s.replica, Store: store, Learner: s.learner,
+		Replica: s.replica, Store: store, History: s.replica, Learner: s.learner,
 		Version:  store.Membership().Version,
 		Timeout:  s.config.requestTimeout(),
 		Gatherer: s.metrics.registry, Health: s.metrics.health, Logger: s.config.Logger,

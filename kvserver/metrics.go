@@ -52,6 +52,9 @@ func expiries(ports map[string]*tls.Config) map[string]func() time.Time {
 // registerState adds what is read at each scrape.
 func (s *Server) registerState(clientTLS *tls.Config) {
 	store := s.replica.Machine()
+	s.metrics.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "muster_history_conflicts", Help: "Number of members whose history differs from that of this member.",
+	}, func() float64 { return float64(len(s.replica.Conflicts())) }))
 	metrics.RegisterState(s.metrics.registry, metrics.State{
 		Member:  s.replica.Member(),
 		Leader:  func() uint64 { return s.replica.Status().Leader },

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"muster/kvserver/etcdsnap"
@@ -23,8 +24,9 @@ const restoreCacheBytes = 8 << 20
 // origin is the snapshot that the cluster of this member was or will be restored
 // from.
 type origin struct {
-	digest string
-	file   *etcdsnap.File // nil when the member has its data already
+	digest   string
+	replaces []uint64
+	file     *etcdsnap.File // nil when the member has its data already
 }
 
 // origin returns nil if the cluster is not restored from a snapshot. For a new
@@ -51,6 +53,9 @@ func (c *Config) origin(ctx context.Context) (*origin, error) {
 		return nil, nil
 	}
 	o := &origin{}
+	if o.replaces, err = parseClusterIDs(c.RestoreReplaces); err != nil {
+		return nil, err
+	}
 	switch {
 	case known == nil || !known.Founded:
 		if c.InitialClusterState != stateNew {
@@ -76,13 +81,14 @@ func (c *Config) origin(ctx context.Context) (*origin, error) {
 }
 
 // A member without data also restores the snapshot in this file, even without the
-// flag; the other file contains its --restore-id. Both are in the data directory,
+// flag; the other files contain its --restore-id and --restore-replaces. All are in the data directory,
 // because kubeadm writes the command line of a static pod, and the container cannot
 // see anything outside the data directory. As with the flag, existing data must come
 // from that snapshot.
 const (
 	StagedSnapshot = "restore/snapshot.db"
 	StagedID       = "restore/id"
+	stagedReplaces = "restore/replaces"
 )
 
 // takeStaged uses a staged snapshot, if there is one, as if it was passed by the
@@ -92,12 +98,27 @@ func (c *Config) takeStaged() (staged bool, err error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	id, err := os.ReadFile(filepath.Join(c.DataDir, StagedID))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, fmt.Errorf("read the restore ID: %w", err)
+	c.RestoreSnapshot = path
+	for name, flag := range map[string]*string{StagedID: &c.RestoreID, stagedReplaces: &c.RestoreReplaces} {
+		value, err := os.ReadFile(filepath.Join(c.DataDir, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return false, fmt.Errorf("read the staged restore: %w", err)
+		}
+		*flag = strings.TrimSpace(string(value))
 	}
-	c.RestoreSnapshot, c.RestoreID = path, strings.TrimSpace(string(id))
 	return true, nil
+}
+
+func parseClusterIDs(text string) ([]uint64, error) {
+	var ids []uint64
+	for _, field := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+		id, err := strconv.ParseUint(field, 16, 64)
+		if err != nil {
+			return nil, hint.Add(fmt.Errorf("--restore-replaces: %q is not a cluster ID", field), "write the IDs in hexadecimal, with commas between them")
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 // restored returns the identity of a cluster that is restored from a snapshot.
@@ -115,7 +136,7 @@ func (o *origin) apply(config *replica.Config) {
 		return
 	}
 	config.Cluster = config.Cluster.FromSnapshot(o.digest)
-	config.Restore = &replica.Restore{Snapshot: o.digest, Build: func(ctx context.Context, dir string, options machine.Options) error {
+	config.Restore = &replica.Restore{Snapshot: o.digest, Replaces: o.replaces, Build: func(ctx context.Context, dir string, options machine.Options) error {
 		options.CacheBytes = restoreCacheBytes
 		return o.file.Restore(ctx, dir, options)
 	}}

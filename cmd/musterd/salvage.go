@@ -15,14 +15,16 @@ import (
 
 const salvageCommand = "salvage"
 
-const salvageHelp = `usage: musterd salvage [--etcd PROGRAM] DATA_DIR [FILE]
+const salvageHelp = `usage: musterd salvage [--etcd PROGRAM] [--compare LINEAGE] DATA_DIR [FILE]
 
 salvage saves the data of a member that does not run, with everything in its log, as a
 snapshot. Use it when the cluster has lost its quorum for good. The data directory does not
 change. Without FILE it prints only how complete the data is: the member with the highest
 term, and then the highest index, has every acknowledged write that the others have.
 
-  --etcd PROGRAM  the etcd that has written the data, if it was not musterd
+  --etcd PROGRAM     the etcd that has written the data, if it was not musterd
+  --compare LINEAGE  the "lineage" of another member; "differs" is printed if the two have
+                     different histories, so that each may have writes that the other lacks
 `
 
 func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -30,6 +32,7 @@ func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	flags := flag.NewFlagSet(salvageCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&options.Etcd, "etcd", "", "")
+	flags.StringVar(&options.Compare, "compare", "", "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, salvageHelp)

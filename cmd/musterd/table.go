@@ -116,6 +116,7 @@ func (o *options) clusteringRows() []row {
 		{name: "advertise-client-urls", value: urls{&c.AdvertiseClientURLs}, usage: "Client URLs of this member, as clients reach it."},
 		{name: "restore-snapshot", value: text{&c.RestoreSnapshot}, usage: "Create the cluster from this snapshot file, saved with etcdctl from etcd or musterd. Use the same file on every member."},
 		{name: "restore-id", value: text{&c.RestoreID}, usage: "With --restore-snapshot: any text; it gives the restored cluster a new cluster ID. Use the same text on every member."},
+		{name: "restore-replaces", value: text{&c.RestoreReplaces}, usage: "With --restore-snapshot: IDs of the clusters that the restored cluster replaces, in hexadecimal. Their members stop when they reach this member."},
 		{name: "discovery-token", value: text{&d.Token}, usage: "Token of the new cluster in the discovery service, an etcd cluster that stores the size and the members of new clusters."},
 		{name: "discovery-endpoints", value: words{to: &d.Endpoints, set: true}, usage: "Endpoints of the discovery service."},
 		{name: "discovery-dial-timeout", value: span{&d.DialTimeout}, usage: "Timeout for connecting to the discovery service."},

@@ -39,6 +39,8 @@ type Store interface {
 type Config struct {
 	Replica Replica
 	Store   Store
+	// History answers /history on the metrics port; nil if nothing does.
+	History History
 	// Learner reports whether this member is a learner now.
 	Learner func() bool
 	// Version is the cluster's.
@@ -58,7 +60,7 @@ type Config struct {
 }
 
 // NewClientHandler serves what etcd serves on its client port besides gRPC: the
-// JSON gateway, /version, /debug/vars, and what NewMetricsHandler does.
+// JSON gateway, /version, /debug/vars, health and metrics.
 func NewClientHandler(config Config) http.Handler {
 	mux := newMux(config)
 	mux.HandleFunc("/version", getOnly(func(w http.ResponseWriter, _ *http.Request) { serveVersion(w, config.Version()) }))
@@ -75,9 +77,15 @@ func NewClientHandler(config Config) http.Handler {
 	return config.Admission.Admit(mux)
 }
 
-// NewMetricsHandler serves /health, /livez, /readyz (with sub-paths) and
-// /metrics to whoever asks.
-func NewMetricsHandler(config Config) http.Handler { return newMux(config) }
+// NewMetricsHandler serves /health, /livez, /readyz (with sub-paths), /metrics and /history
+// without authentication.
+func NewMetricsHandler(config Config) http.Handler {
+	mux := newMux(config)
+	if config.History != nil {
+		mux.HandleFunc("/history", getOnly(func(w http.ResponseWriter, r *http.Request) { serveHistory(w, r, config.History) }))
+	}
+	return mux
+}
 
 func newMux(config Config) *http.ServeMux {
 	h := &checks{config}

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/mvcc"
 	"muster/kvserver/v2tree"
@@ -114,10 +115,11 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 		if err := s.entry(e); err != nil {
 			return nil, errors.Join(fmt.Errorf("apply entry %d: %w", e.Index, err), s.w.Discard())
 		}
+		s.state.lineage.Tip.Revision = s.w.View().Head().Current
 	}
 	v2Changes, err := s.finishV2()
 	if err == nil {
-		err = keepPosition(g.store, s.w, s.state.Position)
+		err = errors.Join(keepPosition(g.store, s.w, s.state.Position), s.state.putLineage(s.w.Batch()))
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.w.Discard())
@@ -174,6 +176,7 @@ func (s *step) entry(e Entry) error {
 		return fmt.Errorf("the raft log contains an index at or below %d, which is already applied", s.state.Index)
 	}
 	s.state.Index, s.state.Term = e.Index, e.Term
+	s.state.track(e)
 	if e.Configuration != nil {
 		s.state.ConfigurationIndex, s.state.Configuration = e.Index, append([]byte{}, e.Configuration...)
 		if err := putConfiguration(s.w.Batch(), s.state.Position); err != nil {
@@ -201,6 +204,11 @@ func (s *step) entry(e Entry) error {
 }
 
 func (s *step) request(index uint64, encoded []byte, refused bool) error {
+	if mark, ok := lineage.DecodeMark(encoded); ok {
+		s.state.lineage.Identify(mark)
+		s.state.pastUnsaved = true
+		return nil
+	}
 	r := decodeRequest(encoded)
 	if r == nil {
 		// The same bytes are malformed on every member. Without an ID no client can

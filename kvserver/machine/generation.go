@@ -25,7 +25,7 @@ func openGeneration(path string, opts mvcc.Options) (*generation, *state, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := loadState(store.DB())
+	s, err := loadState(store.DB(), store.Head().Current)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("open the store in %s: %w", path, err), store.Close())
 	}
@@ -139,7 +139,7 @@ func readPosition(dir string, opts mvcc.Options) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	s, err := loadState(store.DB())
+	s, err := loadState(store.DB(), store.Head().Current)
 	if err := errors.Join(err, store.Close()); err != nil {
 		return Position{}, err
 	}

@@ -34,7 +34,7 @@ func (m *Machine) Image() (*Image, error) {
 		return nil, fmt.Errorf("create a read view of the state: %w", err)
 	}
 	i := &Image{g: g, view: view}
-	if i.state, err = loadState(view.Reader()); err != nil {
+	if i.state, err = loadState(view.Reader(), view.Head().Current); err != nil {
 		return nil, errors.Join(fmt.Errorf("create a read view of the state: %w", err), i.Close())
 	}
 	return i, nil

@@ -111,7 +111,7 @@ func TestImage(t *testing.T) {
 // withoutPlace leaves out of a dump what Builder leaves out.
 func withoutPlace(lines []string) []string {
 	return slices.DeleteFunc(lines, func(line string) bool {
-		for _, prefix := range []string{appliedKey, configurationKey, memberPrefix} {
+		for _, prefix := range []string{appliedKey, configurationKey, memberPrefix, pastKey, tipKey} {
 			if strings.HasPrefix(line, `"`+prefix) {
 				return true
 			}

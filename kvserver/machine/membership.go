@@ -3,6 +3,8 @@ package machine
 import (
 	"errors"
 	"fmt"
+
+	"muster/kvserver/internal/lineage"
 )
 
 // Membership is the list of current and removed members.
@@ -58,7 +60,8 @@ func (p Membership) Seed(members []Member, founding Position) error {
 		return errors.Join(fmt.Errorf("seed the member list: %w, of other members", ErrNotNew), w.Discard())
 	}
 	if founding.Index != 0 {
-		if err := errors.Join(putPosition(w.Batch(), founding), putConfiguration(w.Batch(), founding)); err != nil {
+		next.lineage = lineage.Begin(founding.Index, founding.Term, g.store.Head().Current)
+		if err := errors.Join(putPosition(w.Batch(), founding), putConfiguration(w.Batch(), founding), next.putLineage(w.Batch())); err != nil {
 			return errors.Join(fmt.Errorf("seed the member list: %w", err), w.Discard())
 		}
 	}

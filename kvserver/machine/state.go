@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine/auth"
 )
 
@@ -54,9 +55,14 @@ type state struct {
 	alarms    []*pb.AlarmMember // by type, then member id
 	auth      *auth.State
 	downgrade string // version to go back to; empty when there is none
+	lineage   lineage.Tracker
+	// pastUnsaved reports that the store lacks the present lineage.Past.
+	pastUnsaved bool
+	replaces    []uint64 // cluster IDs
 }
 
-func loadState(r pebble.Reader) (*state, error) {
+// loadState reads the state of a store that is at a revision.
+func loadState(r pebble.Reader, revision int64) (*state, error) {
 	s := &state{}
 	applied, err := get(r, appliedKey)
 	if err != nil {
@@ -109,6 +115,9 @@ func loadState(r pebble.Reader) (*state, error) {
 		return nil
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := s.loadLineage(r, revision); err != nil {
 		return nil, err
 	}
 	if s.downgrade, err = loadDowngrade(r); err != nil {

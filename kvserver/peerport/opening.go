@@ -5,24 +5,32 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 )
 
 const (
-	accepted      = "ok"
-	refusedPrefix = "refused: "
-	removedAnswer = "removed"
+	accepted       = "ok"
+	refusedPrefix  = "refused: "
+	removedAnswer  = "removed"
+	replacedAnswer = "replaced"
 )
 
 // opening is the first line of a connection:
-// "protocol cluster from to\n", ids in hexadecimal.
+// "protocol cluster from to\n", ids in hexadecimal; see also introducesWord.
 type opening struct {
 	protocol          Protocol
 	cluster, from, to uint64
+	introduces        bool
 }
 
 func (o opening) String() string {
-	return fmt.Sprintf("%s %016x %016x %016x\n", o.protocol, o.cluster, o.from, o.to)
+	line := fmt.Sprintf("%s %016x %016x %016x", o.protocol, o.cluster, o.from, o.to)
+	if o.introduces {
+		line += " " + introducesWord
+	}
+	return line + "\n"
 }
 
 func parseOpening(text string) (opening, error) {
@@ -31,7 +39,7 @@ func parseOpening(text string) (opening, error) {
 	if _, err := fmt.Sscanf(text, "%s %x %x %x", &protocol, &o.cluster, &o.from, &o.to); err != nil {
 		return o, errors.New("this is a muster peer port, but the connection does not use the muster protocol")
 	}
-	o.protocol = Protocol(protocol)
+	o.protocol, o.introduces = Protocol(protocol), slices.Contains(strings.Fields(text), introducesWord)
 	return o, nil
 }
 

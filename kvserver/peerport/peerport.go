@@ -68,6 +68,9 @@ var ErrRefused = errors.New("peer refused the connection")
 // dialing member was removed from the cluster.
 var ErrRemoved = errors.New("the member has been permanently removed from the cluster")
 
+// ErrReplaced is returned to the dialing side when its cluster was replaced by a restore.
+var ErrReplaced = errors.New("the cluster of this member has been replaced by a restore or a recovery")
+
 // Config describes one member's peer port.
 type Config struct {
 	// Cluster and Member are this member's ids.
@@ -89,6 +92,12 @@ type Config struct {
 	// OnRemoved is called when another member reports that this one was removed.
 	Removed   func(member uint64) bool
 	OnRemoved func()
+	// Replaces reports whether this cluster has replaced another one; nil means none.
+	// OnReplaced is called when the member at an address reports that about this cluster.
+	Replaces   func(cluster uint64) bool
+	OnReplaced func(address string)
+	// Acquaintance, unless nil, compares the data of the two members of a connection.
+	Acquaintance Acquaintance
 	// Admit checks a connection by its protocol and its sender. Nil accepts all.
 	Admit func(protocol Protocol, member uint64) error
 	// OnEnd, unless nil, is called when the last connection that another member had
@@ -196,11 +205,14 @@ func (p *Port) Expel(member uint64) {
 }
 
 // Dial connects to the member with the given id at address. The
-// error can be ErrRefused or ErrRemoved.
+// error can be ErrRefused, ErrRemoved or ErrReplaced.
 func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, member uint64) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.config.OpenTimeout)
 	defer cancel()
-	conn, err := dial(ctx, p.config.ClientTLS, address, opening{protocol, p.config.Cluster, p.config.Member, member})
+	conn, err := dial(ctx, p.config.ClientTLS, address, opening{protocol: protocol, cluster: p.config.Cluster, from: p.config.Member, to: member}, p.config.Acquaintance)
+	if errors.Is(err, ErrReplaced) && p.config.OnReplaced != nil {
+		p.config.OnReplaced(address)
+	}
 	if errors.Is(err, ErrRemoved) && p.config.OnRemoved != nil {
 		p.config.OnRemoved()
 	}
@@ -215,10 +227,10 @@ func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, memb
 func Knock(ctx context.Context, clientTLS *tls.Config, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	return dial(ctx, clientTLS, address, opening{protocol: Join})
+	return dial(ctx, clientTLS, address, opening{protocol: Join}, nil)
 }
 
-func dial(ctx context.Context, clientTLS *tls.Config, address string, line opening) (net.Conn, error) {
+func dial(ctx context.Context, clientTLS *tls.Config, address string, line opening, self Acquaintance) (net.Conn, error) {
 	conn, err := connect(ctx, address, (&net.Dialer{}).DialContext)
 	if err != nil {
 		return nil, err
@@ -232,7 +244,7 @@ func dial(ctx context.Context, clientTLS *tls.Config, address string, line openi
 		}
 		conn = tls.Client(conn, config)
 	}
-	if err := introduce(ctx, conn, line); err != nil {
+	if err := sendOpening(ctx, conn, line, self); err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("open %s to %s: %w", line.protocol, address, err)
 	}
@@ -249,7 +261,9 @@ func serverName(address string) (string, error) {
 	return host, err
 }
 
-func introduce(ctx context.Context, conn net.Conn, line opening) (err error) {
+// sendOpening also handles the answer.
+func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaintance) (err error) {
+	line.introduces = self != nil
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := conn.SetDeadline(deadline); err != nil {
 			return err
@@ -269,10 +283,17 @@ func introduce(ctx context.Context, conn net.Conn, line opening) (err error) {
 	if err != nil {
 		return err
 	}
-	if answer == removedAnswer {
+	length, introduced := strings.CutPrefix(answer, accepted+" ")
+	switch {
+	case answer == removedAnswer:
 		return ErrRemoved
-	}
-	if answer != accepted {
+	case answer == replacedAnswer:
+		return ErrReplaced
+	case introduced && self != nil:
+		if err := reciprocate(conn, length, line, self); err != nil {
+			return err
+		}
+	case answer != accepted:
 		return fmt.Errorf("%w: %s", ErrRefused, strings.TrimPrefix(answer, refusedPrefix))
 	}
 	return conn.SetDeadline(time.Time{})
@@ -392,7 +413,14 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 	case p.isRemoved(line):
 		_, _ = conn.Write([]byte(removedAnswer + "\n"))
 		return nil, line, fmt.Errorf("member %x was removed from the cluster", line.from)
-	case unauthorized != nil: // whoever asks has a certificate of ours and may know
+	case line.protocol != Join && line.cluster != p.config.Cluster && p.config.Replaces != nil && p.config.Replaces(line.cluster):
+		answer := replacedAnswer
+		if !line.introduces { // an earlier release stops only for this answer
+			answer = removedAnswer
+		}
+		_, _ = conn.Write([]byte(answer + "\n"))
+		return nil, line, hint.Add(fmt.Errorf("member %x belongs to cluster %x, which this cluster has replaced", line.from, line.cluster), "turn its machine off")
+	case unauthorized != nil: // the client has a certificate of the CA, so it may learn the reason
 		err = unauthorized
 	default:
 		if err = p.judge(line, negotiated); err == nil && p.config.Admit != nil {
@@ -403,7 +431,7 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		_, _ = conn.Write([]byte(refusedPrefix + hint.Line(err) + "\n"))
 		return nil, line, err
 	}
-	if _, err := conn.Write([]byte(accepted + "\n")); err != nil {
+	if err := accept(conn, line, p.config.Acquaintance); err != nil {
 		return nil, line, err
 	}
 	return p.counted(conn, line.from), line, conn.SetDeadline(time.Time{})

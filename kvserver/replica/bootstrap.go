@@ -54,6 +54,9 @@ func identify(config Config) (Identity, error) {
 		if err == nil && known.Removed {
 			err = removedError(config.Dir, known.Member)
 		}
+		if err == nil && !config.ForceNewCluster {
+			err = known.checkCurrent(config.Dir)
+		}
 		if err == nil {
 			err = keepEtcdOut(config.disk, config.Dir)
 		}
@@ -202,6 +205,11 @@ func (b *bootstrapper) restore() error {
 	}
 	if err := b.machine.Install(dir); err != nil {
 		return fmt.Errorf("restore a snapshot: %w", err)
+	}
+	if replaces := b.config.Restore.Replaces; len(replaces) > 0 {
+		if err := b.machine.SetReplaces(replaces); err != nil {
+			return fmt.Errorf("restore a snapshot: %w", err)
+		}
 	}
 	b.logger.Info("snapshot restored", "origin", b.config.Restore.Snapshot, "revision", b.machine.Revision())
 	return nil

@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
 
+	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 )
 
@@ -41,4 +43,31 @@ func ApplyLog(m *machine.Machine, logs []*raft.Log) error {
 		return fmt.Errorf("apply the raft log up to index %d: %w", logs[len(logs)-1].Index, err)
 	}
 	return nil
+}
+
+// replayed is how many entries are applied at once.
+const replayed = 64
+
+// replay applies the log up to an index. snapshot is the index of the last snapshot.
+func replay(ctx context.Context, log *durableLog, m *machine.Machine, snapshot, last uint64) error {
+	applied, _ := m.Applied()
+	for next := applied + 1; next <= last && ctx.Err() == nil; {
+		logs := make([]*raft.Log, min(replayed, last-next+1))
+		for i := range logs {
+			logs[i] = &raft.Log{}
+			err := log.GetLog(next, logs[i])
+			if errors.Is(err, raft.ErrLogNotFound) && next <= snapshot { // one of raft's own, before the snapshot
+				logs[i].Index, logs[i].Type = next, raft.LogNoop
+				err = nil
+			}
+			if err != nil {
+				return hint.Add(fmt.Errorf("cannot read the raft log: %w", err), "remove this member from the cluster, move its data directory away and add it again")
+			}
+			next++
+		}
+		if err := ApplyLog(m, logs); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -132,7 +133,7 @@ func newRaft(config *raft.Config, machineAdapter raft.FSM, log *durableLog, snap
 }
 
 // followLeadership updates the known leader until the instance is replaced or the
-// member stops. A new leader appends an empty batch to the log: raft's own first
+// member stops. A new leader appends a batch with its mark to the log: raft's own first
 // entry never reaches the state machine, and a read index is valid only once an
 // entry of the leader's term is applied. The batch is appended again if it fails,
 // for example during a failed leadership transfer.
@@ -140,9 +141,10 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 	ticker := time.NewTicker(e.config.ElectionTimeout / 4)
 	defer ticker.Stop()
 	var appended time.Time
-	appendEmpty := func() {
+	appendMark := func() {
 		appended = time.Now()
-		instance.Apply(machine.EncodeBatch(e.Member(), nil), e.config.ElectionTimeout)
+		mark := e.machine.Lineage().NewMark(rand.Uint64(), rand.Uint64()) //nolint:gosec // seeded by the system, and no secret
+		instance.Apply(machine.EncodeBatch(e.Member(), [][]byte{mark.Encode()}), e.config.ElectionTimeout)
 	}
 	for {
 		_, id := instance.LeaderWithID()
@@ -157,13 +159,13 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 		select {
 		case <-observations:
 		case <-ticker.C: // an observation may be dropped
-			if leader == e.Member() && e.leadership.led() != instance.CurrentTerm() && time.Since(appended) > e.config.ElectionTimeout {
-				appendEmpty()
+			if leader == e.Member() && time.Since(appended) > e.config.ElectionTimeout && !e.marked(instance.CurrentTerm()) {
+				appendMark()
 			}
 		case gained := <-instance.LeaderCh():
 			if gained {
 				e.logger.Info("this member is now the leader", "member", e.identity.Member, "term", instance.CurrentTerm())
-				appendEmpty()
+				appendMark()
 			}
 		case <-e.ctx.Done():
 			return
@@ -172,6 +174,12 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 			return
 		}
 	}
+}
+
+// marked reports whether the mark of a term has been applied.
+func (e *engine) marked(term uint64) bool {
+	tip := e.machine.Lineage().Tip()
+	return e.leadership.led() == term && tip.Number == term && tip.ID != 0
 }
 
 func (e *engine) askForReplacement() {

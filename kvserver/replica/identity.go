@@ -53,6 +53,10 @@ type Identity struct {
 	Joined bool `json:"joined,omitempty"`
 	// Removed is set when the member knows that it was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
+	// Replaced is set when the member knows that a restore has replaced its cluster.
+	Replaced bool `json:"replaced,omitempty"`
+	// Diverged is set when the member knows that its history differs from that of the cluster.
+	Diverged *Divergence `json:"diverged,omitempty"`
 	// Founded is set once the member has data: the initial state of the cluster or,
 	// if it joined, the first snapshot from the leader.
 	Founded bool `json:"founded"`
@@ -104,6 +108,17 @@ func (i Identity) Check(dir, name, token string) error {
 	}
 	if i.Token != token {
 		return hint.Add(fmt.Errorf("%w: %s was created with --initial-cluster-token %q, but the flag is now %q", ErrForeignData, dir, i.Token, token), "pass --initial-cluster-token %q: the token of a cluster cannot change", i.Token)
+	}
+	return nil
+}
+
+// checkCurrent refuses a member that has stopped because the cluster has other data.
+func (i Identity) checkCurrent(dir string) error {
+	switch {
+	case i.Replaced:
+		return replacedError(dir)
+	case i.Diverged != nil:
+		return i.Diverged.error(dir)
 	}
 	return nil
 }

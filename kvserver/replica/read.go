@@ -217,7 +217,8 @@ func (r *reader) askLeader(ctx context.Context, leader, commit uint64) (uint64, 
 	if err != nil {
 		return 0, fmt.Errorf("%w: ask leader %x: %w", errNotLeader, leader, err)
 	}
-	if response.GetNotLeader() {
+	// A leader that knows fewer committed entries than this member was set back.
+	if response.GetNotLeader() || response.GetIndex() < commit {
 		return 0, errNotLeader
 	}
 	return response.GetIndex(), nil

@@ -86,19 +86,24 @@ func TestEntriesAfterASnapshotMayArriveAgain(t *testing.T) {
 	if first, err := m.log.FirstIndex(); err != nil || first != index+1 {
 		t.Fatalf("the log begins at %d (%v), and the snapshot ends at %d", first, err, index)
 	}
-	for name, test := range map[string]struct {
+	sent, err := leader.Committed(index, maxAppendBytes)
+	if err != nil || len(sent) < 2 {
+		t.Fatalf("the leader has %d entries after the snapshot: %v", len(sent), err)
+	}
+	for _, test := range []struct {
+		name    string
 		entries []*raft.Log
 		want    bool
 	}{
-		"one entry":                   {commands(term, index+1, index+1), true},
-		"two entries":                 {commands(term, index+1, index+2), true},
-		"entries of a different term": {commands(term+1, index+1, index+2), false},
+		{"one entry", sent[:1], true},
+		{"two entries", sent[:2], true},
+		{"entries of a different term", commands(term+1, index+1, index+2), false}, // last: the member stops
 	} {
 		request := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index, PrevLogTerm: indexTerm, Entries: test.entries}
 		var response raft.AppendEntriesResponse
 		id, address := m.target()
-		if err := leader.transport.AppendEntries(id, address, request, &response); err != nil || response.Success != test.want {
-			t.Errorf("%s: accepted is %v (%v), want %v", name, response.Success, err, test.want)
+		if err := leader.transport.AppendEntries(id, address, request, &response); (err == nil) != test.want || response.Success != test.want {
+			t.Errorf("%s: accepted is %v (%v), want %v", test.name, response.Success, err, test.want)
 		}
 	}
 }

@@ -40,6 +40,21 @@ func removedError(dir string, member ID) error {
 	return hint.Add(fmt.Errorf("%w: member %s cannot start again with the data in %s", peerport.ErrRemoved, member, dir), "to use this machine in the cluster, delete that directory, add a new member with `etcdctl member add`, and start it with --initial-cluster-state existing")
 }
 
+func replacedError(dir string) error {
+	return hint.Add(fmt.Errorf("%w, so it cannot serve the data in %s", peerport.ErrReplaced, dir), "turn this machine off, or enter it in the inventory and run muster status")
+}
+
+func (g *guard) replaces(cluster uint64) bool { return slices.Contains(g.machine.Replaces(), cluster) }
+
+// retire stops this member at once, because clients must not reach a second cluster.
+func (g *guard) retire(toldBy string) {
+	g.removal.Do(func() {
+		g.logger.Error("another cluster has replaced this one", "reported-by", toldBy)
+		g.updateIdentity(func(i *Identity) { i.Replaced = true })
+		g.fail(replacedError(g.config.Dir))
+	})
+}
+
 // membersChanged disconnects members that were removed, and stops this member if it
 // is one of them.
 func (g *guard) membersChanged() {

@@ -20,6 +20,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
 	"muster/kvserver/metrics"
@@ -117,6 +118,9 @@ type Config struct {
 type Restore struct {
 	// Snapshot identifies the state; not empty.
 	Snapshot string
+	// Replaces are the IDs of the clusters that the new one replaces. Their members stop when
+	// they reach one of its members.
+	Replaces []uint64
 	// Build creates the state in dir, which does not exist, for machine.Install. It
 	// is called when the member is created, and possibly again after a crash. The
 	// options are those of the new store.
@@ -132,6 +136,7 @@ type Replica struct {
 	server, joining *grpc.Server
 	guard           *guard
 	check           *dataLossCheck
+	history         *historyCheck
 	reader          *reader
 	commitNotifier  *commitNotifier
 	commitReceiver  *commitReceiver
@@ -290,6 +295,13 @@ func (r *Replica) stopServers() {
 		}
 	}
 }
+
+// Lineage identifies the entries that this member has applied.
+func (r *Replica) Lineage() lineage.Lineage { return r.machine.Lineage() }
+
+// Conflicts returns the members whose history differed from that of this member when the two
+// last connected.
+func (r *Replica) Conflicts() []uint64 { return r.history.differing() }
 
 // LogEntries is how many entries of the raft log are kept.
 func (r *Replica) LogEntries() uint64 { return r.log.length() }

@@ -54,6 +54,7 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 		ready:  make(chan struct{}),
 	}
 	r.space = &space{Replica: r}
+	r.history = &historyCheck{engine: r.engine, conflicts: map[uint64]bool{}}
 	guard.servers = func() ([]raft.Server, error) { return serversOf(r.currentRaft()) }
 	opened := make(chan error, 1)
 	go func() { opened <- r.open() }()
@@ -141,10 +142,14 @@ func (r *Replica) open() error {
 	if err := r.snapshots.finish(); err != nil && !errors.Is(err, errDiscarded) {
 		return err
 	}
+	if err := (historyKeeper{r.local}).catchUp(); err != nil {
+		return err
+	}
 	r.check = newDataLossCheck(r.local)
 	if r.port, err = peerport.Listen(r.config.PeerListen, peerport.Config{
 		Cluster: uint64(r.identity.Cluster), Member: r.Member(),
 		ServerTLS: r.config.ServerTLS, ClientTLS: r.config.ClientTLS, CheckAddress: r.config.CheckAddress,
+		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history,
 		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.connectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
 	}); err != nil {
 		return err
@@ -153,6 +158,7 @@ func (r *Replica) open() error {
 	r.transport.stopped, r.transport.current = r.ctx.Done(), r.isCurrent
 	r.transport.detector, r.transport.view = r.detector, r.view
 	r.transport.adapt = redundant{r.log, r.snapshots, r.transport.closed}.adapt
+	r.transport.screen = r.history.screen
 	r.transport.election, r.transport.patience = r.config.ElectionTimeout, r.config.ElectionTimeout/8
 	r.peers = newPeers(r.port)
 	if r.guard.isRemoved(r.Member()) {
@@ -170,11 +176,30 @@ func (r *Replica) open() error {
 		if err := (&forcer{r.local}).force(); err != nil {
 			return err
 		}
+		if identity.checkCurrent(r.config.Dir) != nil {
+			r.updateIdentity(func(i *Identity) { i.Replaced, i.Diverged = false, nil })
+		}
+	} else if identity.Founded {
+		// Before raft starts: members that a restore has left behind must not elect a leader.
+		r.history.greetAll(r.ctx, min(firstGreeting, r.config.ElectionTimeout/2))
+		if r.ctx.Err() != nil {
+			return r.stopCause()
+		}
 	}
 	applied, _ := r.machine.Applied()
 	r.progress.advance(applied)
 	r.wire()
 	return r.startRaft()
+}
+
+// stopCause returns why the start has ended, unless awaitOpen has the cause already.
+func (r *Replica) stopCause() error {
+	select {
+	case err := <-r.failed:
+		return err
+	default:
+		return ErrStopped
+	}
 }
 
 // wire connects the parts that work in the background.
@@ -226,6 +251,7 @@ func (r *Replica) launch() {
 	for _, task := range []func(context.Context){
 		r.proposer.run, r.reader.run, r.commitReceiver.run, r.members.promoteVoters, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
 		upkeep.keepSnapshots, upkeep.removeHistory, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
+		r.history.run, historyKeeper{r.local}.run,
 	} {
 		r.do(task)
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
 )
 
@@ -26,6 +28,9 @@ type Extent struct {
 	// leader wrote it. It need not be committed.
 	Index, Term uint64
 	Time        time.Time
+	// Lineage identifies the entries that the member is known to have applied; it is empty for
+	// the data of an earlier release.
+	Lineage lineage.Lineage
 	// Voters is the number of voting members, and Votes reports whether this is one.
 	Voters int
 	Votes  bool
@@ -87,7 +92,7 @@ func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopp
 	if identity == nil || !identity.Founded {
 		return nil, fmt.Errorf("%s contains no data of a member", dir)
 	}
-	s := &Stopped{Extent: Extent{Identity: *identity}, dir: copied}
+	s := &Stopped{Extent: Extent{Identity: *identity, Lineage: readHistory(vfs.Default, dir)}, dir: copied}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Close())
@@ -132,30 +137,11 @@ func (s *Stopped) measure() error {
 	return nil
 }
 
-// replayed is how many entries are applied at once.
-const replayed = 64
-
 // Replay applies every entry of the raft log, also those that the member does not know to
 // be committed: an acknowledged write may exist nowhere else.
 func (s *Stopped) Replay() (*machine.Machine, error) {
-	applied, _ := s.machine.Applied()
-	for next := applied + 1; next <= s.Index; {
-		logs := make([]*raft.Log, min(replayed, s.Index-next+1))
-		for i := range logs {
-			logs[i] = &raft.Log{}
-			err := s.log.GetLog(next, logs[i])
-			if errors.Is(err, raft.ErrLogNotFound) && next <= s.snapshots.index() { // one of raft's own, before the snapshot
-				logs[i].Index, logs[i].Type = next, raft.LogNoop
-				err = nil
-			}
-			if err != nil {
-				return nil, fmt.Errorf("read the raft log: %w", err)
-			}
-			next++
-		}
-		if err := ApplyLog(s.machine, logs); err != nil {
-			return nil, err
-		}
+	if err := replay(context.Background(), s.log, s.machine, s.snapshots.index(), s.Index); err != nil {
+		return nil, err
 	}
 	return s.machine, nil
 }

@@ -40,6 +40,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 //     synced here, too; see lateSync.
 //   - This member can send messages to its own raft; see commitReceiver.
 //   - A snapshot or entries that arrive late or twice do no harm; see redundant.
+//   - A leader cannot overwrite applied entries; see historyCheck.
 //   - A leader's heartbeat is answered here when raft cannot answer it because it
 //     waits for the disk. The leader only wants to know whether this member runs and
 //     follows it. raft's state is read and not changed.
@@ -62,6 +63,8 @@ type transport struct {
 	election, patience time.Duration
 	// onCommitSent, unless nil, is called when a commit index was sent to a member.
 	onCommitSent func(member, index uint64)
+	// screen returns an error for a message that raft must not get.
+	screen func(command any) error
 	// adapt returns what raft gets for a message of another member.
 	adapt     func(raft.RPC) raft.RPC
 	incoming  chan raft.RPC
@@ -107,6 +110,7 @@ func newTransport(port *peerport.Port, self uint64, counts *metrics.Replica, log
 		current:  func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
 		detector: newFailureDetector(),
 		view:     func() (uint64, uint64) { return 0, 0 },
+		screen:   func(any) error { return nil },
 		adapt:    func(rpc raft.RPC) raft.RPC { return rpc },
 		patience: time.Second,
 		incoming: make(chan raft.RPC),
@@ -123,6 +127,10 @@ func (t *transport) receive() {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if _, isAppend := rpc.Command.(*raft.AppendEntriesRequest); isAppend {
 				t.metrics.Appends.Received.Add(1)
+			}
+			if err := t.screen(rpc.Command); err != nil {
+				rpc.Respond(nil, err)
+				continue
 			}
 			term, _ := t.view()
 			t.detector.observe(rpc.Command, term)
@@ -306,6 +314,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err != nil {
 		return err
 	}
+	t.CloseStreams() // on a new connection the members compare their histories first
 	done := t.metrics.Peers.SendingSnapshot(member)
 	err = t.NetworkTransport.InstallSnapshot(id, route(id, target), args, resp, data)
 	done(err)

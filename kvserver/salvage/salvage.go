@@ -14,6 +14,8 @@ import (
 
 	"muster/kvserver/disk"
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/hint"
+	"muster/kvserver/internal/lineage"
 	"muster/kvserver/replica"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -34,6 +36,16 @@ type State struct {
 	// reports whether this member is one of them.
 	Voters int  `json:"voters,omitempty"`
 	Votes  bool `json:"votes,omitempty"`
+	// History is the ID of the data in hexadecimal, Lineage identifies the entries that are known
+	// to be applied, and Revision is the one after them. Earlier releases and etcd have none.
+	History  string `json:"history,omitempty"`
+	Lineage  string `json:"lineage,omitempty"`
+	Revision int64  `json:"revision,omitempty"`
+	// Differs reports that the data and Options.Compare belong to different histories. Term and
+	// index do not say then which is more complete. CommonRevision is the last revision that both
+	// have; 0 if it is unknown.
+	Differs        bool  `json:"differs,omitempty"`
+	CommonRevision int64 `json:"commonRevision,omitempty"`
 }
 
 // Options say where the data is.
@@ -43,8 +55,10 @@ type Options struct {
 	// File receives the snapshot. If it is empty, the data is only inspected.
 	File string
 	// Etcd is the etcd program that has written the data. It is needed only for its data.
-	Etcd   string
-	Logger *slog.Logger
+	Etcd string
+	// Compare is the State.Lineage of another member; it may be empty.
+	Compare string
+	Logger  *slog.Logger
 }
 
 // workSuffix is behind the data directory in the name of the directory for copies.
@@ -61,13 +75,19 @@ func Run(ctx context.Context, o Options) (*State, error) {
 }
 
 func (o Options) musterd(ctx context.Context) (_ *State, err error) {
+	var other lineage.Lineage
+	if o.Compare != "" {
+		if err := other.UnmarshalText([]byte(o.Compare)); err != nil {
+			return nil, hint.Add(fmt.Errorf("--compare: %w", err), "pass the lineage that salvage has printed for another member")
+		}
+	}
 	work := o.Dir + workSuffix
 	if o.File == "" {
 		extent, err := replica.Inspect(o.Dir, work, o.Logger)
 		if err != nil {
 			return nil, err
 		}
-		return stateOf(*extent), nil
+		return stateOf(*extent, other), nil
 	}
 	stopped, err := replica.OpenStopped(o.Dir, work, o.Logger)
 	if err != nil {
@@ -88,13 +108,21 @@ func (o Options) musterd(ctx context.Context) (_ *State, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, database.Close()) }()
-	return stateOf(stopped.Extent), save(o.File, database.WriteSnapshot)
+	return stateOf(stopped.Extent, other), save(o.File, database.WriteSnapshot)
 }
 
-func stateOf(e replica.Extent) *State {
+func stateOf(e replica.Extent, other lineage.Lineage) *State {
 	state := &State{
 		Server: "musterd", Cluster: e.Identity.Cluster.String(), Member: e.Identity.Member.String(),
 		Term: e.Term, Index: e.Index, Voters: e.Voters, Votes: e.Votes,
+	}
+	if len(e.Lineage.Terms) > 0 {
+		text, _ := e.Lineage.MarshalText() // it never fails
+		fork, differ := lineage.Compare(e.Lineage, other)
+		state.Lineage, state.Revision, state.Differs, state.CommonRevision = string(text), e.Lineage.Tip().Revision, differ, fork.Revision
+	}
+	if e.Lineage.ID != 0 {
+		state.History = replica.ID(e.Lineage.ID).String()
 	}
 	if !e.Time.IsZero() {
 		state.Time = &e.Time

@@ -36,7 +36,7 @@ func FieldOfFlag(flag string) string {
 		return "pki"
 	case "backup-to", "backup-endpoint", "backup-credentials", "backup-every", "backup-keep", "backup-recipient":
 		return "backup"
-	case "config-file", "version", "force-new-cluster", "restore-snapshot", "restore-id",
+	case "config-file", "version", "force-new-cluster", "restore-snapshot", "restore-id", "restore-replaces",
 		"discovery", "discovery-srv", "discovery-token", "discovery-endpoints":
 		return "muster"
 	}

@@ -53,7 +53,7 @@ func table() map[string]func(value string) (hint string) {
 		accepts func(string) string
 		names   string
 	}{
-		{anything, `name data-dir wal-dir restore-snapshot restore-id backup-to backup-endpoint backup-credentials backup-recipient initial-cluster initial-cluster-token config-file
+		{anything, `name data-dir wal-dir restore-snapshot restore-id restore-replaces backup-to backup-endpoint backup-credentials backup-recipient initial-cluster initial-cluster-token config-file
 			discovery-token discovery-endpoints discovery-cert discovery-key discovery-cacert discovery-user discovery-password discovery-srv discovery-srv-name discovery-proxy
 			auto-compaction-retention auth-token cipher-suites cors host-whitelist
 			cert-file key-file client-cert-file client-key-file client-crl-file client-cert-allowed-hostname trusted-ca-file

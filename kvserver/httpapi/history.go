@@ -1,0 +1,51 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"strconv"
+
+	"muster/kvserver/internal/lineage"
+)
+
+// History identifies the data of this member.
+type History interface {
+	Lineage() lineage.Lineage
+	// Conflicts returns the members whose history differs from that of this member.
+	Conflicts() []uint64
+}
+
+// historyAnswer is the body of /history. IDs are hexadecimal.
+type historyAnswer struct {
+	History   string          `json:"history,omitempty"`
+	Lineage   lineage.Lineage `json:"lineage"`
+	Revision  int64           `json:"revision"`
+	Conflicts []string        `json:"conflicts"`
+	// These compare the member with the lineage in the parameter "compare". Behind reports that
+	// the member has not applied all entries of that lineage.
+	Differs        bool  `json:"differs,omitempty"`
+	CommonRevision int64 `json:"commonRevision,omitempty"`
+	Behind         bool  `json:"behind,omitempty"`
+}
+
+func serveHistory(w http.ResponseWriter, r *http.Request, of History) {
+	own := of.Lineage()
+	answer := historyAnswer{Lineage: own, Revision: own.Tip().Revision, Conflicts: []string{}}
+	if own.ID != 0 {
+		answer.History = strconv.FormatUint(own.ID, 16)
+	}
+	for _, member := range of.Conflicts() {
+		answer.Conflicts = append(answer.Conflicts, strconv.FormatUint(member, 16))
+	}
+	if text := r.URL.Query().Get("compare"); text != "" {
+		var other lineage.Lineage
+		if err := other.UnmarshalText([]byte(text)); err != nil {
+			http.Error(w, "compare: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		fork, differ := lineage.Compare(own, other)
+		answer.Differs, answer.CommonRevision, answer.Behind = differ, fork.Revision, own.Tip().Last < other.Tip().Last
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(answer) // the client has left
+}
