@@ -16,6 +16,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/datadir"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -182,8 +183,9 @@ func damageIn(d *Diagnosis) string {
 
 // movedTodayScript prints the copies of the data directory $1 that were moved aside within a day.
 const movedTodayScript = `now=$(date +%s)
-for dir in "$1".replaced-*; do
-	if [ -d "$dir" ] && [ $((now - $(stat -c %Z "$dir"))) -lt 86400 ]; then
+list_aside "$1" | while read -r dir; do
+	case ${dir##*/} in *` + datadir.ReplacedMark + `*) ;; *) continue ;; esac
+	if [ $((now - $(stat -c %Z "$dir"))) -lt 86400 ]; then
 		printf '%s\n' "$dir"
 	fi
 done`
@@ -191,7 +193,7 @@ done`
 // notReplacedToday returns an error if the host had another member within the last day. The disk
 // itself is damaged then, and each replacement would keep a copy of the data.
 func notReplacedToday(ctx context.Context, h *engine.Host) error {
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for data that was moved aside", Script: movedTodayScript, Args: []string{path.Clean(h.Want.Member.DataDir)}})
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for data that was moved aside", Functions: datadir.LookFunctions, Script: movedTodayScript, Args: []string{path.Clean(h.Want.Member.DataDir)}})
 	if err != nil {
 		return err
 	}

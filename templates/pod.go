@@ -19,6 +19,8 @@ type EtcdPod struct {
 	DataDir             string // absolute path on the host, and in the container
 	CertificatesDir     string // likewise
 	Args                []Argument
+	// Guard is as in MusterdUnit. It is a volume, which kubeadm's manifest does not have.
+	Guard string
 }
 
 // Render returns the text of the manifest.

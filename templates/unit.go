@@ -20,6 +20,9 @@ type MusterdUnit struct {
 	Args        []Argument
 	// Writes are further directories that the server writes to. They need not exist.
 	Writes []string
+	// Guard is the path of a symbolic link. The server does not start while that exists and leads
+	// nowhere. Empty for none.
+	Guard string
 }
 
 // Argument is one flag of the server.

@@ -31,7 +31,7 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 	if o.Etcd == "" {
 		return nil, hint.Add(errors.New("only etcd can apply its own log"), "name the program that has written the data with --etcd")
 	}
-	work := o.Dir + workSuffix
+	work := o.workDir()
 	if err := os.RemoveAll(work); err != nil {
 		return nil, err
 	}

@@ -61,11 +61,8 @@ type Options struct {
 	Logger  *slog.Logger
 }
 
-// workSuffix is behind the data directory in the name of the directory for copies.
-const workSuffix = ".salvage"
-
 // Run returns the state of the data, and saves a snapshot with everything that is in it. It
-// works on a copy beside the data directory, which does not change.
+// works on a copy; the data does not change.
 func Run(ctx context.Context, o Options) (*State, error) {
 	o.Dir = filepath.Clean(o.Dir)
 	if etcdsnap.IsMember(filepath.Join(o.Dir, "member")) {
@@ -81,7 +78,7 @@ func (o Options) musterd(ctx context.Context) (_ *State, err error) {
 			return nil, hint.Add(fmt.Errorf("--compare: %w", err), "pass the lineage that salvage has printed for another member")
 		}
 	}
-	work := o.Dir + workSuffix
+	work := o.workDir()
 	if o.File == "" {
 		extent, err := replica.Inspect(o.Dir, work, o.Logger)
 		if err != nil {

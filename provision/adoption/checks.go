@@ -95,7 +95,7 @@ func (a *Adoption) checkData(e *preflight.Exam) error {
 	}
 	if !a.inPlace(e.Host) {
 		if old == nil || old.DataDir() != dir {
-			_ = preflight.OwnData(e)
+			_, _ = preflight.Mounted(e), preflight.OwnData(e)
 		}
 		need := restore.Room(a.Roster.Views[e.Name].DBSize)
 		if free, known := e.Facts.Free["data"]; known && free < need {

@@ -10,6 +10,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/datadir"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -100,7 +101,7 @@ func (a *Adoption) stopAllNew(ctx context.Context) error {
 
 // replaceDataScript puts the directory $2 in the place of $1, which becomes $3. A
 // file system of its own cannot be renamed: there the content moves.
-const replaceDataScript = restore.AsideFunction + `put_aside "$1" "$3"
+const replaceDataScript = datadir.MoveFunctions + `put_aside "$1" "$3"
 dir=$1
 mkdir -p "$dir"
 for entry in "$2"/* "$2"/.[!.]*; do
@@ -123,7 +124,11 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 		members = append(members, oldName(other)+"="+other.Want.Member.PeerURL)
 	}
 	dir, owner := adoption.DataDir, adoption.Owner
-	unpacked := dir + ".restoring"
+	old, err := oldDataDir(ctx, h)
+	if err != nil {
+		return err
+	}
+	unpacked := old.Sibling(datadir.UnpackedSuffix)
 	older, err := restore.OlderEtcd(adoption.Version)
 	if err != nil {
 		return fmt.Errorf("%s: read the version of the old member: %w", h.Name, err)
@@ -131,7 +136,7 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 	if err := a.toMove.Unpack(ctx, h, unpacked, owner, oldName(h), strings.Join(members, ","), older); err != nil {
 		return err
 	}
-	aside := dir + restore.AsideMark + time.Now().UTC().Format(restore.AsideTime)
+	aside := old.Sibling(datadir.RestoreMark + time.Now().UTC().Format(datadir.TimeFormat))
 	if err := h.ChangeByScript(ctx, fmt.Sprintf("restored the data of the old member in %s; the previous content is in %s", dir, aside), remote.Command{
 		Label: "restore the data of the old member", Script: replaceDataScript, Args: []string{dir, unpacked, aside, owner},
 	}); err != nil {
@@ -139,6 +144,15 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 	}
 	adoption.Returned = true
 	return writeAdoption(ctx, h, adoption, "recorded that the old member has its data")
+}
+
+// oldDataDir looks at the data directory of the old member, of which the facts say nothing.
+func oldDataDir(ctx context.Context, h *engine.Host) (datadir.Dir, error) {
+	dir := h.Facts.Adoption.DataDir
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "look for the disk of " + dir, Functions: datadir.LookFunctions, Script: `[ "$(mount_of "$1")" != "$(readlink -f "$1")" ] || echo yes`, Args: []string{dir},
+	})
+	return datadir.Dir{Path: dir, MountPoint: result.Stdout != ""}, err
 }
 
 // oldName is the name of the host's old member.

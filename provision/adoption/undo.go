@@ -10,6 +10,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/datadir"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
@@ -96,37 +97,6 @@ func undo(ctx context.Context, h *engine.Host) error {
 	return startOld(ctx, h, old)
 }
 
-// dataBackScript moves the directory $2 back to $1, and what is there to $3; see
-// restore.AsideScript.
-const dataBackScript = `set -eu
-dir=$1 old=$2 new=$3
-inside=$dir/${old##*/} beside=$dir/${new##*/}
-if [ -d "$old" ]; then
-	if [ -d "$dir" ]; then
-		mv -fT "$dir" "$new"
-	fi
-	mv -fT "$old" "$dir"
-elif [ -d "$inside" ]; then
-	mkdir -p "$beside"
-	chmod 0700 "$beside"
-	for entry in "$dir"/* "$dir"/.[!.]*; do
-		case $entry in
-		"$inside" | */lost+found | *` + restore.AsideMark + `*) continue ;;
-		esac
-		[ -e "$entry" ] || continue
-		mv -f "$entry" "$beside/"
-	done
-	for entry in "$inside"/* "$inside"/.[!.]*; do
-		[ -e "$entry" ] || continue
-		mv -f "$entry" "$dir/"
-	done
-	rmdir "$inside"
-fi
-if [ -d "$dir" ]; then
-	sync "$dir"
-fi
-`
-
 // bringDataBack gives the old member its data back where the new one had the same
 // directory.
 func bringDataBack(ctx context.Context, h *engine.Host) error {
@@ -134,22 +104,24 @@ func bringDataBack(ctx context.Context, h *engine.Host) error {
 	if dir != h.Want.Member.DataDir || aside == "" {
 		return nil
 	}
-	return h.ChangeByScript(ctx, "moved the data of the old member back to "+dir, remote.Command{
-		Label: "move the old data back", Script: dataBackScript, Args: []string{dir, aside, dir + restore.AsideMark + time.Now().UTC().Format(restore.AsideTime)},
-	})
+	return h.ChangeByScript(ctx, "moved the data of the old member back to "+dir, datadir.MoveBack(dir, aside, asideNow(dir)))
+}
+
+// asideNow returns a new name for the data in a directory.
+func asideNow(dir string) string {
+	return dir + datadir.RestoreMark + time.Now().UTC().Format(datadir.TimeFormat)
 }
 
 // forgetAdoption removes what says that the host is being taken over, or is a
 // member of a cluster of ours. What the new member had for data is moved aside.
 func forgetAdoption(ctx context.Context, h *engine.Host) error {
 	if dir := h.Want.Member.DataDir; !h.Facts.Adoption.InPlace && h.Facts.Adoption.DataDir != dir {
-		aside := dir + restore.AsideMark + time.Now().UTC().Format(restore.AsideTime)
-		if _, err := h.Remote.Run(ctx, remote.Command{Label: "move the new member's data aside", Script: restore.AsideScript, Args: []string{dir, aside}}); err != nil {
+		if _, err := h.Remote.Run(ctx, datadir.Move(dir, asideNow(dir))); err != nil {
 			return err
 		}
 	}
 	err := h.ChangeByScript(ctx, "removed "+h.Want.Paths.Adoption, remote.Command{
-		Label: "remove the records of the adoption", Script: `rm -f -- "$@"`, Args: []string{h.Want.Paths.Environment, h.Want.Paths.Restoring, h.Want.Paths.Record, restore.Placed(h), h.Want.Paths.Adoption},
+		Label: "remove the records of the adoption", Script: `rm -rf -- "$@"`, Args: []string{h.Want.Paths.Guard, h.Want.Paths.Environment, h.Want.Paths.Restoring, h.Want.Paths.Record, restore.Placed(h), h.Want.Paths.Adoption},
 	})
 	if err == nil {
 		h.Facts.Adoption, h.Facts.Restoring, h.Facts.Record = observed.Adoption{}, observed.Restoring{}, observed.Record{}

@@ -70,6 +70,8 @@ func (s *State) checkData(e *preflight.Exam) error {
 	switch {
 	case f.Data == observed.DataLink || f.Data == observed.DataFilled && f.Record == (observed.Record{}):
 		return preflight.OwnData(e)
+	case f.DataUnmounted && (noData || e.Role == engine.Replaced):
+		return preflight.Mounted(e)
 	case e.Role == engine.Replaced:
 	case f.Removed && len(members) == 0: // to start it would fail
 		e.Problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster, and no other member answers", dir, f.Record.MemberID),
@@ -77,7 +79,7 @@ func (s *State) checkData(e *preflight.Exam) error {
 	case noData && f.Record.ClusterID != "":
 		e.Problem(fmt.Sprintf("%s is %s, but this host was member %s of cluster %s: its data is lost, and starting it without data would create a second cluster", dir, f.Data, f.Record.MemberID, f.Record.ClusterID),
 			fmt.Sprintf("restore the directory, or run muster replace %s to create the member again with the data of the others", e.Name))
-	case noData && !f.Unit.Running() && listed && len(l.ClientURLs) > 0:
+	case noData && !f.MemberRuns() && listed && len(l.ClientURLs) > 0:
 		e.Problem(fmt.Sprintf("the cluster has a member %s (%x), but this host has no data", e.Name, l.ID), fmt.Sprintf("run muster replace %s if this host is to replace that member", e.Name))
 	case f.Data != observed.DataFilled || len(members) == 0 || listed:
 	case f.Record.ClusterID != "" && f.Record.ClusterID != cluster:

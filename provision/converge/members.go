@@ -93,19 +93,20 @@ func (s *State) Verify(ctx context.Context) error {
 
 // recordIDs compares the member with what the host remembers, and records its IDs.
 func recordIDs(ctx context.Context, h *engine.Host, v member.View) error {
-	want := h.Facts.Record
 	cluster := fmt.Sprintf("%x", v.ClusterID)
-	if want.ClusterID != "" && want.ClusterID != cluster {
-		return hint.Add(fmt.Errorf("%s: the member is in cluster %s, but this host was in cluster %s, so the data directory belongs to another cluster", h.Name, cluster, want.ClusterID), "stop the member and restore the right directory")
+	if was := h.Facts.Record.ClusterID; was != "" && was != cluster {
+		return hint.Add(fmt.Errorf("%s: the member is in cluster %s, but this host was in cluster %s, so the data directory belongs to another cluster", h.Name, cluster, was), "stop the member and restore the right directory")
 	}
-	want.ClusterID, want.MemberID = cluster, fmt.Sprintf("%x", v.MemberID)
 	h.Take(plan.WriteIDs)
-	return install.Record(ctx, h, want, "recorded the cluster and member ID in "+h.Want.Paths.Record)
+	return install.Verified(ctx, h, cluster, fmt.Sprintf("%x", v.MemberID))
 }
 
 // InstallFiles writes the certificates and the other files, and records on the host which
 // cluster it belongs to before its member starts for the first time.
 func (s *State) InstallFiles(ctx context.Context, h *engine.Host) error {
+	if err := install.Guard(ctx, h); err != nil {
+		return err
+	}
 	if err := install.Files(ctx, h); err != nil || len(h.Take(plan.WriteRecord)) == 0 {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
+	"muster/provision/internal/datadir"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -100,34 +101,24 @@ func (s *State) leaveOutLost() {
 	}
 }
 
-// replacedScript stops the member and moves the data directory $1 to $2.
-const replacedScript = `set -eu
-unit_stop 2>/dev/null || :
-if [ -d "$1" ] && [ ! -e "$2" ]; then
-	mv -fT "$1" "$2"
-fi`
-
 // MakeRoom prepares the host of a replaced member for the new one: it removes the old IDs from
 // the record and moves the data aside. It deletes nothing.
 func MakeRoom(ctx context.Context, h *engine.Host) error {
 	if h.Role != engine.Replaced {
 		return nil
 	}
-	moves := h.Take(plan.MoveDataAside)
-	for range moves {
-		err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", h.Want.Member.DataDir, path.Base(aside(h))), remote.Command{
-			Label: "move the data aside", Functions: runner.Functions(h.Want), Script: replacedScript, Args: []string{h.Want.Member.DataDir, aside(h)},
-		})
-		if err != nil {
-			return err
-		}
-		h.Facts.Data = observed.DataAbsent
-	}
-	if len(moves) == 0 && h.Facts.Unit.Running() { // and exits again and again
+	if h.Facts.Unit.Loaded { // it may exit again and again
 		_, err := h.Remote.Run(ctx, remote.Command{Label: "stop " + h.Unit().Title(), Functions: runner.Functions(h.Want), Script: "unit_stop"})
 		if err != nil {
 			return err
 		}
+	}
+	for range h.Take(plan.MoveDataAside) {
+		dir, to := h.Want.Member.DataDir, aside(h)
+		if err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(to)), datadir.Move(dir, to)); err != nil {
+			return err
+		}
+		h.Facts.Data = observed.DataAbsent
 	}
 	if err := install.PlannedDataDirectory(ctx, h); err != nil {
 		return err
@@ -139,7 +130,12 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 	return install.Record(ctx, h, record, "removed the cluster ID and the member ID from "+h.Want.Paths.Record)
 }
 
-// aside returns where the data of a replaced member goes.
+// aside returns where the data of a replaced member goes. A restore brings earlier member IDs back,
+// so the ID alone may name an earlier copy.
 func aside(h *engine.Host) string {
-	return h.Want.Member.DataDir + ".replaced-" + h.Facts.Record.MemberID
+	var taken []string
+	for _, earlier := range h.Facts.Aside {
+		taken = append(taken, earlier.Path)
+	}
+	return h.DataDir().Unused(datadir.ReplacedMark+h.Facts.Record.MemberID, taken)
 }

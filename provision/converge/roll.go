@@ -39,7 +39,7 @@ func (s *State) StartMembers(ctx context.Context) error {
 // StartStopped starts every member that does not run.
 func (s *State) StartStopped(ctx context.Context) error {
 	return s.On(s.Hosts, func(h *engine.Host) error {
-		if h.Facts.Unit.Running() {
+		if h.Facts.MemberRuns() {
 			return nil
 		}
 		return service.Start(ctx, h)

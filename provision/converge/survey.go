@@ -91,7 +91,7 @@ func (s *State) assignRoles() error {
 
 // hasBegun reports whether the host's member has data, or is about to create it.
 func hasBegun(h *engine.Host) bool {
-	return h.Role != engine.Replaced && (h.Facts.Data == observed.DataFilled || h.Facts.Unit.Running())
+	return h.Role != engine.Replaced && (h.Facts.Data == observed.DataFilled || h.Facts.MemberRuns())
 }
 
 // founding returns what the founding members were told about the cluster; begun reports whether

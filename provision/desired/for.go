@@ -158,6 +158,7 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 		Config:      at.config,
 		Environment: at.paths.Environment,
 		DataDir:     h.Server.DataDir,
+		Guard:       at.paths.Guard,
 		Args:        arguments(cluster, h, bootstrap, at.pki),
 		Writes:      archiveDirectories(cluster),
 	}.Render()

@@ -8,6 +8,8 @@ type Paths struct {
 	// Record, Restoring and Adoption are what the host remembers; see package
 	// observed.
 	Record, Restoring, Adoption string
+	// Guard is a link into the data of a member that has run; see package startguard.
+	Guard string
 	// Environment is read by the unit, if it is there.
 	Environment string
 	// RestartMark exists between the first change of something that the running
@@ -26,6 +28,7 @@ func pathsOf(instance string) Paths {
 		Record:        path.Join(config, "cluster.json"),
 		Restoring:     path.Join(config, "restore.json"),
 		Adoption:      path.Join(config, "adopted.json"),
+		Guard:         path.Join(config, "member-data"),
 		Environment:   path.Join(config, "restore.env"),
 		RestartMark:   suffixed("/run/muster", instance) + ".restart",
 		Lock:          suffixed("/run/muster", instance) + ".lock",

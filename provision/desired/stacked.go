@@ -35,6 +35,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		MetricsPort:         h.Server.MetricsPort,
 		DataDir:             h.Server.DataDir,
 		CertificatesDir:     stackedPKI,
+		Guard:               pathsOf("").Guard,
 		Args:                podArguments(cluster, h, bootstrap),
 	}.Render()
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/provision/desired"
+	"muster/provision/internal/datadir"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -56,6 +57,11 @@ func (r Role) New() bool { return r == Joins || r == Replaced }
 
 // Unit returns the unit that runs the member.
 func (h *Host) Unit() desired.Unit { return h.Want.Units[0] }
+
+// DataDir returns the data directory of the member.
+func (h *Host) DataDir() datadir.Dir {
+	return datadir.Dir{Path: h.Want.Member.DataDir, MountPoint: h.Facts.DataIsMountPoint}
+}
 
 // Step returns the name of the step that the host is in.
 func (h *Host) Step() string { return h.step }

@@ -2,8 +2,6 @@ package install
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 
 	"muster/provision/desired"
@@ -61,15 +59,5 @@ func Record(ctx context.Context, h *engine.Host, want observed.Record, sentence 
 	if want == h.Facts.Record {
 		return nil
 	}
-	line, err := json.Marshal(want)
-	if err != nil {
-		return fmt.Errorf("%s: write the record: %w", h.Name, err)
-	}
-	err = h.Change(ctx, sentence, func(ctx context.Context) error {
-		return h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Record, Mode: 0o644, Owner: "root", Group: "root"}, append(line, '\n'))
-	})
-	if err == nil {
-		h.Facts.Record = want
-	}
-	return err
+	return h.Change(ctx, sentence, func(ctx context.Context) error { return writeRecord(ctx, h, want) })
 }

@@ -42,6 +42,20 @@ type Facts struct {
 	// "uploads".
 	Free map[string]int64
 	Data DataState
+	// DataDiskBytes is the size of the file system of the data, and DataMount its mount point.
+	DataDiskBytes int64
+	DataMount     string
+	// DataIsMountPoint says that the data directory itself is that mount point.
+	DataIsMountPoint bool
+	// DataUnmounted says that the data belongs on a disk that is not mounted, by the record or by
+	// /etc/fstab. MissingMount is where it should be.
+	DataUnmounted bool
+	MissingMount  string
+	// Aside is all data that was moved aside.
+	Aside []AsideData
+	// MemberFile is the content of musterd's member.json, without line breaks and indentation.
+	MemberFile string
+	Guard      GuardFact
 	// Removed says that the data is that of a member which knows that it was removed.
 	Removed bool
 	// Sync is what flushing one small write to disk takes; 0 when not
@@ -79,7 +93,8 @@ type FileFact struct {
 // DataState says what a host has for a data directory.
 type DataState string
 
-// The states of a data directory.
+// The states of a data directory. One with only lost+found, temporary files and data that was moved
+// aside is empty.
 const (
 	DataAbsent DataState = "absent"
 	DataEmpty  DataState = "empty"
@@ -119,6 +134,7 @@ type Socket struct {
 func parseFacts(text string, begin, end time.Time) (Facts, error) {
 	f := Facts{Files: map[string]FileFact{}, Free: map[string]int64{}}
 	var clocks []time.Time
+	var fstab []string
 	rest := text
 	for rest != "" {
 		var line string
@@ -143,6 +159,8 @@ func parseFacts(text string, begin, end time.Time) (Facts, error) {
 			f.Restoring, err = parseRestoring(value)
 		case "adoption":
 			f.Adoption, err = parseAdoption(value)
+		case "fstab":
+			fstab = append(fstab, value)
 		case "text":
 			file := f.Files[value]
 			file.Text, rest, _ = strings.Cut(rest, "\nend of text|"+value+"\n")
@@ -155,6 +173,7 @@ func parseFacts(text string, begin, end time.Time) (Facts, error) {
 		}
 	}
 	f.sumLinks()
+	f.findMissingMount(fstab)
 	if len(clocks) != 2 {
 		return f, fmt.Errorf("the output is truncated: %d lines", strings.Count(text, "\n"))
 	}
@@ -229,14 +248,10 @@ func (f *Facts) addText(kind, value string) {
 		file := f.Files[path]
 		file.SHA256 = sum
 		f.Files[path] = file
-	case "data":
-		f.Data = DataState(value)
-	case "removed":
-		f.Removed = true
-	case "sync":
-		f.Sync = parseSync(value)
 	case "restart":
 		f.RestartPending, f.Serving = true, parseEndpoints(value)
+	default:
+		f.addData(kind, value)
 	}
 }
 
@@ -267,6 +282,9 @@ func (f *Facts) addFree(value string) error {
 	}
 	kib, err := strconv.ParseInt(fields[4], 10, 64)
 	f.Free[fields[0]] = kib << 10
+	if size, sizeErr := strconv.ParseInt(fields[2], 10, 64); sizeErr == nil && fields[0] == "data" {
+		f.DataDiskBytes = size << 10
+	}
 	return err
 }
 

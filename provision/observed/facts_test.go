@@ -80,7 +80,7 @@ func TestParseFacts(t *testing.T) {
 			"/usr/local/bin/etcdctl":              {Type: "symbolic link", Mode: 0o777, Owner: "root", Group: "root", Target: "musterctl"},
 			"/etc/systemd/system/musterd.service": {Text: "[Unit]\ndata|absent\n"},
 		},
-		Free: map[string]int64{"data": 15008836 << 10}, Data: DataFilled, Sync: time.Millisecond,
+		Free: map[string]int64{"data": 15008836 << 10}, Data: DataFilled, DataDiskBytes: 20509264 << 10, Sync: time.Millisecond,
 		Record:         Record{Cluster: "prod", Token: "t", Member: "controller-0", DataDir: "/var/lib/muster", CA: "ab", ClusterID: "c1"},
 		RestartPending: true,
 		ClockOffset:    450 * time.Millisecond, ClockError: 50 * time.Millisecond,

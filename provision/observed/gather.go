@@ -52,25 +52,7 @@ unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done # once mo
 ` + filesScript + `free data "$datadir"
 free programs /usr/local/bin
 free uploads /var/tmp
-if [ -L "$datadir" ]; then
-	say data link
-elif [ ! -d "$datadir" ]; then
-	say data absent
-elif [ -n "$(ls -A "$datadir" 2>/dev/null)" ]; then
-	say data filled
-else
-	say data empty
-fi
-if [ "$probe" = probe ] && [ ! -L "$datadir" ] && [ -z "$(ls -A "$datadir" 2>/dev/null)" ]; then
-	dir=$datadir
-	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
-	say sync "$(dd if=/dev/zero of="$dir/.muster-sync-probe" bs=4k count=` + syncProbes + ` oflag=dsync 2>&1 | tail -n 1)"
-	rm -f "$dir/.muster-sync-probe"
-fi
-case $(cat "$datadir/member.json" 2>/dev/null) in
-*'"removed": true'*) say removed yes ;;
-esac
-say record "$(cat "$record" 2>/dev/null)"
+` + dataScript + `say record "$(cat "$record" 2>/dev/null)"
 say restoring "$(cat "$restoring" 2>/dev/null)"
 say adoption "$(cat "$adoption" 2>/dev/null)"
 [ -e "$mark" ] && say restart "$(cat "$mark")"
@@ -137,7 +119,7 @@ const syncProbes = "16"
 // the host is touched, and Facts.Sync stays 0.
 func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe bool) (Facts, error) {
 	tools, images, functions := requiredTools, "", runner.Functions(want)
-	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL))
+	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s' guard='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL), want.Paths.Guard)
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
 		functions += runner.ImageFunctions

@@ -25,6 +25,10 @@ type Record struct {
 	// Snapshot is the checksum of the snapshot that the cluster was restored
 	// from, in hexadecimal; empty when it never was.
 	Snapshot string `json:"snapshot,omitempty"`
+	// Release is that of the muster that last verified the member, and DataMount the mount point
+	// of the file system that had the data then. Older releases record neither.
+	Release   string `json:"release,omitempty"`
+	DataMount string `json:"dataMount,omitempty"`
 }
 
 // recordFormat is the form of the hosts' records that this version reads. They

@@ -49,6 +49,7 @@ func (h Host) Compare() []Change {
 	c.links()
 	c.files()
 	c.record()
+	c.guard()
 	c.unit()
 	c.service()
 	c.backup()
@@ -89,8 +90,10 @@ func (c *comparison) replaced() {
 	}
 	if dir := c.Want.Member.DataDir; c.Have.Data == observed.DataFilled {
 		c.add(MoveDataAside, Update, Directory, dir, "what it holds is moved aside, to "+c.Aside)
-		c.Have.Files = maps.Clone(c.Have.Files)
-		delete(c.Have.Files, dir)
+		if !c.Have.DataIsMountPoint {
+			c.Have.Files = maps.Clone(c.Have.Files)
+			delete(c.Have.Files, dir)
+		}
 	}
 	if c.Have.Record.ClusterID != "" || c.Have.Record.MemberID != "" {
 		c.add(ClearIDs, Update, Record, c.Want.Paths.Record, "without the IDs of the member that is replaced")
@@ -266,6 +269,19 @@ func (c *comparison) record() {
 	}
 }
 
+// guard is for a member that was verified before. Any other gets its guard with its IDs.
+func (c *comparison) guard() {
+	have := c.Have.Guard
+	if c.Have.Record.ClusterID == "" || have.Target == have.Wanted {
+		return
+	}
+	action := Update
+	if have.Target == "" {
+		action = Create
+	}
+	c.add(SetGuard, action, Link, c.Want.Paths.Guard, "to "+have.Wanted, "the member does not start without its data")
+}
+
 func (c *comparison) unit() {
 	unit := c.Want.Units[0]
 	for _, f := range c.Want.Files {
@@ -289,7 +305,7 @@ func (c *comparison) service() {
 	unit := c.Want.Units[0]
 	name := unit.Name
 	switch {
-	case !c.Have.Unit.Running():
+	case !c.Have.MemberRuns():
 		var details []string
 		if unit.IsPod() {
 			details = append(details, "by "+unit.Manifest)

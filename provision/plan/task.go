@@ -34,6 +34,8 @@ const (
 	RemoveBackupUnit
 	// WriteIDs records the verified cluster.
 	WriteIDs
+	// SetGuard keeps a member that has run from starting without its data.
+	SetGuard
 )
 
 // IsOneOf reports whether the change has one of the tasks.

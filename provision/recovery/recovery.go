@@ -17,6 +17,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/datadir"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/service"
@@ -82,7 +83,7 @@ func programPath(h *engine.Host) string {
 	return path.Join(path.Dir(converge.ProgramPath(h, converge.ClientProgram)), ".muster-salvage")
 }
 
-func snapshotPath(h *engine.Host) string { return h.Want.Member.DataDir + ".salvage.db" }
+func snapshotPath(h *engine.Host) string { return h.DataDir().Sibling(datadir.SalvagedSuffix) }
 
 // Inspect determines how complete the data of a host is.
 func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {

@@ -4,7 +4,6 @@ package removal
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/datadir"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -33,25 +33,17 @@ type Removal struct {
 }
 
 // Look finds data directories that earlier operations have moved aside.
-func (r *Removal) Look(ctx context.Context) error {
-	copies := make([][]string, len(r.Hosts))
-	err := r.On(r.Hosts, func(h *engine.Host) error {
-		if !r.Data || h.Remote.Privilege().Problem != "" {
-			return nil
-		}
-		result, err := h.Remote.Run(ctx, remote.Command{
-			Label: "look for earlier data directories", Script: `for dir in "$1".before-restore-* "$1".replaced-*; do if [ -d "$dir" ]; then printf '%s\n' "$dir"; fi; done`, Args: []string{path.Clean(h.Want.Member.DataDir)},
-		})
-		if text := strings.TrimSpace(result.Stdout); text != "" {
-			copies[slices.Index(r.Hosts, h)] = strings.Split(text, "\n")
-		}
-		return err
-	})
+func (r *Removal) Look(context.Context) error {
 	r.copies = map[string][]string{}
-	for i, h := range r.Hosts {
-		r.copies[h.Name] = copies[i]
+	for _, h := range r.Hosts {
+		for _, aside := range h.Facts.Aside {
+			r.copies[h.Name] = append(r.copies[h.Name], aside.Path)
+		}
+		if r.Data && h.Facts.DataUnmounted && (r.Host == "" || r.Host == h.Name) {
+			h.Warn(fmt.Sprintf("the disk of %s is not mounted, so the data on it is not removed", h.Facts.MissingMount))
+		}
 	}
-	return err
+	return nil
 }
 
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
@@ -112,8 +104,13 @@ func (r *Removal) describe(h *engine.Host) []string {
 	return lines
 }
 
+// hasData reports whether there is a data directory to remove. A mount point stays, so an empty one
+// is ours only while the record says so.
 func hasData(h *engine.Host) bool {
-	return h.Facts.Data == observed.DataFilled || h.Facts.Data == observed.DataEmpty
+	if h.Facts.Data == observed.DataEmpty {
+		return !h.Facts.DataIsMountPoint || h.Facts.Record != (observed.Record{})
+	}
+	return h.Facts.Data == observed.DataFilled
 }
 
 // installed returns the files, links and programs of ours that exist, without the record.
@@ -260,9 +257,8 @@ func removeEmptyDirectories(ctx context.Context, h *engine.Host) error {
 // RemoveData removes the member's data, also what was moved aside earlier, the record that
 // protects it, and the account if it was created for the server.
 func (r *Removal) RemoveData(ctx context.Context, h *engine.Host) error {
-	dir := path.Clean(h.Want.Member.DataDir)
 	if hasData(h) {
-		if err := remove(ctx, h, "removed the data in "+dir, dir); err != nil {
+		if err := h.ChangeByScript(ctx, "removed the data in "+h.Want.Member.DataDir, datadir.Delete(h.DataDir())); err != nil {
 			return err
 		}
 	}
@@ -272,7 +268,7 @@ func (r *Removal) RemoveData(ctx context.Context, h *engine.Host) error {
 		}
 	}
 	if h.Facts.Record != (observed.Record{}) {
-		if err := remove(ctx, h, "removed "+h.Want.Paths.Record, h.Want.Paths.Record); err != nil {
+		if err := remove(ctx, h, "removed "+h.Want.Paths.Record, h.Want.Paths.Guard, h.Want.Paths.Record); err != nil {
 			return err
 		}
 	}
@@ -282,8 +278,8 @@ func (r *Removal) RemoveData(ctx context.Context, h *engine.Host) error {
 	return removeAccount(ctx, h)
 }
 
-func remove(ctx context.Context, h *engine.Host, sentence, path string) error {
-	return h.ChangeByScript(ctx, sentence, remote.Command{Label: "remove " + path, Script: `rm -rf -- "$1"`, Args: []string{path}})
+func remove(ctx context.Context, h *engine.Host, sentence string, paths ...string) error {
+	return h.ChangeByScript(ctx, sentence, remote.Command{Label: "remove " + strings.Join(paths, " and "), Script: `rm -rf -- "$@"`, Args: paths})
 }
 
 func removeAccount(ctx context.Context, h *engine.Host) error {

@@ -11,6 +11,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/datadir"
 	"muster/provision/remote"
 )
 
@@ -29,13 +30,9 @@ sync "$new"
 
 // fillScript puts it in place. What a start in between has created is no
 // member's of this cluster; it is kept all the same.
-const fillScript = `set -eu
-dir=$1 new=$2 owner=$3 found=$4
+const fillScript = datadir.MoveFunctions + `dir=$1 new=$2 owner=$3 found=$4
+if [ -e "$dir/member" ]; then put_aside "$dir" "$found"; fi
 mkdir -p "$dir"
-if [ -e "$dir/member" ]; then
-	mkdir -p "$found"
-	mv -f "$dir/member" "$found/"
-fi
 chown "$owner" "$dir"
 chmod 0700 "$dir"
 mv -fT "$new/member" "$dir/member"
@@ -82,7 +79,7 @@ func (s *Restore) prepareEtcd(ctx context.Context, h *engine.Host, version strin
 		return nil, fmt.Errorf("%s: read the version of the server: %w", h.Name, err)
 	}
 	dir, owner := h.Want.Member.DataDir, h.Want.Account.User+":"+h.Want.Account.Group
-	unpacked := dir + ".restoring"
+	unpacked := h.DataDir().Sibling(datadir.UnpackedSuffix)
 	if err := s.Unpack(ctx, h, unpacked, owner, h.Name, desired.Founding(s.Cluster).InitialCluster, older); err != nil {
 		return nil, err
 	}

@@ -113,7 +113,7 @@ func Room(size int64) int64 { return copies*size + preflight.DataMinimum }
 func (s *Restore) Preflight(ctx context.Context) error {
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkRoom,
-		preflight.AsRoot(preflight.Ports, preflight.OwnData, preflight.Record),
+		preflight.AsRoot(preflight.Ports, preflight.Mounted, preflight.OwnData, preflight.Record),
 	)
 	if err != nil {
 		return err

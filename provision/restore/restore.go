@@ -21,6 +21,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
+	"muster/provision/internal/datadir"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/service"
@@ -69,9 +70,9 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 	return s.CompareAll(ctx)
 }
 
-// Placed is where the snapshot lies on a host: beside the data directory, on
-// whose disk there has to be room anyway.
-func Placed(h *engine.Host) string { return h.Want.Member.DataDir + ".restore.db" }
+// Placed is where the snapshot lies on a host: on the disk of the data directory, where
+// there has to be room anyway.
+func Placed(h *engine.Host) string { return h.DataDir().Sibling(datadir.SnapshotSuffix) }
 
 // continues says that the host's data comes from this snapshot already, by a
 // run that was interrupted. Such a run may have come to an end on this host,
@@ -121,26 +122,8 @@ func (s *Restore) Stop(ctx context.Context) error {
 	})
 }
 
-// AsideFunction moves the directory $1 to $2, once. A file system of its own
-// cannot be renamed: there, what it holds is moved into a directory in it.
-const AsideFunction = `set -eu
-put_aside() (
-dir=$1 aside=$2
-[ -d "$dir" ] && [ ! -e "$aside" ] || exit 0
-mv -fT "$dir" "$aside" 2>/dev/null && exit 0
-inside=$dir/${aside##*/}
-mkdir -p "$inside"
-chmod 0700 "$inside"
-for entry in "$dir"/* "$dir"/.[!.]*; do
-	case $entry in
-	"$aside" | */lost+found | *` + AsideMark + `*) continue ;;
-	esac
-	[ -e "$entry" ] || continue
-	mv -f "$entry" "$inside/"
-done
-sync "$dir"
-)
-`
+// AsideFunction is the shell function put_aside, which moves the data in the directory $1 to $2, once.
+const AsideFunction = datadir.MoveFunctions
 
 // AsideScript is AsideFunction for its arguments.
 const AsideScript = AsideFunction + `put_aside "$1" "$2"`
@@ -148,8 +131,8 @@ const AsideScript = AsideFunction + `put_aside "$1" "$2"`
 // AsideMark is in the names of data that a restore has put aside, and AsideTime is how the time is
 // written behind it.
 const (
-	AsideMark = ".before-restore-"
-	AsideTime = "20060102T150405.000Z"
+	AsideMark = datadir.RestoreMark
+	AsideTime = datadir.TimeFormat
 )
 
 // PutAside records on the host that the restore is under way, has the member
@@ -173,7 +156,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 			return err
 		}
 		if filled {
-			state.Aside = h.Want.Member.DataDir + AsideMark + state.Begun.Format(AsideTime)
+			state.Aside = h.DataDir().Sibling(AsideMark + state.Begun.Format(AsideTime))
 		}
 	}
 	if state != h.Facts.Restoring {
@@ -191,9 +174,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	if state.Aside != "" {
-		err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", h.Want.Member.DataDir, path.Base(state.Aside)), remote.Command{
-			Label: "move the data aside", Script: AsideScript, Args: []string{h.Want.Member.DataDir, state.Aside},
-		})
+		err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", h.Want.Member.DataDir, path.Base(state.Aside)), datadir.Move(h.Want.Member.DataDir, state.Aside))
 		if err != nil {
 			return err
 		}
@@ -208,12 +189,17 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 	return writeRestoring(ctx, h, state)
 }
 
+// dataScript prints the data in the directory $1, without a snapshot that stageScript has put there.
+const dataScript = `for entry in "$1"/* "$1"/.[!.]*; do
+	if [ "$entry" != "$1/restore" ] && is_data "$entry"; then printf '%s\n' "$entry"; fi
+done`
+
 // hasData is whether a member has written anything. It is asked again when the
 // members have been stopped: one that had nothing when the facts were read may
 // have created a cluster since.
 func hasData(ctx context.Context, h *engine.Host) (bool, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for data", Script: `ls -A "$1" 2>/dev/null | grep -v -E '^(restore|lost[+]found)$' || :`, Args: []string{h.Want.Member.DataDir},
+		Label: "look for data", Functions: datadir.LookFunctions, Script: dataScript, Args: []string{h.Want.Member.DataDir},
 	})
 	return result.Stdout != "", err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/provision/engine"
+	"muster/provision/internal/startguard"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -15,9 +16,13 @@ import (
 // Start starts the member and does not wait for it.
 func Start(ctx context.Context, h *engine.Host) error {
 	unit := h.Unit().Title()
+	start := "unit_start"
+	if h.Facts.Unit.Running() && h.Facts.StartRefused() { // it waits for its next attempt
+		start = "unit_restart"
+	}
 	err := h.ChangeByScript(ctx, "started "+unit, remote.Command{
 		Label:     "start " + unit,
-		Functions: runner.Functions(h.Want), Script: `rm -f ` + h.Want.Paths.RestartMark + `; unit_start`,
+		Functions: runner.Functions(h.Want), Script: liftGuard(h) + `rm -f ` + h.Want.Paths.RestartMark + `; ` + start,
 	})
 	if err != nil {
 		return err
@@ -37,7 +42,7 @@ func Restart(ctx context.Context, h *engine.Host) error {
 	unit := h.Unit().Title()
 	err := h.ChangeByScript(ctx, "restarted "+unit, remote.Command{
 		Label:     "restart " + unit,
-		Functions: runner.Functions(h.Want), Script: `unit_restart && rm -f ` + h.Want.Paths.RestartMark,
+		Functions: runner.Functions(h.Want), Script: liftGuard(h) + `unit_restart && rm -f ` + h.Want.Paths.RestartMark,
 	})
 	if err != nil {
 		return err
@@ -47,9 +52,20 @@ func Restart(ctx context.Context, h *engine.Host) error {
 	return nil
 }
 
+// liftGuard returns the script that lets a new member start without data. Operations that give a
+// host a new member remove the IDs from its record. The guard stays until this moment, when the
+// unit and the snapshot are in place: a host that reboots earlier starts nothing.
+func liftGuard(h *engine.Host) string {
+	if h.Facts.Record.ClusterID != "" {
+		return ""
+	}
+	return startguard.Lift(h.Want.Paths.Guard)
+}
+
 // started notes that the member runs with everything that is installed.
 func started(h *engine.Host) {
 	h.Facts.RestartPending, h.Serving = false, h.Want.Member
+	h.Facts.Guard.Refuses = false
 }
 
 // countRestarts remembers how often the member was restarted before, which does not count

@@ -104,6 +104,7 @@ func (h *Host) prepare(opts HostOptions) error {
 	}
 	h.files = &view{tree: files, accounts: accounts{root: files.root}, user: "root", umask: 0o022}
 	h.units = newSupervisor(h.files, filepath.Join(dir, "journal"))
+	h.units.shell = func() *userShell { return newUserShell(h, "root") }
 	if h.ssh.key, err = loadKey(filepath.Join(dir, "host_key")); err != nil {
 		return err
 	}

@@ -117,6 +117,9 @@ func (k *kubelet) run(ctx context.Context, unit, manifest string) error {
 	var pod struct {
 		Spec struct {
 			Containers []struct{ Name, Image string }
+			Volumes    []struct {
+				HostPath struct{ Path string } `yaml:"hostPath"`
+			}
 		}
 	}
 	if err := yaml.Unmarshal([]byte(manifest), &pod); err != nil {
@@ -143,6 +146,11 @@ func (k *kubelet) run(ctx context.Context, unit, manifest string) error {
 		}
 	}
 	text := fmt.Sprintf("[Unit]\nDescription=pod %s\nStartLimitIntervalSec=0\n[Service]\nType=simple\nRestart=always\nRestartSec=100ms\nX-PodLogs=%s\nExecStart=%s\n", unit, logs, templates.JoinCommand(words))
+	for _, volume := range pod.Spec.Volumes {
+		if volume.HostPath.Path != "" {
+			text += "X-Volume=" + volume.HostPath.Path + "\n"
+		}
+	}
 	if err := k.host.files.put("/run/systemd/system/"+unit, text); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ type supervisor struct {
 	files     *view // as root
 	installed unitFiles
 	journals  *journals
+	shell     func() *userShell // of root
 
 	mu    sync.Mutex
 	off   bool // the host is down; nothing starts

@@ -280,7 +280,7 @@ func dfTool(c *call) error {
 		used := size - min(size, free)
 		row(map[string]string{
 			"source": "/dev/practice", "size": fmt.Sprint(size / block), "used": fmt.Sprint(used / block),
-			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(size, 1)), "target": "/", "fstype": "ext4",
+			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(size, 1)), "target": c.files.mountOf(p), "fstype": "ext4",
 		})
 	}
 	return nil

@@ -23,6 +23,7 @@ type service struct {
 	Description string
 	Type        string // simple, exec, notify or oneshot; timer for a timer, which runs nothing
 	Exec        []string
+	ExecPre     [][]string
 	Restart     string // no, always, on-failure
 	RestartSec  time.Duration
 	Environment []string
@@ -36,7 +37,8 @@ type service struct {
 	Burst        int // starts allowed within BurstWindow; 0 is any number
 	BurstWindow  time.Duration
 	WantedBy     []string
-	PodLogs      string // directory of a container's output; empty for a unit
+	PodLogs      string   // directory of a container's output; empty for a unit
+	Volumes      []string // paths on the host that a container mounts
 }
 
 // systemd's own defaults, systemd.service(5) and systemd-system.conf(5).
@@ -124,6 +126,13 @@ func (s *service) set(o *unit.UnitOption) (err error) {
 		s.Type = o.Value
 	case "Service.ExecStart":
 		s.Exec, err = splitCommand(o.Value)
+	case "Service.ExecStartPre":
+		var words []string
+		if words, err = splitCommand(o.Value); len(words) > 0 {
+			s.ExecPre = append(s.ExecPre, words)
+		}
+	case "Service.X-Volume":
+		s.Volumes = append(s.Volumes, o.Value)
 	case "Service.Restart":
 		s.Restart = o.Value
 	case "Service.RestartSec":

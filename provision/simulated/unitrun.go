@@ -147,6 +147,12 @@ func (r *unitRun) runOnce(ctx context.Context, def *service) (result string, cle
 		<-ctx.Done()
 		return "success", true
 	}
+	if err := r.prepare(def); err != nil {
+		return r.failExec(def, err)
+	}
+	if !r.runBefore(ctx, def) || !r.prepareVolumes(def) {
+		return "exit-code", false
+	}
 	notify, err := listenNotify(func(text string) { r.change(func(u *unitState) { u.text = text }) })
 	if err != nil {
 		r.say("%v", err)
@@ -159,9 +165,7 @@ func (r *unitRun) runOnce(ctx context.Context, def *service) (result string, cle
 	}()
 	p, out, err := r.spawn(def, notify.env)
 	if err != nil {
-		r.say("%s: Failed at step EXEC spawning %s: %v", r.unit.name, strings.Join(def.Exec, " "), err)
-		r.change(func(u *unitState) { u.exitInfo = "203" })
-		return "exit-code", false
+		return r.failExec(def, err)
 	}
 	defer out.flush()
 	r.change(func(u *unitState) { u.pid = p.pid() })
@@ -213,6 +217,13 @@ func (r *unitRun) runOnce(ctx context.Context, def *service) (result string, cle
 	}
 }
 
+// failExec reports that the process could not be started.
+func (r *unitRun) failExec(def *service, err error) (result string, clean bool) {
+	r.say("%s: Failed at step EXEC spawning %s: %v", r.unit.name, strings.Join(def.Exec, " "), err)
+	r.change(func(u *unitState) { u.exitInfo = "203" })
+	return "exit-code", false
+}
+
 // terminate sends SIGTERM and, after the timeout, SIGKILL.
 func (r *unitRun) terminate(p *process, def *service) {
 	if err := p.signal(syscall.SIGTERM); err != nil {
@@ -233,11 +244,8 @@ func (r *unitRun) terminate(p *process, def *service) {
 	<-p.done
 }
 
-// spawn creates the directories of a unit and starts its process.
+// spawn starts the process of a unit.
 func (r *unitRun) spawn(def *service, notifyEnv string) (*process, *journalWriter, error) {
-	if err := r.prepare(def); err != nil {
-		return nil, nil, err
-	}
 	env, err := def.environment(func(name string) (io.ReadCloser, error) { return r.supervisor.files.open(name) })
 	if err != nil {
 		return nil, nil, err

@@ -171,9 +171,12 @@ func (v *view) remove(name string, all bool) error {
 	if err := v.check("remove", filepath.Dir(p), mayWrite); err != nil {
 		return err
 	}
-	if all {
+	switch {
+	case all && v.isMountPoint(p):
+		err = v.removeMountPoint(p)
+	case all:
 		err = os.RemoveAll(p)
-	} else {
+	default:
 		err = os.Remove(p)
 	}
 	if err != nil {
@@ -196,6 +199,9 @@ func (v *view) rename(from, to string) error {
 		if err := v.check("rename", dir, mayWrite); err != nil {
 			return err
 		}
+	}
+	if v.isMountPoint(old) {
+		return &fs.PathError{Op: "rename", Path: from, Err: syscall.EBUSY}
 	}
 	if err := os.Rename(old, now); err != nil {
 		return v.onHost(err)

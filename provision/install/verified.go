@@ -1,0 +1,67 @@
+package install
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"muster/provision/engine"
+	"muster/provision/internal/release"
+	"muster/provision/internal/startguard"
+	"muster/provision/observed"
+	"muster/provision/plan"
+	"muster/provision/remote"
+)
+
+// Guard creates the start guard of a member that has run without one.
+func Guard(ctx context.Context, h *engine.Host) error {
+	if len(h.Take(plan.SetGuard)) == 0 {
+		return nil
+	}
+	return h.Change(ctx, "created "+h.Want.Paths.Guard+", which keeps the member from starting without its data", func(ctx context.Context) error {
+		return setGuard(ctx, h)
+	})
+}
+
+func setGuard(ctx context.Context, h *engine.Host) error {
+	_, err := h.Remote.Run(ctx, startguard.Set(h.Want.Member.DataDir, h.Want.Paths.Guard))
+	return err
+}
+
+// Verified records the IDs of a member that was verified, and creates its start guard. It also
+// records the release of muster and the disk of the data, which by themselves are not a change.
+func Verified(ctx context.Context, h *engine.Host, clusterID, memberID string) error {
+	have := h.Facts.Record
+	want := have
+	want.ClusterID, want.MemberID = clusterID, memberID
+	isNew := want != have
+	want.Release = release.Name()
+	if h.Facts.DataMount != "" && !h.Facts.DataUnmounted {
+		want.DataMount = h.Facts.DataMount
+	}
+	if !isNew {
+		return writeRecord(ctx, h, want)
+	}
+	return h.Change(ctx, "recorded the cluster and member ID in "+h.Want.Paths.Record, func(ctx context.Context) error {
+		// The guard comes second: a plan adds one that is missing.
+		if err := writeRecord(ctx, h, want); err != nil {
+			return err
+		}
+		return setGuard(ctx, h)
+	})
+}
+
+func writeRecord(ctx context.Context, h *engine.Host, want observed.Record) error {
+	if want == h.Facts.Record {
+		return nil
+	}
+	line, err := json.Marshal(want)
+	if err != nil {
+		return fmt.Errorf("%s: write the record: %w", h.Name, err)
+	}
+	if err := h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Record, Mode: 0o644, Owner: "root", Group: "root"}, append(line, '\n')); err != nil {
+		return err
+	}
+	h.Facts.Record = want
+	return nil
+}

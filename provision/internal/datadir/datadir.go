@@ -1,0 +1,56 @@
+// Package datadir knows what is in and beside the data directory of a member, and moves data
+// aside. A data directory that is a mount point cannot be renamed, and the disk beside it is
+// another one. What is otherwise beside the directory is inside it then, under the same name.
+package datadir
+
+import (
+	"path"
+	"slices"
+	"strconv"
+)
+
+// The marks in the names of data that was moved aside.
+const (
+	// ReplacedMark is followed by the ID of the member.
+	ReplacedMark = ".replaced-"
+	// RestoreMark is followed by the time in TimeFormat.
+	RestoreMark = ".before-restore-"
+	TimeFormat  = "20060102T150405.000Z"
+)
+
+// The suffixes of temporary files, which are not data.
+const (
+	// SnapshotSuffix is that of the snapshot that is being restored.
+	SnapshotSuffix = ".restore.db"
+	// UnpackedSuffix is that of the data of etcd that was created from the snapshot.
+	UnpackedSuffix = ".restoring"
+	// SalvagedSuffix is that of the snapshot that musterd salvage saves.
+	SalvagedSuffix = salvageSuffix + ".db"
+	// salvageSuffix is that of the copy that musterd salvage works on.
+	salvageSuffix = ".salvage"
+)
+
+// Dir is a data directory on a host.
+type Dir struct {
+	Path       string
+	MountPoint bool
+}
+
+// Sibling returns the path on the disk of the data that has the name of the directory and a
+// suffix.
+func (d Dir) Sibling(suffix string) string {
+	if d.MountPoint {
+		return path.Join(d.Path, path.Base(d.Path)+suffix)
+	}
+	return d.Path + suffix
+}
+
+// Unused is Sibling with a number behind the suffix if one of the taken paths has that name.
+func (d Dir) Unused(suffix string, taken []string) string {
+	name := d.Sibling(suffix)
+	sameName := func(other string) bool { return path.Base(other) == path.Base(name) }
+	for n := 2; slices.ContainsFunc(taken, sameName); n++ {
+		name = d.Sibling(suffix + "-" + strconv.Itoa(n))
+	}
+	return name
+}

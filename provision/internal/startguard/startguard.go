@@ -1,0 +1,47 @@
+// Package startguard keeps a member that has run from starting without its data.
+//
+// The guard is a symbolic link beside the record of the host. It leads to a file that the member
+// has for as long as it has data. While the link leads nowhere, the member does not start: its unit
+// tests the link before each start, and its pod has the link as a volume, for which no container
+// runtime creates a container. Both try again, so the member starts when its data is back.
+// Without the link the member may start empty; a container runtime creates a directory there.
+//
+// The server knows nothing of this, so it works for every musterd and for etcd.
+package startguard
+
+import "muster/provision/remote"
+
+// Function is the shell function guard_target DIR LINK, which prints where the link should lead.
+// The files are those by which musterd and etcd decide that they are not new. If neither exists,
+// the link stays as it is: what is left of the data must not pass for all of it.
+const Function = `guard_target() (
+	for name in member.json member/wal; do
+		if [ -e "$1/$name" ]; then
+			printf '%s\n' "$1/$name"
+			exit 0
+		fi
+	done
+	target=$(readlink "$2") || :
+	case $target in
+	"$1"/member*) printf '%s\n' "$target" ;;
+	*) printf '%s\n' "$1/member" ;;
+	esac
+)
+`
+
+const setScript = `set -eu
+new=${2%/*}/.muster-new-${2##*/}
+ln -sfn "$(guard_target "$1" "$2")" "$new"
+[ -L "$2" ] || [ ! -d "$2" ] || rmdir "$2"
+mv -fT "$new" "$2"
+sync "${2%/*}"`
+
+// Set returns the command that creates the link. A running member is not disturbed.
+func Set(dir, link string) remote.Command {
+	return remote.Command{Label: "create " + link, Functions: Function, Script: setScript, Args: []string{dir, link}}
+}
+
+// Lift returns a script that removes the link, and ends the shell if that fails.
+func Lift(link string) string {
+	return `if [ -L ` + link + ` ]; then rm -f ` + link + ` || exit; fi` + "\n"
+}

@@ -1,0 +1,107 @@
+package observed
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/provision/internal/datadir"
+	"muster/provision/internal/startguard"
+)
+
+// AsideData is data that an operation has moved aside, beside or inside the data directory.
+type AsideData struct {
+	Path  string
+	Bytes int64
+}
+
+// GuardFact is the state of the link that keeps a member from starting without its data.
+type GuardFact struct {
+	// Target is where the link leads; empty when there is none. Wanted is where it should lead
+	// once the member has run.
+	Target, Wanted string
+	// Refuses says that the link leads nowhere, so that the member cannot start.
+	Refuses bool
+}
+
+// dataScript tells of the data directory, its disk and the start guard.
+const dataScript = datadir.LookFunctions + startguard.Function + `if [ -L "$datadir" ]; then
+	say data link
+elif [ ! -d "$datadir" ]; then
+	say data absent
+elif has_data "$datadir" 2>/dev/null; then
+	say data filled
+else
+	say data empty
+fi
+if [ "$probe" = probe ] && [ ! -L "$datadir" ] && ! has_data "$datadir" 2>/dev/null; then
+	dir=$datadir
+	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
+	say sync "$(dd if=/dev/zero of="$dir/.muster-sync-probe" bs=4k count=` + syncProbes + ` oflag=dsync 2>&1 | tail -n 1)"
+	rm -f "$dir/.muster-sync-probe"
+fi
+head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$line" ]; do say member "$line"; done
+list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
+point=$(mount_of "$datadir" 2>/dev/null)
+say mount "$point"
+[ -n "$point" ] && [ "$point" = "$(readlink -f "$datadir")" ] && say 'mount point' yes
+cat /etc/fstab 2>/dev/null | while read -r device point _ options _ || [ -n "$point" ]; do
+	case $device in '#'*) continue ;; esac
+	case ,$options, in *,noauto,*) continue ;; esac
+	point=${point%/}
+	case $datadir/ in
+	"${point:-none}"/*) say fstab "$(readlink -f "$point" 2>/dev/null || printf '%s' "$point")" ;;
+	esac
+done
+say guard "$(readlink "$guard")"
+say 'guard wanted' "$(guard_target "$datadir" "$guard")"
+[ -L "$guard" ] && [ ! -e "$guard" ] && say 'guard refuses' yes
+`
+
+// addData takes over a line of dataScript.
+func (f *Facts) addData(kind, value string) {
+	switch kind {
+	case "data":
+		f.Data = DataState(value)
+	case "sync":
+		f.Sync = parseSync(value)
+	case "member":
+		f.MemberFile += value
+		f.Removed = strings.Contains(f.MemberFile, `"removed": true`)
+	case "aside":
+		name, du, _ := strings.Cut(value, "|")
+		size, _, _ := strings.Cut(du, "\t")
+		kib, _ := strconv.ParseInt(size, 10, 64) // 0 if du could not tell
+		f.Aside = append(f.Aside, AsideData{Path: name, Bytes: kib << 10})
+	case "mount":
+		f.DataMount = value
+	case "mount point":
+		f.DataIsMountPoint = true
+	case "guard":
+		f.Guard.Target = value
+	case "guard wanted":
+		f.Guard.Wanted = value
+	case "guard refuses":
+		f.Guard.Refuses = true
+	}
+}
+
+// findMissingMount compares the file system that has the data directory with those that should.
+func (f *Facts) findMissingMount(fstab []string) {
+	if f.DataMount == "" {
+		return // df could not tell
+	}
+	for _, expected := range slices.Concat(fstab, []string{f.Record.DataMount}) {
+		if expected != f.DataMount && strings.HasPrefix(expected, strings.TrimSuffix(f.DataMount, "/")+"/") {
+			f.DataUnmounted, f.MissingMount = true, expected
+			return
+		}
+	}
+}
+
+// StartRefused reports whether the start guard keeps the member from running. Its unit may be
+// running all the same: it tries again and again.
+func (f Facts) StartRefused() bool { return f.Guard.Refuses && len(f.Unit.MainPIDs) == 0 }
+
+// MemberRuns reports whether the member runs or is about to.
+func (f Facts) MemberRuns() bool { return f.Unit.Running() && !f.StartRefused() }
