@@ -51,7 +51,7 @@ func (s *Server) archive(ctx context.Context) error {
 		return err
 	}
 	config := archive.Config{
-		Place: c.Place, Source: s.replica, Every: c.Every, Keep: c.Keep, Recipient: recipient,
+		Place: c.Place, Source: s.replica, Linearize: s.replica.Linearize, Every: c.Every, Keep: c.Keep, Recipient: recipient,
 		Dir: filepath.Join(s.config.DataDir, "verify"),
 		Export: func(ctx context.Context, image *machine.Image, to io.Writer) error {
 			database, err := s.exporter.Export(ctx, image)

@@ -25,6 +25,7 @@ list prints the times for which the continuous backup at URL has every state. sa
 the state at one of these times as a snapshot.
 
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
+  --history ID        the history, as list prints it, if several clusters have written here
   --endpoint URL      S3-compatible store (default AWS)
   --credentials FILE  keys for the store, in the format of ~/.aws/credentials
   --identity FILE     age identity file that decrypts the backup
@@ -32,10 +33,11 @@ the state at one of these times as a snapshot.
 
 func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	var place archive.Place
-	var at, identity string
+	var at, history, identity string
 	flags := flag.NewFlagSet(archiveCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&at, "at", "", "")
+	flags.StringVar(&history, "history", "", "")
 	flags.StringVar(&place.Endpoint, "endpoint", "", "")
 	flags.StringVar(&place.Credentials, "credentials", "", "")
 	flags.StringVar(&identity, "identity", "", "")
@@ -70,7 +72,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	if flags.Arg(0) == "list" {
 		result, err = archive.History(ctx, store)
 	} else {
-		result, err = archive.Save(ctx, store, when, flags.Arg(2), identities)
+		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
 	}
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ func (d directory) Put(ctx context.Context, name string, content io.Reader) erro
 }
 
 // partName matches the temporary files of Put, and no other files of the user.
-var partName = regexp.MustCompile(`^(?:(?:snapshot|log)-[\d-]+(?:\.db)?\.zst(?:\.age)?|verified-\d+)(?:\.\d+)?\.part$`)
+var partName = regexp.MustCompile(`^(?:(?:snapshot|log)-[\d-]+(?:\.db)?\.zst(?:\.age)?|verified-\d+|head\.json\.zst)(?:\.\d+)?\.part$`)
 
 // removeParts removes the temporary files that were last written before a time.
 func (d directory) removeParts(before time.Time) error {
@@ -74,14 +74,18 @@ func (d directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
 // List implements Store.
 func (d directory) List(ctx context.Context) ([]string, error) {
 	var names []string
-	err := filepath.WalkDir(string(d), func(path string, entry fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) && path == string(d) {
-			return nil
-		}
+	root, err := filepath.EvalSymlinks(string(d))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() || strings.HasSuffix(path, partSuffix) {
 			return err
 		}
-		name, err := filepath.Rel(string(d), path)
+		name, err := filepath.Rel(root, path)
 		names = append(names, filepath.ToSlash(name))
 		return errors.Join(err, ctx.Err())
 	})

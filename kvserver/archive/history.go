@@ -1,13 +1,11 @@
 package archive
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"time"
-
-	"muster/kvserver/hint"
 )
 
 // Span is a time for which an archive has every state.
@@ -19,131 +17,133 @@ type Span struct {
 	Index     uint64 `json:"index"`
 	Snapshots int    `json:"snapshots"`
 
-	objects []object
+	// History names the history that the span is a part of. It is the folder of its first series.
+	History string `json:"history"`
+	// Origin is the ID that the data got when its cluster was created or restored, in hexadecimal.
+	// Revision is the highest one that the series is known to have had. Both are empty for a
+	// series without a head.
+	Origin   string `json:"origin,omitempty"`
+	Revision int64  `json:"revision,omitempty"`
+	// Replaced is when the backup of a restored cluster begins that has replaced this history.
+	Replaced time.Time `json:"replaced,omitzero"`
+	// Broken reports that the history went on after To, and that the next entries are missing.
+	Broken bool `json:"broken,omitempty"`
+
+	series  *series
+	objects []object // snapshots first
 }
 
-// History returns the spans of an archive. There is more than one if the cluster was
-// restored, or if the store was unreachable for so long that the log did not reach back.
+// History returns the spans of an archive, the oldest first. There is more than one if the
+// cluster was restored or created again, if objects are missing, or if the store was unreachable
+// for so long that the log did not reach back.
 func History(ctx context.Context, store Store) ([]Span, error) {
-	names, err := store.List(ctx)
+	names, err := list(ctx, store)
 	if err != nil {
-		return nil, fmt.Errorf("list the backup: %w", err)
+		return nil, err
 	}
-	return spans(parseObjects(names)), nil
+	all := readSeries(ctx, store, names)
+	if slices.ContainsFunc(all, func(s *series) bool { return s.head != nil && s.head.Index > s.tip().last }) {
+		// The leader may have written since the list was made.
+		if names, err = list(ctx, store); err != nil {
+			return nil, err
+		}
+		objects := parseObjects(names)
+		for _, s := range all {
+			s.objects = slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return o.cluster != s.name })
+		}
+	}
+	return spansOf(all), nil
 }
 
-func spans(objects []object) []Span {
+// spansOf returns the spans of all series, and relates them to each other.
+func spansOf(all []*series) []Span {
+	all = slices.DeleteFunc(slices.Clone(all), func(s *series) bool { return len(s.objects) == 0 })
+	slices.SortFunc(all, func(a, b *series) int {
+		return cmp.Or(cmp.Compare(a.tip().last, b.tip().last), a.tip().time.Compare(b.tip().time))
+	})
+	var histories [][]Span
+	for _, s := range all {
+		own := s.spans()
+		at := slices.IndexFunc(histories, func(h []Span) bool { return s.continues(h[len(h)-1].series) })
+		switch {
+		case at >= 0:
+			histories[at][len(histories[at])-1].Broken = true
+			for i := range own {
+				own[i].History = histories[at][0].History
+			}
+			histories[at] = append(histories[at], own...)
+		case len(own) > 0:
+			histories = append(histories, own)
+		}
+	}
+	for _, h := range histories {
+		replaced := replacedAt(h, histories)
+		for i := range h {
+			h[i].Replaced = replaced
+		}
+	}
+	spans := slices.Concat(histories...)
+	slices.SortStableFunc(spans, func(a, b Span) int { return a.From.Compare(b.From) })
+	return spans
+}
+
+// replacedAt returns when the first history begins that has replaced one. A cluster that has
+// written afterwards is not replaced: the other one may have been a drill.
+func replacedAt(history []Span, all [][]Span) (at time.Time) {
+	last := history[len(history)-1]
+	for _, other := range all {
+		begins := other[0].From
+		replaces := slices.ContainsFunc(other, func(s Span) bool {
+			return s.series.head != nil && slices.Contains(s.series.head.Replaces, last.Cluster)
+		})
+		if replaces && last.To.Before(begins) && (at.IsZero() || begins.Before(at)) {
+			at = begins
+		}
+	}
+	return at
+}
+
+// spans returns the parts of the series that can be restored, in the order of the log.
+func (s *series) spans() []Span {
+	logs := slices.DeleteFunc(slices.Clone(s.objects), func(o object) bool { return o.snapshot })
+	slices.SortStableFunc(logs, func(a, b object) int { return cmp.Compare(a.first, b.first) })
 	var all []Span
-	for _, logs := range runs(objects) {
-		span := Span{Cluster: logs[0].cluster, Index: logs[len(logs)-1].last}
-		for _, o := range objects {
-			if o.snapshot && o.cluster == span.Cluster && o.last+1 >= logs[0].first && o.last <= span.Index {
-				span.add(o)
-			}
+	for _, o := range s.objects {
+		if !o.snapshot {
+			continue
 		}
-		if span.Snapshots > 0 {
-			for _, o := range logs {
-				span.add(o)
+		if len(all) == 0 || o.last > all[len(all)-1].Index {
+			span := Span{Cluster: s.cluster(), History: s.name, From: o.time, Index: o.last, series: s}
+			for ; len(logs) > 0 && logs[0].first <= span.Index+1; logs = logs[1:] {
+				if logs[0].last > span.Index {
+					span.Index = logs[0].last
+					span.add(logs[0])
+				}
 			}
 			all = append(all, span)
 		}
+		all[len(all)-1].add(o)
 	}
-	for _, o := range objects { // a snapshot behind which nothing was written
-		inSpan := func(s Span) bool { return slices.Contains(s.objects, o) }
-		if o.snapshot && !slices.ContainsFunc(all, inSpan) {
-			span := Span{Cluster: o.cluster, Index: o.last}
-			span.add(o)
-			all = append(all, span)
+	for i := range all {
+		all[i].Broken = all[i].Index < s.tip().last
+		if h := s.head; h != nil {
+			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
+			if h.Lineage.ID != 0 {
+				all[i].Origin = strconv.FormatUint(h.Lineage.ID, 16)
+			}
 		}
 	}
-	slices.SortFunc(all, func(a, b Span) int { return a.From.Compare(b.From) })
 	return all
 }
 
 func (s *Span) add(o object) {
-	s.objects = append(s.objects, o)
 	if o.snapshot {
-		if s.Snapshots++; s.Snapshots == 1 {
-			s.From = o.time
-		}
+		s.objects = slices.Insert(s.objects, s.Snapshots, o)
+		s.Snapshots++
+	} else {
+		s.objects = append(s.objects, o)
 	}
 	if o.time.After(s.To) {
 		s.To = o.time
 	}
-}
-
-// sharedTime is for how long two clusters must have written at the same time until one of them
-// cannot be the other after a restore.
-const sharedTime = 10 * time.Minute
-
-// overlap returns for how long both spans have every state; not positive if never.
-func (s Span) overlap(other Span) time.Duration {
-	from, to := s.From, s.To
-	if other.From.After(from) {
-		from = other.From
-	}
-	if other.To.Before(to) {
-		to = other.To
-	}
-	return to.Sub(from)
-}
-
-// runs returns the logs in groups that have no gap.
-func runs(objects []object) [][]object {
-	var all [][]object
-	for _, o := range objects {
-		if o.snapshot {
-			continue
-		}
-		if n := len(all); n > 0 {
-			if last := all[n-1][len(all[n-1])-1]; last.cluster == o.cluster && o.first <= last.last+1 {
-				all[n-1] = append(all[n-1], o)
-				continue
-			}
-		}
-		all = append(all, []object{o})
-	}
-	return all
-}
-
-// errEmpty is returned for a place without a backup.
-var errEmpty = errors.New("there is no backup")
-
-// choose returns the objects that lead to the state at a time, a snapshot first. A zero time
-// is the newest state.
-func choose(all []Span, at time.Time) ([]object, error) {
-	var best *Span
-	for i := range all {
-		if s := &all[i]; (at.IsZero() || !s.From.After(at)) && (best == nil || s.From.After(best.From)) {
-			best = s
-		}
-	}
-	if best == nil && len(all) == 0 {
-		return nil, hint.Add(errEmpty, "check the place, and that the cluster has written its first backup")
-	}
-	if best == nil {
-		first := all[0].From
-		for _, s := range all {
-			if s.From.Before(first) {
-				first = s.From
-			}
-		}
-		return nil, hint.Add(fmt.Errorf("the backup does not reach back to %s", at.Format(time.RFC3339)), "use a time from %s on", first.Format(time.RFC3339))
-	}
-	for _, s := range all {
-		if s.Cluster != best.Cluster && s.overlap(*best) > sharedTime {
-			return nil, hint.Add(fmt.Errorf("the clusters %s and %s both write their backup to this place", s.Cluster, best.Cluster),
-				"copy the folder %s or %s into an empty directory and restore from there; then give each cluster a separate place", s.Cluster, best.Cluster)
-		}
-	}
-	var chosen []object
-	for _, o := range best.objects {
-		switch {
-		case o.snapshot && (at.IsZero() || !o.time.After(at)):
-			chosen = []object{o}
-		case !o.snapshot && o.last > chosen[0].last:
-			chosen = append(chosen, o)
-		}
-	}
-	return chosen, nil
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/kvserver/hint"
+	"muster/kvserver/internal/lineage"
 )
 
 // names returns objects from a short form: "a s10@5" is a snapshot of the cluster a after
@@ -45,6 +48,24 @@ func short(objects []object) string {
 	return strings.Join(all, ", ")
 }
 
+// choose returns the objects of the state at a time.
+func choose(all []Span, at time.Time) ([]object, error) {
+	span, at, err := Point{At: at}.resolve(all)
+	return span.leadingTo(at), err
+}
+
+func spans(objects []object) []Span { return spansOf(group(objects)) }
+
+// headed returns series with heads: of the data with an ID, in one term up to the last object.
+func headed(objects []object, ids map[string]uint64) []*series {
+	all := group(objects)
+	for _, s := range all {
+		last := s.tip().last
+		s.head = &head{Index: last, Lineage: lineage.Lineage{ID: ids[s.name], Terms: []lineage.Term{{Number: 2, ID: ids[s.name], First: 1, Last: last}}}}
+	}
+	return all
+}
+
 func TestChoose(t *testing.T) {
 	// A snapshot among the logs, an outage after entry 40, and a cluster that was restored.
 	objects := named(t, "a s10@10", "a 11-20@20", "a 15-30@30", "a s25@26", "a 31-40@40", "a s90@90", "a 91-95@95", "b s3@100", "b 4-9@110")
@@ -58,7 +79,7 @@ func TestChoose(t *testing.T) {
 		10:  "a s10@10, a 11-20@20, a 15-30@30, a 31-40@40",
 		25:  "a s10@10, a 11-20@20, a 15-30@30, a 31-40@40",
 		26:  "a s25@26, a 15-30@30, a 31-40@40",
-		60:  "a s25@26, a 15-30@30, a 31-40@40", // nothing later is known of that time
+		60:  "", // nothing is known of that time
 		90:  "a s90@90, a 91-95@95",
 		105: "b s3@100, b 4-9@110",
 		0:   "b s3@100, b 4-9@110",
@@ -82,13 +103,71 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func TestNewestBranch(t *testing.T) {
-	for want, text := range map[string][]string{
-		"a": nil, "a.7": {"a s1@1", "a.3 s1@1", "a.7 s1@1", "ab.9 s1@1", "b.8 s1@1"}, "a.10": {"a.9 s1@1", "a.10 s1@1"},
+func TestSeveralHistories(t *testing.T) {
+	drill := []string{"a.1 s1@10", "a.1 2-9@50", "b.2 s1@20", "b.2 2-3@30"}
+	lives := []string{"a.1 s1@10", "a.1 2-9@20", "a.2 s9@30", "a.2 10-12@40"}
+	for name, test := range map[string]struct {
+		objects []string
+		ids     map[string]uint64
+		change  func([]*series)
+		point   Point
+		want    string // the objects, or a part of the error and its hint
+	}{
+		"a drill in between":      {objects: drill, want: "choose one with --history: a.1 ("},
+		"before the drill":        {objects: drill, point: Point{At: time.Unix(15, 0)}, want: "a.1 s1@10, a.1 2-9@50"},
+		"one that is named":       {objects: drill, point: Point{History: "a.1"}, want: "a.1 s1@10, a.1 2-9@50"},
+		"an unknown name":         {objects: drill, point: Point{History: "c"}, want: "the backup has no history c"},
+		"replaced, and goes on":   {objects: drill, change: func(s []*series) { s[1].head.Replaces = []string{"a"} }, want: "both write"},
+		"the end of a first life": {objects: lives, ids: map[string]uint64{"a.1": 1, "a.2": 2}, point: Point{At: time.Unix(25, 0)}, want: "a.1 s1@10, a.1 2-9@20"},
+		"a gap between series":    {objects: lives, ids: map[string]uint64{"a.1": 1, "a.2": 1}, point: Point{At: time.Unix(25, 0)}, want: "no states between"},
+		"one history in two":      {objects: lives, ids: map[string]uint64{"a.1": 1, "a.2": 1}, point: Point{History: "a.1"}, want: "a.2 s9@30, a.2 10-12@40"},
+		"a missing object":        {objects: []string{"a s1@10", "a 2-4@20", "a 8-9@40"}, want: "pass --at 1970-01-01T00:00:20Z"},
+		"before a missing object": {objects: []string{"a s1@10", "a 2-4@20", "a 8-9@40"}, point: Point{At: time.Unix(20, 0)}, want: "a s1@10, a 2-4@20"},
+		"the last one is missing": {objects: []string{"a s1@10", "a 2-4@20"}, change: func(s []*series) { s[0].head.Index = 9 }, want: "an object is missing"},
+		"overlapping logs":        {objects: []string{"a s10@10", "a 11-20@20", "a 25-28@28", "a 15-30@30"}, want: "a s10@10, a 11-20@20, a 15-30@30"},
+		"a clock that went back":  {objects: []string{"a s1@50", "a s9@10"}, want: "a s9@10"},
 	} {
-		if got := newestBranch(named(t, text...), "a"); got != want {
+		all := headed(named(t, test.objects...), test.ids)
+		if test.change != nil {
+			test.change(all)
+		}
+		span, at, err := test.point.resolve(spansOf(all))
+		if got := short(span.leadingTo(at)); err == nil && got != test.want || err != nil && !strings.Contains(err.Error()+hint.Of(err), test.want) {
+			t.Errorf("%s: %s (%v; %s), want %s", name, got, err, hint.Of(err), test.want)
+		}
+	}
+}
+
+// Lists show whole seconds: the beginning rounded down, and the end rounded up.
+func TestListedTimesCanBeRestored(t *testing.T) {
+	from, to := time.Unix(10, 5e8), time.Unix(20, 5e8)
+	all := spans(parseObjects([]string{snapshotName("a", 1, 1, from), logName("a", 2, 3, 1, to), snapshotName("a", 9, 1, time.Unix(90, 0))}))
+	for second, want := range map[int64]time.Time{10: from, 21: to} {
+		if _, at, err := (Point{At: time.Unix(second, 0)}).resolve(all); err != nil || !at.Equal(want) {
+			t.Errorf("second %d: %v, %v; want %v", second, at, err, want)
+		}
+	}
+}
+
+// A leader of an earlier release continues the series with the highest number.
+func TestNewSeriesHasTheHighestNumber(t *testing.T) {
+	for want, text := range map[string][]string{
+		"a.5": nil, "a.8": {"a s1@1", "a.3 s1@1", "a.7 s1@1", "ab.9 s1@1", "b.8 s1@1"}, "a.11": {"a.9 s1@1", "a.10 s1@1"},
+	} {
+		if got := newSeries(group(named(t, text...)), "a", time.UnixMilli(5)); got != want {
 			t.Errorf("of %q: %s, want %s", text, got, want)
 		}
+	}
+}
+
+// The empty cluster that somebody has created does not delete the backup of the lost one.
+func TestPruningSparesOtherHistories(t *testing.T) {
+	objects := named(t, "a.1 s1@10", "a.1 s5@20", "b.1 s1@30", "c.1 s1@9000000", "c.1 s7@9000001")
+	all := headed(objects, map[string]uint64{"a.1": 1, "b.1": 2, "c.1": 3})
+	all[2].head.Replaces = []string{"b"}
+	got := expired([]string{headName("a.1"), headName("b.1"), headName("c.1")}, all, "c.1", time.Unix(9000002, 0))
+	if want := []string{objects[2].name, headName("b.1"), objects[3].name}; !slices.Equal(got, want) {
+		t.Errorf("deleted %q, want %q", got, want)
 	}
 }
 

@@ -7,6 +7,7 @@ type Metrics struct {
 	complete prometheus.Gauge
 	verified prometheus.Gauge
 	damaged  prometheus.Gauge
+	missing  prometheus.Gauge
 	failures prometheus.Counter
 }
 
@@ -24,10 +25,14 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		damaged: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "muster_backup_damaged", Help: "1 if the last verification of the continuous backup failed.",
 		}),
+		missing: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "muster_backup_missing_revisions",
+			Help: "On the leader: revisions of this cluster that are in the continuous backup and not in its data, which was set back.",
+		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "muster_backup_failures_total", Help: "Failed attempts to write the continuous backup.",
 		}),
 	}
-	registry.MustRegister(m.complete, m.verified, m.damaged, m.failures)
+	registry.MustRegister(m.complete, m.verified, m.damaged, m.missing, m.failures)
 	return m
 }

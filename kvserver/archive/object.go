@@ -14,8 +14,7 @@ import (
 // object is one object of the archive, as its name describes it.
 type object struct {
 	name string
-	// cluster is the cluster ID, and for a further branch of its history also the term in
-	// which the branch began.
+	// cluster is the name of the series.
 	cluster string
 	// first and last are the entries of the raft log in it, and term that of last. A snapshot
 	// has everything up to last.
@@ -38,18 +37,19 @@ func logName(cluster string, first, last, term uint64, at time.Time) string {
 	return fmt.Sprintf("%s/log-%020d-%020d-%d-%d%s", cluster, first, last, term, at.UnixNano(), logSuffix)
 }
 
-func branchName(cluster string, term uint64) string { return fmt.Sprintf("%s.%d", cluster, term) }
+func branchName(cluster string, number uint64) string { return fmt.Sprintf("%s.%d", cluster, number) }
 
-// branchBegin returns the term in which a branch of a cluster began; ok is false for another
-// cluster.
-func branchBegin(name, cluster string) (term uint64, ok bool) {
+// branchBegin returns the number of a series of a cluster; ok is false for another cluster.
+func branchBegin(name, cluster string) (number uint64, ok bool) {
 	if name == cluster {
 		return 0, true
 	}
 	text, ok := strings.CutPrefix(name, cluster+".")
-	term, err := strconv.ParseUint(text, 10, 64)
-	return term, ok && err == nil
+	number, err := strconv.ParseUint(text, 10, 64)
+	return number, ok && err == nil
 }
+
+var seriesName = regexp.MustCompile(`^[0-9a-f]+(?:\.\d+)?$`)
 
 var objectName = regexp.MustCompile(`^([0-9a-f]+(?:\.\d+)?)/(snapshot|log)-(?:(\d{20})-)?(\d{20})-(\d+)-(\d+)(\.db)?\.zst(\.age)?$`)
 

@@ -23,6 +23,8 @@ type State struct {
 	Time     time.Time `json:"time"` // of the last write in it
 	Index    uint64    `json:"index"`
 	Revision int64     `json:"revision"`
+	// History is as in Span.
+	History string `json:"history"`
 }
 
 // errReached ends reading at the time that is restored.
@@ -30,15 +32,24 @@ var errReached = errors.New("the time is reached")
 
 // Restore calls use with a state machine that has the state at a time. It needs a directory
 // for its files, which it creates and deletes. A zero time is the newest state.
-func Restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (_ *State, err error) {
+func Restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
+	return Point{At: at}.restore(ctx, store, dir, identities, use)
+}
+
+func (p Point) restore(ctx context.Context, store Store, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
 	all, err := History(ctx, store)
 	if err != nil {
 		return nil, err
 	}
-	objects, err := choose(all, at)
+	span, at, err := p.resolve(all)
 	if err != nil {
 		return nil, err
 	}
+	return span.restore(ctx, store, at, dir, identities, use)
+}
+
+func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (_ *State, err error) {
+	objects := s.leadingTo(at)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -48,7 +59,7 @@ func Restore(ctx context.Context, store Store, at time.Time, dir string, identit
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	state := &State{Cluster: objects[0].cluster, Time: objects[0].time, Index: objects[0].last}
+	state := &State{Cluster: s.Cluster, History: s.History, Time: objects[0].time, Index: objects[0].last}
 	if err := restoreSnapshot(ctx, store, objects[0], dir, identities, m); err != nil {
 		return nil, err
 	}
@@ -57,6 +68,9 @@ func Restore(ctx context.Context, store Store, at time.Time, dir string, identit
 			return readLog(r, func(l *raft.Log) error {
 				if l.Index <= state.Index {
 					return nil
+				}
+				if l.Index != state.Index+1 {
+					return fmt.Errorf("entry %d is missing", state.Index+1)
 				}
 				if !at.IsZero() && l.AppendedAt.After(at) {
 					return errReached
@@ -122,11 +136,16 @@ func restoreSnapshot(ctx context.Context, store Store, o object, dir string, ide
 // Save writes the state at a time to a file, as an etcd snapshot. It needs space beside the
 // file. A zero time is the newest state.
 func Save(ctx context.Context, store Store, at time.Time, file string, identities []age.Identity) (*State, error) {
+	return Point{At: at}.Save(ctx, store, file, identities)
+}
+
+// Save is the function Save for a time in one of several histories.
+func (p Point) Save(ctx context.Context, store Store, file string, identities []age.Identity) (*State, error) {
 	work := file + ".work"
 	if err := os.RemoveAll(work); err != nil { // an earlier run was killed
 		return nil, err
 	}
-	return Restore(ctx, store, at, work, identities, func(m *machine.Machine) error {
+	return p.restore(ctx, store, work, identities, func(m *machine.Machine) error {
 		image, err := m.Image()
 		if err != nil {
 			return err

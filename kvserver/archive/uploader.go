@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -31,6 +32,8 @@ type Source interface {
 type Config struct {
 	Place  Place
 	Source Source
+	// Linearize proves that the member has every acknowledged write; nil to trust Source.Leading.
+	Linearize func(context.Context) error
 	// Export writes the state of an image as an etcd snapshot.
 	Export func(ctx context.Context, image *machine.Image, to io.Writer) error
 	// Every is how often new entries are written.
@@ -58,6 +61,10 @@ const (
 	stuck = 30 * time.Minute
 	// stuckList is how long a list of all objects may take.
 	stuckList = 5 * time.Minute
+	// confirmTimeout is how long a quorum may take to confirm the leader.
+	confirmTimeout = 10 * time.Second
+	// listEvery is after how many intervals the archive is listed again: objects can vanish.
+	listEvery = 6
 )
 
 // uploader writes the archive while its member leads.
@@ -66,13 +73,17 @@ type uploader struct {
 	store Store
 	// next is nil until the archive was read in this term.
 	next *position
+	// headFails reports that the last attempt to write the head has failed.
+	headFails bool
 }
 
 // position is how far the archive goes.
 type position struct {
 	term     uint64
-	cluster  string // or a branch of its history
+	cluster  string // the series
 	last     uint64 // entry
+	head     uint64 // the Index of the head, as this member has last read or written it
+	attempts int    // since the archive was listed
 	snapshot time.Time
 	logged   int // bytes of entries since the snapshot, as far as this member has written them
 }
@@ -99,11 +110,12 @@ func Run(ctx context.Context, c Config) error {
 		term, leads := c.Source.Leading()
 		if !leads {
 			u.next = nil
+			c.Metrics.missing.Set(0)
 			continue
 		}
 		err := u.attempt(ctx, term, failing)
-		if ctx.Err() != nil {
-			continue // the loop ends
+		if ctx.Err() != nil || errors.Is(err, errDeposed) {
+			continue
 		}
 		switch {
 		case err != nil:
@@ -123,117 +135,193 @@ func Run(ctx context.Context, c Config) error {
 // clusterName is the name of the cluster in the archive.
 func clusterName(s Source) string { return strconv.FormatUint(s.Cluster(), 16) }
 
-// attempt is write. After a failure it first checks whether the store answers: otherwise the leader
-// would export snapshots for a store that is away. Without a position, write itself begins with a list.
-func (u *uploader) attempt(ctx context.Context, term uint64, failed bool) error {
-	if failed && u.next != nil {
-		if _, err := u.list(ctx); err != nil {
+// errDeposed is returned when a quorum does not confirm that the member leads.
+var errDeposed = errors.New("this member does not lead")
+
+// attempt brings the archive up to date. After a failure it first lists the store: otherwise the
+// leader would export snapshots for a store that is away.
+func (u *uploader) attempt(ctx context.Context, term uint64, failed bool) (err error) {
+	if failed || u.next == nil || u.next.term != term || u.next.attempts >= listEvery || u.overtaken(ctx) {
+		if err := u.find(ctx, term); err != nil {
 			return err
 		}
 	}
-	return u.write(ctx, term)
-}
-
-// list returns the names of all objects. A store that stops answering must not keep the uploader from
-// trying again.
-func (u *uploader) list(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, stuckList)
-	defer cancel()
-	names, err := u.store.List(ctx)
+	u.next.attempts++
+	if applied, _ := u.Source.Machine().Applied(); applied == u.next.last && !u.snapshotDue() {
+		return nil
+	}
+	image, err := u.Source.Machine().Image()
 	if err != nil {
-		return nil, fmt.Errorf("list the backup: %w", err)
+		return err
 	}
-	return names, nil
+	defer func() { err = errors.Join(err, image.Close()) }()
+	return u.write(ctx, image)
 }
 
-// write brings the archive up to date.
-func (u *uploader) write(ctx context.Context, term uint64) error {
-	if u.next == nil || u.next.term != term {
-		next, err := u.find(ctx, term)
-		if err != nil {
+// overtaken reports whether somebody else has written the head since this member has. That
+// happens when the machine was set back with its memory.
+func (u *uploader) overtaken(ctx context.Context) bool {
+	if applied, _ := u.Source.Machine().Applied(); applied == u.next.last {
+		return false
+	}
+	h := readHead(ctx, u.store, u.next.cluster)
+	return h != nil && h.Index != u.next.head
+}
+
+func (u *uploader) snapshotDue() bool {
+	return u.Clock.Now().Sub(u.next.snapshot) >= snapshotAge || u.next.logged >= snapshotLog
+}
+
+// write brings the archive up to an image.
+func (u *uploader) write(ctx context.Context, image *machine.Image) error {
+	taken, target, gap := u.Clock.Now(), image.Position().Index, u.next.snapshot.IsZero()
+	if gap { // no object of a series is ever without its identity
+		if err := u.writeHead(ctx, image); err != nil && u.next.last == 0 {
 			return err
 		}
-		u.next = next
 	}
-	if u.next.snapshot.IsZero() {
-		return u.begin(ctx)
-	}
-	for {
+	for !gap && u.next.last < target {
 		logs, err := u.Source.Committed(u.next.last, objectBytes)
-		if errors.Is(err, replica.ErrDeleted) { // the store was away for long
-			return u.begin(ctx)
-		}
-		if err != nil {
-			return err
-		}
-		if len(logs) == 0 {
+		if gap = errors.Is(err, replica.ErrDeleted); gap { // the store was away for long
 			break
 		}
-		if err := u.writeLog(ctx, logs); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := u.writeLog(ctx, logs[:min(uint64(len(logs)), target-u.next.last)]); err != nil {
 			return err
 		}
 	}
-	if u.Clock.Now().Sub(u.next.snapshot) >= snapshotAge || u.next.logged >= snapshotLog {
-		_, err := u.writeSnapshot(ctx)
+	due := gap || u.snapshotDue()
+	if due {
+		if err := u.writeSnapshot(ctx, image, taken); err != nil {
+			return err
+		}
+	}
+	// Some stores refuse to overwrite an object. The backup is complete without a new head.
+	err := u.writeHead(ctx, image)
+	if err != nil && !u.headFails && ctx.Err() == nil {
+		u.Logger.Warn("cannot update the head of the continuous backup", "to", u.Place.URL, "error", err)
+	}
+	u.headFails = err != nil
+	if !due {
+		return nil
+	}
+	return u.prune(ctx, u.next.snapshot.Add(-u.Keep))
+}
+
+// find reads from the archive which series this member continues, and how far it goes.
+func (u *uploader) find(ctx context.Context, term uint64) error {
+	names, err := list(ctx, u.store)
+	if err != nil {
 		return err
+	}
+	all := readSeries(ctx, u.store, names)
+	// After the list, so that the member has everything that an earlier leader has written.
+	if err := u.confirm(ctx, term); err != nil {
+		return err
+	}
+	u.reportMissing(all)
+	if u.next != nil && u.next.term == term && u.next.unchangedIn(all) {
+		u.next.attempts = 0
+		return nil
+	}
+	own, err := ownSeries(u.Source, all)
+	if err != nil {
+		return err
+	}
+	next := &position{term: term}
+	switch {
+	case own != nil:
+		next.resume(own)
+	case u.next != nil && u.next.term == term && u.next.snapshot.IsZero() && u.next.last == 0:
+		next.cluster = u.next.cluster // its first snapshot has failed
+	default:
+		next.cluster = newSeries(all, clusterName(u.Source), u.Clock.Now())
+	}
+	u.next = next
+	return nil
+}
+
+// resume moves the position to the end of what can be restored from a series.
+func (p *position) resume(s *series) {
+	p.cluster, p.last = s.name, s.tip().last
+	if s.head != nil {
+		p.head = s.head.Index
+	}
+	if spans := s.spans(); len(spans) > 0 {
+		last := spans[len(spans)-1]
+		p.last, p.snapshot = last.Index, last.objects[last.Snapshots-1].time
+	}
+}
+
+// unchangedIn reports whether the series is as this member has left it.
+func (p *position) unchangedIn(all []*series) bool {
+	return slices.ContainsFunc(all, func(s *series) bool {
+		var now position
+		if s.name == p.cluster && s.tip().last == p.last {
+			now.resume(s)
+		}
+		return now.last == p.last && !now.snapshot.IsZero() && (s.head == nil || now.head == p.head)
+	})
+}
+
+func (u *uploader) confirm(ctx context.Context, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	if u.Linearize != nil {
+		if err := u.Linearize(ctx); err != nil {
+			return fmt.Errorf("%w: %w", errDeposed, err)
+		}
+	}
+	if now, leads := u.Source.Leading(); !leads || now != term {
+		return errDeposed
 	}
 	return nil
 }
 
-// find reads from the archive how far it goes.
-func (u *uploader) find(ctx context.Context, term uint64) (*position, error) {
-	names, err := u.list(ctx)
-	if err != nil {
-		return nil, err
-	}
-	objects := parseObjects(names)
-	next := &position{term: term, cluster: newestBranch(objects, clusterName(u.Source))}
-	for _, s := range spans(objects) {
-		if s.Cluster == next.cluster {
-			next.last = max(next.last, s.Index)
-		}
-	}
-	lastTerm := uint64(0)
-	for _, o := range objects {
-		if o.cluster != next.cluster {
+// reportMissing reports writes that are in the archive and no longer in the cluster.
+func (u *uploader) reportMissing(all []*series) {
+	var most int64
+	var where string
+	own := u.Source.Machine().Lineage()
+	for _, s := range all {
+		if s.head == nil || len(s.objects) == 0 || s.cluster() != clusterName(u.Source) {
 			continue
 		}
-		if o.last == next.last {
-			lastTerm = o.term
-		}
-		if o.snapshot && o.time.After(next.snapshot) {
-			next.snapshot = o.time
+		if n := s.head.missingIn(own); n > most {
+			most, where = n, s.name
 		}
 	}
-	if next.last == 0 {
-		return next, nil
+	u.Metrics.missing.Set(float64(most))
+	if most > 0 && u.next == nil {
+		u.Logger.Error("the continuous backup has writes that this cluster lacks: its data was set back", "revisions", most, "folder", where,
+			"hint", "run muster restore to choose between the two histories")
 	}
-	continues, err := u.has(next.last, lastTerm)
-	if err == nil && !continues {
-		next = &position{term: term, cluster: branchName(clusterName(u.Source), term)}
-	}
-	return next, err
 }
 
-// newestBranch returns the branch of a cluster that began last.
-func newestBranch(objects []object, cluster string) string {
-	newest, last := cluster, uint64(0)
-	for _, o := range objects {
-		if began, ok := branchBegin(o.cluster, cluster); ok && began > last {
-			newest, last = o.cluster, began
+// newSeries returns the name for a further series of a cluster. The time keeps two clusters with
+// one ID apart.
+func newSeries(all []*series, cluster string, now time.Time) string {
+	number := nanoseconds(now) / uint64(time.Millisecond)
+	for _, s := range all {
+		if other, ok := branchBegin(s.name, cluster); ok {
+			number = max(number, other+1)
 		}
 	}
-	return newest
+	return branchName(cluster, number)
 }
 
-// has reports whether the raft log of this member has an entry. The leader has applied every
-// entry that was committed, so that its history is another one if it does not.
-func (u *uploader) has(index, term uint64) (bool, error) {
-	logs, err := u.Source.Committed(index-1, 1)
-	if errors.Is(err, replica.ErrDeleted) {
-		return false, nil
+func (u *uploader) writeHead(ctx context.Context, image *machine.Image) error {
+	h := head{Format: headFormat, Lineage: image.Lineage(), Index: u.next.last, Revision: image.Head().Current}
+	for _, id := range u.Source.Machine().Replaces() {
+		h.Replaces = append(h.Replaces, strconv.FormatUint(id, 16))
 	}
-	return len(logs) > 0 && logs[0].Term == term, err
+	err := h.write(ctx, u.store, u.next.cluster)
+	if err == nil {
+		u.next.head = h.Index
+	}
+	return err
 }
 
 func (u *uploader) put(ctx context.Context, name string, write func(io.Writer) error) error {
@@ -262,28 +350,14 @@ func (u *uploader) writeLog(ctx context.Context, logs []*raft.Log) error {
 	return nil
 }
 
-// begin writes a snapshot behind which the log goes on, whatever was written before.
-func (u *uploader) begin(ctx context.Context) error {
-	index, err := u.writeSnapshot(ctx)
-	if err == nil {
-		u.next.last = index
-	}
-	return err
-}
-
-func (u *uploader) writeSnapshot(ctx context.Context) (index uint64, err error) {
+func (u *uploader) writeSnapshot(ctx context.Context, image *machine.Image, now time.Time) error {
 	u.removeAbandoned() // first, because the snapshot may need the space
-	image, err := u.Source.Machine().Image()
-	if err != nil {
-		return 0, err
-	}
-	defer func() { err = errors.Join(err, image.Close()) }()
-	now, at := u.Clock.Now(), image.Position()
+	at := image.Position()
 	if err := u.put(ctx, snapshotName(u.next.cluster, at.Index, at.Term, now), func(w io.Writer) error { return u.Export(ctx, image, w) }); err != nil {
-		return 0, err
+		return err
 	}
-	u.next.snapshot, u.next.logged = now, 0
-	return at.Index, u.prune(ctx, now.Add(-u.Keep))
+	u.next.last, u.next.snapshot, u.next.logged = at.Index, now, 0
+	return nil
 }
 
 // removeAbandoned removes the temporary files of members that were killed during a write.
@@ -293,43 +367,4 @@ func (u *uploader) removeAbandoned() {
 			u.Logger.Warn("cannot delete incomplete files of the continuous backup", "in", u.Place.URL, "error", err)
 		}
 	}
-}
-
-// prune deletes what only states before a time need.
-func (u *uploader) prune(ctx context.Context, before time.Time) error {
-	names, err := u.list(ctx)
-	if err != nil {
-		return err
-	}
-	for _, o := range outdated(parseObjects(names), before) {
-		if err := u.store.Delete(ctx, o.name); err != nil {
-			return fmt.Errorf("delete %s: %w", o.name, err)
-		}
-	}
-	return nil
-}
-
-// keepStopped is how much longer the backup of a cluster is kept that writes nothing any more. It
-// may be needed after a restore from it.
-const keepStopped = 7 * 24 * time.Hour
-
-// outdated returns the objects that no state since a time needs. A cluster that has written
-// nothing for long before goes as a whole.
-func outdated(objects []object, since time.Time) []object {
-	base, newest := map[string]uint64{}, map[string]time.Time{}
-	for _, o := range objects {
-		if o.snapshot && !o.time.After(since) {
-			base[o.cluster] = o.last
-		}
-		if o.time.After(newest[o.cluster]) {
-			newest[o.cluster] = o.time
-		}
-	}
-	var old []object
-	for _, o := range objects {
-		if newest[o.cluster].Before(since.Add(-keepStopped)) || o.last < base[o.cluster] || !o.snapshot && o.last == base[o.cluster] {
-			old = append(old, o)
-		}
-	}
-	return old
 }

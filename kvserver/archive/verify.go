@@ -23,7 +23,7 @@ const verifyEvery = 24 * time.Hour
 // errDiffers is returned for a backup that does not have what the cluster has.
 var errDiffers = errors.New("the restored state differs from the cluster")
 
-// verifier restores the newest state of the archive every day and compares it with the data of
+// verifier restores the newest state of its own series every day and compares it with the data of
 // this member. One member of the cluster does this, and none if the archive is encrypted: they
 // have no key.
 type verifier struct {
@@ -76,8 +76,12 @@ func (v *verifier) verifyIfDue(ctx context.Context) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, nil //nolint:nilerr // the leader reports it
 	}
-	last, now := verifiedAt(names, clusterName(v.Source)), v.Clock.Now()
-	if now.Sub(last) < verifyEvery || len(spans(parseObjects(names))) == 0 {
+	series, err := ownSeries(v.Source, readSeries(ctx, v.store, names))
+	if err != nil || series == nil {
+		return time.Time{}, nil //nolint:nilerr // the leader has not begun one, or this member is behind
+	}
+	last, now, spans := verifiedAt(names, series.name), v.Clock.Now(), series.spans()
+	if now.Sub(last) < verifyEvery || len(spans) == 0 {
 		return last, nil
 	}
 	if err := v.checkRoom(); err != nil {
@@ -85,7 +89,7 @@ func (v *verifier) verifyIfDue(ctx context.Context) (time.Time, error) {
 		return last, nil
 	}
 	var restored mvcc.KVHash
-	_, err = Restore(ctx, v.store, time.Time{}, v.Dir, nil, func(m *machine.Machine) (err error) {
+	_, err = spans[len(spans)-1].restore(ctx, v.store, time.Time{}, v.Dir, nil, func(m *machine.Machine) (err error) {
 		restored, err = m.History().HashKV(ctx, m.Revision())
 		return err
 	})
@@ -99,7 +103,7 @@ func (v *verifier) verifyIfDue(ctx context.Context) (time.Time, error) {
 	if own.Hash != restored.Hash {
 		return last, fmt.Errorf("%w at revision %d", errDiffers, restored.Revision)
 	}
-	return now, markVerified(ctx, v.store, clusterName(v.Source), now)
+	return now, markVerified(ctx, v.store, series.name, now)
 }
 
 // spareBytes stay free while the archive is restored on the disk of the member.
@@ -119,16 +123,18 @@ func (v *verifier) checkRoom() error {
 	return nil
 }
 
+const verifiedPrefix = "/verified-"
+
 // verifiedName is the name of the object that records a verification.
 func verifiedName(cluster string, at time.Time) string {
-	return fmt.Sprintf("%s/verified-%d", cluster, at.UnixNano())
+	return fmt.Sprintf("%s%s%d", cluster, verifiedPrefix, at.UnixNano())
 }
 
-// verifiedAt returns when the archive of a cluster was last verified.
+// verifiedAt returns when a series was last verified.
 func verifiedAt(names []string, cluster string) time.Time {
 	var last time.Time
 	for _, name := range names {
-		if text, ok := strings.CutPrefix(name, cluster+"/verified-"); ok {
+		if text, ok := strings.CutPrefix(name, cluster+verifiedPrefix); ok {
 			if n, err := strconv.ParseInt(text, 10, 64); err == nil && time.Unix(0, n).After(last) {
 				last = time.Unix(0, n)
 			}
@@ -146,7 +152,7 @@ func markVerified(ctx context.Context, store Store, cluster string, at time.Time
 		return err
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, cluster+"/verified-") {
+		if strings.HasPrefix(name, cluster+verifiedPrefix) {
 			if err := store.Delete(ctx, name); err != nil {
 				return err
 			}

@@ -1,0 +1,124 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/kvserver/replica"
+)
+
+// series is one folder of an archive.
+type series struct {
+	name    string
+	objects []object // in the order of the log
+	head    *head    // nil if it has none that can be read
+}
+
+// cluster returns the ID of the cluster, in hexadecimal.
+func (s *series) cluster() string {
+	id, _, _ := strings.Cut(s.name, ".")
+	return id
+}
+
+// tip returns the object that goes furthest, a log if there is a choice.
+func (s *series) tip() object {
+	if len(s.objects) == 0 {
+		return object{}
+	}
+	return s.objects[len(s.objects)-1]
+}
+
+// group returns the series of objects, without their heads.
+func group(objects []object) []*series {
+	var all []*series
+	for _, o := range objects {
+		if len(all) == 0 || all[len(all)-1].name != o.cluster {
+			all = append(all, &series{name: o.cluster})
+		}
+		s := all[len(all)-1]
+		s.objects = append(s.objects, o)
+	}
+	return all
+}
+
+// list returns the names of all objects. A store that stops answering must not keep its caller
+// from trying again.
+func list(ctx context.Context, store Store) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, stuckList)
+	defer cancel()
+	names, err := store.List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the backup: %w", err)
+	}
+	return names, nil
+}
+
+// readSeries returns the series that the names belong to.
+func readSeries(ctx context.Context, store Store, names []string) []*series {
+	all := group(parseObjects(names))
+	for _, name := range names {
+		folder, ok := strings.CutSuffix(name, "/"+headFile)
+		if !ok || !seriesName.MatchString(folder) {
+			continue
+		}
+		at := slices.IndexFunc(all, func(s *series) bool { return s.name == folder })
+		if at < 0 {
+			at, all = len(all), append(all, &series{name: folder})
+		}
+		all[at].head = readHead(ctx, store, folder)
+	}
+	return all
+}
+
+// continues reports whether a series is a later part of the history of another one.
+func (s *series) continues(earlier *series) bool {
+	switch {
+	case s.cluster() != earlier.cluster() || s.tip().last < earlier.tip().last:
+		return false
+	case s.head != nil && earlier.head != nil:
+		return earlier.head.partOf(s.head.Lineage)
+	case s.head != nil && s.head.Lineage.ID != 0: // created by a release that writes heads
+		return false
+	}
+	// Only the names can tell: a later leader has begun the series, behind the end of the other.
+	return s.objects[0].last >= earlier.tip().last && s.objects[0].term > earlier.tip().term
+}
+
+// ownSeries returns the series that goes furthest among those of the member's history; nil if
+// there is none.
+func ownSeries(source Source, all []*series) (*series, error) {
+	var own []*series
+	for _, s := range all {
+		ok, err := s.belongsTo(source)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			own = append(own, s)
+		}
+	}
+	if len(own) == 0 {
+		return nil, nil
+	}
+	return slices.MaxFunc(own, func(a, b *series) int { return cmp.Compare(a.tip().last, b.tip().last) }), nil
+}
+
+// belongsTo reports whether the member has applied everything that is in the series.
+func (s *series) belongsTo(source Source) (bool, error) {
+	tip := s.tip()
+	if s.cluster() != clusterName(source) || s.head != nil && !s.head.partOf(source.Machine().Lineage()) {
+		return false, nil
+	}
+	if tip.last > 0 && !tip.snapshot {
+		// Index and term repeat in another history. The time of the entry, in nanoseconds, does not.
+		logs, err := source.Committed(tip.last-1, 1)
+		if !errors.Is(err, replica.ErrDeleted) {
+			return len(logs) > 0 && logs[0].Term == tip.term && logs[0].AppendedAt.Equal(tip.time), err
+		}
+	}
+	return s.head != nil && tip.last <= s.head.Lineage.Tip().Last, nil
+}
