@@ -26,7 +26,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 	if o.Confirm != nil {
 		steps = append(steps, engine.EachHost("look", converge.Look))
 		steps = append(steps, look...)
-		steps = append(steps, planSteps(s)...)
+		steps = append(steps, planSteps(o, s)...)
 		steps = append(steps, engine.Together("confirm", s.Approve(o.Confirm)))
 	}
 	steps = append(steps,
@@ -34,10 +34,11 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.EachHost("facts", converge.GatherFacts),
 	)
 	steps = append(steps, look...)
-	steps = append(steps, planSteps(s)...)
+	steps = append(steps, planSteps(o, s)...)
 	steps = append(steps,
 		engine.Together("compare", s.CheckApproved(o.Approved)),
 		engine.Together("show", s.Show(o.Show)),
+		engine.Together("remember", forgetEnded(s)),
 		engine.Together("certificates", s.MakeCertificates),
 		engine.EachHost("account", install.Account),
 		engine.EachHost("directories", install.Directories),

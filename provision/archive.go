@@ -2,42 +2,215 @@ package provision
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
+	"strings"
+	"time"
 
+	"muster/pki"
 	"muster/provision/archive"
 	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/backupstore"
+	"muster/provision/internal/copies"
+	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
+	"muster/provision/snapshot"
 )
 
 // ArchivePlace returns where the leader writes the continuous backup of a cluster. The URL is
 // empty if there is none.
-func ArchivePlace(cluster *inventory.Cluster) archive.Place {
-	b := cluster.Backup
-	if b == nil {
-		return archive.Place{}
-	}
-	return archive.Place{URL: b.To, Endpoint: b.Endpoint, Credentials: b.Credentials}
+func ArchivePlace(cluster *inventory.Cluster) archive.Place { return backupstore.Place(cluster) }
+
+// WithArchive calls do with a reader of a continuous backup that the workstation can reach.
+func WithArchive(ctx context.Context, o Options, place archive.Place, do func(archive.Reader) error) error {
+	return backupstore.Here(ctx, newPrograms(o.withDefaults()), place, do)
 }
 
-// WithArchive calls do with a reader of a continuous backup.
-func WithArchive(ctx context.Context, o Options, place archive.Place, do func(archive.Reader) error) error {
-	if runtime.GOOS != "linux" {
-		return archive.ErrPlatform
+// withArchiveOf is WithArchive that also reads a directory which only the hosts have.
+func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, do func(archive.Reader) error) error {
+	if !backupstore.OnHosts(cluster, place) {
+		return WithArchive(ctx, o, place, do)
 	}
-	musterd, err := newPrograms(o.withDefaults()).Find(ctx, converge.ServerProgram, "", runtime.GOARCH)
+	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
+		var tools copies.Reader
+		defer tidy(ctx, s, tools.Tidy)
+		return backupstore.With(ctx, s, &tools, place, do)
+	})
+}
+
+// withReachable reads the facts of the hosts that can be reached, and calls do with those. It
+// takes no lock and runs no hook.
+func withReachable(ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*converge.State) error) error {
+	o = o.withDefaults()
+	o.Reporter = nobody{}
+	s, err := begin(operation, cluster, o)
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "muster-archive-")
+	defer finish(s, o)
+	unreachable := reach(ctx, s.Run)
+	if err := someReached(s.Run, unreachable); err != nil {
+		return diagnose(ctx, s.Run, err)
+	}
+	for i, h := range s.Hosts {
+		if unreachable[i] != nil {
+			s.LeaveOut(h, unreachable[i].Error())
+		}
+	}
+	if err := s.DoWithin(ctx, engine.EachHost("look", converge.Look)); err != nil {
+		return diagnose(ctx, s.Run, err)
+	}
+	return do(s)
+}
+
+// tidy removes temporary files from the hosts, also when the operator has declined or interrupted.
+func tidy(ctx context.Context, s *converge.State, do func(context.Context, *engine.Host) error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
+	defer cancel()
+	if err := s.On(s.Hosts, func(h *engine.Host) error { return do(ctx, h) }); err != nil {
+		s.Log.Info("cannot remove temporary files", "error", err)
+	}
+}
+
+// ListArchive returns the times that a continuous backup of the cluster can restore, oldest first.
+func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) (spans []archive.Span, err error) {
+	err = withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) error {
+		spans, err = listArchive(ctx, cluster, r)
+		return err
+	})
+	if errors.Is(err, backupstore.ErrEmpty) {
+		return nil, nil
+	}
+	return spans, err
+}
+
+func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, error) {
+	spans, err := r.List(ctx)
+	known, _ := ledger.Read(cluster) // without it there is more to ask
+	archive.MarkReplaced(spans, append(known.Replaced, known.ClusterID))
+	return spans, err
+}
+
+// ArchiveRequest says which state of a continuous backup is wanted.
+type ArchiveRequest struct {
+	Place archive.Place
+	// At is the time; zero for the newest state.
+	At time.Time
+	// History is as for archive.Named; empty for any.
+	History string
+	// Choose returns the position of one of several histories that could have the state. If it is
+	// nil, the one that began last is taken, unless another one was written at the same time.
+	Choose func([]ArchivedState) (int, error)
+}
+
+// ArchivedState is a state of a continuous backup that was saved as a snapshot.
+type ArchivedState struct {
+	archive.State
+	File string `json:"file,omitempty"`
+	Keys int    `json:"keys"`
+	// Problem says why the state of a history could not be saved.
+	Problem string `json:"problem,omitempty"`
+
+	err error
+}
+
+// SaveFromArchive saves a state of a continuous backup beside the other backups of the cluster.
+// It always reads the store: the name of the file comes from its content.
+func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest) (saved *ArchivedState, err error) {
+	dir := filepath.Join(ledger.Dir(cluster), "continuous")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := pki.KeepOutOfGit(ledger.Dir(cluster)); err != nil {
+		return nil, err
+	}
+	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
+		spans, err := listArchive(ctx, cluster, r)
+		if err != nil {
+			return err
+		}
+		candidates, err := want.candidates(spans)
+		if err != nil {
+			return err
+		}
+		var states []ArchivedState
+		for _, span := range candidates {
+			states = append(states, saveState(ctx, r, span, want.At, dir))
+		}
+		chosen := 0
+		if len(states) > 1 && ctx.Err() == nil {
+			if chosen, err = want.Choose(states); err != nil {
+				return err
+			}
+		}
+		saved = &states[chosen]
+		return saved.err
+	})
+	return saved, err
+}
+
+// candidates returns at least one span. The zero span leaves the choice, or the refusal, to musterd.
+func (w ArchiveRequest) candidates(spans []archive.Span) ([]archive.Span, error) {
+	if w.History != "" && len(spans) > 0 {
+		if spans = archive.Named(spans, w.History); len(spans) == 0 {
+			return nil, hint.Add(fmt.Errorf("the backup has no history %s", w.History), "muster backup list shows the histories")
+		}
+	}
+	found := archive.Candidates(spans, w.At)
+	switch {
+	case len(found) == 1 || len(found) > 1 && w.Choose != nil:
+		return found, nil
+	case w.History == "" || len(spans) == 0:
+		return []archive.Span{{}}, nil
+	case len(found) == 0:
+		return spans[:1], nil
+	}
+	var names []string
+	for _, s := range found {
+		names = append(names, s.Name())
+	}
+	return nil, hint.Add(fmt.Errorf("several histories belong to %s", w.History), "pass one of these to --history: "+strings.Join(names, ", "))
+}
+
+func saveState(ctx context.Context, r archive.Reader, span archive.Span, at time.Time, dir string) ArchivedState {
+	saved, err := download(ctx, r, span, at, dir)
 	if err != nil {
-		return err
+		state := archive.State{Cluster: span.Cluster, History: span.Name(), Time: span.To, Index: span.Index, Revision: span.Revision}
+		return ArchivedState{State: state, Problem: err.Error(), err: err}
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
-	program := filepath.Join(dir, "musterd")
-	if err := os.WriteFile(program, musterd.Content(), 0o700); err != nil { //nolint:gosec // it is run
-		return err
+	return saved
+}
+
+// abandoned is the age at which an incomplete download is that of a run which was killed.
+const abandoned = 24 * time.Hour
+
+func download(ctx context.Context, r archive.Reader, span archive.Span, at time.Time, dir string) (ArchivedState, error) {
+	const prefix = ".incoming-"
+	entries, _ := os.ReadDir(dir) // MkdirTemp reports what is wrong with it
+	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), prefix) }) {
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandoned {
+			_ = os.RemoveAll(filepath.Join(dir, e.Name())) // the next run tries again
+		}
 	}
-	return do(archive.Reader{Program: program, Place: place})
+	work, err := os.MkdirTemp(dir, prefix)
+	if err != nil {
+		return ArchivedState{}, err
+	}
+	defer os.RemoveAll(work) //nolint:errcheck // a later run removes it
+	incoming := filepath.Join(work, "state.db")
+	state, err := r.SaveOf(ctx, span, at, incoming)
+	if err != nil {
+		return ArchivedState{}, err
+	}
+	contents, err := snapshot.Check(ctx, incoming)
+	if err != nil {
+		return ArchivedState{}, err
+	}
+	saved := ArchivedState{State: *state, Keys: contents.Keys, File: filepath.Join(dir, fmt.Sprintf("%.32s-%d.db", contents.SHA256, state.Index))}
+	return saved, os.Rename(incoming, saved.File)
 }

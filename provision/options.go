@@ -43,6 +43,9 @@ type Options struct {
 	// Approved is the fingerprint of the one plan that Apply may carry out;
 	// empty for any.
 	Approved string
+	// NewCluster lets Apply create an empty cluster on hosts without data, although the workstation
+	// or the continuous backup shows that the cluster existed.
+	NewCluster bool
 	// Show is given the plan that is carried out; nil for nobody.
 	Show func(*plan.Plan)
 	// Fleet is shared with the operations on other clusters; nil for an

@@ -10,10 +10,11 @@ import (
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
-func planSteps(s *converge.State) []engine.Step {
+func planSteps(o Options, s *converge.State) []engine.Step {
 	return []engine.Step{
 		engine.Together("survey", s.Survey),
 		engine.Together("preflight", s.Preflight),
+		engine.Together("history", refuseExisted(o, s)),
 		engine.Together("plan", s.MakePlan),
 	}
 }
@@ -30,7 +31,7 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	defer finish(s, o)
 	look, _ := apiServerSteps(s)
 	steps := append([]engine.Step{connectStep(s), engine.EachHost("look", converge.Look)}, look...)
-	if err := s.Do(ctx, append(steps, planSteps(s)...)...); err != nil {
+	if err := s.Do(ctx, append(steps, planSteps(o, s)...)...); err != nil {
 		return nil, diagnose(ctx, s.Run, err)
 	}
 	return s.Plan, nil

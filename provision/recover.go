@@ -16,8 +16,9 @@ import (
 type RecoverOptions struct {
 	// From is the host whose copy is used; empty for the most complete one.
 	From string
-	// BumpRevision is as in RestoreOptions.
+	// BumpRevision and AboveKnown are as in RestoreOptions.
 	BumpRevision int64
+	AboveKnown   bool
 	// Confirm is shown what was found and says whether to go on.
 	Confirm func(recovery.Find) (bool, error)
 }
@@ -26,15 +27,16 @@ type RecoverOptions struct {
 // from the most complete copy that one of them has. All copies are kept. A run that was
 // interrupted can be repeated.
 func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how RecoverOptions) (*RestoreReport, error) {
-	r, err := saveCopy(ctx, cluster, o.withDefaults(), how)
+	o = o.withDefaults()
+	r, err := saveCopy(ctx, cluster, o, how)
 	if err != nil {
 		return nil, err
 	}
-	bump := how.BumpRevision
+	next := RestoreOptions{File: r.File, BumpRevision: how.BumpRevision, AboveKnown: how.AboveKnown, Confirm: func(restore.Loss) (bool, error) { return true, nil }}
 	if r.Resumed {
-		bump = r.Bump
+		next.BumpRevision, next.AboveKnown = r.Bump, false
 	}
-	return Restore(ctx, cluster, o, RestoreOptions{File: r.File, BumpRevision: bump, Confirm: func(restore.Loss) (bool, error) { return true, nil }})
+	return runRestore(ctx, cluster, o, next, &restore.Restore{Recovers: true, Past: r.Past, Before: r.Other})
 }
 
 func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how RecoverOptions) (*recovery.Recovery, error) {
@@ -43,6 +45,7 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 		return nil, err
 	}
 	defer finish(s, o)
+	useClient(s)
 	r := &recovery.Recovery{State: s, From: how.From}
 	err = r.Do(ctx,
 		engine.EachHost("connect", connectAll),

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/provision/hint"
+	"muster/provision/internal/ledger"
 	"muster/provision/recovery"
 )
 
@@ -67,7 +70,11 @@ func TestRecoverFromTheLastMember(t *testing.T) {
 	if left := l.sh(0, "ls -A /usr/local/bin"); strings.Contains(left, "salvage") {
 		t.Errorf("after a refusal temporary files remain:\n%s", left)
 	}
-	l.mustRecover(RecoverOptions{})
+	report := l.mustRecover(RecoverOptions{})
+	known, err := ledger.Read(l.cluster)
+	if len(found.LeftBehind) != 2 || len(found.Gone) != 2 || !reflect.DeepEqual(report.Moves, found.Moves) || !slices.Equal(known.LeftBehind, found.LeftBehind) {
+		t.Errorf("before %+v, afterwards %+v, in the ledger %+v (%v)", found.Moves, report.Moves, known, err)
+	}
 	for i := range l.hosts {
 		if got := l.keys(i); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("controller-%d has %v, want %v", i, got, want)

@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"muster/pki"
+	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/hint"
 	"muster/provision/install"
 	"muster/provision/inventory"
 	"muster/provision/restore"
@@ -30,6 +26,11 @@ type RestoreOptions struct {
 	// may have seen since: see snapshot.Bump. The file is copied for it to the
 	// directory for temporary files.
 	BumpRevision int64
+	// AboveKnown adds BumpRevision to the highest revision that members, hosts, backups or the
+	// workstation know of, if that is higher than the snapshot's.
+	AboveKnown bool
+	// Source says where the file comes from; empty for a file that the operator has named.
+	Source restore.Source
 	// Confirm is shown what will be lost and says whether to go on. It is not
 	// called when no host has data that would go.
 	Confirm func(restore.Loss) (bool, error)
@@ -42,16 +43,22 @@ func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) 
 		engine.EachHost("connect", engine.Connect),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
+		engine.Together("resume", s.Resume),
 		engine.Together("preflight", s.Preflight),
+		engine.Together("examine", s.Examine),
 		engine.Together("confirm", s.Confirm(confirm)),
 		engine.Together("certificates", s.MakeCertificates),
 		engine.EachHost("account", install.Account),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", s.Programs.Install),
+		engine.Together("save", s.SaveUnserved),
+		engine.Together("revision", s.RaiseAboveKnown),
 		engine.EachHost("snapshot", s.Upload),
 		engine.EachHost("files", s.InstallFiles),
 		engine.EachHost("unit", install.Unit),
 		engine.Together("identify", s.Identify),
+		engine.Together("save", s.SavePresent),
+		engine.Together("remember", s.Remember),
 		engine.Together("stop", s.Stop),
 		engine.EachHost("put aside", s.PutAside),
 		engine.EachHost("data directory", install.DataDirectory),
@@ -60,7 +67,21 @@ func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) 
 		engine.Together("ready", s.Members.AwaitReady),
 		engine.Together("verify", s.Verify),
 		engine.Together("compare", s.CompareKeys),
+		engine.EachHost("backups", install.Backup),
+		engine.EachHost("tidy images", install.TidyImages),
+		engine.Together("deliver", deliverIfPossible(s.State)),
 		engine.EachHost("tidy", s.Tidy),
+	}
+}
+
+// deliverIfPossible brings the kube-apiservers their files. Their machines may be lost as well,
+// which must not keep the restore from ending.
+func deliverIfPossible(s *converge.State) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := apiserver.Deliver(s.Run, s.PKI)(ctx); err != nil && ctx.Err() == nil {
+			s.Report(engine.Warning, "deliver", "", fmt.Sprintf("a kube-apiserver may lack its certificates (%v); correct this and run muster apply", err))
+		}
+		return ctx.Err()
 	}
 }
 
@@ -72,68 +93,86 @@ type RestoreReport struct {
 	Changes  int
 	Elapsed  time.Duration
 	Status   Status
+	// Before is the snapshot of the state that was replaced; empty if none was saved.
+	Before string
+	// NewCA says that the CA was created, so that every client needs new files.
+	NewCA bool
+	restore.Moves
+}
+
+// InterruptedRestore returns the restore or recovery that the hosts are in, or nil. Unless request
+// is empty, it must be the Source.Request of that restore. Restore resumes it when it gets its
+// file and its bump.
+func InterruptedRestore(ctx context.Context, cluster *inventory.Cluster, o Options, request string) (found *restore.Interrupted, err error) {
+	unseen := withReachable(ctx, "restore", cluster, o, func(s *converge.State) error {
+		found, err = restore.FindInterrupted(ctx, s, func(begun string) bool { return request == "" || request == begun })
+		return nil
+	})
+	if unseen != nil {
+		return nil, unseen
+	}
+	if request != "" && err != nil { // the request says how to get the snapshot again
+		return nil, ctx.Err()
+	}
+	return found, err
 }
 
 // Restore creates the cluster again, with another cluster ID, from a snapshot, on
 // all hosts of the inventory. It needs none of the old members, and no data. Data
-// that is there is moved aside and kept. A run that was interrupted is repeated
-// with the same file.
+// that is there is saved on the workstation if possible, moved aside and kept. A run that was
+// interrupted is repeated with the same file.
 func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions) (*RestoreReport, error) {
+	return runRestore(ctx, cluster, o.withDefaults(), how, &restore.Restore{})
+}
+
+func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) (_ *RestoreReport, err error) {
 	begun := time.Now()
-	o = o.withDefaults()
-	s := &restore.Restore{File: how.File}
-	var err error
-	if s.Saved, err = snapshot.Check(ctx, how.File); err != nil {
-		return nil, err
-	}
-	if recorded, err := snapshot.ReadManifest(how.File); err != nil {
-		o.Log.Warn("ignoring the manifest of the snapshot", "error", err)
-	} else if recorded != nil && recorded.SHA256 == s.Saved.SHA256 {
-		s.Origin = recorded.Origin
-	}
-	s.Contents = s.Saved
-	if how.BumpRevision != 0 {
-		dir, err := os.MkdirTemp("", "muster-restore-")
-		if err != nil {
-			return nil, err
-		}
-		defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
-		if err := bump(ctx, s, how.BumpRevision, dir); err != nil {
-			return nil, err
-		}
-	}
-	if s.FileSum, err = snapshot.FileSum(s.File); err != nil {
+	defer s.RemoveScratch()
+	if err := readSource(ctx, o, how, s); err != nil {
 		return nil, err
 	}
 	if s.State, err = begin("restore", cluster, o); err != nil {
 		return nil, err
 	}
 	defer finish(s.State, o)
-	// What the cluster has can be asked only with its certificates; without
-	// them there is none to ask.
-	if ca, client, err := pki.OpenClient(cluster.PKI.Dir); err == nil {
-		s.Members.CA, s.Members.Client = ca, client
-	}
+	defer tidy(ctx, s.State, s.TidyTools)
+	useClient(s.State)
 	if err := s.Do(ctx, restoreSteps(s, how.Confirm)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
 		return nil, diagnose(ctx, s.Run, err)
 	}
-	return &RestoreReport{Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(s.State)}, nil
+	return &RestoreReport{
+		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(s.State),
+		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves,
+	}, nil
 }
 
-// bump has the restore take a copy of the snapshot, whose revision is higher.
-func bump(ctx context.Context, s *restore.Restore, by int64, dir string) (err error) {
-	saved, to := s.File, filepath.Join(dir, "snapshot.db")
-	err = snapshot.Bump(ctx, saved, s.Saved, by, to)
-	if errors.Is(err, syscall.ENOSPC) {
-		err = hint.Add(err, fmt.Sprintf("set TMPDIR to a directory with %s of free space", humanize.IBytes(uint64(s.Saved.Size)))) //nolint:gosec // not negative
+// useClient lets an operation ask the members, if the workstation has the certificates for that.
+func useClient(s *converge.State) {
+	if ca, client, err := pki.OpenClient(s.Cluster.PKI.Dir); err == nil {
+		s.Members.CA, s.Members.Client = ca, client
 	}
-	if err != nil {
-		return fmt.Errorf("bump the revision of %s: %w", saved, err)
+}
+
+// readSource checks the snapshot, before any host is contacted.
+func readSource(ctx context.Context, o Options, how RestoreOptions, s *restore.Restore) (err error) {
+	if s.Saved, err = snapshot.Check(ctx, how.File); err != nil {
+		return err
 	}
-	s.File = to
-	s.Contents, err = snapshot.Check(ctx, to)
-	return err
+	s.File, s.Contents, s.Source = how.File, s.Saved, how.Source
+	if s.Source.File, err = filepath.Abs(how.File); err != nil {
+		return err
+	}
+	if recorded, err := snapshot.ReadManifest(how.File); err != nil {
+		o.Log.Warn("ignoring the manifest of the snapshot", "error", err)
+	} else if recorded != nil && recorded.SHA256 == s.Saved.SHA256 {
+		s.Origin, s.Source.ClusterID, s.Source.Time = recorded.Origin, recorded.ClusterID, recorded.Time
+	}
+	if how.AboveKnown {
+		s.Margin = &how.BumpRevision
+		return nil
+	}
+	return s.Raise(ctx, how.BumpRevision)
 }

@@ -42,6 +42,12 @@ var activities = map[string]string{
 	"deliver":                 "copying certificates to clients",
 	"reach":                   "verifying kube-apiserver access",
 
+	"history":  "looking for an earlier cluster",
+	"examine":  "examining the present state",
+	"save":     "saving the present state",
+	"revision": "raising the revision",
+	"remember": "updating the ledger",
+
 	"authority": "copying the CA key",
 	"take over": "taking over members one at a time",
 	"resume":    "resuming the previous run",

@@ -42,6 +42,8 @@ inventory, and resumes a run that failed or was killed.
     leader last. If the first one does not start with the new files, it is
     rolled back.
   - Data is never deleted.
+  - If no host has data, but this workstation or the continuous backup shows that
+    the cluster existed, apply stops. Run muster restore, or pass --new-cluster.
 
 An inventory can have several clusters, one per YAML document, and --file can be
 a directory or be repeated. apply works on all clusters in parallel; a cluster
@@ -58,9 +60,12 @@ that fails does not stop the others.`,
 		},
 	}
 	flags.forApply(cmd)
+	cmd.Flags().BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan and change nothing, as muster plan does; the exit code is 0 also if there are changes")
 	return cmd
 }
+
+const newClusterUsage = "create an empty cluster on hosts without data, although this cluster existed before"
 
 // forApply defines the flags of apply and replace.
 func (f *operationFlags) forApply(cmd *cobra.Command) {

@@ -1,31 +1,34 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
-	"muster/pki"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/inventory"
-	"muster/provision/snapshot"
+	"muster/provision/restore"
 )
 
 // restoreSource says what is restored: a snapshot, or a state of a continuous backup.
 type restoreSource struct {
 	file     string // or the place of a continuous backup; empty for that of the inventory
 	at       string
+	history  string
 	identity string
 }
 
 // inArchive reports whether the source is a continuous backup.
 func (s restoreSource) inArchive() bool {
-	if s.file == "" || s.at != "" || strings.HasPrefix(s.file, "s3://") {
+	if s.file == "" || s.at != "" || s.history != "" || strings.HasPrefix(s.file, "s3://") {
 		return true
 	}
 	info, err := os.Stat(s.file)
@@ -39,6 +42,12 @@ func (s restoreSource) place(cluster *inventory.Cluster) (archive.Place, error) 
 	if s.file != "" {
 		place.URL = s.file
 	}
+	if s.file != "" && !strings.Contains(s.file, "://") {
+		var err error
+		if place.URL, err = filepath.Abs(s.file); err != nil {
+			return place, err
+		}
+	}
 	if !strings.HasPrefix(place.URL, "s3://") {
 		place.Endpoint, place.Credentials = "", ""
 	}
@@ -49,48 +58,122 @@ func (s restoreSource) place(cluster *inventory.Cluster) (archive.Place, error) 
 	return place, nil
 }
 
-// snapshotFrom returns the file to restore. A state of a continuous backup is saved beside the
-// other backups first, under a name by which a run that was interrupted finds it again.
+// request returns what is wanted of the continuous backup.
+func (s restoreSource) request(cluster *inventory.Cluster) (want provision.ArchiveRequest, err error) {
+	if want.Place, err = s.place(cluster); err != nil {
+		return want, err
+	}
+	want.History = s.history
+	want.At, err = parseTime(s.at)
+	return want, err
+}
+
+const historyUsage = "history in the continuous backup, as muster backup list shows it, if there are several"
+
+// snapshotFrom returns the file of a backup. A state of a continuous backup is saved beside the
+// other backups first.
 func (a *app) snapshotFrom(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source restoreSource) (string, error) {
 	if !source.inArchive() {
 		return source.file, nil
 	}
-	place, err := source.place(cluster)
+	want, err := source.request(cluster)
 	if err != nil {
 		return "", err
 	}
-	at, err := parseTime(source.at)
+	state, err := provision.SaveFromArchive(ctx, cluster, a.options(ctx, flags, nil), want)
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(backupDir(cluster), "continuous")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
+	a.tellLastWrite(state)
+	return state.File, nil
+}
+
+func (a *app) tellLastWrite(state *provision.ArchivedState) {
+	fmt.Fprintf(a.err, "the last write in the backup is of %s (revision %d)\n", state.Time.Local().Format(timeFormat), state.Revision)
+}
+
+// whatToRestore sets the file and the source of a restore. A restore that was interrupted goes on
+// with its own state, unless another one is asked for.
+func (a *app) whatToRestore(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source restoreSource, how *provision.RestoreOptions) error {
+	if !source.inArchive() {
+		how.File = source.file
+		return nil
 	}
-	if err := pki.KeepOutOfGit(backupDir(cluster)); err != nil {
-		return "", err
+	want, unusable := source.request(cluster)
+	request := ""
+	if source.file+source.at+source.history != "" {
+		request = fmt.Sprintf("%s %s %s", want.Place.URL, want.History, want.At.UTC().Format(time.RFC3339Nano))
 	}
-	var file string
-	err = provision.WithArchive(ctx, a.options(ctx, flags, nil), place, func(r archive.Reader) error {
-		spans, err := r.List(ctx)
-		if err != nil {
-			return err
-		}
-		name := "at-" + at.UTC().Format("20060102T150405.000000000Z")
-		if n := len(spans); n > 0 && (at.IsZero() || at.After(spans[n-1].To)) { // more may be written
-			name, at = fmt.Sprintf("%s-%d", spans[n-1].Cluster, spans[n-1].Index), time.Time{}
-		}
-		file = filepath.Join(dir, name+".db")
-		if _, err := snapshot.Check(ctx, file); err == nil {
-			return nil
-		}
-		state, err := r.Save(ctx, at, file)
-		if err == nil {
-			fmt.Fprintf(a.err, "the last write in the backup is of %s (revision %d)\n", state.Time.Local().Format(timeFormat), state.Revision)
-		}
+	if unusable != nil && request != "" {
+		return unusable
+	}
+	o := a.options(ctx, flags, nil)
+	begun, err := provision.InterruptedRestore(ctx, cluster, o, request)
+	var unreachable *provision.Failure
+	switch {
+	case unusable != nil && begun == nil && (err == nil || errors.As(err, &unreachable)):
+		return unusable
+	case err != nil:
 		return err
-	})
-	return file, err
+	case begun != nil:
+		how.File, how.Source.Request = begun.File, begun.Request
+		how.BumpRevision, how.AboveKnown = begun.Bump, false
+		return nil
+	}
+	want.Choose = func(states []provision.ArchivedState) (int, error) { return a.chooseHistory(ctx, states) }
+	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
+	if err != nil {
+		return err
+	}
+	a.tellLastWrite(state)
+	how.File = state.File
+	how.Source = restore.Source{Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request}
+	return nil
+}
+
+// chooseHistory shows the histories that could be meant, and asks for one.
+func (a *app) chooseHistory(ctx context.Context, states []provision.ArchivedState) (int, error) {
+	if a.wantsJSON() {
+		if err := json.NewEncoder(a.out).Encode(map[string]any{"time": time.Now(), "kind": "histories", "histories": states}); err != nil {
+			return 0, err
+		}
+	} else {
+		fmt.Fprint(a.err, historiesText(states))
+	}
+	if a.wantsJSON() || !a.canPrompt() {
+		var choices []string
+		for _, s := range states {
+			choices = append(choices, fmt.Sprintf("--history %s (%s)", s.History, keysOf(s)))
+		}
+		return 0, &usageError{fmt.Errorf("the backup has %d histories that could be meant", len(states)), "pass " + strings.Join(choices, " or ")}
+	}
+	fmt.Fprint(a.err, "Type the number of the history to restore: ")
+	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
+	if err != nil {
+		fmt.Fprintln(a.err)
+		return 0, fmt.Errorf("read the answer: %w", err)
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(text))
+	if err != nil || n < 1 || n > len(states) {
+		return 0, errors.New("no history was chosen; nothing was changed")
+	}
+	return n - 1, nil
+}
+
+func historiesText(states []provision.ArchivedState) string {
+	var b strings.Builder
+	b.WriteString("the backup has several histories, and none of them continues the others:\n")
+	for i, s := range states {
+		fmt.Fprintf(&b, "  %d  history %s: last write %s, revision %d, %s\n", i+1, s.History, s.Time.Local().Format(timeFormat), s.Revision, keysOf(s))
+	}
+	return b.String()
+}
+
+func keysOf(s provision.ArchivedState) string {
+	if s.Problem != "" {
+		return s.Problem
+	}
+	return count(s.Keys, "key")
 }
 
 // timeFormat is how times are shown and can be written.

@@ -17,7 +17,7 @@ import (
 )
 
 func newBackupDiffCommand(a *app) *cobra.Command {
-	var identity string
+	var source restoreSource
 	var keys bool
 	cmd := &cobra.Command{
 		Use:   "diff FROM TO",
@@ -27,18 +27,19 @@ of Kubernetes are grouped by resource and namespace. FROM and TO are snapshots, 
 in the continuous backup such as 2026-12-18T14:05.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.diffBackups(cmd.Context(), args[0], args[1], identity, keys)
+			return a.diffBackups(cmd.Context(), args[0], args[1], source, keys)
 		},
 	}
 	cmd.Flags().BoolVar(&keys, "keys", false, "print every key")
-	cmd.Flags().StringVar(&identity, "identity", "", "age identity file that decrypts the continuous backup")
+	cmd.Flags().StringVar(&source.history, "history", "", historyUsage)
+	cmd.Flags().StringVar(&source.identity, "identity", "", "age identity file that decrypts the continuous backup")
 	return cmd
 }
 
-func (a *app) diffBackups(ctx context.Context, from, to, identity string, keys bool) error {
+func (a *app) diffBackups(ctx context.Context, from, to string, source restoreSource, keys bool) error {
 	var files [2]string
 	for i, name := range []string{from, to} {
-		file, err := a.backupNamed(ctx, name, identity)
+		file, err := a.backupNamed(ctx, name, source)
 		if err == nil {
 			_, err = snapshot.Check(ctx, file)
 		}
@@ -68,7 +69,7 @@ func (a *app) diffBackups(ctx context.Context, from, to, identity string, keys b
 }
 
 // backupNamed returns the snapshot that an argument of diff means.
-func (a *app) backupNamed(ctx context.Context, name, identity string) (string, error) {
+func (a *app) backupNamed(ctx context.Context, name string, source restoreSource) (string, error) {
 	if _, err := os.Stat(name); err == nil {
 		return name, nil
 	}
@@ -79,7 +80,8 @@ func (a *app) backupNamed(ctx context.Context, name, identity string) (string, e
 	if err != nil {
 		return "", err
 	}
-	return a.snapshotFrom(ctx, cluster, operationFlags{}, restoreSource{at: name, identity: identity})
+	source.at = name
+	return a.snapshotFrom(ctx, cluster, operationFlags{}, source)
 }
 
 func (a *app) printGroups(all []snapshot.Difference) error {

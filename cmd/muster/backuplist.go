@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"text/tabwriter"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -53,11 +55,7 @@ func (a *app) listBackups(ctx context.Context, source restoreSource) error {
 		list.Snapshots = saved
 	}
 	if place, err := source.place(cluster); err == nil {
-		err := provision.WithArchive(ctx, a.options(ctx, operationFlags{}, nil), place, func(r archive.Reader) (err error) {
-			list.Continuous, err = r.List(ctx)
-			return err
-		})
-		if err != nil {
+		if list.Continuous, err = provision.ListArchive(ctx, cluster, a.options(ctx, operationFlags{}, nil), place); err != nil {
 			return err
 		}
 	}
@@ -72,8 +70,20 @@ func (a *app) listBackups(ctx context.Context, source restoreSource) error {
 	for _, s := range list.Snapshots {
 		fmt.Fprintf(out, "%s\trevision %d\t%s\t%s\n", s.Time.Local().Format(timeFormat), s.Revision, humanize.IBytes(uint64(s.Size)), s.File) //nolint:gosec // not negative
 	}
+	several := slices.ContainsFunc(list.Continuous, func(s archive.Span) bool { return s.Name() != list.Continuous[0].Name() })
 	for _, s := range list.Continuous {
-		fmt.Fprintf(out, "%s\tuntil %s\tcontinuous\tcluster %s\n", s.From.Local().Format(timeFormat), s.To.Local().Format(timeFormat), s.Cluster)
+		until := s.To.Add(time.Second - 1) // rounded up, so that the state at this time has the last write
+		fmt.Fprintf(out, "%s\tuntil %s\tcontinuous\tcluster %s", s.From.Local().Format(timeFormat), until.Local().Format(timeFormat), s.Cluster)
+		if several {
+			fmt.Fprintf(out, "\thistory %s", s.Name())
+		}
+		switch {
+		case s.Broken:
+			fmt.Fprint(out, "\tthen a gap")
+		case !s.Replaced.IsZero():
+			fmt.Fprint(out, "\treplaced by a restore")
+		}
+		fmt.Fprintln(out)
 	}
 	return out.Flush()
 }

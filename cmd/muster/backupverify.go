@@ -39,6 +39,7 @@ cluster is only read.`,
 		},
 	}
 	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "restore with musterd-linux-ARCH from this directory")
+	cmd.Flags().StringVar(&source.history, "history", "", historyUsage)
 	cmd.Flags().StringVar(&source.identity, "identity", "", "age identity file that decrypts the continuous backup")
 	return cmd
 }

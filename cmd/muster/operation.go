@@ -24,6 +24,7 @@ type operationFlags struct {
 	concurrency int
 	timeout     readyTimeout
 	yes         bool
+	newCluster  bool
 	approved    string // the fingerprint of a plan
 }
 
@@ -78,6 +79,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		BinaryDir:    f.binaryDir,
 		Concurrency:  f.concurrency,
 		ReadyTimeout: f.timeout.Duration,
+		NewCluster:   f.newCluster,
 		Reporter:     a.reporter(r),
 		Log:          a.log,
 	}

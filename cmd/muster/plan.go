@@ -45,6 +45,7 @@ exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed`,
 	f := cmd.Flags()
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
+	f.BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
 	return cmd
 }
 
@@ -72,7 +73,11 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 	} else if err = p.WriteText(a.out, a.colorsOn(a.out)); err == nil {
 		_, err = fmt.Fprintf(a.out, "cluster %s: %s\n", p.Cluster, p.Summary())
 		if !p.Empty() {
-			_, err = fmt.Fprintf(a.out, "to apply exactly this plan: muster apply %s --plan %s\n", inventoryFlags(cluster, len(a.selected) > 0), p.Fingerprint())
+			same := inventoryFlags(cluster, len(a.selected) > 0)
+			if flags.newCluster {
+				same += " --new-cluster"
+			}
+			_, err = fmt.Fprintf(a.out, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
 		}
 	}
 	if err == nil && !p.Empty() {

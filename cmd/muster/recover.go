@@ -32,17 +32,20 @@ with the suffix .before-restore- and the time.
 
 If a run failed or was killed, run recover again to resume it.
 
-recover refuses to work on a cluster that has a quorum. If no host has data, restore
-the last backup with muster restore.`,
+If the copies have different histories, choose one with --from. recover refuses to work
+on a cluster that has a quorum, except for such a choice. If no host has data, restore
+the last backup with muster restore.
+
+The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.recover(cmd.Context(), flags, lose, provision.RecoverOptions{From: from, BumpRevision: bump})
+			return a.recover(cmd.Context(), flags, lose, provision.RecoverOptions{From: from, BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision")})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "host whose data is used (default the most complete)")
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose newest writes may be lost")
-	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the copy; must exceed the number of writes that it lacks")
+	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	flags.timeout.addTo(f)
@@ -75,10 +78,11 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 		return err
 	}
 	if a.wantsJSON() {
-		return a.writeResult(report.Changes, report.Elapsed, report.Status)
+		return a.writeRestoreResult(report)
 	}
 	fmt.Fprintf(a.out, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"), count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 	a.printMembers(report.Status)
+	a.printAftermath(cluster, report)
 	return nil
 }
 
@@ -101,6 +105,12 @@ func findText(f recovery.Find) string {
 		if c.Time != nil {
 			fmt.Fprintf(&b, ", last write %s", c.Time.Local().Format("2006-01-02 15:04:05"))
 		}
+		if c.Revision > 0 {
+			fmt.Fprintf(&b, ", revision %d", c.Revision)
+		}
+		if c.Differs || c.Cluster != f.Copies[0].Cluster {
+			b.WriteString(" (another history: ITS WRITES ARE LOST)")
+		}
 		if i == 0 {
 			b.WriteString(" (used)")
 		}
@@ -110,10 +120,17 @@ func findText(f recovery.Find) string {
 		fmt.Fprintf(&b, "%s: no data\n", name)
 	}
 	if f.Complete {
-		b.WriteString("the copy has every acknowledged write\n")
+		b.WriteString("the copy has every acknowledged write, unless a disk was set back to an earlier state\n")
 	} else {
 		fmt.Fprintf(&b, "WRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST: the newest ones may not have reached %s\n", f.Copies[0].Host)
 	}
+	for _, doubt := range f.Doubts {
+		b.WriteString(doubt + "\n")
+	}
+	if s := f.Backup; s != nil {
+		fmt.Fprintf(&b, "THE CONTINUOUS BACKUP HAS NEWER WRITES than the copy, up to %s: muster restore --history %s keeps them\n", s.To.Local().Format(timeFormat), s.Name())
+	}
+	b.WriteString(movesText(f.Moves))
 	b.WriteString("all members are stopped, and the cluster is created again from this copy; the data of all hosts is kept\n")
 	return b.String()
 }

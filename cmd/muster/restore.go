@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/provision"
+	"muster/provision/inventory"
 	"muster/provision/restore"
+	"muster/provision/shellword"
 )
 
 // defaultBump is the recommendation of etcd's operations guide for a snapshot that
@@ -32,52 +35,55 @@ host has data. Everything written since the snapshot is lost.
 
 Instead of a file, restore can use the continuous backup: that of the inventory without
 an argument, or another one by its place (s3://BUCKET/PREFIX or a directory). --at
-selects the state at a time.
+selects the state at a time. If several histories could be meant, for example after
+the cluster was created again, restore lists them and asks; scripts pass --history.
 
-restore shows what will be lost and asks for the name of the cluster; scripts pass
---yes-lose-writes CLUSTER instead. Then it stops all members, moves their data
-aside and starts a cluster with a new cluster ID. The old data stays on the hosts,
-in a directory with the suffix .before-restore- and the time. Delete it when you no
-longer need it.
+restore names the source, shows what will be lost and asks for the name of the cluster;
+scripts pass --yes-lose-writes CLUSTER instead. It saves the present state on this
+workstation and prints the command that returns to it. Then it stops all members, moves
+their data aside and starts a cluster with a new cluster ID. The old data stays on the
+hosts, in a directory with the suffix .before-restore- and the time. Delete it when you
+no longer need it.
 
-If a run failed or was killed, run restore again with the same file to resume it.
+If a run failed or was killed, run the same command again, or restore without an
+argument. It resumes with the same state.
 
 To change the cluster from etcd to musterd or back, change server.binary in the
 inventory before the restore.
 
 Revisions: clients, such as a kube-apiserver and its watchers, may have seen
-revisions that are not in the snapshot. Therefore the new cluster starts at the
-revision of the snapshot plus --bump-revision, and its history starts there. Clients
-then read everything again; you do not have to restart them. The default of
-1000000000 is enough for 1500 writes per second for a week. You need a larger value
-to restore a snapshot that is older than a previous restore; restore tells you if
-the cluster still responds. With --bump-revision 0, the revisions after the snapshot
-are used again for other writes.`,
+revisions that are not in the snapshot. Therefore the new cluster starts 1000000000
+above the highest revision that members, hosts, backups or this workstation know of,
+and its history starts there. Clients then read everything again; you do not have to
+restart them. The margin is enough for 1500 writes per second for a week. With
+--bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
+the revisions after the snapshot are used again for other writes.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				source.file = args[0]
 			}
-			return a.restore(cmd.Context(), flags, source, lose, bump)
+			return a.restore(cmd.Context(), flags, source, lose, provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision")})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&source.at, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 (default the newest)")
+	f.StringVar(&source.history, "history", "", historyUsage)
 	f.StringVar(&source.identity, "identity", "", "age identity file that decrypts the continuous backup")
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose writes since the snapshot may be lost")
-	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; must exceed the number of writes since then")
+	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	flags.timeout.addTo(f)
 	return cmd
 }
 
-func (a *app) restore(ctx context.Context, flags operationFlags, source restoreSource, lose string, bump int64) error {
+func (a *app) restore(ctx context.Context, flags operationFlags, source restoreSource, lose string, how provision.RestoreOptions) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
-	if bump < 0 {
-		return &usageError{fmt.Errorf("invalid --bump-revision %d: revisions cannot decrease", bump), "omit the flag, or use 0 to continue at the revision of the snapshot"}
+	if how.BumpRevision < 0 {
+		return &usageError{fmt.Errorf("invalid --bump-revision %d: revisions cannot decrease", how.BumpRevision), "omit the flag, or use 0 to continue at the revision of the snapshot"}
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
@@ -86,8 +92,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source restoreS
 	if lose != "" && lose != cluster.Name {
 		return &usageError{fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file"}
 	}
-	file, err := a.snapshotFrom(ctx, cluster, flags, source)
-	if err != nil {
+	if err := a.whatToRestore(ctx, cluster, flags, source, &how); err != nil {
 		return err
 	}
 	// Plain lines: a live display would disturb the prompt.
@@ -95,11 +100,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source restoreS
 	if a.wantsJSON() {
 		r = a.newReporter(nil)
 	}
-	report, err := provision.Restore(ctx, cluster, a.options(ctx, flags, r), provision.RestoreOptions{
-		File:         file,
-		BumpRevision: bump,
-		Confirm:      func(loss restore.Loss) (bool, error) { return a.confirmLoss(ctx, loss, lose != "") },
-	})
+	how.Confirm = func(loss restore.Loss) (bool, error) { return a.confirmLoss(ctx, loss, lose != "") }
+	report, err := provision.Restore(ctx, cluster, a.options(ctx, flags, r), how)
 	if errors.Is(err, provision.ErrDeclined) {
 		return errNameNotTyped
 	}
@@ -108,7 +110,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source restoreS
 		return err
 	}
 	if a.wantsJSON() {
-		return a.writeResult(report.Changes, report.Elapsed, report.Status)
+		return a.writeRestoreResult(report)
 	}
 	fmt.Fprintf(a.out, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 	if report.Revision != report.Snapshot.Revision {
@@ -116,7 +118,52 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source restoreS
 	}
 	fmt.Fprintln(a.out)
 	a.printMembers(report.Status)
+	a.printAftermath(cluster, report)
 	return nil
+}
+
+// restoreResult is the last line of the JSON output of restore and recover.
+type restoreResult struct {
+	applyResult
+	Revision int64  `json:"revision"`
+	Before   string `json:"before,omitempty"`
+	NewCA    bool   `json:"newCA,omitempty"`
+	restore.Moves
+}
+
+func (a *app) writeRestoreResult(r *provision.RestoreReport) error {
+	return json.NewEncoder(a.out).Encode(restoreResult{
+		applyResult: applyResult{Time: time.Now(), Kind: "result", Changes: r.Changes, Seconds: r.Elapsed.Seconds(), Status: r.Status},
+		Revision:    r.Revision, Before: r.Before, NewCA: r.NewCA, Moves: r.Moves,
+	})
+}
+
+// printAftermath prints what is left for the operator to do after a restore or a recovery.
+func (a *app) printAftermath(cluster *inventory.Cluster, r *provision.RestoreReport) {
+	text := movesText(r.Moves)
+	if r.NewCA {
+		text += "the CA is new: every client needs new certificate files from " + cluster.PKI.Dir + "\n"
+	}
+	if r.Before != "" {
+		text += fmt.Sprintf("to return to the state before:\n  %s restore %s %s\n", invocation("muster"), shellword.Quote(r.Before), inventoryFlags(cluster, len(a.selected) > 0))
+	}
+	if text != "" {
+		fmt.Fprint(a.out, "\n"+text)
+	}
+}
+
+func movesText(m restore.Moves) string {
+	var b strings.Builder
+	if len(m.LeftBehind) > 0 {
+		b.WriteString("the machines of these former members must stay off, or be erased; together they could serve the old data:\n")
+	}
+	for _, left := range m.LeftBehind {
+		fmt.Fprintf(&b, "  %s (%s)\n", left.Name, left.ClientURL)
+	}
+	if len(m.Gone) > 0 {
+		fmt.Fprintf(&b, "every client that uses %s needs the new endpoints, also a kube-apiserver (--etcd-servers):\n  %s\n", strings.Join(m.Gone, " or "), strings.Join(m.Endpoints, ","))
+	}
+	return b.String()
 }
 
 var (
@@ -128,6 +175,8 @@ var (
 func (a *app) confirmLoss(ctx context.Context, loss restore.Loss, agreed bool) (bool, error) {
 	if !a.wantsJSON() {
 		fmt.Fprint(a.err, lossText(loss))
+	} else if err := json.NewEncoder(a.out).Encode(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}); err != nil {
+		return false, err
 	}
 	return a.askName(ctx, loss.Cluster, agreed)
 }
@@ -159,8 +208,8 @@ func lossText(l restore.Loss) string {
 	switch c := l.Current; {
 	case c == nil:
 		fmt.Fprintf(&b, "cluster %s does not respond: ALL WRITES SINCE THE SNAPSHOT WILL BE LOST, and their number is unknown\n", l.Cluster)
-	case l.Origin.ClusterID == "":
-		// Without the origin, the revisions cannot be compared.
+	case l.Origin.ClusterID == "", l.Origin.ClusterID == c.ClusterID && c.Revision < l.Snapshot.Revision:
+		// Without the origin, or after the cluster has lost writes, the revisions cannot be compared.
 		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: EVERYTHING THAT IS NOT IN THE SNAPSHOT WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
 	case l.Origin.ClusterID != c.ClusterID:
 		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: THE SNAPSHOT IS FROM ANOTHER CLUSTER, and ALL THIS DATA WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
@@ -171,6 +220,13 @@ func lossText(l restore.Loss) string {
 	}
 	if c := l.Current; c != nil && l.Begins > l.Snapshot.Revision && l.Begins <= c.Revision {
 		fmt.Fprintf(&b, "the new cluster would start at revision %d, which clients have already seen: pass --bump-revision %d, or restart all clients\n", l.Begins, c.Revision-l.Snapshot.Revision+defaultBump)
+	}
+	if n := l.Newer; n != nil {
+		command := "muster recover"
+		if n.Outvoted {
+			command += " --from " + n.Host
+		}
+		fmt.Fprintf(&b, "%s HAS NEWER DATA than the snapshot: %s keeps it\n", n.Host, command)
 	}
 	b.WriteString("clients cannot connect until the new cluster runs; the old data is moved aside:\n")
 	for _, at := range l.Aside {

@@ -4,6 +4,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,6 +32,19 @@ type Span struct {
 	To        time.Time `json:"to"` // of the last write
 	Index     uint64    `json:"index"`
 	Snapshots int       `json:"snapshots"`
+
+	// The musterd of an earlier release reports none of the following.
+
+	// History names the history that the span is a part of.
+	History string `json:"history,omitempty"`
+	// Origin is the ID that the data got when its cluster was created or restored, in hexadecimal.
+	// Revision is the highest one that is known of it. Backups of earlier releases have neither.
+	Origin   string `json:"origin,omitempty"`
+	Revision int64  `json:"revision,omitempty"`
+	// Replaced is when the backup of a restored cluster begins that has replaced this history.
+	Replaced time.Time `json:"replaced,omitzero"`
+	// Broken reports that the history went on after To, and that the next entries are missing.
+	Broken bool `json:"broken,omitempty"`
 }
 
 // State is what a snapshot from a continuous backup has.
@@ -39,56 +53,99 @@ type State struct {
 	Time     time.Time `json:"time"` // of the last write
 	Index    uint64    `json:"index"`
 	Revision int64     `json:"revision"`
+	History  string    `json:"history,omitempty"`
+}
+
+// Host is another machine that runs musterd.
+type Host interface {
+	// Run runs a command. Unless file is empty, the command gets the name of a temporary file as
+	// its last argument, which is then copied to file on the workstation.
+	Run(ctx context.Context, command []string, file string) (stdout, stderr string, err error)
 }
 
 // Reader runs musterd.
 type Reader struct {
-	Program string // path of a musterd for this machine
+	Program string // path of a musterd for the machine that runs it
 	Place   Place
+	Host    Host // nil for this machine
 }
 
 // List returns the times that can be restored, oldest first.
 func (r Reader) List(ctx context.Context) ([]Span, error) {
 	var spans []Span
-	return spans, r.run(ctx, &spans, nil, "list", r.Place.URL)
+	err := r.run(ctx, &spans, nil, "list", "")
+	return spans, err
 }
 
 // Save saves the state at a time as a snapshot. A zero time is the newest state.
 func (r Reader) Save(ctx context.Context, at time.Time, file string) (*State, error) {
+	return r.SaveOf(ctx, Span{}, at, file)
+}
+
+// SaveOf is Save for the history of a span; for any history with the zero span.
+func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string) (*State, error) {
 	var flags []string
+	if span.History != "" {
+		flags = []string{"--history", span.History}
+	} else if span.Cluster != "" && (at.IsZero() || at.After(span.To)) { // an earlier release chooses by time
+		at = span.To
+	}
 	if !at.IsZero() {
-		flags = []string{"--at", at.Format(time.RFC3339Nano)}
+		flags = append(flags, "--at", at.Format(time.RFC3339Nano))
 	}
 	state := &State{}
-	return state, r.run(ctx, state, flags, "save", r.Place.URL, file)
+	if err := r.run(ctx, state, flags, "save", file); err != nil {
+		return state, err
+	}
+	if span.Cluster != "" && state.Cluster != span.Cluster {
+		return state, hint.Add(fmt.Errorf("this musterd cannot read history %s, because %s was written at the same time", span.Name(), state.Cluster), "use the musterd of this release")
+	}
+	state.History = cmp.Or(state.History, state.Cluster)
+	return state, nil
 }
 
 // ErrPlatform is returned on a workstation that cannot run musterd.
 var ErrPlatform = hint.Add(errors.New("a continuous backup can be read only on Linux"),
 	"run muster on a Linux machine, or run musterd archive on a controller")
 
-func (r Reader) run(ctx context.Context, result any, flags []string, command ...string) error {
-	if runtime.GOOS != "linux" {
-		return ErrPlatform
-	}
-	args := append([]string{"archive"}, flags...)
+func (r Reader) run(ctx context.Context, result any, flags []string, command, file string) error {
+	args := append([]string{r.Program, "archive"}, flags...)
 	for name, value := range map[string]string{"--endpoint": r.Place.Endpoint, "--credentials": r.Place.Credentials, "--identity": r.Place.Identity} {
 		if value != "" {
 			args = append(args, name, value)
 		}
 	}
-	musterd := exec.CommandContext(ctx, r.Program, append(args, command...)...) //nolint:gosec // muster's own server
-	var stdout, stderr bytes.Buffer
-	musterd.Stdout, musterd.Stderr = &stdout, &stderr
-	if err := musterd.Run(); err != nil {
-		cause, fix, _ := strings.Cut(strings.TrimSpace(stderr.String()), "\nhint: ")
+	host := r.Host
+	if host == nil {
+		if runtime.GOOS != "linux" {
+			return ErrPlatform
+		}
+		host = workstation{}
+	}
+	stdout, stderr, err := host.Run(ctx, append(args, command, r.Place.URL), file)
+	if err != nil {
+		cause, fix, _ := strings.Cut(strings.TrimSpace(stderr), "\nhint: ")
 		if cause = strings.TrimPrefix(cause, "error: "); cause == "" {
 			return fmt.Errorf("read the continuous backup: %w", err)
 		}
 		return hint.Add(errors.New(cause), fix)
 	}
-	if err := json.Unmarshal(stdout.Bytes(), result); err != nil {
+	if err := json.Unmarshal([]byte(stdout), result); err != nil {
 		return fmt.Errorf("read the continuous backup: %w", err)
 	}
 	return nil
+}
+
+// workstation implements Host for this machine.
+type workstation struct{}
+
+func (workstation) Run(ctx context.Context, command []string, file string) (string, string, error) {
+	if file != "" {
+		command = append(command, file)
+	}
+	musterd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // muster's own server
+	var stdout, stderr bytes.Buffer
+	musterd.Stdout, musterd.Stderr = &stdout, &stderr
+	err := musterd.Run()
+	return stdout.String(), stderr.String(), err
 }

@@ -29,6 +29,10 @@ type Record struct {
 	// of the file system that had the data then. Older releases record neither.
 	Release   string `json:"release,omitempty"`
 	DataMount string `json:"dataMount,omitempty"`
+	// Began is the revision at which the restored cluster began. Replaces are the IDs of the
+	// clusters that it has replaced, separated by commas.
+	Began    int64  `json:"began,omitempty"`
+	Replaces string `json:"replaces,omitempty"`
 }
 
 // recordFormat is the form of the hosts' records that this version reads. They

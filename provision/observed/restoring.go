@@ -22,6 +22,15 @@ type Restoring struct {
 	Moved bool `json:"moved,omitempty"`
 	// Adopts says that the snapshot is of an etcd that is taken over.
 	Adopts bool `json:"adopts,omitempty"`
+	// File is the snapshot on the workstation, and Request identifies what was asked for.
+	File    string `json:"file,omitempty"`
+	Request string `json:"request,omitempty"`
+	// Replaces is as in Record.
+	Replaces string `json:"replaces,omitempty"`
+	// Before is the snapshot of the replaced state on the workstation; empty for none.
+	Before string `json:"before,omitempty"`
+	// NewCA says that the restore has created the CA.
+	NewCA bool `json:"newCA,omitempty"`
 }
 
 // Of says whether the host is being restored from this snapshot.

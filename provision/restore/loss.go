@@ -25,6 +25,10 @@ type Loss struct {
 	Current *Current `json:"current,omitempty"`
 	// Aside are the data directories that are moved aside.
 	Aside []Aside `json:"aside"`
+	// Source says where the snapshot comes from.
+	Source Source `json:"source"`
+	// Newer is a member from which a recovery would lose less; nil for none.
+	Newer *Newer `json:"newer,omitempty"`
 }
 
 // Current is the state of a cluster as one of its members knows it.
@@ -44,8 +48,8 @@ type Aside struct {
 // Confirm shows what will be lost, and goes on only if that is accepted. Where
 // there is no data, nobody is asked.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
-	return func(ctx context.Context) error {
-		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.Contents.Revision}
+	return func(context.Context) error {
+		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.now, Newer: s.newer()}
 		for _, h := range s.Hosts {
 			if h.Facts.Data == observed.DataFilled && !s.continues(h) {
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})
@@ -54,7 +58,6 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 		if len(loss.Aside) == 0 {
 			return nil
 		}
-		loss.Current = s.current(ctx)
 		ok, err := ask(loss)
 		if err != nil {
 			return engine.Local(err)
@@ -101,12 +104,12 @@ func (s *Restore) currentOf(ctx context.Context, h *engine.Host) (*Current, erro
 	return &Current{Member: h.Name, ClusterID: fmt.Sprintf("%x", got.Header.ClusterId), Revision: got.Header.Revision, Keys: got.Count}, nil
 }
 
-// copies is the number of copies of a snapshot that are on a host at most: the snapshot, and the
+// storedCopies is the number of copies of a snapshot that are on a host at most: the snapshot, and the
 // store that is created from it, which needs more while it is created.
-const copies = 3
+const storedCopies = 3
 
 // Room returns the free space in bytes that data from a snapshot of a size needs.
-func Room(size int64) int64 { return copies*size + preflight.DataMinimum }
+func Room(size int64) int64 { return storedCopies*size + preflight.DataMinimum }
 
 // Preflight refuses to begin when the restore cannot succeed. Existing data is moved aside if it
 // belongs to this cluster.

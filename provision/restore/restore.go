@@ -11,7 +11,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -21,6 +20,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
+	"muster/provision/internal/copies"
 	"muster/provision/internal/datadir"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -47,7 +47,27 @@ type Restore struct {
 	// Adopts says that the snapshot is of an etcd that is taken over.
 	Adopts bool
 
-	id string // of this restore
+	// Source says where the snapshot comes from.
+	Source Source
+	// Margin is by how much the cluster begins above every known revision. It is nil once File
+	// is settled: see Raise.
+	Margin *int64
+	// Recovers says that the snapshot is the present state, salvaged from a member.
+	Recovers bool
+
+	// Past is what the restore replaces, and Moves what that means for other machines.
+	Past  Past
+	Moves Moves
+	// Before is the snapshot of the state that is replaced; empty if none was saved.
+	Before string
+	// NewCA says that the restore has created the CA.
+	NewCA bool
+
+	id       string             // of this restore
+	replaces string             // as in observed.Record
+	begun    observed.Restoring // by the run that this one resumes
+	scratch  string             // directory of a File that Raise has made
+	present
 }
 
 // Identify makes an ID for the restore, unless an earlier run has: the restored
@@ -60,14 +80,6 @@ func (s *Restore) Identify(context.Context) error {
 		}
 	}
 	return nil
-}
-
-// MakeCertificates creates the missing certificates and determines what is to be installed.
-func (s *Restore) MakeCertificates(ctx context.Context) error {
-	if err := s.State.MakeCertificates(ctx); err != nil {
-		return err
-	}
-	return s.CompareAll(ctx)
 }
 
 // Placed is where the snapshot lies on a host: on the disk of the data directory, where
@@ -145,10 +157,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 	}
 	state := h.Facts.Restoring
 	if !state.Of(s.Contents.SHA256) {
-		state = observed.Restoring{
-			Snapshot: s.Contents.SHA256, Saved: s.Saved.SHA256, Bump: s.Contents.Revision - s.Saved.Revision,
-			ID: s.id, Begun: time.Now().UTC().Truncate(time.Millisecond), Adopts: s.Adopts,
-		}
+		state = s.restoring()
 	}
 	if state.Aside == "" {
 		filled, err := hasData(ctx, h)
@@ -170,6 +179,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 	}
 	record := h.Facts.Record
 	record.ClusterID, record.MemberID, record.Snapshot = "", "", s.Contents.SHA256
+	record.Began, record.Replaces = s.Contents.Revision, s.replaces
 	if err := install.Record(ctx, h, record, "removed the cluster ID and the member ID from "+h.Want.Paths.Record); err != nil {
 		return err
 	}
@@ -221,14 +231,17 @@ func (s *Restore) prepare(ctx context.Context, h *engine.Host) (ready func() err
 	if s.id != "" {
 		lines += "ETCD_RESTORE_ID=" + s.id + "\n"
 	}
+	if s.replaces != "" {
+		lines += "ETCD_RESTORE_REPLACES=" + s.replaces + "\n"
+	}
 	err = h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Environment, Mode: 0o644, Owner: "root", Group: "root"}, []byte(lines))
 	return func() error { return nil }, err
 }
 
-// stageScript puts the snapshot $2 and the ID $3 into the data directory $1: a
-// container sees nothing else.
+// stageScript puts the snapshot $2, the ID $3 and the replaced clusters $4 into the data
+// directory $1: a container sees nothing else.
 const stageScript = `set -eu
-dir=$1 snapshot=$2 id=$3
+dir=$1 snapshot=$2 id=$3 replaces=$4
 umask 077
 mkdir -p "$dir/restore"
 chmod 0700 "$dir"
@@ -236,7 +249,9 @@ if [ -e "$snapshot" ]; then
 	mv -fT "$snapshot" "$dir/restore/snapshot.db"
 fi
 printf '%s\n' "$id" >"$dir/restore/id"
+printf '%s\n' "$replaces" >"$dir/restore/replaces"
 sync "$dir/restore/id"
+sync "$dir/restore/replaces"
 sync "$dir/restore"
 `
 
@@ -245,7 +260,7 @@ func stagedDir(h *engine.Host) string { return path.Join(h.Want.Member.DataDir, 
 
 func (s *Restore) stage(ctx context.Context, h *engine.Host) error {
 	return h.ChangeByScript(ctx, "moved the snapshot to "+stagedDir(h), remote.Command{
-		Label: "move the snapshot to the data directory", Script: stageScript, Args: []string{h.Want.Member.DataDir, Placed(h), s.id},
+		Label: "move the snapshot to the data directory", Script: stageScript, Args: []string{h.Want.Member.DataDir, Placed(h), s.id, s.replaces},
 	})
 }
 
@@ -295,9 +310,10 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 // Tidy removes what only the restore needed. The data that was put aside
 // stays. The record goes last: until then the restore is not over.
 func (s *Restore) Tidy(ctx context.Context, h *engine.Host) error {
+	program, salvaged := copies.Temporary(h) // a run that was killed may have left them
 	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), remote.Command{
 		Label:  "remove the temporary files",
-		Script: `rm -rf -- "$1" "$2" "$3" && rm -f -- "$4"`,
-		Args:   []string{Placed(h), h.Want.Paths.Environment, stagedDir(h), h.Want.Paths.Restoring},
+		Script: `rm -rf -- "$1" "$2" "$3" "$5" "$6" && rm -f -- "$4"`,
+		Args:   []string{Placed(h), h.Want.Paths.Environment, stagedDir(h), h.Want.Paths.Restoring, program, salvaged},
 	})
 }

@@ -21,16 +21,57 @@ import (
 // for them that they are compacted: such a client reads everything again instead of keeping keys that no longer exist (etcd issue 16028, and
 // "etcdutl snapshot restore --bump-revision --mark-compacted").
 //
+// The alarms are left out: they are about members that this cluster does not have.
+//
 // One snapshot and one number always give the same file. Errors are those of
 // reading and writing, the context's, or say that there is no such revision.
 func Bump(ctx context.Context, from string, saved Contents, by int64, to string) error {
 	if by < 0 || by > math.MaxInt64-saved.Revision {
 		return fmt.Errorf("revision %d cannot be increased by %d", saved.Revision, by)
 	}
+	return rewrite(ctx, from, saved, to, func(tx *bbolt.Tx) error { return markCompacted(tx, saved.Revision+by) })
+}
+
+// Disarm is Bump that only leaves out the alarms: the revision and the history stay.
+func Disarm(ctx context.Context, from string, saved Contents, to string) error {
+	return rewrite(ctx, from, saved, to, func(*bbolt.Tx) error { return nil })
+}
+
+// HasAlarms reports whether an alarm was raised when a snapshot was saved that Check has accepted.
+func HasAlarms(path string) (found bool, err error) {
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", path, err)
+	}
+	defer db.Close() //nolint:errcheck // it was only read
+	err = db.View(func(tx *bbolt.Tx) error {
+		found = firstAlarm(tx) != nil
+		return nil
+	})
+	return found, err
+}
+
+func firstAlarm(tx *bbolt.Tx) (key []byte) {
+	if alarms := tx.Bucket(schema.Alarm.Name()); alarms != nil {
+		key, _ = alarms.Cursor().First()
+	}
+	return key
+}
+
+// rewrite writes a changed copy of a snapshot, without alarms.
+func rewrite(ctx context.Context, from string, saved Contents, to string, change func(*bbolt.Tx) error) error {
 	if err := copyDatabase(ctx, from, saved.Size-sha256.Size, to); err != nil {
 		return err
 	}
-	if err := markCompacted(to, saved.Revision+by); err != nil {
+	err := update(to, func(tx *bbolt.Tx) error {
+		for key := firstAlarm(tx); key != nil; key = firstAlarm(tx) {
+			if err := tx.Bucket(schema.Alarm.Name()).Delete(key); err != nil {
+				return err
+			}
+		}
+		return change(tx)
+	})
+	if err != nil {
 		return fmt.Errorf("write %s: %w", to, err)
 	}
 	return appendChecksum(ctx, to)
@@ -49,23 +90,26 @@ func copyDatabase(ctx context.Context, from string, size int64, to string) error
 }
 
 // markCompacted writes what is there when a compaction is over. Where nothing of
-// a later revision follows, a server goes on from that one. The array of free
-// pages gives the same pages each time, and no more are added than are needed.
-func markCompacted(path string, revision int64) error {
+// a later revision follows, a server goes on from that one.
+func markCompacted(tx *bbolt.Tx, revision int64) error {
+	meta, value := tx.Bucket(schema.Meta.Name()), mvcc.RevToBytes(mvcc.Revision{Main: revision}, mvcc.NewRevBytes())
+	for _, name := range [][]byte{schema.ScheduledCompactKeyName, schema.FinishedCompactKeyName} {
+		if err := meta.Put(name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// update changes a database. The array of free pages gives the same pages each time, and no
+// more are added than are needed.
+func update(path string, change func(*bbolt.Tx) error) error {
 	db, err := bbolt.Open(path, fileMode, &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistArrayType})
 	if err != nil {
 		return err
 	}
 	db.AllocSize = 0
-	err = db.Update(func(tx *bbolt.Tx) error {
-		meta, value := tx.Bucket(schema.Meta.Name()), mvcc.RevToBytes(mvcc.Revision{Main: revision}, mvcc.NewRevBytes())
-		for _, name := range [][]byte{schema.ScheduledCompactKeyName, schema.FinishedCompactKeyName} {
-			if err := meta.Put(name, value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	err = db.Update(change)
 	if closed := db.Close(); err == nil {
 		err = closed
 	}

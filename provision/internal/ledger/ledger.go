@@ -61,6 +61,8 @@ func (e *Entry) Replace(clusterIDs []string, left []Member) {
 // of a member which was left behind.
 func (e *Entry) Verified(members []Member) {
 	e.Members = members
+	// A cluster that is created again has the ID of the first one.
+	e.Replaced = slices.DeleteFunc(e.Replaced, func(id string) bool { return id == e.ClusterID })
 	e.LeftBehind = slices.DeleteFunc(e.LeftBehind, func(old Member) bool {
 		return slices.ContainsFunc(members, func(m Member) bool { return m.ClientURL == old.ClientURL })
 	})

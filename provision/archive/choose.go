@@ -1,0 +1,71 @@
+package archive
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Name returns the name of the history that the span is a part of.
+func (s Span) Name() string { return cmp.Or(s.History, s.Cluster) }
+
+// Candidates returns the last span of each history that may have the state at a time, in the
+// order of the spans. A zero time is the newest state. A history that a restore had replaced by
+// then is no candidate.
+func Candidates(spans []Span, at time.Time) []Span {
+	at = listed(spans, at)
+	var found []Span
+	for _, s := range spans {
+		replaced := !s.Replaced.IsZero() && (at.IsZero() || !s.Replaced.After(at))
+		if replaced || !at.IsZero() && s.From.After(at) {
+			continue
+		}
+		found = append(slices.DeleteFunc(found, func(earlier Span) bool { return earlier.Name() == s.Name() }), s)
+	}
+	return found
+}
+
+// listed returns the beginning of a span for a time that is this beginning without the fraction
+// of the second, as lists show it, unless a span has that time.
+func listed(spans []Span, at time.Time) time.Time {
+	if slices.ContainsFunc(spans, func(s Span) bool { return !at.Before(s.From) && !at.After(s.To) }) {
+		return at
+	}
+	for _, s := range spans {
+		if s.From.Truncate(time.Second).Equal(at) {
+			return s.From
+		}
+	}
+	return at
+}
+
+// Named returns the spans of the history with a name, or else of the histories with that cluster
+// ID or origin. A history that is asked for by its name counts as not replaced.
+func Named(spans []Span, name string) []Span {
+	named := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return s.Name() != name })
+	if len(named) == 0 {
+		named = slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return s.Cluster != name && s.Origin != name })
+	}
+	for i := range named {
+		named[i].Replaced = time.Time{}
+	}
+	return named
+}
+
+// MarkReplaced sets Span.Replaced from the IDs of clusters, each of which a restore has replaced
+// by a later one. Backups of earlier releases do not record that.
+func MarkReplaced(spans []Span, succession []string) {
+	for i, s := range spans {
+		at := slices.Index(succession, s.Cluster)
+		if at < 0 || !s.Replaced.IsZero() {
+			continue
+		}
+		for _, later := range spans {
+			goesOn := func(other Span) bool { return other.Name() == s.Name() && !other.To.Before(later.From) }
+			if later.Revision == 0 && slices.Contains(succession[at+1:], later.Cluster) && !slices.ContainsFunc(spans, goesOn) {
+				spans[i].Replaced = later.From
+				break
+			}
+		}
+	}
+}

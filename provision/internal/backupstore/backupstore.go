@@ -1,0 +1,177 @@
+// Package backupstore finds a way to the continuous backup of a cluster. A directory may be
+// mounted only on the hosts; everything else is read on the workstation.
+package backupstore
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"time"
+
+	"muster/provision/archive"
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/install"
+	"muster/provision/internal/copies"
+	"muster/provision/inventory"
+	"muster/provision/remote"
+)
+
+// Place returns where the leader writes the continuous backup of a cluster. The URL is empty if
+// there is none.
+func Place(cluster *inventory.Cluster) archive.Place {
+	b := cluster.Backup
+	if b == nil {
+		return archive.Place{}
+	}
+	return archive.Place{URL: b.To, Endpoint: b.Endpoint, Credentials: b.Credentials}
+}
+
+// OnHosts reports whether the place is the directory of the inventory, and the workstation has
+// nothing in it.
+func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
+	if place.URL != Place(cluster).URL || !path.IsAbs(place.URL) {
+		return false
+	}
+	entries, _ := os.ReadDir(place.URL) // the hosts may be able to read it
+	return len(entries) == 0
+}
+
+// Here calls do with a reader that runs on the workstation.
+func Here(ctx context.Context, programs install.Source, place archive.Place, do func(archive.Reader) error) error {
+	if runtime.GOOS != "linux" {
+		return archive.ErrPlatform
+	}
+	musterd, err := programs.Find(ctx, converge.ServerProgram, "", runtime.GOARCH)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "muster-archive-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
+	program := filepath.Join(dir, "musterd")
+	if err := os.WriteFile(program, musterd.Content(), 0o700); err != nil { //nolint:gosec // it is run
+		return err
+	}
+	return do(archive.Reader{Program: program, Place: place})
+}
+
+// ErrEmpty is returned when no host has a backup in the directory.
+var ErrEmpty = hint.Add(errors.New("there is no backup"), "check the place, that the hosts have mounted it, and that the cluster has written its first backup")
+
+// With calls do with a reader of the place. It uses the hosts that are connected; their facts
+// must be known. The caller tidies up after the tools.
+func With(ctx context.Context, s *converge.State, tools *copies.Reader, place archive.Place, do func(archive.Reader) error) error {
+	if !OnHosts(s.Cluster, place) {
+		return Here(ctx, s.Programs.Source, place, do)
+	}
+	h, _, err := Newest(ctx, s.Run, place.URL)
+	if err != nil {
+		return err
+	}
+	if place.Identity != "" {
+		return hint.Add(fmt.Errorf("%s is only on the hosts, and muster does not copy an age identity there", place.URL), "copy the directory to this workstation, and pass its path")
+	}
+	program, err := tools.Program(ctx, s, h)
+	if err != nil {
+		return err
+	}
+	return do(archive.Reader{Program: program, Place: place, Host: host{h}})
+}
+
+// newestScript prints the last log and the last snapshot of each series in the directory $1.
+const newestScript = `for series in "$1"/*; do
+	for kind in snapshot log; do
+		last=
+		for object in "$series/$kind"-*.zst "$series/$kind"-*.zst.age; do
+			if [ -f "$object" ]; then last=$object; fi
+		done
+		printf '%s\n' "${last##*/}"
+	done
+done`
+
+var objectTime = regexp.MustCompile(`(?m)-(\d+)(?:\.db)?\.zst(?:\.age)?$`)
+
+// Newest returns the connected host that has the newest object in a directory, and the time of
+// that object. It changes nothing on a host. The error can be ErrEmpty.
+func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, newest time.Time, err error) {
+	for _, h := range r.Only(func(h *engine.Host) bool { return h.Remote != nil }) {
+		result, failed := h.Remote.Run(ctx, remote.Command{Label: "look for the continuous backup", Script: newestScript, Args: []string{dir}})
+		err = cmp.Or(err, failed)
+		for _, m := range objectTime.FindAllStringSubmatch(result.Stdout, -1) {
+			if n, err := strconv.ParseInt(m[1], 10, 64); err == nil && time.Unix(0, n).After(newest) {
+				best, newest = h, time.Unix(0, n)
+			}
+		}
+	}
+	if best == nil {
+		return nil, newest, cmp.Or(err, ErrEmpty)
+	}
+	return best, newest, nil
+}
+
+// host implements archive.Host.
+type host struct{ *engine.Host }
+
+func (h host) Run(ctx context.Context, command []string, file string) (stdout, stderr string, err error) {
+	if file == "" {
+		return h.run(ctx, `exec "$@"`, command...)
+	}
+	dir := "/var/tmp/muster-archive-" + rand.Text()
+	saved := path.Join(dir, "state.db")
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+		defer cancel()
+		_, _, failed := h.run(ctx, `rm -rf -- "$1"`, dir)
+		err = cmp.Or(err, failed)
+	}()
+	stdout, stderr, err = h.run(ctx, `umask 077; mkdir "$1" && shift && exec "$@"`, append(append([]string{dir}, command...), saved)...)
+	if err == nil {
+		err = copies.Fetch(ctx, h.Host, saved, file)
+	}
+	return stdout, stderr, err
+}
+
+func (h host) run(ctx context.Context, script string, args ...string) (stdout, stderr string, err error) {
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the continuous backup", Script: script, Args: args})
+	var failed *remote.CommandError
+	if errors.As(err, &failed) {
+		stderr = failed.Stderr
+	}
+	return result.Stdout, stderr, err
+}
+
+// patience bounds a question that an operation can go on without.
+const patience = 20 * time.Second
+
+// Spans returns the spans of the cluster's continuous backup, for an operation that can go on
+// without them: if the store cannot be read, it warns and says what is unknown therefore.
+func Spans(ctx context.Context, s *converge.State, tools *copies.Reader, unknown string) (spans []archive.Span) {
+	place := Place(s.Cluster)
+	if place.URL == "" {
+		return nil
+	}
+	err := With(ctx, s, tools, place, func(r archive.Reader) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		if spans, err = r.List(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			err = fmt.Errorf("no answer within %v", patience)
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, ErrEmpty) && ctx.Err() == nil {
+		s.Report(engine.Warning, s.Hosts[0].Step(), "", fmt.Sprintf("the continuous backup in %s cannot be read (%v), so it is unknown %s", place.URL, err, unknown))
+	}
+	return spans
+}

@@ -1,0 +1,93 @@
+package copies
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"muster/pki"
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/remote"
+	"muster/provision/snapshot"
+)
+
+// ErrUnreadable is wrapped when the data of a host cannot be made into a snapshot.
+var ErrUnreadable = errors.New("the data cannot be read")
+
+// Save saves a copy that was inspected, and whose member is stopped, in a directory of the
+// cluster's backups on the workstation. The file is named after its checksum.
+func (r *Reader) Save(ctx context.Context, s *converge.State, c Copy, dir string) (string, snapshot.Contents, error) {
+	h := hostOf(s, c)
+	_, saved := Temporary(h)
+	args := []string{h.Want.Member.DataDir, saved}
+	if c.Server != converge.ServerProgram {
+		if h.Unit().IsPod() {
+			return "", snapshot.Contents{}, engine.OnHost(h.Name, hint.Add(errors.New("the data of an etcd in a static pod cannot be read"), "restore the last backup: muster restore FILE"))
+		}
+		args = append([]string{"--etcd", converge.ProgramPath(h, converge.ServerProgram)}, args...)
+	}
+	if _, err := r.salvage(ctx, h, args...); err != nil {
+		if ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) {
+			err = fmt.Errorf("%w: %w", ErrUnreadable, err)
+		}
+		return "", snapshot.Contents{}, engine.OnHost(h.Name, err)
+	}
+	return FetchSnapshot(ctx, h, saved, dir)
+}
+
+// FetchSnapshot copies a snapshot from a host to a directory of the cluster's backups on the
+// workstation, and checks it. The file is named after its checksum.
+func FetchSnapshot(ctx context.Context, h *engine.Host, from, dir string) (file string, contents snapshot.Contents, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", contents, engine.Local(err)
+	}
+	if err := pki.KeepOutOfGit(filepath.Dir(dir)); err != nil {
+		return "", contents, engine.Local(err)
+	}
+	incoming := filepath.Join(dir, "incoming.db")
+	if err := Fetch(ctx, h, from, incoming); err != nil {
+		return "", contents, engine.OnHost(h.Name, err)
+	}
+	if contents, err = snapshot.Check(ctx, incoming); err != nil {
+		return "", contents, engine.Local(err)
+	}
+	file = filepath.Join(dir, contents.SHA256+".db")
+	if err := os.Rename(incoming, file); err != nil {
+		return "", contents, engine.Local(err)
+	}
+	return file, contents, nil
+}
+
+// Fetch copies a file from the host to the workstation, and compares the checksums.
+func Fetch(ctx context.Context, h *engine.Host, from, to string) (err error) {
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the checksum of the snapshot", Script: `sha256sum <"$1"`, Args: []string{from}})
+	if err != nil {
+		return err
+	}
+	process, err := h.Remote.Start(remote.Command{Label: "read the snapshot", Script: `exec cat "$1"`, Args: []string{from}})
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = process.Close() })()
+	file, err := os.OpenFile(to, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return engine.Local(err)
+	}
+	sum := sha256.New()
+	_, err = io.Copy(io.MultiWriter(file, sum), process.Stdout)
+	if err = errors.Join(err, file.Sync(), file.Close(), process.Close(), ctx.Err()); err != nil {
+		return fmt.Errorf("copy the snapshot to the workstation: %w", err)
+	}
+	if !strings.HasPrefix(result.Stdout, hex.EncodeToString(sum.Sum(nil))) {
+		return errors.New("copy the snapshot to the workstation: the checksum does not match")
+	}
+	return nil
+}

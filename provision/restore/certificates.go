@@ -1,0 +1,64 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"muster/pki"
+	"muster/provision/desired"
+	"muster/provision/engine"
+	"muster/provision/observed"
+)
+
+// MakeCertificates creates the missing certificates and determines what is to be installed. A CA
+// that has expired is replaced, unless other clusters have it too.
+func (s *Restore) MakeCertificates(ctx context.Context) error {
+	_, missing := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.crt"))
+	err := s.State.MakeCertificates(ctx)
+	if missing != nil && err == nil {
+		s.warnOfNewCA()
+	}
+	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 {
+		if begun, _ := s.PKI.Rotation(ctx); errors.Is(err, pki.ErrExpired) || begun.Expired {
+			err = s.replaceCA(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return s.CompareAll(ctx)
+}
+
+func (s *Restore) warnOfNewCA() {
+	s.NewCA = true
+	s.Report(engine.Warning, "certificates", "", "the CA is new: every client needs new certificate files from "+s.Cluster.PKI.Dir)
+}
+
+// replaceCA goes through all phases of a rotation at once: no member works with an expired CA, and
+// muster certs rotate-ca needs members that run. Each phase can be repeated.
+func (s *Restore) replaceCA(ctx context.Context) error {
+	if _, err := s.PKI.StartRotation(ctx, desired.Certificates(s.Cluster)); err != nil {
+		return engine.Local(err)
+	}
+	if err := s.PKI.SwitchCA(ctx); err != nil {
+		return engine.Local(err)
+	}
+	s.warnOfNewCA()
+	if err := s.State.MakeCertificates(ctx); err != nil {
+		return err
+	}
+	// Before the old CA goes: a host whose record names an unknown one is refused.
+	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record != (observed.Record{}) })
+	if err := s.On(recorded, func(h *engine.Host) error { return s.Record(ctx, h) }); err != nil {
+		return err
+	}
+	if err := s.PKI.DropOldCA(ctx); err != nil {
+		return engine.Local(err)
+	}
+	if _, err := s.PKI.EndRotation(ctx); err != nil {
+		return engine.Local(err)
+	}
+	return s.State.MakeCertificates(ctx)
+}

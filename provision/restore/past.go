@@ -1,0 +1,167 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/internal/copies"
+	"muster/provision/internal/ledger"
+	"muster/provision/membership"
+	"muster/provision/observed"
+	"muster/provision/plan"
+)
+
+// Member is a member of a cluster that a restore replaces.
+type Member = ledger.Member
+
+// Past is what is known of the clusters that a restore replaces.
+type Past struct {
+	// Revision is the highest one that clients may have seen.
+	Revision int64
+	// Clusters are their IDs in hexadecimal.
+	Clusters []string
+	// Members are those of the last one.
+	Members []Member
+}
+
+func (p *Past) saw(revision int64) { p.Revision = max(p.Revision, revision) }
+
+func (p *Past) addClusters(ids ...string) {
+	for _, id := range ids {
+		if id != "" && !slices.Contains(p.Clusters, id) {
+			p.Clusters = append(p.Clusters, id)
+		}
+	}
+}
+
+func (p *Past) addMember(m Member) {
+	if !slices.ContainsFunc(p.Members, func(other Member) bool { return other.ClientURL == m.ClientURL }) {
+		p.Members = append(p.Members, m)
+	}
+}
+
+// Learn adds what the workstation, the records of the hosts, copies of the data and running
+// members tell.
+func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy) {
+	known, _ := ledger.Read(s.Cluster) // Examine warns
+	p.addClusters(known.Replaced...)
+	for _, h := range s.Hosts {
+		p.addClusters(strings.Split(h.Facts.Record.Replaces+","+h.Facts.Restoring.Replaces, ",")...)
+	}
+	p.addClusters(known.ClusterID)
+	for _, h := range s.Hosts {
+		p.addClusters(h.Facts.Record.ClusterID)
+	}
+	for _, c := range found {
+		p.addClusters(c.Cluster)
+		p.saw(c.Revision)
+	}
+	p.askMembers(ctx, s)
+	for _, m := range known.Members {
+		p.addMember(m)
+	}
+	if len(p.Members) == 0 {
+		p.readUnits(s)
+	}
+}
+
+// askMembers asks the running members for their member lists, for which they need no quorum.
+func (p *Past) askMembers(ctx context.Context, s *converge.State) {
+	c, err := s.Members.Converse()
+	if err != nil {
+		return // without certificates no member can be asked
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+	defer cancel()
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() }) {
+		client, err := c.ClientOf(h)
+		if err != nil || !membership.IsListening(ctx, h, h.Serving.ClientURL) {
+			continue
+		}
+		list, err := client.MemberList(ctx, clientv3.WithSerializable())
+		if err != nil {
+			continue
+		}
+		id := fmt.Sprintf("%x", list.Header.ClusterId)
+		p.addClusters(id)
+		for _, m := range list.Members {
+			if len(m.ClientURLs) > 0 {
+				p.addMember(Member{ClusterID: id, Name: m.Name, ClientURL: m.ClientURLs[0]})
+			}
+		}
+	}
+}
+
+// readUnits takes the members from the units of the hosts. A unit has only the peer URLs of the
+// others, so their client port is taken to be the same as its own.
+func (p *Past) readUnits(s *converge.State) {
+	for _, h := range s.Hosts {
+		b, ok := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		own, err := url.Parse(h.Serving.ClientURL)
+		if !ok || err != nil || h.Facts.Record.ClusterID == "" {
+			continue
+		}
+		for _, member := range strings.Split(b.InitialCluster, ",") {
+			name, text, _ := strings.Cut(member, "=")
+			peer, err := url.Parse(text)
+			if err != nil {
+				continue
+			}
+			m := Member{ClusterID: h.Facts.Record.ClusterID, Name: name, ClientURL: own.Scheme + "://" + net.JoinHostPort(peer.Hostname(), own.Port())}
+			if same := s.Only(func(h *engine.Host) bool { return h.Want.Member.PeerURL == text }); len(same) > 0 {
+				m.ClientURL = same[0].Want.Member.ClientURL
+			}
+			p.addMember(m)
+		}
+	}
+}
+
+// Moves is what a restore means for other machines.
+type Moves struct {
+	// LeftBehind are the former members whose machines the restore does not reach. They must stay
+	// off: together they can still serve the old data.
+	LeftBehind []Member `json:"leftBehind,omitempty"`
+	// Gone are the client URLs at which no member answers any more, and Endpoints those of the
+	// new members. Both are empty if every former URL stays.
+	Gone      []string `json:"gone,omitempty"`
+	Endpoints []string `json:"endpoints,omitempty"`
+}
+
+// Moves compares the former members with hosts that a restore has not changed yet.
+func (p *Past) Moves(hosts []*engine.Host) (moves Moves) {
+	var endpoints []string
+	for _, h := range hosts {
+		endpoints = append(endpoints, h.Want.Member.ClientURL)
+	}
+	for _, m := range p.Members {
+		if !slices.ContainsFunc(hosts, func(h *engine.Host) bool { return h.Name == m.Name && h.Facts.Record != (observed.Record{}) }) {
+			moves.LeftBehind = append(moves.LeftBehind, m)
+		}
+		if !slices.Contains(endpoints, m.ClientURL) {
+			moves.Gone, moves.Endpoints = append(moves.Gone, m.ClientURL), endpoints
+		}
+	}
+	return moves
+}
+
+// Remember notes in the ledger what the restore replaces, before the hosts forget it.
+func (s *Restore) Remember(context.Context) error {
+	if s.resumes() {
+		return nil
+	}
+	s.replaces = strings.Join(s.Past.Clusters, ",")
+	ledger.Note(s.Cluster, s.Log, func(e *ledger.Entry) {
+		e.Replace(s.Past.Clusters, s.Moves.LeftBehind)
+		e.Revision = max(e.Revision, s.Past.Revision, s.Contents.Revision)
+	})
+	return nil
+}

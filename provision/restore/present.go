@@ -1,0 +1,223 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/provision/engine"
+	"muster/provision/internal/copies"
+	"muster/provision/internal/ledger"
+	"muster/provision/observed"
+	"muster/provision/shellword"
+	"muster/provision/snapshot"
+)
+
+// Source says where a snapshot comes from.
+type Source struct {
+	// File is the absolute path of the snapshot on the workstation.
+	File string `json:"file"`
+	// Place is that of the continuous backup that it was saved from; empty for none. History is
+	// the history there, and Index the last entry of the raft log.
+	Place   string `json:"place,omitempty"`
+	History string `json:"history,omitempty"`
+	Index   uint64 `json:"index,omitempty"`
+	// ClusterID is hexadecimal, and Time is that of the state. Both may be unknown.
+	ClusterID string    `json:"clusterID,omitempty"`
+	Time      time.Time `json:"time,omitzero"`
+	// Request identifies what the operator has asked for. See Interrupted.
+	Request string `json:"-"`
+}
+
+func (s Source) describe(c snapshot.Contents) string {
+	text := "the source is " + s.File
+	if s.Place != "" {
+		text = "the source is the continuous backup in " + s.Place
+	}
+	text += ": "
+	if s.ClusterID != "" {
+		text += "cluster " + s.ClusterID + ", "
+	}
+	if s.History != "" {
+		text += "history " + s.History + ", "
+	}
+	if !s.Time.IsZero() {
+		text += "state of " + s.Time.Local().Format(time.DateTime) + ", "
+	}
+	return text + fmt.Sprintf("revision %d, %d keys", c.Revision, c.Keys)
+}
+
+// present is what a restore finds on the hosts.
+type present struct {
+	now   *Current // nil if no member answers
+	live  bool     // that member has a leader
+	found []copies.Copy
+	tools copies.Reader
+	// presentDone reports that SavePresent has done what it can.
+	presentDone bool
+}
+
+// Examine names the source, and finds out what the restore replaces.
+func (s *Restore) Examine(ctx context.Context) error {
+	s.Report(engine.Note, "examine", "", s.Source.describe(s.Saved))
+	known, err := ledger.Read(s.Cluster)
+	if err != nil {
+		s.Report(engine.Warning, "examine", "", err.Error()+", so the revisions that this workstation has seen are unknown")
+	}
+	s.now = s.current(ctx)
+	if s.resumes() {
+		s.Past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
+		s.Moves = s.Past.Moves(s.Hosts)
+		s.Moves.LeftBehind = known.LeftBehind
+		return nil
+	}
+	if s.now != nil {
+		s.Past.saw(s.now.Revision)
+		s.live = s.hasLeader(ctx)
+	}
+	if !s.Recovers {
+		s.inspect(ctx, s.Only(func(h *engine.Host) bool { return !s.live || h.Facts.Unit.Active != "active" }))
+	}
+	s.Past.Learn(ctx, s.State, s.found)
+	s.recall(ctx, known)
+	s.Moves = s.Past.Moves(s.Hosts)
+	if !s.Recovers && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
+		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
+	}
+	return ctx.Err()
+}
+
+func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFilled }
+
+func (s *Restore) hasLeader(ctx context.Context) bool {
+	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		if h.Name != s.now.Member {
+			return false
+		}
+		status, err := s.Members.Status(ctx, h)
+		return err == nil && status.Leader != 0
+	})
+}
+
+// inspect reads the data directories of hosts. The restore needs none of them.
+func (s *Restore) inspect(ctx context.Context, hosts []*engine.Host) {
+	var mu sync.Mutex
+	var found []copies.Copy
+	_ = s.On(hosts, func(h *engine.Host) error { // none fails
+		c, err := s.tools.Inspect(ctx, s.State, h)
+		if err != nil && ctx.Err() == nil {
+			h.Warn("the data cannot be read: " + err.Error())
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if c != nil {
+			found = append(found, *c)
+		}
+		return nil
+	})
+	slices.SortFunc(found, func(a, b copies.Copy) int {
+		if a.Cluster != b.Cluster {
+			return cmp.Compare(b.Revision, a.Revision)
+		}
+		return copies.ByCompleteness(a, b)
+	})
+	s.found = found
+}
+
+// Newer is a member that no cluster serves the data of, and whose data goes further than the
+// snapshot.
+type Newer struct {
+	Host string `json:"host"`
+	// Revision is one that it has at least; 0 if that is unknown.
+	Revision int64 `json:"revision,omitempty"`
+	// Outvoted reports that the other members have a leader without these writes.
+	Outvoted bool `json:"outvoted,omitempty"`
+}
+
+func (s *Restore) newer() *Newer {
+	if s.resumes() {
+		return nil
+	}
+	least := s.Saved.Revision
+	if s.live {
+		least = max(least, s.now.Revision)
+	}
+	for _, c := range s.found {
+		further := !s.live && c.Revision == 0 && c.Cluster == s.Source.ClusterID &&
+			(s.Source.Index > 0 && c.Index > s.Source.Index || s.Source.Index == 0 && c.Time != nil && c.Time.After(s.Source.Time))
+		if c.Revision > least || further {
+			return &Newer{Host: c.Host, Revision: c.Revision, Outvoted: s.live}
+		}
+	}
+	if !s.live && s.now != nil && s.now.Revision > least {
+		return &Newer{Host: s.now.Member, Revision: s.now.Revision}
+	}
+	return nil
+}
+
+// beforeDir is the directory of the cluster's backups with the states that restores have
+// replaced. muster never deletes one.
+const beforeDir = "before-restore"
+
+// SaveUnserved is SavePresent for a cluster that has no leader. It comes early, because the saved
+// state tells the revision of that cluster.
+func (s *Restore) SaveUnserved(ctx context.Context) error {
+	if s.live {
+		return nil
+	}
+	return s.SavePresent(ctx)
+}
+
+// SavePresent saves the state that the restore replaces on the workstation, once. If no member
+// sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
+// on: the data is still moved aside.
+func (s *Restore) SavePresent(ctx context.Context) error {
+	if s.presentDone || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
+		return nil
+	}
+	s.presentDone = true
+	dir := s.Members.BackupDir(beforeDir)
+	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
+	switch {
+	case saved != nil:
+		s.Before, err = saved.Path, nil
+		s.Past.saw(saved.Revision)
+	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
+		if err := s.Stop(ctx); err != nil {
+			return err
+		}
+		err = s.saveStopped(ctx, dir)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
+	default:
+		s.Report(engine.Note, "save", "", "to return to the present state: "+shellword.Join("muster", "restore", s.Before))
+	}
+	return nil
+}
+
+func (s *Restore) saveStopped(ctx context.Context, dir string) error {
+	if s.live || s.now != nil { // the logs may have grown
+		s.inspect(ctx, s.Hosts)
+	}
+	err := errors.New("no host has data that can be read")
+	for _, c := range s.found {
+		var contents snapshot.Contents
+		if s.Before, contents, err = s.tools.Save(ctx, s.State, c, dir); err == nil {
+			s.Past.saw(contents.Revision)
+			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Host))
+			return nil
+		}
+	}
+	return err
+}
+
+// TidyTools removes from a host what was needed to read its data.
+func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error { return s.tools.Tidy(ctx, h) }

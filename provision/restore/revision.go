@@ -1,0 +1,126 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/dustin/go-humanize"
+
+	"muster/provision/archive"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/backupstore"
+	"muster/provision/internal/ledger"
+	"muster/provision/snapshot"
+)
+
+// Raise settles the file that is restored: the snapshot with a revision that is higher by so
+// many, and without alarms, which are about members of the old cluster.
+func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
+	s.Margin = nil
+	alarms, err := snapshot.HasAlarms(s.File)
+	if err != nil {
+		return err
+	}
+	if by != 0 || alarms {
+		if err := s.rewrite(ctx, by); err != nil {
+			return fmt.Errorf("bump the revision of %s: %w", s.Source.File, err)
+		}
+	}
+	s.FileSum, err = snapshot.FileSum(s.File)
+	return err
+}
+
+func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
+	if s.scratch, err = os.MkdirTemp("", "muster-restore-"); err != nil {
+		return err
+	}
+	to := filepath.Join(s.scratch, "snapshot.db")
+	if by == 0 {
+		err = snapshot.Disarm(ctx, s.File, s.Saved, to)
+	} else {
+		err = snapshot.Bump(ctx, s.File, s.Saved, by, to)
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		err = hint.Add(err, fmt.Sprintf("set TMPDIR to a directory with %s of free space", humanize.IBytes(uint64(s.Saved.Size)))) //nolint:gosec // not negative
+	}
+	if err != nil {
+		return err
+	}
+	s.File = to
+	s.Contents, err = snapshot.Check(ctx, to)
+	return err
+}
+
+// RemoveScratch removes the file that Raise has made.
+func (s *Restore) RemoveScratch() {
+	_ = os.RemoveAll(s.scratch) // what is left is in the directory for temporary files
+}
+
+// RaiseAboveKnown is Raise to the margin above every known revision, unless the file is settled.
+func (s *Restore) RaiseAboveKnown(ctx context.Context) error {
+	if s.Margin == nil {
+		return nil
+	}
+	if err := s.Raise(ctx, s.begins()-s.Saved.Revision); err != nil {
+		return engine.Local(err)
+	}
+	return nil
+}
+
+// begins returns the revision at which the restored cluster begins, by what is known so far.
+func (s *Restore) begins() int64 {
+	if s.Margin == nil {
+		return s.Contents.Revision
+	}
+	return max(s.Saved.Revision, s.Past.Revision) + *s.Margin
+}
+
+// recall adds the revisions that hosts, backups and the workstation know of.
+func (s *Restore) recall(ctx context.Context, known ledger.Entry) {
+	s.Past.saw(known.Revision)
+	for _, h := range s.Hosts {
+		s.Past.saw(h.Facts.Record.Began)
+	}
+	for _, dir := range []string{ledger.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
+		saved, _ := snapshot.List(dir, s.Cluster.Name) // most of them do not exist
+		for _, m := range saved {
+			s.Past.saw(m.Revision)
+		}
+	}
+	if s.Margin == nil {
+		return
+	}
+	spans := backupstore.Spans(ctx, s.State, &s.tools, "which revisions it has")
+	for _, span := range spans {
+		s.Past.saw(span.Revision)
+	}
+	if len(spans) == 0 {
+		return
+	}
+	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID && last.Name() != s.Source.History && !s.live {
+		if err := s.readRevision(ctx, last); err != nil {
+			s.Report(engine.Warning, "examine", "", fmt.Sprintf("the revision of cluster %s in the continuous backup is unknown: %v", last.Cluster, err))
+		}
+	}
+}
+
+// readRevision restores a span of an earlier release, which does not record its revision.
+func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
+	dir, err := os.MkdirTemp("", "muster-restore-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
+	return backupstore.With(ctx, s.State, &s.tools, backupstore.Place(s.Cluster), func(r archive.Reader) error {
+		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
+		if err == nil {
+			s.Past.saw(state.Revision)
+		}
+		return err
+	})
+}
