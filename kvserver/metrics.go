@@ -55,6 +55,7 @@ func (s *Server) registerState(clientTLS *tls.Config) {
 	s.metrics.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "muster_history_conflicts", Help: "Number of members whose history differs from that of this member.",
 	}, func() float64 { return float64(len(s.replica.Conflicts())) }))
+	metrics.RegisterDisk(s.metrics.registry, s.config.DataDir)
 	metrics.RegisterState(s.metrics.registry, metrics.State{
 		Member:  s.replica.Member(),
 		Leader:  func() uint64 { return s.replica.Status().Leader },

@@ -55,6 +55,7 @@ func Panels() []Panel {
 		{"Round trip between members, 99th percentile", quantile("etcd_network_peer_round_trip_time_seconds"), "s", instance},
 		{"Database in use, share of the quota", `etcd_mvcc_db_total_size_in_use_in_bytes{cluster="$cluster"} / etcd_server_quota_backend_bytes{cluster="$cluster"}`, "percentunit", instance},
 		{"Database on disk", `etcd_mvcc_db_total_size_in_bytes{cluster="$cluster"}`, "bytes", instance},
+		{"Free disk space", `muster_disk_free_bytes{cluster="$cluster"}`, "bytes", instance},
 		{"Memory", `process_resident_memory_bytes{cluster="$cluster"}`, "bytes", instance},
 		{"Time until a certificate expires", `muster_certificate_expiry_timestamp_seconds{cluster="$cluster"} - time()`, "s", instance + " {{certificate}}"},
 		{"Age of the last backup", `time() - max(muster_last_snapshot_timestamp_seconds{cluster="$cluster"})`, "s", "cluster"},

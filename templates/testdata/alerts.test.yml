@@ -23,6 +23,7 @@ tests:
             exp_annotations:
               summary: Member b:2379 of cluster prod does not answer
               description: Run muster status. If the host is lost, run muster replace HOST.
+              runbook_url: docs/runbook.md#mustermemberdown
       - eval_time: 12m
         alertname: MusterQuorumLost
         exp_alerts:
@@ -30,6 +31,7 @@ tests:
             exp_annotations:
               summary: Cluster prod has no quorum and refuses writes
               description: Only 1 members answer. Run muster status and muster logs.
+              runbook_url: docs/runbook.md#musterquorumlost
   - name: no leader
     interval: 1m
     input_series:
@@ -45,6 +47,7 @@ tests:
             exp_annotations:
               summary: Member a:2379 of cluster prod has no leader
               description: The member cannot serve writes. Run muster doctor.
+              runbook_url: docs/runbook.md#musternoleader
   - name: many elections
     interval: 10m
     input_series:
@@ -60,6 +63,7 @@ tests:
             exp_annotations:
               summary: Cluster prod has elected a leader 11 times in an hour
               description: The disks or the network are too slow for the election timeout. Run muster doctor.
+              runbook_url: docs/runbook.md#musterleaderchanges
   - name: a slow disk and slow writes
     interval: 1m
     input_series:
@@ -83,6 +87,7 @@ tests:
             exp_annotations:
               summary: The disk of a:2379 in cluster prod is slow
               description: The 99th percentile of a sync is 1.019s. Every write waits for it.
+              runbook_url: docs/runbook.md#musterslowdisk
   - name: an almost full database
     interval: 1m
     input_series:
@@ -98,6 +103,7 @@ tests:
             exp_annotations:
               summary: The database of cluster prod is 90% full
               description: At 100% the cluster refuses writes (NOSPACE). Compact it, or set a larger quota-backend-bytes.
+              runbook_url: docs/runbook.md#musterdatabasealmostfull
   - name: certificates and backups
     interval: 1h
     input_series: # time begins at 0 here
@@ -117,6 +123,7 @@ tests:
             exp_annotations:
               summary: The peer certificate of a:2379 expires in 10d 0h 0m 0s
               description: Run muster certs renew.
+              runbook_url: docs/runbook.md#mustercertificateexpires
       - eval_time: 2d
         alertname: MusterBackupOld
       - eval_time: 5d
@@ -126,6 +133,7 @@ tests:
             exp_annotations:
               summary: The last backup of cluster prod is 4d 0h 0m 0s old
               description: Run muster backup, and check the schedule under backup in the inventory.
+              runbook_url: docs/runbook.md#musterbackupold
   - interval: 1m
     input_series:
       - series: 'muster_backup_complete_timestamp_seconds{job="muster-prod",cluster="prod",instance="a:2379"}'
@@ -142,6 +150,7 @@ tests:
             exp_annotations:
               summary: The continuous backup of cluster prod lacks the newest writes
               description: The log of the leader has the reason. Run muster logs.
+              runbook_url: docs/runbook.md#mustercontinuousbackupbehind
   - interval: 1m
     input_series:
       - series: 'muster_backup_damaged{job="muster-prod",cluster="prod",instance="a:2379"}'
@@ -156,3 +165,80 @@ tests:
             exp_annotations:
               summary: The continuous backup of cluster prod cannot be restored
               description: The log of a member has the reason. Run muster logs.
+              runbook_url: docs/runbook.md#mustercontinuousbackupdamaged
+  - name: alarms, which every member reports
+    interval: 1m
+    input_series:
+      - series: etcd_debugging_server_alarms{job="muster-prod", cluster="prod", instance="a:2379", server_id="1f", alarm_type="NOSPACE"}
+        values: _x2 1x2 stale
+      - series: etcd_debugging_server_alarms{job="muster-prod", cluster="prod", instance="b:2379", server_id="1f", alarm_type="NOSPACE"}
+        values: _x2 1x2 stale
+      - series: etcd_debugging_server_alarms{job="muster-prod", cluster="prod", instance="a:2379", server_id="2a", alarm_type="CORRUPT"}
+        values: _x7 1x2
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MusterNoSpaceAlarm
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod}
+            exp_annotations:
+              summary: Cluster prod refuses writes (alarm NOSPACE)
+              description: The quota or the disks are full. Run muster status.
+              runbook_url: docs/runbook.md#musternospacealarm
+      - eval_time: 3m
+        alertname: MusterCorruptAlarm
+      - eval_time: 8m
+        alertname: MusterNoSpaceAlarm
+      - eval_time: 8m
+        alertname: MusterCorruptAlarm
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod}
+            exp_annotations:
+              summary: Cluster prod refuses writes (alarm CORRUPT)
+              description: The data of a member differs from that of the others. Run muster status.
+              runbook_url: docs/runbook.md#mustercorruptalarm
+  - name: differing histories
+    interval: 1m
+    input_series:
+      - series: muster_history_conflicts{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 0x2 2x2
+      - series: muster_backup_missing_revisions{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 0x2 40x2
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MusterHistoriesDiffer
+      - eval_time: 2m
+        alertname: MusterClusterBehindBackup
+      - eval_time: 3m
+        alertname: MusterHistoriesDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod}
+            exp_annotations:
+              summary: The members of cluster prod have different histories
+              description: A disk was set back or copied, and acknowledged writes may be missing. Run muster status.
+              runbook_url: docs/runbook.md#musterhistoriesdiffer
+      - eval_time: 3m
+        alertname: MusterClusterBehindBackup
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod}
+            exp_annotations:
+              summary: Cluster prod lacks writes that its continuous backup has
+              description: The cluster was set back by 40 revisions. Run muster status.
+              runbook_url: docs/runbook.md#musterclusterbehindbackup
+  - name: a disk fills up
+    interval: 1m
+    input_series:
+      - series: muster_disk_size_bytes{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 1000x20
+      - series: muster_disk_free_bytes{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 110x9 50x10
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: MusterDiskAlmostFull
+      - eval_time: 16m
+        alertname: MusterDiskAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "a:2379"}
+            exp_annotations:
+              summary: The disk of a:2379 in cluster prod has 5% free
+              description: A member with a full disk stops. Run muster doctor.
+              runbook_url: docs/runbook.md#musterdiskalmostfull
