@@ -96,7 +96,7 @@ func (c *Config) clientTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client certificates: %w", err)
 	}
-	return credentials.Server(clientport.Protocols()...), nil
+	return credentials.MonitoredServer(clientport.Protocols()...), nil
 }
 
 // maxClients reserves some of the process's file descriptors for the log and the

@@ -12,23 +12,25 @@ import (
 	"muster/kvserver/clientport"
 	"muster/kvserver/httpapi"
 	"muster/kvserver/sockets"
+	"muster/kvserver/tlsfiles"
 )
 
 // listenClients opens the ports for clients and for metrics. As in etcd, HTTP has
 // its own ports or shares those of gRPC.
 func (s *Server) listenClients(clientTLS *tls.Config, web httpapi.Config) error {
 	handler := httpapi.NewClientHandler(web)
+	monitoring := clientport.Restriction{Applies: tlsfiles.IsMonitoring, Handler: httpapi.NewMonitoringHandler(web)}
 	shared := handler
 	if len(s.config.ListenClientHTTPURLs) > 0 {
 		shared = nil
 	}
 	for _, at := range endpoints(s.config.ListenClientURLs) {
-		if err := s.listenClient(at, clientTLS, shared, s.rpc); err != nil {
+		if err := s.listenClient(at, clientTLS, monitoring, shared, s.rpc); err != nil {
 			return err
 		}
 	}
 	for _, at := range endpoints(s.config.ListenClientHTTPURLs) {
-		if err := s.listenClient(at, clientTLS, handler, nil); err != nil {
+		if err := s.listenClient(at, clientTLS, monitoring, handler, nil); err != nil {
 			return err
 		}
 	}
@@ -65,7 +67,7 @@ func endpoints(urls []string) []endpoint {
 	return all
 }
 
-func (s *Server) listenClient(at endpoint, clientTLS *tls.Config, handler http.Handler, server clientport.RPC) error {
+func (s *Server) listenClient(at endpoint, clientTLS *tls.Config, monitoring clientport.Restriction, handler http.Handler, server clientport.RPC) error {
 	if at.plain && clientTLS != nil {
 		s.config.Logger.Warn("this address serves clients without TLS, although a certificate is configured", "address", at.address)
 	}
@@ -73,7 +75,7 @@ func (s *Server) listenClient(at endpoint, clientTLS *tls.Config, handler http.H
 		clientTLS = nil
 	}
 	port, err := clientport.Listen(at.address, clientport.Config{
-		TLS: clientTLS, Plain: at.plain, Handler: handler, Logger: s.config.Logger, Sockets: s.sockets.Listen,
+		TLS: clientTLS, Plain: at.plain, Handler: handler, Restriction: monitoring, Logger: s.config.Logger, Sockets: s.sockets.Listen,
 		MaxConns: maxClients(), MaxConcurrentStreams: s.config.MaxConcurrentStreams,
 	})
 	if err != nil {

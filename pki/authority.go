@@ -181,7 +181,7 @@ func (ca authority) issue(want leaf, algorithm Algorithm, now time.Time, lifetim
 	if err != nil {
 		return Pair{}, err
 	}
-	cert, err := ca.signRequest(request, want.usages, nil, now, lifetime)
+	cert, err := ca.issuerOf(want).signRequest(request, want.usages, nil, now, lifetime)
 	if err != nil {
 		return Pair{}, err
 	}

@@ -261,17 +261,20 @@ func (s *Store) Client(ctx context.Context, spec Spec, name string) (Pair, []Cha
 	if !clientName.MatchString(name) {
 		return Pair{}, nil, &Error{fmt.Errorf("%q is not a valid client name", name), "write letters, digits, dots, hyphens and underscores, at most 64"}
 	}
+	return s.ensureClient(ctx, spec, client(name))
+}
+
+func (s *Store) ensureClient(ctx context.Context, spec Spec, want leaf) (Pair, []Change, error) {
 	var pair Pair
 	run := &issuing{spec: spec, vault: &s.vault}
 	err := s.locked(ctx, func(d directory) error {
 		run.dir, run.now = d, s.now()
 		err := run.loadCA()
 		if err == nil {
-			pair, err = run.leaf(client(name))
+			pair, err = run.leaf(want)
 		}
 		var unfit *unfitError
 		if errors.As(err, &unfit) {
-			want := client(name)
 			if err = run.request(want); err == nil {
 				err = &Error{unfit, fmt.Sprintf("have %s signed and put the certificate next to it as %s", d.path(want.requestPath()), filepath.Base(want.certPath()))}
 			}

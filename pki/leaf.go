@@ -115,5 +115,8 @@ func (d directory) clients() ([]leaf, error) {
 			all = append(all, client(name))
 		}
 	}
+	if _, err := os.Stat(d.path(monitoring().certPath())); err == nil {
+		all = append(all, monitoring())
+	}
 	return all, nil
 }

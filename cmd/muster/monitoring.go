@@ -2,15 +2,20 @@ package main
 
 import (
 	"context"
+	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"muster/pki"
+	"muster/provision/desired"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -31,7 +36,14 @@ func newMonitoringCommand(a *app) *cobra.Command {
 
 Copy the directory to the Prometheus server, and import dashboard.json into Grafana.
 Run the command again after you have added hosts or renewed certificates. It replaces
-these files.`,
+these files.
+
+The key of Prometheus gives access to metrics and health only. Members of older releases
+refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
+server.binary the key has full access, and the command warns.
+
+Keys that older releases of this command wrote have full access. To retire them, run
+muster certs rotate-ca, and then this command again.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return &usageError{errors.New("monitoring needs one directory"), "pass a directory to write to"}
@@ -49,7 +61,7 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 	}
 	var watched templates.Monitoring
 	for _, cluster := range clusters {
-		store, files, err := a.clientFiles(ctx, cluster, monitoringClient)
+		store, files, err := a.monitoringFiles(ctx, cluster)
 		if err != nil {
 			return err
 		}
@@ -72,7 +84,38 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 		}
 	}
 	fmt.Fprintf(a.out, "wrote prometheus.yml, alerts.yml and dashboard.json to %s, for %s\nnext: copy the directory to the Prometheus server, and import dashboard.json into Grafana\n", dir, count(len(clusters), "cluster"))
+	fmt.Fprintln(a.err, "note: a key that an older muster wrote for Prometheus has full access; to retire it, run muster certs rotate-ca and then this command again")
 	return nil
+}
+
+// monitoringFiles returns the certificates for Prometheus, and warns where its key is not restricted.
+func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (*pki.Store, []pki.File, error) {
+	if i := slices.IndexFunc(cluster.Hosts, runsAnotherServer); i >= 0 {
+		fmt.Fprintf(a.err, "warning: the key of Prometheus can read and delete all data of cluster %s, because %s cannot restrict it\nhint: protect the key, or scrape %s/metrics on each host instead\n",
+			cluster.Name, cluster.Hosts[i].Server.Binary, cluster.Hosts[i].MetricsURL())
+		return a.clientFiles(ctx, cluster, monitoringClient)
+	}
+	store, bundle, err := a.existingCertificates(ctx, cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	pair, _, err := store.Monitoring(ctx, desired.Certificates(cluster))
+	if err != nil {
+		return nil, nil, err
+	}
+	if cluster.PKI.External {
+		fmt.Fprintf(a.err, "warning: members of cluster %s that run an older release give the key of Prometheus access to all data, because your CA has signed it\nhint: run muster apply before you hand out the key\n", cluster.Name)
+	}
+	return store, pki.ExportOf(bundle.CA, monitoringClient, pair), nil
+}
+
+// runsAnotherServer reports whether the server of a host is known not to be musterd, or is unknown.
+func runsAnotherServer(h inventory.Host) bool {
+	if h.Server.Binary == "" {
+		return false
+	}
+	program, err := buildinfo.ReadFile(h.Server.Binary)
+	return err != nil || path.Base(program.Path) != "musterd"
 }
 
 func monitored(cluster *inventory.Cluster) templates.MonitoredCluster {

@@ -37,6 +37,8 @@ type Config struct {
 	Plain bool
 	// Handler answers what is not gRPC; nil if nothing else is served.
 	Handler http.Handler
+	// Restriction is for clients that must reach neither.
+	Restriction Restriction
 	// MaxConns bounds the connections that are open at a time; more wait in the
 	// system's queue. 0 is no bound.
 	MaxConns int
@@ -56,10 +58,11 @@ func Protocols() []string { return []string{"h2", "http/1.1"} }
 
 // Port serves clients on one address.
 type Port struct {
-	listener *openingListener
-	handler  http.Handler
-	mux      cmux.CMux
-	http     *http.Server
+	listener   *openingListener
+	handler    http.Handler
+	mux        cmux.CMux
+	http       *http.Server
+	restricted *http.Server // nil without a Restriction
 }
 
 // Listen opens an address; see sockets.Address.
@@ -79,15 +82,16 @@ func Listen(address string, config Config) (*Port, error) {
 	}
 	listener := newOpeningListener(raw, config)
 	if config.Handler == nil {
-		return &Port{listener: listener}, nil
+		return &Port{listener: listener, restricted: newRestrictedServer(config)}, nil
 	}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true) // TLS is already off the connection here
 	return &Port{
-		listener: listener,
-		handler:  config.Handler,
-		mux:      cmux.New(listener),
+		listener:   listener,
+		handler:    config.Handler,
+		mux:        cmux.New(listener),
+		restricted: newRestrictedServer(config),
 		http: &http.Server{
 			ConnContext: keepTLSState,
 			Protocols:   protocols, ReadHeaderTimeout: config.OpenTimeout, IdleTimeout: idleTimeout,
@@ -110,6 +114,9 @@ type RPC interface {
 // Serve answers until Close. The server may be shared by several ports; nil
 // leaves everything to the Handler.
 func (p *Port) Serve(grpcServer RPC) error {
+	if p.restricted != nil {
+		go func() { _ = p.restricted.Serve(restrictedListener{p.listener}) }() // until Close
+	}
 	var err error
 	switch {
 	case p.http == nil:
@@ -145,6 +152,9 @@ func (p *Port) serveBoth(grpcServer RPC) error {
 // ctx ends for requests under way.
 func (p *Port) Close(ctx context.Context) error {
 	err := p.listener.Close()
+	if p.restricted != nil {
+		err = errors.Join(err, p.restricted.Close())
+	}
 	if p.http == nil {
 		return err
 	}
@@ -160,9 +170,11 @@ type openingListener struct {
 	net.Listener
 	config Config
 	opened chan net.Conn
-	slots  chan struct{}
-	closed chan struct{}
-	once   sync.Once
+	// restricted gets the connections of restricted clients instead of opened.
+	restricted chan net.Conn
+	slots      chan struct{}
+	closed     chan struct{}
+	once       sync.Once
 
 	mu      sync.Mutex
 	opening map[net.Conn]struct{} // not yet known to be gRPC or HTTP; nil once closed
@@ -171,7 +183,7 @@ type openingListener struct {
 func newOpeningListener(raw net.Listener, config Config) *openingListener {
 	l := &openingListener{
 		Listener: raw, config: config, opening: map[net.Conn]struct{}{},
-		opened: make(chan net.Conn), slots: make(chan struct{}, maxOpening), closed: make(chan struct{}),
+		opened: make(chan net.Conn), restricted: make(chan net.Conn), slots: make(chan struct{}, maxOpening), closed: make(chan struct{}),
 	}
 	go l.acceptRaw()
 	return l
@@ -237,8 +249,13 @@ func (l *openingListener) open(raw net.Conn) {
 	}
 	_ = conn.SetDeadline(time.Time{})
 	_ = conn.SetReadDeadline(deadline)
+	to, next := l.opened, net.Conn(&openingConn{Conn: conn, raw: raw, listener: l})
+	if l.restricts(conn) {
+		to, next = l.restricted, conn
+		l.done(raw)
+	}
 	select {
-	case l.opened <- &openingConn{Conn: conn, raw: raw, listener: l}:
+	case to <- next:
 	case <-l.closed:
 		_ = conn.Close()
 		l.done(raw)

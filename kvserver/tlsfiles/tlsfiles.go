@@ -61,7 +61,7 @@ type Credentials struct {
 	base        *tls.Config
 	server      *reloaded[*tls.Certificate]
 	client      *reloaded[*tls.Certificate]
-	pool        *reloaded[*x509.CertPool]
+	trust       *reloaded[*trust]
 	revocations *reloaded[revocations]
 }
 
@@ -84,7 +84,7 @@ func (f Files) Open(logger *slog.Logger) (*Credentials, error) {
 	}
 	switch {
 	case f.CA != "":
-		if c.pool, err = openReloaded("the trusted CA", []string{f.CA}, parsePool, logger); err != nil {
+		if c.trust, err = openReloaded("the trusted CA", []string{f.CA}, parseTrust, logger); err != nil {
 			return nil, err
 		}
 	case f.RequireClientCert:
@@ -129,13 +129,29 @@ func (f Files) base() (*tls.Config, error) {
 
 // Server returns the configuration of the listening side, which negotiates one
 // of the protocols. They are given here, and not set by the caller, because
-// every handshake may have a configuration of its own.
+// every handshake may have a configuration of its own. It refuses monitoring certificates.
 func (c *Credentials) Server(protocols ...string) *tls.Config {
+	verify := func(state tls.ConnectionState) error {
+		if IsMonitoring(state) {
+			return errMonitoring
+		}
+		return c.verify(state)
+	}
+	return c.listening(protocols, verify, func() *x509.CertPool { return c.trust.get().pool })
+}
+
+// MonitoredServer is Server that also accepts monitoring certificates. The caller must restrict
+// the connections for which IsMonitoring is true.
+func (c *Credentials) MonitoredServer(protocols ...string) *tls.Config {
+	return c.listening(protocols, c.verify, func() *x509.CertPool { return c.trust.get().monitoring })
+}
+
+func (c *Credentials) listening(protocols []string, verify func(tls.ConnectionState) error, roots func() *x509.CertPool) *tls.Config {
 	outer := c.base.Clone()
 	outer.NextProtos = protocols
 	outer.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.server.get(), nil }
-	outer.VerifyConnection = c.verify
-	if c.pool == nil {
+	outer.VerifyConnection = verify
+	if c.trust == nil {
 		return outer
 	}
 	// A configuration keeps the keys of the sessions that may be resumed, so it
@@ -144,11 +160,11 @@ func (c *Credentials) Server(protocols ...string) *tls.Config {
 	var pool *x509.CertPool
 	var config *tls.Config
 	outer.ClientAuth = tls.RequireAndVerifyClientCert
-	outer.ClientCAs = c.pool.get()
+	outer.ClientCAs = roots()
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if now := c.pool.get(); now != pool {
+		if now := roots(); now != pool {
 			pool, config = now, outer.Clone()
 			config.GetConfigForClient, config.ClientCAs = nil, now
 		}
@@ -166,12 +182,12 @@ func (c *Credentials) Client() *tls.Config {
 	switch {
 	case c.files.Unverified:
 		config.InsecureSkipVerify = true
-	case c.pool != nil:
+	case c.trust != nil:
 		// The library would verify with the bundle of the time when config was
 		// made; the same is done below with the present one.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
-			options := x509.VerifyOptions{DNSName: state.ServerName, Roots: c.pool.get(), Intermediates: x509.NewCertPool()}
+			options := x509.VerifyOptions{DNSName: state.ServerName, Roots: c.trust.get().pool, Intermediates: x509.NewCertPool()}
 			for _, certificate := range state.PeerCertificates[1:] {
 				options.Intermediates.AddCert(certificate)
 			}
@@ -193,12 +209,4 @@ func openPair(cert, key string, logger *slog.Logger) (*reloaded[*tls.Certificate
 		pair, err := tls.X509KeyPair(contents[0], contents[1])
 		return &pair, err
 	}, logger)
-}
-
-func parsePool(contents [][]byte) (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(contents[0]) {
-		return nil, errors.New("the file contains no PEM certificate")
-	}
-	return pool, nil
 }
