@@ -48,6 +48,14 @@ PLATFORMS ?=
 CHAOS_TIME ?= 30m
 CHAOS_SEED ?= 0
 CHAOSFLAGS ?=
+EPISODES ?= 200
+DRILL_SEED ?= 0
+DRILL_SEEDS ?=
+DRILL_PROGRAMS ?=
+DRILL_LOGS ?= .cache/drill
+# The last release, which test-upgrade starts from.
+RELEASED := 191a3233d65c1e6df498e79de38fc4be43c74638
+RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -103,6 +111,20 @@ chaos: ## cause faults in clusters under load for CHAOS_TIME (30m) and check all
 
 chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 minutes at most)
 	cd kvserver/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
+
+drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
+	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/drill -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
+	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
+
+test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with muster apply under load, and go back
+	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
+	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
+
+.cache/released-%:
+	rm -rf $@.source && mkdir -p $@.source
+	git archive $* | tar -x -C $@.source
+	cd $@.source && $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./cmd/%)
+	mv $@.source/bin $@ && rm -rf $@.source
 
 test-fleet: ## apply 50, 125, 250 and 500 practice hosts in one run each; time, memory, every step (an hour, 15 GB)
 	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
@@ -192,4 +214,4 @@ clean: ## remove what build, dist and lint created
 	rm -rf bin dist .cache
 
 .NOTPARALLEL:
-.PHONY: help build install test setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean
+.PHONY: help build install test setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean

@@ -1,0 +1,79 @@
+//go:build linux
+
+package drill
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	hintLine = regexp.MustCompile(`(?m)^ *hint: .*$`)
+	// repairCommand matches the commands that change something, with their hosts, files and flags.
+	repairCommand = regexp.MustCompile(`muster ((?:apply|replace|restore|recover|heal|certs (?:renew|recover|rotate-ca)|ctl -- alarm disarm)` +
+		`(?: (?:--[a-z-]+|controller-\d|[0-9a-f]{8,}\b|\S+\.db|FILE|HOST|ID\b))*)`)
+)
+
+func hints(output string) string { return strings.Join(hintLine.FindAllString(output, -1), "\n") }
+
+// commandIn returns the arguments of the first complete command in a text; nil if there is none.
+func commandIn(text string, file []string) []string {
+	for _, match := range repairCommand.FindAllStringSubmatch(text, -1) {
+		args := strings.Fields(match[1])
+		if i := slices.Index(args, "FILE"); i >= 0 {
+			args = slices.Replace(args, i, i+1, file...)
+		}
+		if !slices.Contains(args, "HOST") && !slices.Contains(args, "ID") {
+			return args
+		}
+	}
+	return nil
+}
+
+// suggestion is commandIn with the best backup for FILE.
+func (e *episode) suggestion(text string) []string {
+	snapshots := e.workstation.snapshots()
+	if e.continuous || len(snapshots) == 0 {
+		return commandIn(text, nil)
+	}
+	return commandIn(text, snapshots[len(snapshots)-1:])
+}
+
+// followHints is a step with a release that has no findings. It does not name needs, so the operator
+// provides everything first.
+func (r *repair) followHints(s status) (verdict, string) {
+	for _, need := range []string{"machine", "pki", "disk", "disk-space", "clock", "quota", "backup-store"} {
+		if r.provide(need) == provided {
+			r.settle(r.machines)
+			return "", ""
+		}
+	}
+	args := r.suggestion(hints(s.text))
+	if args == nil {
+		args = r.suggestion(hints(r.muster("plan").text))
+	}
+	if args == nil {
+		args = r.suggestion(r.muster("doctor").text)
+	}
+	if args == nil {
+		return noWayOut, "status fails, and neither plan nor doctor suggests a command"
+	}
+	r.follow(args)
+	return "", ""
+}
+
+func TestCommandIn(t *testing.T) {
+	for text, want := range map[string]string{
+		"restore the directory, or run muster replace controller-1 to create the member": "replace controller-1",
+		"run muster logs controller-0, then muster certs renew --all":                    "certs renew --all",
+		"run muster replace HOST for a lost member, or muster restore FILE":              "restore s.db",
+		"run muster restore --history 00c0ffee00c0ffee again":                            "restore --history 00c0ffee00c0ffee",
+		"start the members (see muster status)":                                          "",
+	} {
+		if got := strings.Join(commandIn(text, []string{"s.db"}), " "); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}

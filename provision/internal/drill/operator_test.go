@@ -1,0 +1,253 @@
+//go:build linux
+
+package drill
+
+import (
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"mvdan.cc/sh/v3/shell"
+)
+
+// finding is a problem that muster status reports.
+type finding struct {
+	Where, What, Code, Next, Needs string
+}
+
+type status struct {
+	result
+	Findings []finding
+}
+
+func (e *episode) status() status {
+	s := status{result: e.muster("status", "-o", "json")}
+	json.Unmarshal(s.stdout, &s) // without JSON there are no findings
+	if s.code == 0 {
+		e.model.seenByWorkstation()
+	}
+	return s
+}
+
+const (
+	maxSteps = 5
+	// patience is how long the operator asks again while muster suggests nothing that can be done.
+	// A member may be starting, or the first backup of a leader may be under way.
+	patience = 30 * time.Second
+	// outagePatience is how long status may overlook that the backup store is down.
+	outagePatience = 90 * time.Second
+)
+
+// repair is the work of the operator from the accidents to a healthy cluster.
+type repair struct {
+	*episode
+	steps int
+	// failures counts the runs of a command that have ended with the same error.
+	failures map[string]int
+	// provided are the needs that the operator has met.
+	provided map[string]bool
+	// witnessed are the forgotten writes that a member or the workstation still knows, and backedUp
+	// those in the continuous backup.
+	witnessed, backedUp set
+	// healthy and blocked end the repair. blocked means that muster has named something that the
+	// operator does not have.
+	healthy, blocked bool
+}
+
+// repair reports whether the cluster is healthy in the end.
+func (e *episode) repair() bool {
+	r := &repair{episode: e, provided: map[string]bool{}, failures: map[string]int{}}
+	r.findWitnesses()
+	for !r.healthy && !r.blocked {
+		limit := patience
+		if e.store.isDown() {
+			limit = outagePatience
+		}
+		var v verdict
+		var why string
+		if !within(limit, func() bool { v, why = r.step(); return v == "" }) {
+			e.fail(v, "%s", why)
+		}
+	}
+	e.killAfter = 0
+	return r.healthy
+}
+
+// step asks muster and does what it says. If that is nothing, step returns the reason.
+func (r *repair) step() (verdict, string) {
+	s := r.status()
+	if s.code == 0 {
+		r.note("muster status: healthy")
+		r.checkData()
+		if r.store.isDown() {
+			r.write(r.machines[:1])
+			return notServing, "the backup store is down"
+		}
+		r.finish()
+		return "", ""
+	}
+	if r.programs.onlyHints {
+		return r.followHints(s)
+	}
+	i := slices.IndexFunc(s.Findings, func(f finding) bool { return f.Next != "" || f.Needs != "" })
+	if i < 0 {
+		return noWayOut, "status fails and suggests nothing: " + s.problem() + describe(s.Findings...)
+	}
+	f := s.Findings[i]
+	r.note("muster status: %s", describe(f))
+	if f.Needs != "" {
+		switch answer := r.provide(f.Needs); {
+		case answer == provided:
+			r.provided[f.Needs] = true
+			r.settle(r.machines)
+			return "", ""
+		case answer == unavailable && (f.Next == "" || f.Needs == "snapshot"):
+			r.note("the operator cannot provide that")
+			r.blocked = true
+			return "", ""
+		case answer == needless && (!r.provided[f.Needs] || f.Next == ""):
+			return wrongDemand, "nothing of this kind is missing: " + describe(f)
+		}
+	}
+	words, err := shell.Fields(f.Next, func(string) string { return "" })
+	if err != nil || len(words) < 2 || words[0] != "muster" {
+		r.fail(noWayOut, "%q is no command of muster", f.Next)
+	}
+	r.follow(words[1:])
+	return "", ""
+}
+
+func describe(findings ...finding) string {
+	var lines []string
+	for _, f := range findings {
+		lines = append(lines, "["+f.Code+"] "+f.Where+": "+f.What+" (needs "+quoted(f.Needs)+", next "+quoted(f.Next)+")")
+	}
+	return strings.Join(lines, "; ")
+}
+
+func quoted(s string) string { return `"` + s + `"` }
+
+// follow runs a suggested command and, if that fails, the command in its hint.
+func (r *repair) follow(args []string) {
+	for args != nil {
+		if r.steps == maxSteps {
+			r.fail(noWayOut, "after %d steps muster suggests: muster %s", maxSteps, strings.Join(args, " "))
+		}
+		if slices.Contains(confirmation(args), "--yes-lose-writes") || slices.Contains(args, "--new-cluster") || args[0] == "replace" {
+			r.findLosslessWay()
+		}
+		outcome := r.command(args...)
+		if !outcome.killed {
+			r.steps++
+		}
+		if failure := strings.Join(args, " ") + outcome.problem(); outcome.code > 0 {
+			if r.failures[failure]++; r.failures[failure] == 3 {
+				r.fail(noWayOut, "the suggested command has failed three times in the same way")
+			}
+		}
+		if serving := r.settle(r.machines); r.busy {
+			r.write(serving)
+		}
+		next := r.suggestion(hints(outcome.text))
+		if outcome.code == 0 || slices.Equal(next, args) {
+			return
+		}
+		args = next
+	}
+}
+
+// finish ends a repair with a healthy cluster, which must take writes.
+func (r *repair) finish() {
+	r.healthy = true
+	for _, m := range r.machines {
+		m.damaged = false
+		if m.disk != nil && !m.disk.mounted { // it has a new member on its root file system
+			r.t.Cleanup(m.disk.discard)
+			m.disk = nil
+		}
+		if !within(patience, func() bool { _, ok := r.client.put(r.t.Context(), m.endpoint()); return ok }) {
+			// The disks or the quota may have been just short of an alarm.
+			if r.healthy = false; r.status().code == 0 {
+				r.fail(notServing, "%s takes no writes", m.name)
+			}
+			return
+		}
+	}
+}
+
+// confirmation returns the flags that answer the question of a command.
+func confirmation(args []string) []string {
+	switch args[0] {
+	case "restore", "recover":
+		return []string{"--yes-lose-writes", clusterName}
+	case "apply", "replace", "remove", "reset":
+		return []string{"--yes"}
+	}
+	if slices.Contains(args, "rotate-ca") {
+		return []string{"--yes"}
+	}
+	return nil
+}
+
+// lossWarning is how commands say that writes are lost.
+var lossWarning = regexp.MustCompile(`.*\bLOST\b.*`)
+
+// command runs a command that changes something, and checks that it deletes no last copy.
+func (e *episode) command(args ...string) result {
+	before := e.allCopies()
+	r := e.answer(args)
+	switch {
+	case r.killed:
+		e.note("  killed after %d changes", e.killAfter)
+		e.killAfter = 0
+	case r.code != 0:
+		e.note("  %s", r.problem())
+	default:
+		e.succeeded(args)
+	}
+	e.checkCopies(before)
+	return r
+}
+
+// answer runs a command up to its question, reads what it says, and runs it again with the answer.
+func (e *episode) answer(args []string) result {
+	e.note("muster %s", strings.Join(args, " "))
+	flags, warning := confirmation(args), ""
+	if flags != nil && args[0] != "certs" && (args[0] != "apply" || slices.Contains(args, "--new-cluster")) {
+		asked := e.muster(args...)
+		if asked.code == 0 || !strings.Contains(hints(asked.text), "--yes") {
+			return asked
+		}
+		warning = lossWarning.FindString(asked.text)
+	}
+	if warning != "" {
+		e.note("  %s", warning)
+		defer func() { maps.Copy(e.model.announced, e.model.required()) }()
+	}
+	if e.busy {
+		defer e.client.keepWriting()()
+	}
+	return e.run(e.killAfter, e.programs.muster, slices.Concat(args, flags)...)
+}
+
+// succeeded tells the model what a command has done.
+func (e *episode) succeeded(args []string) {
+	if args[0] == "restore" || args[0] == "recover" {
+		e.model.endReuse()
+		for _, m := range e.machines {
+			m.damaged = false
+		}
+	}
+	if len(e.model.announced) == 0 {
+		return
+	}
+	for _, m := range e.machines {
+		if state, err := e.client.read(m.endpoint()); err == nil {
+			e.acceptAnnouncedLoss(state)
+			return
+		}
+	}
+}

@@ -1,0 +1,15 @@
+// Launcher runs another program in its place. The drill installs it instead of the large
+// programs, which muster would hash and upload in every episode.
+package main
+
+import (
+	"os"
+	"syscall"
+)
+
+// program is set by the linker.
+var program string
+
+func main() {
+	panic(syscall.Exec(program, os.Args, os.Environ()))
+}
