@@ -1,6 +1,6 @@
-// Package formattest opens the data directories and snapshots of every released
-// format with the present code. They lie below testdata, one folder for each, with
-// what the musterd that wrote them said of them.
+// Package formattest opens the data directories, snapshots and continuous backups of
+// every release with the present code. They are below testdata, one folder for each,
+// with what the musterd that wrote them said of them.
 //
 // When a format changes, the last musterd before the change leaves a folder:
 //

@@ -12,11 +12,12 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"muster/kvserver"
+	"muster/kvserver/archive"
 	"muster/kvserver/internal/loopback"
 )
 
-// TestEveryFormatOpens compares what is in a data directory and in a snapshot
-// with what the musterd that wrote them said.
+// TestEveryFormatOpens compares what is in a data directory, a snapshot and a continuous
+// backup with what the musterd that wrote them said.
 func TestEveryFormatOpens(t *testing.T) {
 	folders, err := filepath.Glob("testdata/*")
 	check(t, err)
@@ -39,6 +40,20 @@ func TestEveryFormatOpens(t *testing.T) {
 			saved := t.TempDir()
 			unpack(t, filepath.Join(folder, "snapshot.tar.zst"), saved)
 			config.RestoreSnapshot = filepath.Join(saved, "snapshot.db")
+			same(t, run(t, config), want)
+		})
+		backup := filepath.Join(folder, "backup.tar.zst")
+		if _, err := os.Stat(backup); err != nil {
+			continue // the first release has no continuous backup
+		}
+		t.Run(filepath.Base(folder)+"/backup", func(t *testing.T) {
+			config, place := member(t), t.TempDir()
+			unpack(t, backup, place)
+			store, err := archive.Place{URL: place}.Open()
+			check(t, err)
+			config.RestoreSnapshot = filepath.Join(t.TempDir(), "snapshot.db")
+			_, err = archive.Save(bounded(t), store, time.Time{}, config.RestoreSnapshot, nil)
+			check(t, err)
 			same(t, run(t, config), want)
 		})
 	}

@@ -1,6 +1,7 @@
 package formattest
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,18 +24,18 @@ var (
 	format  = flag.String("format", "", "the name of that folder")
 )
 
-// TestWrite leaves a data directory and a snapshot for later versions; see the
-// package's comment.
+// TestWrite leaves a data directory, a snapshot and a continuous backup for later
+// versions; see the package's comment.
 func TestWrite(t *testing.T) {
 	if *musterd == "" || *format == "" {
 		t.Skip("it writes testdata, and only when -musterd and -format are given")
 	}
-	data := filepath.Join(t.TempDir(), "data")
+	data, backup := filepath.Join(t.TempDir(), "data"), t.TempDir()
 	url, peer := "http://"+loopback.Address(t), "http://"+loopback.Address(t)
 	var log strings.Builder
 	process := exec.Command(*musterd, "--name", "a", "--data-dir", data, "--initial-cluster", "a="+peer, "--snapshot-count", "100",
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", url, "--advertise-client-urls", url,
-		"--bcrypt-cost", "4", "--enable-v2")
+		"--bcrypt-cost", "4", "--enable-v2", "--backup-to", backup, "--backup-every", "200ms")
 	process.Stdout, process.Stderr = &log, &log
 	check(t, process.Start())
 	defer func() {
@@ -46,18 +48,43 @@ func TestWrite(t *testing.T) {
 		}
 	}()
 
-	fill(t, connect(t, url, ""), url)
+	client := connect(t, url, "")
+	_, err := client.Put(bounded(t), "first", "before the snapshot of the continuous backup")
+	check(t, err)
+	awaitBackup(t, backup, 1) // so that the rest is in its log
+	fill(t, client, url)
+	status, err := connect(t, url, "root").Status(bounded(t), url)
+	check(t, err)
+	awaitBackup(t, backup, status.RaftIndex)
 	folder := filepath.Join("testdata", *format)
 	check(t, os.MkdirAll(folder, 0o755))
 	check(t, os.WriteFile(filepath.Join(folder, "contents.txt"), []byte(strings.Join(contents(t, url), "\n")+"\n"), 0o644))
 	saved := t.TempDir()
-	_, err := snapshot.SaveWithVersion(bounded(t), zap.NewNop(), clientv3.Config{Endpoints: []string{url}, Username: "root", Password: password}, filepath.Join(saved, "snapshot.db"))
+	_, err = snapshot.SaveWithVersion(bounded(t), zap.NewNop(), clientv3.Config{Endpoints: []string{url}, Username: "root", Password: password}, filepath.Join(saved, "snapshot.db"))
 	check(t, err)
 	pack(t, saved, filepath.Join(folder, "snapshot.tar.zst"))
 	// Killed, so that a part of the data is in the log only.
 	check(t, process.Process.Kill())
 	_ = process.Wait()
 	pack(t, data, filepath.Join(folder, "data.tar.zst"))
+	pack(t, backup, filepath.Join(folder, "backup.tar.zst"))
+}
+
+// awaitBackup waits until a continuous backup has an entry of the raft log.
+func awaitBackup(t *testing.T, place string, index uint64) {
+	t.Helper()
+	for ctx := bounded(t); ; {
+		var spans []struct{ Index uint64 }
+		output, err := exec.Command(*musterd, "archive", "list", place).CombinedOutput()
+		if err == nil && json.Unmarshal(output, &spans) == nil && len(spans) > 0 && spans[0].Index >= index {
+			return
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			t.Fatalf("the backup does not reach index %d: %s", index, output)
+		}
+	}
 }
 
 // fill makes data of every kind. The last change is of one key.
