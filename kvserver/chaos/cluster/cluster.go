@@ -201,7 +201,15 @@ func Until(ctx context.Context, try func(context.Context) error) error {
 // Healthy waits until every member answers a linearizable read, and returns the
 // highest revision they told of.
 func (c *Cluster) Healthy(ctx context.Context) (revision int64, err error) {
+	return c.HealthyWithout(ctx, nil)
+}
+
+// HealthyWithout is Healthy for all members but one.
+func (c *Cluster) HealthyWithout(ctx context.Context, absent *Member) (revision int64, err error) {
 	for _, m := range c.Members() {
+		if m == absent {
+			continue
+		}
 		conn, err := c.conn(m)
 		if err != nil {
 			return 0, err

@@ -262,6 +262,32 @@ func (m *Member) Wipe() error {
 	return errors.Join(os.RemoveAll(m.DataDir()), os.MkdirAll(m.DataDir(), 0o700))
 }
 
+func (m *Member) diskCopy() string { return m.DataDir() + ".copy" }
+
+// CopyDisk saves the data of a member that does not run, for SetDiskBack.
+func (m *Member) CopyDisk() error {
+	from := m.DataDir()
+	if m.Disk != nil {
+		from = m.Disk.Backing()
+	}
+	if err := os.RemoveAll(m.diskCopy()); err != nil {
+		return err
+	}
+	// The files of the raft log are allocated in advance, and mostly empty.
+	if output, err := exec.Command("cp", "-a", "--sparse=always", from, m.diskCopy()).CombinedOutput(); err != nil {
+		return fmt.Errorf("copy the data of %s: %w: %s", m.Name, err, output)
+	}
+	return nil
+}
+
+// SetDiskBack gives a member that does not run the data that CopyDisk has saved.
+func (m *Member) SetDiskBack() error {
+	if m.Disk != nil {
+		return m.Disk.Replace(m.diskCopy())
+	}
+	return errors.Join(os.RemoveAll(m.DataDir()), os.Rename(m.diskCopy(), m.DataDir()))
+}
+
 func joined(members []*Member) string {
 	var initial []string
 	for _, m := range members {

@@ -161,16 +161,23 @@ func (d *Disk) LosePower(lucky func(writes int) int) error {
 
 // Wipe puts an empty disk in the place of this one.
 func (d *Disk) Wipe() error {
+	empty := d.path + ".empty"
+	if err := os.Mkdir(empty, 0o700); err != nil {
+		return err
+	}
+	return d.Replace(empty)
+}
+
+// Backing is the directory that has the files. It may only be read.
+func (d *Disk) Backing() string { return d.backing }
+
+// Replace makes a directory the content of the disk. The directory is moved.
+func (d *Disk) Replace(dir string) error {
 	if err := d.unmount(); err != nil {
 		return err
 	}
-	for _, dir := range []string{d.backing, d.removed} {
-		if err := os.RemoveAll(dir); err != nil {
-			return err
-		}
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return err
-		}
+	if err := errors.Join(os.RemoveAll(d.backing), os.Rename(dir, d.backing), os.RemoveAll(d.removed), os.Mkdir(d.removed, 0o700)); err != nil {
+		return err
 	}
 	return d.mount()
 }

@@ -17,6 +17,7 @@ func Members() []Kind {
 	return []Kind{
 		{Name: "replace member", Weight: 2, Longest: 500 * time.Millisecond, run: replace, Alone: true},
 		{Name: "wiped member", Weight: 2, Shortest: 300 * time.Millisecond, Longest: time.Second, run: wiped, Alone: true},
+		{Name: "disk set back", Weight: 2, Shortest: 100 * time.Millisecond, Longest: 1500 * time.Millisecond, run: setBack, Alone: true},
 		{Name: "grow and shrink", Weight: 1, Longest: 500 * time.Millisecond, run: growAndShrink, Alone: true},
 		{Name: "defragment", Weight: 1, run: defragment},
 		{Name: "move leader", Weight: 1, run: moveLeader},
@@ -71,6 +72,41 @@ func wiped(ctx context.Context, s *Scene, f Fault) error {
 	leader.Start()
 	victim.Kill()
 	return s.Cluster.Replace(ctx, victim)
+}
+
+// setBack starts a member with an earlier copy of its disk. The member has forgotten votes and
+// entries that it acknowledged. Raft survives that only if no election or commit depends on them
+// any more, so the member stays down until all others have a leader and every committed entry.
+func setBack(ctx context.Context, s *Scene, f Fault) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*changeTimeout)
+	defer cancel()
+	m := s.take(f.Choice&1 == 0, f.Choice>>2)
+	if m == nil {
+		return nil
+	}
+	defer s.giveBack(m)
+	m.Kill()
+	s.Happened(m.Name, "killed")
+	err := m.CopyDisk()
+	m.Start()
+	if err != nil {
+		return err
+	}
+	if _, err := s.Cluster.Healthy(ctx); err != nil {
+		return err
+	}
+	if leader, _ := s.Cluster.Leader(); f.Choice&2 == 0 && leader != nil && leader != m {
+		_ = s.Cluster.MoveLeader(ctx, leader, m) // then it also forgets a term in which it led
+	}
+	wait(ctx, f.Length)
+	m.Kill()
+	s.Happened(m.Name, "killed")
+	defer m.Start()
+	if _, err := s.Cluster.HealthyWithout(ctx, m); err != nil {
+		return err
+	}
+	s.Happened(m.Name, "started with an earlier copy of its disk")
+	return m.SetDiskBack()
 }
 
 func defragment(ctx context.Context, s *Scene, f Fault) error {
