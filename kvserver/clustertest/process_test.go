@@ -53,6 +53,7 @@ type cluster struct {
 	t               *testing.T
 	electionTimeout time.Duration
 	binary          string
+	flags           []string // in addition to those that every member has
 	members         []*member
 	gone            []*member // removed from the cluster
 	initial         string
@@ -73,9 +74,9 @@ func startClusterOf(t *testing.T, n int, electionTimeout time.Duration) *cluster
 }
 
 // startClusterWith runs another musterd than that of this version.
-func startClusterWith(t *testing.T, binary string, n int, electionTimeout time.Duration) *cluster {
+func startClusterWith(t *testing.T, binary string, n int, electionTimeout time.Duration, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, electionTimeout: electionTimeout, binary: binary}
+	c := &cluster{t: t, electionTimeout: electionTimeout, binary: binary, flags: flags}
 	var initial []string
 	for i := range n {
 		m := newMember(t, fmt.Sprintf("m%d", i))
@@ -121,6 +122,7 @@ func (c *cluster) start(m *member) {
 		"--initial-cluster", initial, "--initial-cluster-state", state, "--initial-cluster-token", c.t.Name(),
 		"--heartbeat-interval", fmt.Sprint(c.electionTimeout.Milliseconds()/10), "--election-timeout", fmt.Sprint(c.electionTimeout.Milliseconds()),
 		"--snapshot-count", "500")
+	m.process.Args = append(m.process.Args, c.flags...)
 	m.process.Stdout, m.process.Stderr = log, log
 	m.process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := m.process.Start(); err != nil {

@@ -2,22 +2,32 @@ package clustertest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
-// released is the version that members are upgraded from and go back to.
-const released = "537527d091fe0059c42bf55eaba9cb2c1aa22376"
+// releases are the versions that members are upgraded from and go back to.
+var releases = []struct {
+	commit string
+	backup bool // it has the continuous backup
+}{
+	{"537527d091fe0059c42bf55eaba9cb2c1aa22376", false},
+	{"191a3233d65c1e6df498e79de38fc4be43c74638", true},
+}
 
 // buildReleased builds musterd as it was released, from the repository's history.
-func buildReleased(t *testing.T) string {
+func buildReleased(t *testing.T, released string) string {
 	t.Helper()
 	if output, err := exec.Command("git", "rev-parse", "--verify", "--quiet", released+"^{commit}").CombinedOutput(); err != nil {
 		if os.Getenv("CI") == "true" {
@@ -42,12 +52,22 @@ func buildReleased(t *testing.T) string {
 // TestRollingUpgrade replaces the released musterd by the present one, member by
 // member, and goes back in the same way. Clients write and watch all the time.
 func TestRollingUpgrade(t *testing.T) {
+	for _, release := range releases {
+		t.Run(release.commit[:7], func(t *testing.T) { rollingUpgrade(t, buildReleased(t, release.commit), release.backup) })
+	}
+}
+
+func rollingUpgrade(t *testing.T, old string, withBackup bool) {
 	present, err := buildServer()
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := buildReleased(t)
-	c := startClusterWith(t, old, 3, 500*time.Millisecond)
+	place := t.TempDir()
+	var flags []string
+	if withBackup {
+		flags = []string{"--backup-to", place, "--backup-every", "200ms"}
+	}
+	c := startClusterWith(t, old, 3, 500*time.Millisecond, flags...)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	watchers := watchAll(ctx, c)
@@ -64,6 +84,9 @@ func TestRollingUpgrade(t *testing.T) {
 			c.start(m)
 			c.awaitRead(m)
 			c.alive()
+		}
+		if withBackup {
+			backupHasEverything(t, c, place, binary)
 		}
 	}
 	l.next(round)
@@ -89,6 +112,43 @@ func TestRollingUpgrade(t *testing.T) {
 		if err := sameEvents(watchers[0], w); err != nil {
 			t.Error(err)
 		}
+	}
+	if withBackup {
+		backupHasEverything(t, c, place, old)
+		backupHasEverything(t, c, place, present)
+	}
+}
+
+// backupHasEverything restores the newest state of the continuous backup with a program, and compares
+// the keys that are written only once with those of the cluster.
+func backupHasEverything(t *testing.T, c *cluster, place, binary string) {
+	t.Helper()
+	unique := func(c *cluster, revision int64) *pb.RangeResponse {
+		t.Helper()
+		var keys *pb.RangeResponse
+		eventually(t, "the keys are read", func() (err error) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			keys, err = pb.NewKVClient(c.dialOnce(c.members[0])).Range(ctx, &pb.RangeRequest{Key: []byte("unique/"), RangeEnd: []byte("unique0"), Revision: revision})
+			return err
+		})
+		return keys
+	}
+	want := unique(c, 0)
+	file := filepath.Join(t.TempDir(), "newest.db")
+	eventually(t, "the backup has the present revision", func() error {
+		var state struct{ Revision int64 }
+		output, err := exec.Command(binary, "archive", "save", place, file).CombinedOutput()
+		if err != nil || json.Unmarshal(output, &state) != nil || state.Revision < want.Header.Revision {
+			return fmt.Errorf("revision %d is needed: %v %s", want.Header.Revision, err, output)
+		}
+		return nil
+	})
+	restored := startClusterWith(t, binary, 1, c.electionTimeout, "--restore-snapshot", file)
+	got := unique(restored, want.Header.Revision)
+	restored.kill(restored.members[0])
+	if len(want.Kvs) == 0 || !slices.EqualFunc(got.Kvs, want.Kvs, func(a, b *mvccpb.KeyValue) bool { return proto.Equal(a, b) }) {
+		t.Errorf("at revision %d the %d keys of the backup differ from the %d of the cluster", want.Header.Revision, len(got.Kvs), len(want.Kvs))
 	}
 }
 
