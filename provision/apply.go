@@ -10,6 +10,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
@@ -153,6 +154,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 		return nil, s.Changes(), diagnose(ctx, s.Run, err)
 	}
+	checkup.RememberVerified(ctx, s)
 	return &Report{Status: verified(s)}, s.Changes(), nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
 )
@@ -21,7 +22,24 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 		engine.Together("lock", r.Lock),
 		engine.EachHost("facts", converge.Look),
 	}, look...)
-	return append(steps, engine.Together("preflight", r.CheckMembers))
+	return append(steps, engine.Together("preflight", func(ctx context.Context) error {
+		leaveOutLost(ctx, r.State)
+		return r.CheckMembers(ctx)
+	}))
+}
+
+// leaveOutLost lets expired certificates be renewed although members are lost: replace needs
+// valid ones, and installs them on those hosts.
+func leaveOutLost(ctx context.Context, s *converge.State) {
+	findCauses(ctx, s)
+	if len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
+		return
+	}
+	for _, h := range s.Hosts {
+		if f, lost := s.Findings.Lost(h.Name); lost {
+			s.LeaveOut(h, fmt.Sprintf("this host is left out: %s; afterwards %s", f.What, f.Remedy))
+		}
+	}
 }
 
 // Renewal says which leaves are renewed. The zero value means those that

@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
@@ -18,7 +17,6 @@ import (
 	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/observed"
-	"muster/provision/plan"
 )
 
 // age lets time pass for a cluster: every leaf, and the CA too if told so, is
@@ -140,13 +138,13 @@ func TestReplaceWithExpiredCertificates(t *testing.T) {
 	l.expire(false)
 	l.console(l.hosts[2], "systemctl stop musterd && rm -rf /var/lib/muster")
 	_, err := Replace(l.context(), l.cluster, l.opts, "controller-2")
-	if err == nil || !strings.Contains(err.Error(), "healthcheck-client.crt: it expired on") || !strings.Contains(hint.Of(err), "remove controller-2 from the inventory and run muster apply") {
+	if err == nil || !strings.Contains(err.Error(), "healthcheck-client.crt: it expired on") || !strings.Contains(hint.Of(err), "run muster certs renew") {
 		t.Fatalf("error %v, hint %q", err, hint.Of(err))
 	}
-	l.opts.Confirm = func(context.Context, *plan.Plan) (bool, error) { return true, nil }
-	l.loadHosts("", l.hosts[:2]...)
-	l.mustApply()
-	l.load("")
+	l.mustSuggest("muster certs renew", "muster replace controller-2")
+	if _, err := RenewCertificates(l.context(), l.cluster, l.opts, Renewal{}); err != nil {
+		l.fatal(err)
+	}
 	l.mustReplace("controller-2")
 	if got := l.keys(2); got["k1"] != "v" {
 		t.Errorf("the new member has %v", got)

@@ -11,20 +11,14 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/desired"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/checkup"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/probe"
+	"muster/provision/shellword"
 )
-
-// Finding is something that is not as it should be.
-type Finding struct {
-	// Where is a host, "HOST -> HOST", or "cluster".
-	Where  string `json:"where"`
-	What   string `json:"what"`
-	Remedy string `json:"remedy,omitempty"`
-}
 
 // Checkup is what Doctor has found. Its JSON form is stable.
 type Checkup struct {
@@ -33,6 +27,16 @@ type Checkup struct {
 	Hosts    []HostCheck `json:"hosts"`
 	Pairs    []PairCheck `json:"pairs"`
 	Timeouts Timeouts    `json:"timeouts"`
+	Aside    []Aside     `json:"aside,omitempty"`
+}
+
+// Aside is data that replace, restore or recover has moved aside. muster never deletes it.
+type Aside struct {
+	Host  string `json:"host"`
+	Path  string `json:"path"`
+	Bytes int64  `json:"bytes"`
+	// Delete is the command that deletes it.
+	Delete string `json:"delete"`
 }
 
 // HostCheck is what was measured on one host.
@@ -87,13 +91,12 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	ca, client, pkiErr := pki.OpenClient(cluster.PKI.Dir)
 	r.Members.CA, r.Members.Client = ca, client
 	d := &doctor{run: r, checkup: Checkup{Cluster: cluster.Name, Findings: []Finding{}}}
-	d.reach(ctx)
+	d.diagnose(ctx, d.reach(ctx))
 	d.reachAPIServers(ctx)
 	if err := d.examine(ctx); err != nil {
 		return nil, err
 	}
 	if pkiErr == nil {
-		d.members(ctx)
 		if err := d.fromAPIServers(ctx); err != nil {
 			return nil, err
 		}
@@ -112,7 +115,7 @@ type doctor struct {
 func (d *doctor) find(where, what, remedy string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.checkup.Findings = append(d.checkup.Findings, Finding{where, what, remedy})
+	d.checkup.Findings = append(d.checkup.Findings, Finding{Where: where, What: what, Remedy: remedy})
 }
 
 // findError is find for an error, whose remedy is its hint.
@@ -122,7 +125,7 @@ func (d *doctor) findError(where, what string, err error) {
 
 // reach connects to the hosts and looks at them. A host that does not say what
 // it is, is as good as not reached.
-func (d *doctor) reach(ctx context.Context) {
+func (d *doctor) reach(ctx context.Context) []error {
 	errs := reach(ctx, d.run.Run)
 	var wg sync.WaitGroup
 	for i, h := range d.run.Hosts {
@@ -132,16 +135,18 @@ func (d *doctor) reach(ctx context.Context) {
 	}
 	wg.Wait()
 	for i, h := range d.run.Hosts {
-		if errs[i] != nil {
-			d.findError(h.Name, "", errs[i])
-		}
 		check := HostCheck{Name: h.Name, Reached: errs[i] == nil}
 		if check.Reached {
 			f := h.Facts
 			check.Machine, check.Systemd, check.ClockOffset, check.Free = f.Machine, f.Systemd, f.ClockOffset, f.Free["data"]
+			for _, kept := range f.Aside {
+				aside := Aside{Host: h.Name, Path: kept.Path, Bytes: kept.Bytes, Delete: fmt.Sprintf("muster exec %s -- rm -rf %s", h.Name, shellword.Quote(kept.Path))}
+				d.checkup.Aside = append(d.checkup.Aside, aside)
+			}
 		}
 		d.checkup.Hosts = append(d.checkup.Hosts, check)
 	}
+	return errs
 }
 
 // reachAPIServers is reach for the machines with a kube-apiserver.
@@ -199,35 +204,17 @@ func (d *doctor) fromAPIServers(ctx context.Context) error {
 // looked says that the host's facts are known.
 func (d *doctor) looked(i int) bool { return d.checkup.Hosts[i].Reached }
 
-// members asks the members, as status does.
-func (d *doctor) members(ctx context.Context) {
-	installed := false
-	for _, h := range d.run.Hosts {
-		installed = installed || h.Remote != nil && h.Facts.Unit.Loaded
-	}
-	if !installed {
-		return
-	}
-	// A member that does not run has nothing to say, and that is found already.
-	s := survey(ctx, d.run, func(h *engine.Host) bool { return h.Remote != nil && h.Facts.Unit.Running() })
-	versions := map[string][]string{}
-	for i, m := range s.Members {
-		if !d.looked(i) || !d.run.Hosts[i].Facts.Unit.Loaded {
-			continue
+// diagnose begins the findings with those that status has, too.
+func (d *doctor) diagnose(ctx context.Context, unreachable []error) {
+	found := checkup.Run(ctx, d.run, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true})
+	// Before the installation that is no problem.
+	d.run.Findings = slices.DeleteFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled })
+	d.checkup.Findings = findingsOf(d.run.Findings)
+	versions := map[string]bool{}
+	for _, answer := range found.Answers {
+		if answer.View.Version != "" {
+			versions[answer.View.Version] = true
 		}
-		if m.Version != "" {
-			versions[m.Version] = append(versions[m.Version], m.Name)
-		}
-		if !m.Healthy && d.run.Hosts[i].Facts.Unit.Active == "active" { // else that is what is wrong
-			d.find(m.Name, "the member is not healthy: "+m.Problem, "run muster logs "+m.Name)
-		}
-		record := d.run.Hosts[i].Facts.Record.ClusterID
-		if record != "" && s.ClusterID != "" && record != s.ClusterID {
-			d.find(m.Name, fmt.Sprintf("this host belongs to cluster %s, but the members that answer are in cluster %s", record, s.ClusterID), "find out which cluster has the data that you need before you start or stop a member")
-		}
-	}
-	if s.Problem != "" {
-		d.find("cluster", s.Problem, "run muster status to see the state of each member, and muster logs to see their output")
 	}
 	if len(versions) > 1 {
 		d.find("cluster", fmt.Sprintf("the members run %d different versions", len(versions)), "run muster apply to install one version, one member at a time")

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/plan"
-	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
@@ -23,7 +23,7 @@ const expirySoon = 30 * 24 * time.Hour
 
 // examine looks at the facts of each host.
 func (d *doctor) examine(ctx context.Context) error {
-	found, err := d.run.Examine(d.run.Only(func(h *engine.Host) bool { return h.Remote != nil }))
+	found, err := d.run.ExamineSetup(d.run.Only(func(h *engine.Host) bool { return h.Remote != nil }))
 	if err != nil {
 		return err
 	}
@@ -39,9 +39,6 @@ func (d *doctor) examine(ctx context.Context) error {
 		}
 		d.installed(h)
 		d.certificates(h, time.Now())
-		if free, low := lowSpace(h); low {
-			d.find(h.Name, fmt.Sprintf("only %d MiB are free for %s", free>>20, h.Want.Member.DataDir), "free disk space: with a full disk the member stops accepting writes")
-		}
 		by, err := h.Holder(ctx)
 		switch {
 		case errors.Is(err, remote.ErrConnectionLost):
@@ -51,12 +48,6 @@ func (d *doctor) examine(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// lowSpace reports whether the disk of a member has less space than a new member needs.
-func lowSpace(h *engine.Host) (free int64, low bool) {
-	free, known := h.Facts.Free["data"]
-	return free, known && free < preflight.DataMinimum && h.Facts.Data == observed.DataFilled
 }
 
 // installed finds a host on which an installation has stopped half-way, or of
@@ -89,9 +80,7 @@ func (d *doctor) installed(h *engine.Host) {
 	case !f.Unit.Enabled:
 		d.find(h.Name, unit.Name+" does not start at boot", apply)
 	}
-	if f.Unit.Active != "active" {
-		d.find(h.Name, fmt.Sprintf("%s is %s (%s, %s)", unit.Title(), f.Unit.Active, f.Unit.Sub, f.Unit.Result), "run muster logs "+h.Name)
-	} else if f.Unit.Restarts > 0 && !unit.IsPod() { // the kubelet's count goes on for ever
+	if f.Unit.Active == "active" && f.Unit.Restarts > 0 && !unit.IsPod() { // the kubelet's count goes on for ever
 		d.find(h.Name, fmt.Sprintf("the member exited, and systemd has restarted it %d times", f.Unit.Restarts), "run muster logs "+h.Name+" --since 1d to see why it exited")
 	}
 	if f.RestartPending && !f.Unit.NeedsReload {
@@ -148,6 +137,7 @@ func (d *doctor) certificates(h *engine.Host, now time.Time) {
 		}
 		day := cert.NotAfter.Format(time.DateOnly)
 		switch {
+		case now.After(cert.NotAfter) && len(d.run.Findings.With(diagnosis.CertificatesExpired)) > 0:
 		case now.After(cert.NotAfter):
 			d.find(h.Name, fmt.Sprintf("%s expired on %s", file.Path, day), renew)
 		case now.Add(expirySoon).After(cert.NotAfter):

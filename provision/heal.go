@@ -1,22 +1,21 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
 	"muster/pki"
-	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/checkup"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -111,74 +110,21 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if err := someReached(s.Run, unreachable); err != nil {
 		return "", diagnose(ctx, s.Run, err)
 	}
-	hosts := s.Only(connected)
-	status := survey(ctx, s, connected)
-	reasons := make([]string, len(hosts))
-	var wg sync.WaitGroup
-	for i, h := range hosts {
-		wg.Go(func() {
-			m := status.Members[slices.IndexFunc(status.Members, func(m MemberStatus) bool { return m.Name == h.Name })]
-			if reasons[i] = status.wrongData(m); m.ID == "" {
-				reasons[i] = damageIn(askHost(ctx, h))
-			}
-		})
+	found := checkup.Run(ctx, s, checkup.Options{Unreachable: unreachable, Compare: true}).Findings
+	if f, blocked := found.Blocking(); blocked {
+		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)
 	}
-	wg.Wait()
 	var first *engine.Host
-	count := 0
-	for i, h := range hosts {
-		if reasons[i] == "" {
-			continue
-		}
-		h.Warn("the data of this member is damaged: " + reasons[i])
-		if count++; first == nil {
-			first = h
+	for _, h := range s.Hosts {
+		if f, damaged := found.With(diagnosis.MemberDamaged, diagnosis.DataDiffers).About(h.Name); damaged {
+			h.Warn(f.What)
+			first = cmp.Or(first, h)
 		}
 	}
-	switch {
-	case first == nil:
+	if first == nil {
 		return "", nil
-	case count > (len(cluster.Hosts)-1)/2:
-		return "", hint.Add(fmt.Errorf("the data of %d of %d members is damaged, so the cluster has no quorum to copy it from", count, len(cluster.Hosts)), "run muster doctor, then muster recover to build the cluster from the best copy")
 	}
 	return first.Name, notReplacedToday(ctx, first)
-}
-
-// wrongData returns the alarm about a member whose data differs from that of the others.
-func (s *Status) wrongData(of MemberStatus) string {
-	id, err := strconv.ParseUint(of.ID, 16, 64)
-	if err != nil {
-		return "" // it does not answer
-	}
-	for _, m := range s.Members {
-		if strings.Contains(m.Problem, converge.CorruptAlarm(id)) {
-			return m.Problem
-		}
-	}
-	return ""
-}
-
-var (
-	// exitLine is the line with which a member ends, on standard error or in its log.
-	exitLine   = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b`)
-	damageText = regexp.MustCompile(`is damaged|the data of this member is corrupt`)
-)
-
-// damageIn returns why a member that does not answer has ended, if its data is damaged. A member
-// that somebody has stopped is not damaged.
-func damageIn(d *Diagnosis) string {
-	if strings.Contains(d.Unit, "ActiveState=inactive") {
-		return ""
-	}
-	for _, line := range slices.Backward(d.Journal) {
-		if exitLine.MatchString(line) {
-			if damageText.MatchString(line) {
-				return line
-			}
-			return ""
-		}
-	}
-	return ""
 }
 
 // movedTodayScript prints the copies of the data directory $1 that were moved aside within a day.

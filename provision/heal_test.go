@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/provision/hint"
 	"muster/provision/plan"
 	"muster/provision/simulated"
 )
@@ -97,7 +98,7 @@ func TestHeal(t *testing.T) {
 		t.Errorf("damaged twice in a day: %v", err)
 	}
 	l.damage(l.hosts[1])
-	if _, err := Heal(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "the data of 2 of 3 members is damaged") {
+	if _, err := Heal(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "only 1 of 3 members have the data") || !strings.Contains(hint.Of(err), "muster recover") {
 		t.Errorf("without a quorum: %v", err)
 	}
 }
@@ -117,25 +118,6 @@ func TestReplacesOnly(t *testing.T) {
 	} {
 		if err := replacesOnly(&plan.Plan{Changes: []plan.Change{test.change}}, "a"); (err == nil) != test.allowed {
 			t.Errorf("a change %s: %v", name, err)
-		}
-	}
-}
-
-func TestDamageIn(t *testing.T) {
-	const damaged = "error: /var/lib/muster/member.json: the file is damaged: its checksum does not match"
-	for name, test := range map[string]struct {
-		unit    string
-		journal []string
-		found   bool
-	}{
-		"damaged":             {"ActiveState=activating SubState=auto-restart", []string{"Started", damaged, "hint: replace this member", "Main process exited"}, true},
-		"in the log":          {"ActiveState=failed", []string{`{"level":"error","msg":"stopped","error":"the data of this member is corrupt: it differs"}`}, true},
-		"stopped by a person": {"ActiveState=inactive", []string{damaged}, false},
-		"another reason":      {"ActiveState=activating", []string{damaged, "Started", "error: listen tcp 10.0.0.1:2379: bind: address already in use"}, false},
-		"nothing":             {"ActiveState=activating", []string{""}, false},
-	} {
-		if got := damageIn(&Diagnosis{Unit: test.unit, Journal: test.journal}); (got != "") != test.found {
-			t.Errorf("%s: %q", name, got)
 		}
 	}
 }

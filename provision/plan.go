@@ -12,7 +12,10 @@ import (
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
 func planSteps(o Options, s *converge.State) []engine.Step {
 	return []engine.Step{
-		engine.Together("survey", s.Survey),
+		engine.Together("survey", func(ctx context.Context) error {
+			findCauses(ctx, s)
+			return s.Survey(ctx)
+		}),
 		engine.Together("preflight", s.Preflight),
 		engine.Together("history", refuseExisted(o, s)),
 		engine.Together("plan", s.MakePlan),

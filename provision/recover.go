@@ -7,6 +7,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/recovery"
 	"muster/provision/restore"
@@ -55,7 +56,12 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 	)
 	if err == nil && !r.Resumed {
 		err = r.DoWithin(ctx,
-			engine.Together("quorum", r.RefuseQuorum),
+			engine.Together("quorum", func(ctx context.Context) error {
+				if how.From != "" {
+					s.Findings = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: true}).Findings
+				}
+				return r.RefuseQuorum(ctx)
+			}),
 			engine.EachHost("inspect", r.Inspect),
 			engine.Together("confirm", r.Choose(how.Confirm)),
 			engine.Together("stop", r.Stop),

@@ -2,22 +2,18 @@ package provision
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/member"
-	"muster/provision/remote"
-	"muster/provision/runner"
 )
 
 // Status is the state of a cluster as its members see it. Its JSON form is
@@ -30,6 +26,8 @@ type Status struct {
 	Leader    string         `json:"leader"`
 	Healthy   bool           `json:"healthy"`
 	Members   []MemberStatus `json:"members"`
+	// Findings are the causes and their fixes, in the order in which to act on them.
+	Findings []Finding `json:"findings"`
 	// Problem says why the cluster as a whole is not healthy.
 	Problem string `json:"problem,omitempty"`
 	// Backups is missing if the inventory has no backup.
@@ -45,7 +43,19 @@ type MemberStatus struct {
 	Leader   bool   `json:"leader"`
 	Learner  bool   `json:"learner"`
 	// DBSize is in bytes.
-	DBSize    int64  `json:"dbSize"`
+	DBSize int64 `json:"dbSize"`
+	// DBInUse is the part of it that counts for Quota; Quota is 0 if it is unknown.
+	DBInUse int64 `json:"dbInUse,omitempty"`
+	Quota   int64 `json:"quota,omitempty"`
+	// DiskFree and DiskSize are those of the file system of the data, in bytes.
+	DiskFree int64 `json:"diskFree,omitempty"`
+	DiskSize int64 `json:"diskSize,omitempty"`
+	// Release is that of the muster that has last verified the host.
+	Release string `json:"release,omitempty"`
+	// History identifies the data; it is empty for etcd, and for a cluster that an earlier release
+	// has created.
+	History   string `json:"history,omitempty"`
+	Revision  int64  `json:"revision,omitempty"`
 	RaftTerm  uint64 `json:"raftTerm"`
 	RaftIndex uint64 `json:"raftIndex"`
 	Healthy   bool   `json:"healthy"`
@@ -59,47 +69,53 @@ type MemberStatus struct {
 // lookTimeout bounds the questions to one member.
 const lookTimeout = 5 * time.Second
 
-// GetStatus asks every member of the inventory. A host that is down is a
-// member with a problem, not an error: an error means that nothing could be
-// asked.
+// GetStatus asks every host and member of the inventory, and compares the data of the members. A
+// host that is down is a finding, not an error: an error means that nothing could be asked.
 func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Status, error) {
 	o = o.withDefaults()
-	r, unreachable, err := beginAsking(ctx, "status", cluster, o)
+	s, err := begin("status", cluster, o)
 	if err != nil {
 		return nil, err
 	}
-	defer finish(r, o)
-	status := survey(ctx, r, connected)
-	status.unreached(unreachable)
-	status.Backups = backups(ctx, r, time.Now())
-	return &status, nil
+	defer finish(s, o)
+	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true})
+	if _, _, err := pki.OpenClient(cluster.PKI.Dir); err != nil && !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" {
+		return nil, err
+	}
+	found.Remember(s)
+	return statusOf(s, found), nil
 }
 
-// unreached says of whom the hosts are out of reach, and why.
-func (s *Status) unreached(errs []error) {
-	for i, err := range errs {
-		if err != nil {
-			s.Members[i].Problem = "host unreachable: " + err.Error()
-		}
-	}
-}
+func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
 
-func connected(h *engine.Host) bool { return h.Remote != nil }
-
-// survey asks the members of the hosts that are to be asked, which must be
-// connected.
-func survey(ctx context.Context, r *converge.State, ask func(*engine.Host) bool) Status {
-	s := blank(r)
-	views := make([]member.View, len(r.Hosts))
-	var wg sync.WaitGroup
-	for i, h := range r.Hosts {
-		if ask(h) {
-			wg.Go(func() { views[i] = s.Members[i].look(ctx, h, r.Members.CA, r.Members.Client) })
+func statusOf(s *converge.State, found *checkup.Result) *Status {
+	status := blank(s)
+	views := make([]member.View, len(s.Hosts))
+	for i, h := range found.Hosts {
+		m := &status.Members[i]
+		views[i] = found.Answers[i].View
+		m.fill(views[i])
+		m.CertificateExpires, m.History = found.Answers[i].Expires, h.Member.History
+		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
+		switch f, wrong := found.Findings.With(diagnosis.DataDiffers).About(h.Name); {
+		case h.Unreachable != "":
+			m.Problem = "host unreachable: " + h.Unreachable
+		case h.Member.Problem != "":
+			m.Problem = h.Member.Problem
+		case wrong && m.Problem == "":
+			m.Problem = f.What
 		}
+		m.Healthy = m.Problem == ""
 	}
-	wg.Wait()
-	s.judge(r.Members.Expected(), views)
-	return s
+	status.judge(s.Members.Expected(), views)
+	status.Findings = findingsOf(found.Findings)
+	if f, failed := found.Findings.First(); failed && status.Healthy {
+		status.Healthy, status.Problem = false, f.What
+	}
+	if s.Cluster.Backup != nil {
+		status.Backups = backupStatusOf(found)
+	}
+	return &status
 }
 
 // verified is the status of a cluster that has just been verified.
@@ -113,7 +129,7 @@ func verified(r *converge.State) Status {
 		}
 		views[i] = r.Roster.Views[h.Name]
 		s.Members[i].fill(views[i])
-		s.Members[i].CertificateExpires = expiry(r.Bundle.Hosts[h.Name].Server)
+		s.Members[i].CertificateExpires = checkup.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
 	}
 	s.judge(r.Members.Expected(), views)
 	return s
@@ -121,24 +137,11 @@ func verified(r *converge.State) Status {
 
 func blank(r *converge.State) Status {
 	hosts := slices.Concat(r.Hosts, r.Absent)
-	s := Status{Cluster: r.Cluster.Name, Members: make([]MemberStatus, len(hosts))}
+	s := Status{Cluster: r.Cluster.Name, Members: make([]MemberStatus, len(hosts)), Findings: []Finding{}}
 	for i, h := range hosts {
 		s.Members[i] = MemberStatus{Name: h.Name, Endpoint: h.Want.Member.ClientURL}
 	}
 	return s
-}
-
-// look asks the member and fills in what it says.
-func (m *MemberStatus) look(ctx context.Context, h *engine.Host, ca []byte, client pki.Pair) member.View {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-	defer cancel()
-	v, expires, err := lookThrough(ctx, h, ca, client)
-	m.fill(v)
-	m.CertificateExpires = expires
-	if err != nil {
-		m.Healthy, m.Problem = false, err.Error()+unitState(ctx, h)
-	}
-	return v
 }
 
 // fill takes over what a member says about itself. The zero view is a member
@@ -149,6 +152,7 @@ func (m *MemberStatus) fill(v member.View) {
 	}
 	m.ID = hexID(v.MemberID)
 	m.Version, m.DBSize, m.Learner = v.Version, v.DBSize, v.Learner
+	m.DBInUse, m.Quota, m.Revision = v.DBInUse, v.Quota, v.Revision
 	m.RaftTerm, m.RaftIndex = v.RaftTerm, v.RaftIndex
 	m.Leader = v.Leader == v.MemberID
 	switch {
@@ -158,59 +162,6 @@ func (m *MemberStatus) fill(v member.View) {
 		m.Problem = "no leader"
 	}
 	m.Healthy = m.Problem == ""
-}
-
-// lookThrough asks a member through its host's connection. The time is the
-// end of the certificate the member showed.
-func lookThrough(ctx context.Context, h *engine.Host, ca []byte, pair pki.Pair) (member.View, time.Time, error) {
-	config, err := member.TLS(ca, pair)
-	if err != nil {
-		return member.View{}, time.Time{}, err
-	}
-	var mu sync.Mutex
-	var expires time.Time
-	config.VerifyConnection = func(state tls.ConnectionState) error {
-		mu.Lock()
-		defer mu.Unlock()
-		expires = state.PeerCertificates[0].NotAfter
-		return nil
-	}
-	client, err := member.Connect(h.Want.Member.ClientURL, config, h.Remote.DialContext)
-	if err != nil {
-		return member.View{}, time.Time{}, err
-	}
-	defer client.Close() //nolint:errcheck // nothing is lost
-	v, err := member.Look(ctx, client)
-	mu.Lock()
-	defer mu.Unlock()
-	return v, expires, err
-}
-
-// expiry is the end of a certificate; zero when it cannot be read.
-func expiry(pair pki.Pair) time.Time {
-	block, _ := pem.Decode(pair.Cert)
-	if block == nil {
-		return time.Time{}
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return time.Time{}
-	}
-	return cert.NotAfter
-}
-
-// unitState is what systemd says about a member that does not answer.
-func unitState(ctx context.Context, h *engine.Host) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
-	defer cancel()
-	unit := h.Want.Units[0].Title()
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "read the state of " + unit, Functions: runner.Functions(h.Want), Script: "unit_facts | grep -E '^(Active|Sub)State='", AsLogin: true,
-	})
-	if err != nil {
-		return ""
-	}
-	return fmt.Sprintf(" (%s: %s)", unit, strings.Join(strings.Fields(result.Stdout), " "))
 }
 
 // judge compares the members with each other and with the inventory.

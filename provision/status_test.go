@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,5 +72,25 @@ func TestStatus(t *testing.T) {
 	}
 	if s := l.status(); !s.Healthy {
 		t.Errorf("%+v", s)
+	}
+}
+
+// mustSuggest requires that status fails with these next commands, once the members have settled.
+func (l *lab) mustSuggest(want ...string) *Status {
+	l.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; <-time.After(200 * time.Millisecond) {
+		s := l.status()
+		var next []string
+		for _, f := range s.Findings {
+			if !f.Warning {
+				next = append(next, f.Next)
+			}
+		}
+		if !s.Healthy && slices.Equal(slices.Compact(next), want) {
+			return s
+		}
+		if time.Now().After(deadline) {
+			l.t.Fatalf("healthy: %v, findings %+v; want %q", s.Healthy, s.Findings, want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -13,7 +14,7 @@ import (
 // WatchStatus calls emit with the status now and again every interval, until
 // the context ends or emit returns an error. The connections to the hosts stay
 // open meanwhile, and are made again when they are lost. It returns nil when
-// the context ends.
+// the context ends. It compares the histories of the members, but not their keys.
 func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, interval time.Duration, emit func(*Status) error) error {
 	o = o.withDefaults()
 	r, unreachable, err := beginAsking(ctx, "status", cluster, o)
@@ -35,12 +36,11 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		status := survey(ctx, r, connected)
+		found := checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable})
 		if ctx.Err() != nil {
 			return nil
 		}
-		status.unreached(unreachable)
-		if err := emit(&status); err != nil {
+		if err := emit(statusOf(r, found)); err != nil {
 			return err
 		}
 		select {

@@ -27,12 +27,14 @@ func newDoctorCommand(a *app) *cobra.Command {
 		Long: `doctor checks the hosts of the inventory, before or after the installation, and
 reports:
 
+  - everything that muster status finds
   - ports of members that other hosts cannot reach, and the round-trip times
   - the disk latency (fsync) of each host
   - clocks that differ, and disks that are almost full
   - certificates that expire or belong to another CA
   - members of other clusters, and incomplete installations
   - timeouts that do not fit the network
+  - data that was moved aside, with the command that deletes it
 
 It changes nothing. For its measurements it copies musterctl to a temporary
 directory on hosts that do not have it, and removes it afterwards. The exit code
@@ -96,6 +98,7 @@ func (a *app) printCheckup(c *provision.Checkup) {
 	}
 	t := c.Timeouts
 	fmt.Fprintf(a.out, "\ntimeouts: heartbeat %d ms, election %d ms; proposed %d and %d\n\n", t.Heartbeat, t.Election, t.ProposedHeartbeat, t.ProposedElection)
+	a.printAside(c.Aside)
 	if len(c.Findings) == 0 {
 		fmt.Fprintln(a.out, "no problems found")
 		return

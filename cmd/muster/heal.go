@@ -129,7 +129,7 @@ func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory
 		if !a.wantsJSON() {
 			a.printMembers(healing.Status)
 		}
-		return errUnhealthy
+		return unhealthy(&healing.Status)
 	}
 	return nil
 }

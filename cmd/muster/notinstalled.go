@@ -27,5 +27,9 @@ func (a *app) notInstalled(ctx context.Context, cluster *inventory.Cluster) erro
 	if len(missing) < len(cluster.Hosts) {
 		return nil
 	}
+	return errNotInstalled(cluster)
+}
+
+func errNotInstalled(cluster *inventory.Cluster) error {
 	return hint.Add(fmt.Errorf("nothing is installed on the hosts of cluster %s", cluster.Name), "run muster apply")
 }

@@ -28,15 +28,18 @@ func newStatusCommand(a *app) *cobra.Command {
 		Use:   "status",
 		Short: "show the status of every member",
 		Long: `status queries every member of the inventory through its host and prints one line
-per member. It changes nothing. A host that is down is reported as a problem. The
-exit code is 1 unless every member is healthy.
+per member. It verifies that the members have the same history and the same keys,
+and changes nothing on the hosts. For each problem it prints the cause and the next
+command. The exit code is 1 unless every member is healthy, all agree, and the
+backups of the inventory work.
 
 -o wide adds the IDs and endpoints of the members, and the state of raft. -o yaml
 has the same content as -o json.
 
---watch repeats the query until it is interrupted. -o html writes a web page with
-the members, the certificates and the backups; it is a single file that you can
-send to others. Both work on one cluster; otherwise the inventory can have several.`,
+--watch repeats the query, without the comparison of the keys, until it is
+interrupted. -o html writes a web page with the members, the certificates and the
+backups; it is a single file that you can send to others. Both work on one cluster;
+otherwise the inventory can have several.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if watch {
@@ -64,8 +67,8 @@ func (a *app) status(ctx context.Context) error {
 		return err
 	}
 	var missing error
-	if !slices.ContainsFunc(status.Members, func(m provision.MemberStatus) bool { return m.ID != "" }) {
-		missing = a.notInstalled(ctx, cluster)
+	if slices.ContainsFunc(status.Findings, func(f provision.Finding) bool { return f.Code == "not-installed" }) {
+		missing = errNotInstalled(cluster)
 	}
 	switch a.output {
 	case outputText, outputWide:
@@ -85,7 +88,7 @@ func (a *app) status(ctx context.Context) error {
 		return answeredError{missing}
 	}
 	if !status.Healthy {
-		return errUnhealthy
+		return unhealthy(status)
 	}
 	return nil
 }
@@ -121,16 +124,14 @@ func blockStyle(n *yaml.Node) {
 
 func (a *app) printStatus(s provision.Status) {
 	fmt.Fprintf(a.out, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
-	a.printMembers(s)
-	if s.Backups == nil {
-		return
+	a.printMemberTable(s)
+	a.printUsage(s)
+	if s.Backups != nil {
+		if text := backupText(*s.Backups); text != "" {
+			fmt.Fprintln(a.out, text)
+		}
 	}
-	if text := backupText(*s.Backups); text != "" {
-		fmt.Fprintln(a.out, text)
-	}
-	for _, problem := range s.Backups.Problems {
-		fmt.Fprintln(a.out, problem)
-	}
+	a.printProblems(s)
 }
 
 // backupText describes the continuous backup; empty if there is none.
@@ -190,6 +191,11 @@ const minInterval = 100 * time.Millisecond
 
 // printMembers prints one line per member, and the problems below.
 func (a *app) printMembers(s provision.Status) {
+	a.printMemberTable(s)
+	a.printProblems(s)
+}
+
+func (a *app) printMemberTable(s provision.Status) {
 	t := newTable("NAME", "ID", "ENDPOINT", "VERSION", "ROLE", "DB", "TERM", "INDEX", "HEALTH", "CERTIFICATE")
 	var columns []table.ColumnConfig
 	for _, name := range []string{"DB", "TERM", "INDEX"} { // also when a value is missing
@@ -206,14 +212,6 @@ func (a *app) printMembers(s provision.Status) {
 		t.AppendRow(memberRow(m))
 	}
 	a.printTable(t)
-	for _, m := range s.Members {
-		if m.Problem != "" {
-			fmt.Fprintf(a.out, "%s: %s\n", m.Name, m.Problem)
-		}
-	}
-	if s.Problem != "" {
-		fmt.Fprintln(a.out, s.Problem)
-	}
 }
 
 func memberRow(m provision.MemberStatus) table.Row {

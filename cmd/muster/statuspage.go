@@ -25,18 +25,14 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 		Cluster: status.Cluster, ClusterID: orDash(status.ClusterID), Healthy: status.Healthy, Summary: summary(status),
 		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), BackupDir: backupDir(cluster), Version: thisBuild().Version,
 	}
-	if status.Problem != "" {
-		page.Problems = append(page.Problems, status.Problem)
+	for _, f := range status.Findings {
+		page.Problems = append(page.Problems, fmt.Sprintf("%s: %s; %s", f.Where, f.What, f.Remedy))
 	}
 	for _, m := range status.Members {
 		page.Members = append(page.Members, pageMember(m, now))
-		if m.Problem != "" {
-			page.Problems = append(page.Problems, m.Name+": "+m.Problem)
-		}
 	}
 	if b := status.Backups; b != nil {
 		page.Continuous = backupText(*b)
-		page.Problems = append(page.Problems, b.Problems...)
 	}
 	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))
 	if err != nil {

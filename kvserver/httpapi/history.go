@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"muster/kvserver/internal/lineage"
+	"muster/kvserver/machine"
 )
 
 // History identifies the data of this member.
@@ -13,6 +14,7 @@ type History interface {
 	Lineage() lineage.Lineage
 	// Conflicts returns the members whose history differs from that of this member.
 	Conflicts() []uint64
+	Machine() *machine.Machine
 }
 
 // historyAnswer is the body of /history. IDs are hexadecimal.
@@ -21,21 +23,32 @@ type historyAnswer struct {
 	Lineage   lineage.Lineage `json:"lineage"`
 	Revision  int64           `json:"revision"`
 	Conflicts []string        `json:"conflicts"`
-	// These compare the member with the lineage in the parameter "compare". Behind reports that
-	// the member has not applied all entries of that lineage.
+	// Voters are as this member knows them, also without a leader.
+	Voters []voter `json:"voters"`
+	// These compare the member with the lineage in the parameter "compare".
 	Differs        bool  `json:"differs,omitempty"`
 	CommonRevision int64 `json:"commonRevision,omitempty"`
-	Behind         bool  `json:"behind,omitempty"`
+}
+
+type voter struct {
+	Name    string `json:"name"`
+	PeerURL string `json:"peerURL"`
+	Started bool   `json:"started"`
 }
 
 func serveHistory(w http.ResponseWriter, r *http.Request, of History) {
 	own := of.Lineage()
-	answer := historyAnswer{Lineage: own, Revision: own.Tip().Revision, Conflicts: []string{}}
+	answer := historyAnswer{Lineage: own, Revision: own.Tip().Revision, Conflicts: []string{}, Voters: []voter{}}
 	if own.ID != 0 {
 		answer.History = strconv.FormatUint(own.ID, 16)
 	}
 	for _, member := range of.Conflicts() {
 		answer.Conflicts = append(answer.Conflicts, strconv.FormatUint(member, 16))
+	}
+	for _, m := range of.Machine().Members() {
+		if !m.Learner && len(m.PeerURLs) > 0 {
+			answer.Voters = append(answer.Voters, voter{m.Name, m.PeerURLs[0], len(m.ClientURLs) > 0})
+		}
 	}
 	if text := r.URL.Query().Get("compare"); text != "" {
 		var other lineage.Lineage
@@ -44,7 +57,7 @@ func serveHistory(w http.ResponseWriter, r *http.Request, of History) {
 			return
 		}
 		fork, differ := lineage.Compare(own, other)
-		answer.Differs, answer.CommonRevision, answer.Behind = differ, fork.Revision, own.Tip().Last < other.Tip().Last
+		answer.Differs, answer.CommonRevision = differ, fork.Revision
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(answer) // the client has left

@@ -6,6 +6,7 @@ import (
 
 	"muster/provision/apiserver"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/preflight"
 )
@@ -15,6 +16,9 @@ func (s *State) Preflight(ctx context.Context) error {
 	found, err := s.Examine(s.Hosts)
 	if err != nil {
 		return err
+	}
+	if f, blocked := s.Findings.Blocking(); blocked {
+		found.Add(f.Where, f.What, f.Remedy)
 	}
 	if err := s.Refuse(found); err != nil {
 		return err
@@ -48,6 +52,22 @@ func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	return found, s.ExamineAPIServers(found)
 }
 
+// ExamineSetup is Examine without what Findings have already.
+func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
+	_, unhealthy := s.Findings.First()
+	if !unhealthy && len(s.Findings.With(diagnosis.ClockDiffers)) == 0 {
+		return s.Examine(hosts)
+	}
+	found, err := s.examiner().Examine(hosts,
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space,
+		preflight.AsRoot(preflight.Ports, preflight.OwnData, preflight.Record),
+	)
+	if err != nil {
+		return nil, err
+	}
+	return found, s.ExamineAPIServers(found)
+}
+
 // ExamineAPIServers adds the problems of the machines with a kube-apiserver.
 func (s *State) ExamineAPIServers(found *preflight.Error) error {
 	more, err := apiserver.Examine(s.Run, s.PKI)
@@ -67,6 +87,14 @@ func (s *State) checkData(e *preflight.Exam) error {
 	l, listed := members.Find(e.Want.Member)
 	cluster := fmt.Sprintf("%x", s.Roster.ClusterID)
 	noData := f.Data == observed.DataAbsent || f.Data == observed.DataEmpty
+	// Where no member can be replaced, the diagnosis has the fix.
+	problem := func(text, fix string) {
+		if rebuild, found := s.Findings.With(diagnosis.MajorityLost, diagnosis.DataLost).First(); found {
+			fix = rebuild.Remedy
+		}
+		e.Problem(text, fix)
+	}
+	damage, damaged := s.Findings.Lost(e.Name)
 	switch {
 	case f.Data == observed.DataLink || f.Data == observed.DataFilled && f.Record == (observed.Record{}):
 		return preflight.OwnData(e)
@@ -74,21 +102,23 @@ func (s *State) checkData(e *preflight.Exam) error {
 		return preflight.Mounted(e)
 	case e.Role == engine.Replaced:
 	case f.Removed && len(members) == 0: // to start it would fail
-		e.Problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster, and no other member answers", dir, f.Record.MemberID),
+		problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster, and no other member answers", dir, f.Record.MemberID),
 			fmt.Sprintf("remove this host from the inventory and run muster apply to start the cluster, then enter it again and run muster replace %s", e.Name))
 	case noData && f.Record.ClusterID != "":
-		e.Problem(fmt.Sprintf("%s is %s, but this host was member %s of cluster %s: its data is lost, and starting it without data would create a second cluster", dir, f.Data, f.Record.MemberID, f.Record.ClusterID),
+		problem(fmt.Sprintf("%s is %s, but this host was member %s of cluster %s: its data is lost, and starting it without data would create a second cluster", dir, f.Data, f.Record.MemberID, f.Record.ClusterID),
 			fmt.Sprintf("restore the directory, or run muster replace %s to create the member again with the data of the others", e.Name))
 	case noData && !f.MemberRuns() && listed && len(l.ClientURLs) > 0:
-		e.Problem(fmt.Sprintf("the cluster has a member %s (%x), but this host has no data", e.Name, l.ID), fmt.Sprintf("run muster replace %s if this host is to replace that member", e.Name))
+		problem(fmt.Sprintf("the cluster has a member %s (%x), but this host has no data", e.Name, l.ID), fmt.Sprintf("run muster replace %s if this host is to replace that member", e.Name))
+	case damaged && listed && !noData: // to start it would fail
+		problem(damage.What, damage.Remedy)
 	case f.Data != observed.DataFilled || len(members) == 0 || listed:
 	case f.Record.ClusterID != "" && f.Record.ClusterID != cluster:
-		e.Problem(fmt.Sprintf("this host is in cluster %s, but the members that answer are in cluster %s, and two clusters cannot be merged", f.Record.ClusterID, cluster),
+		problem(fmt.Sprintf("this host is in cluster %s, but the members that answer are in cluster %s, and two clusters cannot be merged", f.Record.ClusterID, cluster),
 			"remove the host from the inventory, or run muster reset --data with an inventory that contains only this host")
 	case f.Record.MemberID != "":
-		e.Problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster", dir, f.Record.MemberID), fmt.Sprintf("run muster replace %s to use the host for a new member and move that data aside", e.Name))
+		problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster", dir, f.Record.MemberID), fmt.Sprintf("run muster replace %s to use the host for a new member and move that data aside", e.Name))
 	default:
-		e.Problem(dir+" holds the data of a member that is not in the member list of the running cluster", fmt.Sprintf("if the data is not needed, stop %s on this host and move the directory away", e.Unit().Title()))
+		problem(dir+" holds the data of a member that is not in the member list of the running cluster", fmt.Sprintf("if the data is not needed, stop %s on this host and move the directory away", e.Unit().Title()))
 	}
 	return nil
 }

@@ -6,20 +6,30 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
 	"muster/provision/runner"
 )
 
-// errNoQuorum is the error of a replacement that the cluster cannot agree on.
-var errNoQuorum = hint.Add(errors.New("no member answers, and without a majority no member can be replaced"), "start the other members first (see muster status), or create the cluster again from a snapshot (muster restore)")
+// noQuorum returns the error of a replacement that the cluster cannot agree on.
+func (s *State) noQuorum() error {
+	err := errors.New("no member answers, and without a majority no member can be replaced")
+	f, found := s.Findings.With(diagnosis.MajorityLost, diagnosis.DataLost).First()
+	if !found {
+		f, found = s.Findings.First()
+	}
+	if !found {
+		return hint.Add(err, "run muster status")
+	}
+	return hint.Add(fmt.Errorf("%w: %s: %s", err, f.Where, f.What), f.Remedy)
+}
 
 // cannotAsk returns the error of a replacement without a valid client certificate.
 func (s *State) cannotAsk(cause error) error {
@@ -27,14 +37,14 @@ func (s *State) cannotAsk(cause error) error {
 	if len(s.Bundle.CA) == 0 {
 		return hint.Add(err, "set pki.dir to the directory that the cluster was created with, or run muster certs recover")
 	}
-	return hint.Add(err, fmt.Sprintf("remove %s from the inventory and run muster apply to renew the certificates, then undo that edit and run this command again", strings.Join(s.Replaces, ", ")))
+	return hint.Add(err, "run muster certs renew, then this command again")
 }
 
 // markReplaced finds the members to replace, whose data is lost, useless or wrong. It finds none
 // where the member is healthy or is the new one already.
 func (s *State) markReplaced() error {
 	if len(s.Replaces) > 0 && len(s.Roster.Members) == 0 {
-		return errNoQuorum
+		return s.noQuorum()
 	}
 	s.wrongData = map[string]uint64{}
 	for _, h := range s.Only(func(h *engine.Host) bool { return slices.Contains(s.Replaces, h.Name) }) {
@@ -47,13 +57,15 @@ func (s *State) markReplaced() error {
 			i := slices.IndexFunc(s.Roster.Members, func(m plan.Listed) bool { return m.ID == l.ID })
 			s.Roster.Members[i].Replaced, s.Roster.Members[i].Alive = true, false
 		}
+		_, wrong := s.Findings.With(diagnosis.DataDiffers).About(h.Name)
+		_, lost := s.Findings.Lost(h.Name)
 		switch {
-		case listed && l.Alive && hasWrongData(s.Roster.Views, l.ID):
+		case listed && l.Alive && wrong:
 			s.wrongData[h.Name] = l.ID
 			replace()
 		case listed && l.Alive:
 			h.Warn(fmt.Sprintf("the member on %s is healthy (%x), so there is nothing to replace", h.Name, l.ID))
-		case listed && len(l.ClientURLs) > 0 && (!hasData || record.MemberID == fmt.Sprintf("%x", l.ID)):
+		case listed && len(l.ClientURLs) > 0 && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
 		case hasData && record.MemberID != "" || !hasData && record.ClusterID != "":
 			h.Role = engine.Replaced // the member is not in the list any more

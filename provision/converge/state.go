@@ -14,6 +14,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -32,6 +33,8 @@ type State struct {
 	Bundle pki.Bundle
 	// Roster is what the members said when they were last surveyed.
 	Roster membership.Roster
+	// Findings are the diagnosis of the cluster before it is surveyed; none for a new cluster.
+	Findings diagnosis.Findings
 	// Plan is what is to be done, once that is known.
 	Plan *plan.Plan
 
@@ -87,13 +90,21 @@ func (s *State) UpdateWant() error {
 }
 
 // GatherFacts reads the state of a host, and measures its disk if there is no data yet.
-func GatherFacts(ctx context.Context, h *engine.Host) error { return observe(ctx, h, true) }
+func GatherFacts(ctx context.Context, h *engine.Host) error { return observe(ctx, h, h.Want, true) }
 
 // Look is GatherFacts without the measurement, which writes to the disk.
-func Look(ctx context.Context, h *engine.Host) error { return observe(ctx, h, false) }
+func Look(ctx context.Context, h *engine.Host) error { return observe(ctx, h, h.Want, false) }
 
-func observe(ctx context.Context, h *engine.Host, probe bool) error {
-	facts, err := observed.Gather(ctx, h.Remote, h.Want, probe)
+// Glance is Look without the programs, whose checksums take most of the time. The facts are not
+// enough for a plan.
+func Glance(ctx context.Context, h *engine.Host) error {
+	want := h.Want
+	want.Binaries, want.Links = nil, nil
+	return observe(ctx, h, want, false)
+}
+
+func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool) error {
+	facts, err := observed.Gather(ctx, h.Remote, want, probe)
 	if err != nil {
 		return err
 	}

@@ -3,31 +3,17 @@ package converge
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/engine"
-	"muster/provision/member"
 	"muster/provision/remote"
 	"muster/provision/runner"
 )
 
 // CorruptAlarm is how a member reports the alarm about another one, or itself, with wrong data.
 func CorruptAlarm(member uint64) string { return fmt.Sprintf("memberID:%d alarm:CORRUPT", member) }
-
-// hasWrongData reports whether the members have found that the data of one differs from theirs.
-// The cluster refuses all writes then.
-func hasWrongData(views map[string]member.View, id uint64) bool {
-	for _, v := range views {
-		if slices.ContainsFunc(v.Errors, func(text string) bool { return strings.HasPrefix(text, CorruptAlarm(id)) }) {
-			return true
-		}
-	}
-	return false
-}
 
 // Isolate stops the members with wrong data that are to be replaced. Without them the cluster
 // accepts writes again.

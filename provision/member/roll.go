@@ -17,12 +17,14 @@ type View struct {
 	Leader    uint64 // 0 when the member knows of none
 	Version   string
 	DBSize    int64 // bytes
-	RaftTerm  uint64
-	RaftIndex uint64
-	Revision  int64
-	Learner   bool
-	Errors    []string // alarms and the like
-	Members   []*etcdserverpb.Member
+	// DBInUse is the part of DBSize that counts for Quota, which is 0 if the member does not tell.
+	DBInUse, Quota int64
+	RaftTerm       uint64
+	RaftIndex      uint64
+	Revision       int64
+	Learner        bool
+	Errors         []string // alarms and the like
+	Members        []*etcdserverpb.Member
 }
 
 // Look asks one member for its view: its status and, linearizably, its member
@@ -55,7 +57,7 @@ func askStatus(ctx context.Context, client *clientv3.Client) (View, error) {
 	}
 	return View{
 		ClusterID: status.Header.ClusterId, MemberID: status.Header.MemberId,
-		Leader: status.Leader, Version: status.Version, DBSize: status.DbSize,
+		Leader: status.Leader, Version: status.Version, DBSize: status.DbSize, DBInUse: status.DbSizeInUse, Quota: status.DbSizeQuota,
 		RaftTerm: status.RaftTerm, RaftIndex: status.RaftIndex, Revision: status.Header.Revision,
 		Learner: status.IsLearner, Errors: plain(status.Errors),
 	}, nil

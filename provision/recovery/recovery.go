@@ -14,6 +14,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/copies"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/restore"
 	"muster/provision/service"
 )
@@ -69,6 +70,9 @@ type Recovery struct {
 // RefuseQuorum refuses a cluster that still serves requests. If a host was named, Choose does it:
 // that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
+	if r.From != "" && len(r.Findings.With(diagnosis.HistoryDiffers, diagnosis.SetBack, diagnosis.DataDiffers)) > 0 {
+		return nil // the cluster serves, but not all of its writes
+	}
 	const patience = 3 * time.Second
 	r.quorum = r.On(r.Hosts, func(h *engine.Host) error {
 		ctx, cancel := context.WithTimeout(ctx, patience)

@@ -1,0 +1,102 @@
+// Package checkup observes a cluster for package diagnosis. It changes nothing on the hosts.
+package checkup
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/ledger"
+	"muster/provision/member"
+)
+
+// Options say how much is observed.
+type Options struct {
+	// Unreachable says, in the order of the hosts, why one is not connected. It may be nil.
+	Unreachable []error
+	// Looked says that the facts of the connected hosts are known.
+	Looked bool
+	// Compare has the members hash their keys, which reads all of their data.
+	Compare bool
+}
+
+// Result is what was observed, and what follows from it.
+type Result struct {
+	diagnosis.Observation
+	Findings diagnosis.Findings
+	// Answers are in the order of Observation.Hosts.
+	Answers []Answer
+}
+
+// Answer is what a member has said. It is zero for a member that does not answer.
+type Answer struct {
+	View member.View
+	// Expires is the end of the certificate that it has shown.
+	Expires time.Time
+
+	history history
+	metrics map[string]float64
+}
+
+// checkup is one observation in progress.
+type checkup struct {
+	*converge.State
+	Result
+	hosts  []*engine.Host
+	ledger ledger.Entry
+	// client is nil if the members cannot be asked.
+	client *tls.Config
+}
+
+// Run observes the hosts of an operation, including those that it leaves out.
+func Run(ctx context.Context, s *converge.State, o Options) *Result {
+	c := &checkup{State: s, hosts: slices.Concat(s.Hosts, s.Absent)}
+	c.Now = time.Now()
+	c.Observation.Hosts, c.Answers = make([]diagnosis.Host, len(c.hosts)), make([]Answer, len(c.hosts))
+	c.workstation()
+	c.each(func(i int, h *engine.Host) {
+		var err error
+		switch {
+		case i < len(o.Unreachable) && o.Unreachable[i] != nil:
+			err = o.Unreachable[i]
+		case h.Remote == nil:
+			err = fmt.Errorf("%s cannot be reached", h.Name)
+		case !o.Looked:
+			err = converge.Glance(ctx, h)
+		}
+		seen := &c.Observation.Hosts[i]
+		*seen = diagnosis.Host{Name: h.Name, DataDir: h.Want.Member.DataDir, PeerURL: h.Want.Member.PeerURL}
+		if err != nil {
+			seen.Unreachable, seen.UnreachableHint = err.Error(), hint.Of(err)
+			return
+		}
+		readFacts(seen, h)
+		c.ask(ctx, h, seen, &c.Answers[i])
+	})
+	c.listMembers()
+	c.backup()
+	var more sync.WaitGroup
+	more.Go(func() { c.findClosedPorts(ctx) })
+	more.Go(func() { c.findLeftBehind(ctx) })
+	if o.Compare {
+		more.Go(func() { c.compareKeys(ctx) })
+	}
+	more.Wait()
+	c.Result.Findings = diagnosis.Of(c.Observation)
+	return &c.Result
+}
+
+func (c *checkup) each(do func(i int, h *engine.Host)) {
+	var all sync.WaitGroup
+	for i, h := range c.hosts {
+		all.Go(func() { do(i, h) })
+	}
+	all.Wait()
+}

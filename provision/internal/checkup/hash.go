@@ -1,0 +1,113 @@
+package checkup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/member"
+	"muster/provision/membership"
+)
+
+const (
+	// hashTimeout is enough to read a store of the largest usual size.
+	hashTimeout = 2 * time.Minute
+	// hashTries allows for compactions, which make hashes incomparable.
+	hashTries = 4
+)
+
+// compareKeys has all serving members hash their keys at one revision.
+func (c *checkup) compareKeys(ctx context.Context) {
+	var clients []*clientv3.Client
+	var hosts []int
+	for i, h := range c.hosts {
+		if m := &c.Observation.Hosts[i].Member; m.Serves && m.ID != "" {
+			client, err := member.Connect(h.Serving.ClientURL, c.client, h.Remote.DialContext)
+			if err != nil {
+				m.HashError = err.Error()
+				continue
+			}
+			defer client.Close() //nolint:errcheck // nothing is lost
+			clients, hosts = append(clients, client), append(hosts, i)
+		}
+	}
+	if len(clients) < 2 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
+	defer cancel()
+	var hashes []uint32
+	var errs []error
+	for range hashTries {
+		if hashes, errs = hashAll(ctx, clients); errors.Join(errs...) == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	for at, i := range hosts {
+		switch m := &c.Observation.Hosts[i].Member; {
+		case errs[at] != nil && ctx.Err() != nil:
+			m.HashError = fmt.Sprintf("no answer within %v", hashTimeout)
+		case errs[at] != nil:
+			m.HashError = errs[at].Error()
+		case hashes != nil:
+			m.Hash = fmt.Sprintf("%08x", hashes[at])
+		}
+	}
+}
+
+var errMoved = errors.New("its revision or its compaction has changed during each try")
+
+// hashAll returns comparable hashes, or none and the errors by member.
+func hashAll(ctx context.Context, clients []*clientv3.Client) ([]uint32, []error) {
+	errs := make([]error, len(clients))
+	all := func(ask func(i int, client *clientv3.Client, endpoint string) error) bool {
+		var asking sync.WaitGroup
+		for i, client := range clients {
+			asking.Go(func() { errs[i] = ask(i, client, client.Endpoints()[0]) })
+		}
+		asking.Wait()
+		return errors.Join(errs...) == nil
+	}
+	revisions := make([]int64, len(clients))
+	if !all(func(i int, client *clientv3.Client, endpoint string) error {
+		ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+		defer cancel()
+		status, err := client.Status(ctx, endpoint)
+		if err == nil {
+			revisions[i] = status.Header.Revision
+		}
+		return err
+	}) {
+		return nil, errs
+	}
+	revision := slices.Min(revisions)
+	answers := make([]*clientv3.HashKVResponse, len(clients))
+	if !all(func(i int, client *clientv3.Client, endpoint string) (err error) {
+		answers[i], err = client.HashKV(ctx, endpoint, revision)
+		if errors.Is(err, rpctypes.ErrCompacted) { // older etcds refuse the revision of the last compaction, even if it is the newest
+			answers[i], err = client.HashKV(ctx, endpoint, 0)
+			if err == nil && cmp.Or(answers[i].HashRevision, answers[i].Header.Revision) != revision {
+				err = errMoved
+			}
+		}
+		return err
+	}) {
+		return nil, errs
+	}
+	var hashes []uint32
+	for i, answer := range answers {
+		if answer.CompactRevision != answers[0].CompactRevision {
+			errs[i] = errMoved
+			return nil, errs
+		}
+		hashes = append(hashes, answer.Hash)
+	}
+	return hashes, errs
+}

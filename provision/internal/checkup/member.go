@@ -1,0 +1,215 @@
+package checkup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/member"
+	"muster/provision/membership"
+	"muster/provision/service"
+)
+
+// history is the answer of musterd at /history. Earlier releases and etcd have none.
+type history struct {
+	History, Lineage string
+	Revision         int64
+	Conflicts        []string
+	Differs          bool
+	CommonRevision   int64
+	Voters           []diagnosis.Voter
+}
+
+func hexID(id uint64) string { return strconv.FormatUint(id, 16) }
+
+// ask asks the member of a host, and reads its log if it does not serve.
+func (c *checkup) ask(ctx context.Context, h *engine.Host, seen *diagnosis.Host, answer *Answer) {
+	m := &seen.Member
+	var err error
+	switch {
+	case !membership.IsListening(ctx, h, h.Serving.ClientURL):
+		err = fmt.Errorf("no process listens at %s", h.Serving.ClientURL)
+	case c.client == nil || seen.CA != "" && !slices.Contains(c.Workstation.CAs, seen.CA):
+		// The metrics port needs no certificate, and tells whether only the workstation is at fault.
+		_, unready := get(ctx, h, "/readyz?exclude=data_corruption")
+		m.Serves, err = unready == nil, errors.New("the certificates of the workstation cannot be used to ask it")
+	default:
+		err = c.look(ctx, h, answer)
+		m.Serves = err == nil && answer.View.Leader != 0 && !answer.View.Learner
+	}
+	if err != nil {
+		m.Problem = fmt.Sprintf("%v (%s: ActiveState=%s SubState=%s)", err, seen.Unit, h.Facts.Unit.Active, h.Facts.Unit.Sub)
+	}
+	if v := answer.View; v.MemberID != 0 {
+		m.ID, m.ClusterID = hexID(v.MemberID), hexID(v.ClusterID)
+		m.Revision, m.InUse, m.Quota, m.Alarms = v.Revision, v.DBInUse, v.Quota, alarmsIn(v.Errors)
+	}
+	if seen.Started {
+		c.readHistory(ctx, h, seen, answer)
+	}
+	if seen.Installed && !m.Serves {
+		seen.Log = service.Journal(ctx, h)
+	}
+	if c.Cluster.Backup != nil {
+		c.readBackups(ctx, h, seen, answer)
+	}
+}
+
+// look asks a member through the connection of its host.
+func (c *checkup) look(ctx context.Context, h *engine.Host, answer *Answer) error {
+	ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var expires time.Time
+	config := c.client.Clone()
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		mu.Lock()
+		defer mu.Unlock()
+		expires = state.PeerCertificates[0].NotAfter
+		return nil
+	}
+	client, err := member.Connect(h.Serving.ClientURL, config, h.Remote.DialContext)
+	if err != nil {
+		return err
+	}
+	defer client.Close() //nolint:errcheck // nothing is lost
+	answer.View, err = member.Look(ctx, client)
+	mu.Lock()
+	defer mu.Unlock()
+	answer.Expires = expires
+	switch {
+	case err == nil || ctx.Err() == nil:
+		return err
+	case answer.View.MemberID != 0:
+		return errors.New("no leader")
+	case expires.IsZero():
+		return errors.New("no TLS connection to the member is possible")
+	}
+	return fmt.Errorf("the member does not answer within %v", membership.CallTimeout)
+}
+
+var alarmText = regexp.MustCompile(`^(?:memberID:(\d+) )?alarm:(\w+)`)
+
+func alarmsIn(texts []string) (alarms []diagnosis.Alarm) {
+	for _, text := range texts {
+		if m := alarmText.FindStringSubmatch(text); m != nil {
+			id, _ := strconv.ParseUint(m[1], 10, 64) // 0 if the alarm names no member
+			alarms = append(alarms, diagnosis.Alarm{Type: m[2], MemberID: hexID(id)})
+		}
+	}
+	return alarms
+}
+
+// readHistory comes after the linearizable request of look, so that the member is not behind what
+// the ledger has.
+func (c *checkup) readHistory(ctx context.Context, h *engine.Host, seen *diagnosis.Host, answer *Answer) {
+	body, err := get(ctx, h, "/history?compare="+url.QueryEscape(c.ledger.Lineage))
+	if err != nil && c.ledger.Lineage != "" { // the ledger may be damaged
+		body, err = get(ctx, h, "/history")
+	}
+	if err != nil || json.Unmarshal(body, &answer.history) != nil {
+		return
+	}
+	m, told := &seen.Member, answer.history
+	m.History, m.Conflicts, m.SetBack, m.CommonRevision = told.History, told.Conflicts, told.Differs, told.CommonRevision
+	m.Revision = max(m.Revision, told.Revision)
+}
+
+// get reads a path of the metrics port.
+func get(ctx context.Context, h *engine.Host, path string) ([]byte, error) {
+	client := &http.Client{Transport: &http.Transport{DialContext: h.Remote.DialContext, DisableKeepAlives: true}, Timeout: membership.CallTimeout}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, h.Serving.MetricsURL+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close() //nolint:errcheck // nothing is lost
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s returns %s", path, response.Status)
+	}
+	return io.ReadAll(io.LimitReader(response.Body, 10<<20))
+}
+
+// metricsOf returns the metrics without labels.
+func metricsOf(ctx context.Context, h *engine.Host) map[string]float64 {
+	values := map[string]float64{}
+	body, _ := get(ctx, h, "/metrics") // the problem of the member has the reason
+	for lines := bufio.NewScanner(bytes.NewReader(body)); lines.Scan(); {
+		if name, value, ok := strings.Cut(lines.Text(), " "); ok && !strings.ContainsAny(name, "#{") {
+			values[name], _ = strconv.ParseFloat(value, 64)
+		}
+	}
+	return values
+}
+
+// listMembers determines the voters, from the most reliable source that there is.
+func (c *checkup) listMembers() {
+	var expected []member.Expected
+	views := map[string]member.View{}
+	for i, h := range c.hosts {
+		want := h.Want.Member
+		expected = append(expected, member.Expected{Name: want.Name, PeerURL: want.PeerURL, ClientURL: want.ClientURL})
+		if v := c.Answers[i].View; v.Leader != 0 && c.Observation.Hosts[i].Member.Problem == "" {
+			views[h.Name] = v
+		}
+	}
+	if err := member.Agree(expected, views); err != nil {
+		c.Disagreement = err.Error()
+	}
+	c.Voters = c.listedVoters()
+	if c.Listed = len(c.Voters) > 0; c.Listed {
+		return
+	}
+	recorded := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.ClusterID != "" })
+	current := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.ClusterID == c.ledger.ClusterID && h.ClusterID != "" })
+	if current {
+		for _, m := range c.ledger.Members {
+			c.Voters = append(c.Voters, diagnosis.Voter{Name: m.Name})
+		}
+	}
+	for _, h := range c.Observation.Hosts { // the ledger may be older than the last member
+		known := slices.ContainsFunc(c.Voters, func(v diagnosis.Voter) bool { return v.Name == h.Name })
+		if !known && (h.ClusterID != "" || h.Unreachable != "" || !recorded) {
+			c.Voters = append(c.Voters, diagnosis.Voter{Name: h.Name})
+		}
+	}
+}
+
+// listedVoters returns the list of a member with a leader, or else of the most advanced one.
+func (c *checkup) listedVoters() (voters []diagnosis.Voter) {
+	for _, a := range c.Answers {
+		for _, m := range a.View.Members {
+			if !m.IsLearner && len(m.PeerURLs) > 0 {
+				voters = append(voters, diagnosis.Voter{Name: m.Name, PeerURL: m.PeerURLs[0], Started: len(m.ClientURLs) > 0})
+			}
+		}
+		if len(voters) > 0 {
+			return voters
+		}
+	}
+	var revision int64
+	for _, a := range c.Answers {
+		if len(a.history.Voters) > 0 && a.history.Revision > revision {
+			voters, revision = a.history.Voters, a.history.Revision
+		}
+	}
+	return voters
+}

@@ -1,0 +1,113 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+)
+
+// alarmed returns the IDs of the members with an alarm.
+func (d *diagnosis) alarmed(kind string) []string {
+	var ids []string
+	for _, h := range d.hosts {
+		for _, alarm := range h.Member.Alarms {
+			if alarm.Type == kind && !slices.Contains(ids, alarm.MemberID) {
+				ids = append(ids, alarm.MemberID)
+			}
+		}
+	}
+	return ids
+}
+
+// hostOf returns the name of the host of a member, or Cluster if no host has it.
+func (d *diagnosis) hostOf(id string) string {
+	if hosts := d.only(func(h host) bool { return h.Member.ID == id || h.MemberID == id }); len(hosts) > 0 {
+		return hosts[0].Name
+	}
+	return Cluster
+}
+
+func (d *diagnosis) hasWrongData(h host) bool {
+	_, found := d.found.With(DataDiffers).About(h.Name)
+	return found
+}
+
+const disarm = "muster ctl -- alarm disarm"
+
+// wrongData finds members whose keys differ although their history is the same.
+func (d *diagnosis) wrongData() {
+	for _, id := range d.alarmed("CORRUPT") {
+		f := Finding{Where: d.hostOf(id), Code: DataDiffers, What: "alarm CORRUPT: the data of this member differs from that of the others, and all writes are refused"}
+		f.Next = "muster replace " + f.Where
+		f.Remedy = "run " + f.Next
+		if f.Where == Cluster {
+			f.What, f.Next, f.Needs = fmt.Sprintf("alarm CORRUPT about member %s, which no host has; all writes are refused", id), disarm, Inspection
+			f.Remedy = "if no other finding reports different data, run " + disarm
+		}
+		d.add(f)
+	}
+	hashed := d.only(func(h host) bool { return h.Member.Hash != "" })
+	agreeing := func(h host) []host {
+		return d.only(func(other host) bool { return other.Member.Hash == h.Member.Hash })
+	}
+	most := slices.IndexFunc(hashed, func(h host) bool { return len(agreeing(h)) > len(d.Voters)/2 })
+	switch {
+	case most >= 0:
+		right := agreeing(hashed[most])
+		for _, h := range hashed {
+			if next := "muster replace " + h.Name; h.Member.Hash != right[0].Member.Hash && !d.hasWrongData(h) {
+				d.add(Finding{Where: h.Name, Code: DataDiffers, What: "the keys of this member differ from those of " + names(right, ", "), Remedy: "run " + next, Next: next})
+			}
+		}
+	case len(hashed) > 0 && len(agreeing(hashed[0])) < len(hashed):
+		d.add(Finding{
+			Where: Cluster, Code: DataDiffers, Blocks: true, Needs: Choice, Next: recoverFrom(hashed[0]),
+			What:   "the keys of " + names(hashed, ", ") + " differ, and no majority agrees",
+			Remedy: "find out which member has the right data, and run muster recover --from HOST with it",
+		})
+	}
+	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" }) {
+		d.add(Finding{
+			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,
+			What: "the keys of this member could not be compared with those of the others: " + h.Member.HashError, Remedy: "run " + status + " again",
+		})
+	}
+}
+
+// lowSpace is the free space that a new member needs; with less the disk of a member is almost full.
+const lowSpace = 512 << 20
+
+func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
+
+func (d *diagnosis) fullDisks() {
+	for _, h := range d.only(func(h host) bool { return h.HasData && h.DiskBytes > 0 && h.Free < lowSpace }) {
+		d.add(Finding{
+			Where: h.Name, Code: DiskFull, Needs: DiskSpace, Next: status, Warning: h.Member.Serves && len(d.alarmed("NOSPACE")) == 0,
+			What:   fmt.Sprintf("only %d MiB are free for %s", h.Free>>20, h.DataDir),
+			Remedy: "free disk space: with a full disk the member stops; muster doctor lists data that was moved aside",
+		})
+	}
+}
+
+func (d *diagnosis) noSpace() {
+	ids := d.alarmed("NOSPACE")
+	if len(ids) == 0 {
+		return
+	}
+	f := Finding{Where: d.hostOf(ids[0]), Code: NoSpace, Next: disarm, What: "alarm NOSPACE: writes are refused"}
+	// One request can be 1.5 MiB, and the alarm is raised for the request that does not fit.
+	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.InUse > m.Quota-max(m.Quota/20, 2<<20) })
+	switch {
+	case len(full) > 0:
+		m := full[0].Member
+		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota))
+		f.Needs = Quota
+		f.Remedy = fmt.Sprintf("delete keys and run muster ctl -- compact %d, or raise quota-backend-bytes under server.flags and run muster apply; then run %s", m.Revision, disarm)
+	case d.has(DiskFull):
+		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space, then run "+disarm
+	default:
+		f.What, f.Remedy = f.What+", although there is space again", "run "+disarm
+	}
+	d.add(f)
+}

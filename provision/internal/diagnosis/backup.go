@@ -1,0 +1,40 @@
+package diagnosis
+
+import "time"
+
+const (
+	// lateBackup is after how many intervals the continuous backup is late.
+	lateBackup = 30
+	// unverified is after how much time its last verification is too old.
+	unverified = 3 * 24 * time.Hour
+)
+
+func (d *diagnosis) backups() {
+	for _, h := range d.only(func(h host) bool { return h.SnapshotLog != "" }) {
+		next := "muster exec " + h.Name + " -- " + h.SnapshotLog
+		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: "run " + next, Needs: Inspection, Next: next})
+	}
+	b := d.Backup
+	if b == nil || len(d.serving()) == 0 { // only a leader writes it
+		return
+	}
+	broken := func(what string, warning bool) {
+		d.add(Finding{
+			Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: "muster logs",
+			Remedy: "check the store; muster logs has the reason",
+		})
+	}
+	late := func(since time.Time) bool { return d.Now.Sub(since) > lateBackup*b.Every }
+	switch {
+	case b.Complete.IsZero() && (b.Failed || late(b.Started)):
+		broken("has not been complete since the leader started", false)
+	case !b.Complete.IsZero() && late(b.Complete):
+		broken("lacks the newest writes", false)
+	}
+	switch {
+	case b.Damaged:
+		broken("cannot be restored", false)
+	case !b.Encrypted && !b.Verified.IsZero() && d.Now.Sub(b.Verified) > unverified:
+		broken("was last verified "+b.Verified.Format(time.DateOnly), true)
+	}
+}

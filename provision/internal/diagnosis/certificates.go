@@ -1,0 +1,62 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// workstation checks that the pki directory is the one of the cluster.
+func (d *diagnosis) workstation() {
+	w := d.Workstation
+	recorded := d.only(func(h host) bool { return h.CA != "" })
+	const next = "muster certs recover"
+	switch {
+	case len(recorded) == 0:
+	case w.PKIError != "":
+		d.add(Finding{
+			Where: Cluster, Code: PKIMissing, What: w.PKIError, Next: next,
+			Remedy: "set pki.dir to the directory that the cluster was created with, or run " + next + " to copy the certificates back from the hosts",
+		})
+	case !slices.ContainsFunc(recorded, func(h host) bool { return slices.Contains(w.CAs, h.CA) }):
+		d.add(Finding{
+			Where: Cluster, Code: PKIOutdated, Needs: PKI, Next: next,
+			What:   fmt.Sprintf("the hosts trust another CA (SHA-256 %.16s...) than the one in %s", recorded[0].CA, w.PKIDir),
+			Remedy: "get the current directory from the workstation that has last changed the CA, or move this one away and run " + next,
+		})
+	}
+}
+
+func (d *diagnosis) expired(t time.Time) bool { return !t.IsZero() && d.Now.After(t) }
+
+func (d *diagnosis) certificates() {
+	if d.has(PKIMissing, PKIOutdated) {
+		return
+	}
+	w := d.Workstation
+	hosts := d.only(func(h host) bool {
+		return h.data.state == intact && (d.expired(h.CertificatesExpire) || d.expired(h.CAExpires))
+	})
+	f := Finding{Where: Cluster, Code: CertificatesExpired, Next: "muster certs renew"}
+	switch {
+	case d.expired(w.CAExpires):
+		f.What, f.Next = "the CA expired on "+w.CAExpires.Format(time.DateOnly), "muster certs rotate-ca"
+	case len(hosts) > 0:
+		f.What = "the certificates on " + names(hosts, ", ") + " have expired"
+	case d.expired(w.ClientExpires):
+		f.What = fmt.Sprintf("muster's client certificate in %s expired on %s; those of the members are valid", w.PKIDir, w.ClientExpires.Format(time.DateOnly))
+	default:
+		return
+	}
+	// The certs commands need running members.
+	d.stopped()
+	f.Remedy = "run " + f.Next
+	switch {
+	case w.ExternalCA:
+		f.Needs, f.Remedy = PKI, f.Remedy+", and have your CA sign the requests that it writes"
+	case !w.CanSign:
+		f.Next = "muster certs rotate-ca"
+		f.Remedy = fmt.Sprintf("the CA key is not in %s: put it there and run muster certs renew, or run %s to create a new CA", w.PKIDir, f.Next)
+	}
+	d.add(f)
+}

@@ -1,0 +1,154 @@
+package diagnosis
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// state is what the data directory of a host is good for.
+type state int
+
+const (
+	unknown state = iota // the host or its disk is not there
+	bare                 // the host has never had a member
+	intact
+	emptied
+	damaged
+	foreign  // of another member, a removed one, or a replaced cluster
+	diverged // with writes that the cluster may lack
+)
+
+type data struct {
+	state state
+	cause string
+	// fork is set for diverged.
+	fork *fork
+}
+
+// lost reports whether the member cannot run with this data.
+func (d data) lost() bool { return d.state >= emptied }
+
+// memberFile is what musterd records in member.json.
+type memberFile struct {
+	Cluster, Member, Name string
+	Removed, Replaced     bool
+	Diverged              *fork
+}
+
+// fork is where the history of a member and that of the cluster have parted.
+type fork struct {
+	Own            struct{ Revision int64 }
+	CommonRevision int64
+}
+
+func dataOf(h Host) data {
+	switch {
+	case h.Unreachable != "", h.MissingMount != "" && !h.Member.Serves, h.Unprivileged && !h.Member.Serves:
+		return data{}
+	case h.Unprivileged:
+		return data{state: intact}
+	case !h.HasData && h.ClusterID != "":
+		return data{state: emptied, cause: fmt.Sprintf("%s is empty, but this host was member %s", h.DataDir, h.MemberID)}
+	case !h.HasData:
+		return data{state: bare}
+	}
+	var file memberFile
+	if h.MemberFile != "" && json.Unmarshal([]byte(h.MemberFile), &file) != nil {
+		return data{state: damaged, cause: "member.json in " + h.DataDir + " cannot be read"}
+	}
+	// The log says whether the checksum of the file is right, so it comes before the content.
+	if line := exitLine(h); damageText.MatchString(line) {
+		return data{state: damaged, cause: line}
+	}
+	switch {
+	case file.Diverged != nil:
+		return data{state: diverged, cause: "the history of this member differs from that of the cluster", fork: file.Diverged}
+	case file.Name != "" && file.Name != h.Name:
+		return data{state: foreign, cause: fmt.Sprintf("%s has a copy of the data of %s", h.DataDir, file.Name)}
+	case file.Replaced:
+		return data{state: foreign, cause: fmt.Sprintf("%s has the data of cluster %s, which a restore has replaced", h.DataDir, file.Cluster)}
+	case file.Removed:
+		return data{state: foreign, cause: fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, file.Member)}
+	case file.Cluster != "" && h.ClusterID != "" && file.Cluster != h.ClusterID:
+		return data{state: foreign, cause: fmt.Sprintf("%s has data of cluster %s, but this host belongs to cluster %s", h.DataDir, file.Cluster, h.ClusterID)}
+	case strings.Contains(exitLine(h), "its data directory is empty now"):
+		return data{state: emptied, cause: h.DataDir + " was emptied, and the other members refuse this one"}
+	}
+	return data{state: intact}
+}
+
+var (
+	// exitText is the line with which a member ends, on standard error or in its log.
+	exitText   = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b`)
+	damageText = regexp.MustCompile(`is damaged|the data of this member is corrupt|cannot read the raft log|has data, but its .* is missing|but no member\.json|no marker\.`)
+)
+
+// exitLine returns why a member has ended, unless a person has stopped it or it has run well since.
+func exitLine(h Host) string {
+	if h.UnitState == "inactive" || h.Member.Serves {
+		return ""
+	}
+	for _, line := range slices.Backward(h.Log) {
+		if strings.Contains(line, "ready to serve client requests") || h.Running && strings.Contains(line, "waiting for a quorum") {
+			return ""
+		}
+		if exitText.MatchString(line) {
+			return line
+		}
+	}
+	return ""
+}
+
+// markOtherClusters finds the members that do not serve because the others are in another cluster.
+func (d *diagnosis) markOtherClusters() {
+	serving := d.serving()
+	for i, h := range d.hosts {
+		if len(serving) > 0 && h.data.state == intact && !h.Member.Serves && h.ClusterID != "" && serving[0].ClusterID != "" && h.ClusterID != serving[0].ClusterID {
+			d.hosts[i].data = data{state: foreign, cause: fmt.Sprintf("this host belongs to cluster %s, but the members that serve are in cluster %s", h.ClusterID, serving[0].ClusterID)}
+		}
+	}
+}
+
+func (d *diagnosis) voter(h host) (Voter, bool) {
+	if at := slices.IndexFunc(d.Voters, func(v Voter) bool { return v.Name == h.Name }); at >= 0 {
+		return d.Voters[at], true
+	}
+	return Voter{}, false
+}
+
+// needsReplacement reports whether a host needs a new member in place of one that is lost.
+func (d *diagnosis) needsReplacement(h host) bool {
+	v, _ := d.voter(h)
+	return h.data.lost() || h.data.state == bare && v.Started
+}
+
+func (d *diagnosis) lostMembers() {
+	lost := d.only(func(h host) bool { return d.needsReplacement(h) && !d.hasWrongData(h) })
+	next := "muster replace " + names(lost, " ")
+	for _, h := range lost {
+		f := Finding{Where: h.Name, Code: MemberEmptied, What: h.data.cause, Next: next, Remedy: "run " + next + "; a new member gets the data of the others"}
+		switch h.data.state {
+		case bare:
+			f.What = "the cluster has a member " + h.Name + ", but this host has no data"
+		case damaged:
+			f.Code, f.What = MemberDamaged, "the data of this member is damaged: "+h.data.cause
+		case foreign:
+			f.Code = MemberForeign
+		case diverged:
+			f.Code, f.What = MemberForeign, h.data.cause+"; it has no write that the cluster lacks"
+		}
+		d.add(f)
+	}
+}
+
+func (d *diagnosis) unmounted() {
+	for _, h := range d.only(func(h host) bool { return h.MissingMount != "" && !h.Member.Serves }) {
+		d.add(Finding{
+			Where: h.Name, Code: DiskUnmounted, Needs: Disk, Next: status,
+			What: fmt.Sprintf("the disk of %s is not mounted at %s", h.DataDir, h.MissingMount), Remedy: "mount it, or a new disk if it is lost",
+		})
+	}
+}

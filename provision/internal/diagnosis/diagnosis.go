@@ -1,0 +1,220 @@
+// Package diagnosis turns what was observed of a cluster into findings: causes, each with the next
+// command. It is pure. status, doctor, heal, apply and replace all use it, so they agree.
+//
+// It prefers the way that loses least: starting a machine to replacing its member, replacing a
+// member to a recovery, a recovery to a restore.
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Of returns the findings in the order in which to act on them. A cluster is healthy if all of
+// them are warnings.
+func Of(o Observation) Findings {
+	d := &diagnosis{Observation: o}
+	for _, h := range o.Hosts {
+		d.hosts = append(d.hosts, host{h, dataOf(h)})
+	}
+	d.markOtherClusters()
+	if d.nothingInstalled() {
+		return d.found
+	}
+	for _, check := range []func(){
+		d.clocks, d.unreachable, d.workstation, d.interrupted, d.unmounted, d.fullDisks, d.leftBehind,
+	} {
+		check()
+	}
+	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
+	if !d.has(Interrupted) && !d.needsRebuild() {
+		for _, check := range []func(){d.certificates, d.closedPorts, d.stopped, d.wrongData, d.lostMembers, d.addresses, d.noSpace, d.memberLists, d.failing} {
+			check()
+		}
+	}
+	d.backups()
+	return d.found
+}
+
+type diagnosis struct {
+	Observation
+	hosts []host
+	found Findings
+}
+
+type host struct {
+	Host
+	data data
+}
+
+const (
+	status = "muster status"
+	apply  = "muster apply"
+)
+
+func (d *diagnosis) add(f Finding) { d.found = append(d.found, f) }
+
+func (d *diagnosis) has(codes ...Code) bool { return len(d.found.With(codes...)) > 0 }
+
+// explained reports whether a finding says why the member of a host does not serve.
+func (d *diagnosis) explained(h host) bool {
+	return slices.ContainsFunc(d.found, func(f Finding) bool { return f.Where == h.Name && !f.Warning })
+}
+
+func (d *diagnosis) only(is func(host) bool) []host {
+	return slices.DeleteFunc(slices.Clone(d.hosts), func(h host) bool { return !is(h) })
+}
+
+func (d *diagnosis) serving() []host { return d.only(func(h host) bool { return h.Member.Serves }) }
+
+func names(hosts []host, separator string) string {
+	var all []string
+	for _, h := range hosts {
+		all = append(all, h.Name)
+	}
+	return strings.Join(all, separator)
+}
+
+// nothingInstalled handles hosts that have no member and no sign of one that was lost.
+func (d *diagnosis) nothingInstalled() bool {
+	if len(d.only(func(h host) bool { return h.Unreachable != "" || h.Installed || h.Interrupted != "" || h.data.lost() })) > 0 {
+		return false
+	}
+	if d.Workstation.ClusterID != "" && len(d.only(func(h host) bool { return h.HasData })) == 0 {
+		return false
+	}
+	d.add(Finding{Where: Cluster, Code: NotInstalled, What: "nothing is installed on the hosts", Remedy: "run " + apply, Next: apply})
+	return true
+}
+
+// clockLimit is the difference from which the commands that change hosts refuse to work.
+const clockLimit = time.Second
+
+func (d *diagnosis) clocks() {
+	for _, h := range d.only(func(h host) bool { return h.ClockOffset.Abs() > clockLimit }) {
+		direction := "ahead of"
+		if h.ClockOffset < 0 {
+			direction = "behind"
+		}
+		d.add(Finding{
+			Where: h.Name, Code: ClockDiffers, Warning: true, Needs: Clock, Next: status,
+			What:   fmt.Sprintf("the clock is %v %s the workstation's clock", h.ClockOffset.Abs().Round(time.Second), direction),
+			Remedy: "set the clock that is wrong (timedatectl set-ntp true)",
+		})
+	}
+}
+
+func (d *diagnosis) unreachable() {
+	for _, h := range d.only(func(h host) bool { return h.Unreachable != "" }) {
+		remedy := "start the machine; if it is lost or has a new address, enter the new one in the inventory"
+		if h.UnreachableHint != "" {
+			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory"
+		}
+		d.add(Finding{Where: h.Name, Code: HostUnreachable, What: h.Unreachable, Remedy: remedy, Needs: Machine, Next: status})
+	}
+}
+
+func (d *diagnosis) interrupted() {
+	if hosts := d.only(func(h host) bool { return h.Interrupted != "" }); len(hosts) > 0 {
+		command := hosts[0].Interrupted
+		d.add(Finding{
+			Where: Cluster, Code: Interrupted, Next: command,
+			What: fmt.Sprintf("%s has not ended on %s", command, names(hosts, ", ")), Remedy: "unless it still runs, run " + command + " again; it resumes",
+		})
+	}
+}
+
+func (d *diagnosis) leftBehind() {
+	for _, m := range d.LeftBehind {
+		d.add(Finding{
+			Where: Cluster, Code: LeftRunning, Needs: Shutdown, Next: status,
+			What:   fmt.Sprintf("the former member %s still runs at %s, with the data of the replaced cluster %s", m.Name, m.ClientURL, m.ClusterID),
+			Remedy: "turn that machine off, and remove its address from the endpoints of all clients",
+		})
+	}
+}
+
+func (d *diagnosis) closedPorts() {
+	for _, h := range d.hosts {
+		for _, to := range d.only(func(to host) bool { return slices.Contains(h.Closed, to.Name) }) {
+			d.add(Finding{
+				Where: h.Name + " -> " + to.Name, Code: PortClosed, Needs: Network, Next: status,
+				What:   fmt.Sprintf("%s listens at %s, but %s cannot connect to it", to.Name, to.InstalledPeerURL, h.Name),
+				Remedy: "allow these connections in the firewalls on and between the hosts, and check internalAddress in the inventory",
+			})
+		}
+	}
+}
+
+// moved reports whether the cluster knows the member of a host by another address than the inventory.
+func (d *diagnosis) moved(h host) bool {
+	if v, listed := d.voter(h); listed && v.PeerURL != "" {
+		return v.PeerURL != h.PeerURL
+	}
+	return h.InstalledPeerURL != "" && h.InstalledPeerURL != h.PeerURL
+}
+
+func (d *diagnosis) addresses() {
+	for _, h := range d.only(func(h host) bool { return h.data.state == intact }) {
+		switch {
+		case d.moved(h):
+			d.add(Finding{
+				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: "run " + apply + " to move the member",
+				What: "the inventory has the new address " + h.PeerURL + ", which the cluster does not know yet",
+			})
+		case strings.Contains(exitLine(h.Host), "cannot assign requested address"):
+			d.add(Finding{
+				Where: h.Name, Code: AddressChanged, Needs: Inventory, Next: status,
+				What: "the host does not have the address of " + h.PeerURL + " any more", Remedy: "enter its new address in the inventory (internalAddress)",
+			})
+		}
+	}
+}
+
+func (d *diagnosis) stopped() {
+	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Started && !d.explained(h) }) {
+		next := apply
+		if h.Start != "" && h.Installed && len(d.only(d.needsReplacement)) > 0 { // apply refuses to work then
+			next = fmt.Sprintf("muster exec %s -- %s", h.Name, h.Start)
+		}
+		d.add(Finding{
+			Where: h.Name, Code: MemberStopped, What: h.Unit + " is " + h.UnitState, Next: next,
+			Remedy: fmt.Sprintf("run %s to start it; muster logs %s shows why it has stopped", next, h.Name),
+		})
+	}
+}
+
+// failing reports the members that do not serve for no known cause.
+func (d *diagnosis) failing() {
+	if d.has(PKIMissing, PKIOutdated, CertificatesExpired, PortClosed) {
+		return
+	}
+	_, cause := d.found.First()
+	for _, h := range d.only(func(h host) bool { return h.Member.Problem != "" && h.data.state != bare && !d.explained(h) }) {
+		exited := exitLine(h.Host)
+		if exited == "" && cause && len(d.serving()) == 0 {
+			continue // it waits for a majority
+		}
+		what := "the member is not healthy: " + h.Member.Problem
+		if exited != "" {
+			what = "the member exits with " + exited
+		}
+		next := "muster logs " + h.Name
+		d.add(Finding{Where: h.Name, Code: MemberFailing, What: what, Remedy: "run " + next, Needs: Inspection, Next: next})
+	}
+}
+
+func (d *diagnosis) memberLists() {
+	if d.has(MemberEmptied, MemberDamaged, MemberForeign, AddressChanged) {
+		return
+	}
+	what := d.Disagreement
+	if added := d.only(func(h host) bool { return h.data.state == bare }); what == "" && len(added) > 0 {
+		what = "no member is installed on " + names(added, ", ")
+	}
+	if what != "" {
+		d.add(Finding{Where: Cluster, Code: MembersDiffer, What: what, Remedy: "run " + apply, Next: apply})
+	}
+}

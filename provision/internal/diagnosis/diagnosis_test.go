@@ -1,0 +1,196 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+var now = time.Date(2026, 12, 18, 14, 0, 0, 0, time.UTC)
+
+// healthy returns a cluster with the hosts a, b, c and so on.
+func healthy(n int) Observation {
+	year := now.AddDate(1, 0, 0)
+	o := Observation{Now: now, Listed: true, Workstation: Workstation{
+		PKIDir: "pki", CAs: []string{"ca"}, CAExpires: year, ClientExpires: year, CanSign: true, ClusterID: "c1", History: "h1", Revision: 90,
+	}}
+	for i := range n {
+		name := string(rune('a' + i))
+		url := "https://" + name + ":2380"
+		o.Voters = append(o.Voters, Voter{name, url, true})
+		o.Hosts = append(o.Hosts, Host{
+			Name: name, DataDir: "/data", PeerURL: url, InstalledPeerURL: url, Unit: "musterd.service", UnitState: "active", Start: "start",
+			Installed: true, Started: true, Running: true, ClusterID: "c1", MemberID: name, CA: "ca", CertificatesExpire: year, CAExpires: year,
+			HasData: true, MemberFile: fmt.Sprintf(`{"cluster": "c1", "name": %q}`, name), Free: 10 << 30, DiskBytes: 20 << 30,
+			Member: Member{Serves: true, ID: name, ClusterID: "c1", Revision: 100, InUse: 1 << 20, Quota: 2 << 30, History: "h1", Hash: "1"},
+		})
+	}
+	return o
+}
+
+type accident func(*Observation)
+
+// on changes the hosts whose names are in a text.
+func on(names string, change func(*Host)) accident {
+	return func(o *Observation) {
+		for i := range o.Hosts {
+			if strings.Contains(names, o.Hosts[i].Name) {
+				change(&o.Hosts[i])
+			}
+		}
+	}
+}
+
+func waits(h *Host) { h.Member = Member{Problem: "no leader"} }
+
+func exits(lines ...string) func(*Host) {
+	return func(h *Host) { waits(h); h.Running, h.UnitState, h.Log = false, "activating", lines }
+}
+
+func stops(h *Host)    { waits(h); h.Started, h.Running, h.UnitState = false, false, "inactive" }
+func empties(h *Host)  { exits()(h); h.HasData, h.MemberFile = false, "" }
+func vanishes(h *Host) { *h = Host{Name: h.Name, Unreachable: "no route"} }
+func isNew(h *Host) {
+	*h = Host{Name: h.Name, PeerURL: "https://new", Member: Member{Problem: "no process"}}
+}
+
+func has(memberFile string) func(*Host) {
+	return func(h *Host) { exits()(h); h.MemberFile = memberFile }
+}
+
+func forks(own, common int) func(*Host) {
+	return has(fmt.Sprintf(`{"diverged": {"own": {"revision": %d}, "commonRevision": %d}}`, own, common))
+}
+
+func alarm(kind, id string) accident {
+	return on("abc", func(h *Host) { h.Member.Alarms = []Alarm{{kind, id}} })
+}
+
+func backup(change func(*Backup)) accident {
+	return func(o *Observation) {
+		o.Backup = &Backup{Every: 10 * time.Second, Complete: now.Add(-10 * time.Second), Verified: now.Add(-20 * time.Hour), Started: now.Add(-time.Hour)}
+		change(o.Backup)
+	}
+}
+
+func workstation(change func(*Workstation)) accident {
+	return func(o *Observation) { change(&o.Workstation) }
+}
+
+func summary(all Findings) string {
+	var lines []string
+	for _, f := range all {
+		line := fmt.Sprintf("%s %s: %s", f.Where, f.Code, strings.TrimPrefix(f.Next, "muster "))
+		if f.Needs != "" {
+			line += " (" + string(f.Needs) + ")"
+		}
+		if f.Warning {
+			line += " warning"
+		}
+		if f.Blocks {
+			line += " blocks"
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, "; ")
+}
+
+func TestFindings(t *testing.T) {
+	const damage = "error: /data/member.json: the file is damaged: its checksum does not match"
+	yesterday := now.AddDate(0, 0, -1)
+	expire := func(h *Host) { waits(h); h.CertificatesExpire = yesterday }
+	move := func(h *Host) { h.PeerURL = "https://moved-" + h.Name }
+	for name, c := range map[string]struct {
+		size      int
+		accidents []accident
+		want      string
+	}{
+		"healthy":         {3, nil, ""},
+		"never installed": {3, []accident{on("abc", isNew), workstation(func(w *Workstation) { *w = Workstation{} })}, "cluster not-installed: apply"},
+		"one host down":   {3, []accident{on("c", vanishes)}, "c host-unreachable: status (machine)"},
+		"two hosts down": {3, []accident{on("a", waits), on("bc", vanishes)},
+			"b host-unreachable: status (machine); c host-unreachable: status (machine); cluster majority-lost: status (machine)"},
+		"stopped":             {3, []accident{on("c", stops)}, "c member-stopped: apply"},
+		"stopped and emptied": {3, []accident{on("a", waits), on("b", stops), on("c", empties)}, "b member-stopped: exec b -- start; c member-emptied: replace c"},
+		"two of five lost":    {5, []accident{on("b", empties), on("c", isNew)}, "b member-emptied: replace b c; c member-emptied: replace b c"},
+		"a host is added":     {3, []accident{func(o *Observation) { o.Hosts = append(o.Hosts, Host{Name: "d"}) }}, "cluster members-differ: apply"},
+
+		"damaged":                  {3, []accident{on("c", exits("Started", damage, "hint: replace this member", "Main process exited"))}, "c member-damaged: replace c"},
+		"damaged, in the log":      {3, []accident{on("c", exits(`{"level":"error","msg":"stopped","error":"the data of this member is corrupt: it differs"}`))}, "c member-damaged: replace c"},
+		"stopped by a person":      {3, []accident{on("c", exits(damage)), on("c", stops)}, "c member-stopped: apply"},
+		"exits for another reason": {3, []accident{on("c", exits(damage, "Started", "error: bind: address already in use"))}, "c member-failing: logs c (inspection)"},
+		"has run since":            {3, []accident{on("c", exits(damage, "ready to serve client requests"))}, "c member-failing: logs c (inspection)"},
+		"cloned":                   {3, []accident{on("c", has(`{"name": "a"}`))}, "c member-foreign: replace c"},
+		"of a replaced cluster":    {3, []accident{on("c", has(`{"replaced": true}`))}, "c member-foreign: replace c"},
+		"disk not mounted":         {3, []accident{on("c", empties), on("c", func(h *Host) { h.MissingMount = "/data" })}, "c disk-unmounted: status (disk)"},
+
+		"majority emptied":  {3, []accident{on("a", waits), on("bc", empties)}, "cluster majority-lost: recover blocks"},
+		"majority replaced": {3, []accident{on("a", waits), on("bc", isNew)}, "cluster majority-lost: recover blocks"},
+		"one emptied, one down": {3, []accident{on("a", waits), on("b", empties), on("c", vanishes)},
+			"c host-unreachable: status (machine); cluster majority-lost: status (machine)"},
+		"only member emptied":   {1, []accident{on("a", empties)}, "cluster data-lost: restore FILE (snapshot) blocks"},
+		"all lost, with backup": {3, []accident{on("abc", isNew), backup(func(*Backup) {})}, "cluster data-lost: restore blocks"},
+		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshot = "my backups/s.db" })},
+			"cluster data-lost: restore 'my backups/s.db' blocks"},
+		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = "muster restore" })}, "cluster interrupted: restore"},
+
+		"both sides have writes":    {3, []accident{on("c", forks(80, 70))}, "c history-differs: recover --from c (choice) blocks"},
+		"only the stopped side":     {3, []accident{on("c", forks(120, 100))}, "c history-differs: recover --from c blocks"},
+		"only the cluster":          {3, []accident{on("c", forks(70, 70))}, "c member-foreign: replace c"},
+		"two histories serve":       {3, []accident{on("c", func(h *Host) { h.Member.History = "h2" })}, "cluster history-differs: recover --from a (choice) blocks"},
+		"set back":                  {1, []accident{on("a", func(h *Host) { h.Member.SetBack, h.Member.CommonRevision = true, 50 })}, "cluster set-back: recover --from a (choice) blocks"},
+		"set back, nothing lost":    {1, []accident{on("a", func(h *Host) { h.Member.SetBack, h.Member.CommonRevision = true, 90 })}, ""},
+		"set back, by the backup":   {1, []accident{backup(func(b *Backup) { b.Missing = 3 })}, "cluster set-back: restore (choice) blocks"},
+		"set back before a restore": {1, []accident{workstation(func(w *Workstation) { w.ClusterID, w.Replaced = "c2", []string{"c1"} })}, "cluster set-back: recover --from a (choice) blocks"},
+		"created again elsewhere":   {1, []accident{on("a", func(h *Host) { h.Member.History, h.Member.SetBack, h.Member.Revision = "h2", true, 5 })}, ""},
+		"keys differ":               {3, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "a data-differs: replace a"},
+		"keys differ, no majority":  {2, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "cluster data-differs: recover --from a (choice) blocks"},
+		"keys not compared":         {3, []accident{on("b", func(h *Host) { h.Member.HashError = "timeout" })}, "b not-compared: status (inspection)"},
+		"left behind":               {1, []accident{func(o *Observation) { o.LeftBehind = []LeftBehind{{"b", "https://b", "c0"}} }}, "cluster left-behind: status (shutdown)"},
+
+		"CORRUPT":          {3, []accident{alarm("CORRUPT", "b")}, "b data-differs: replace b"},
+		"quota full":       {3, []accident{alarm("NOSPACE", "b"), on("abc", func(h *Host) { h.Member.InUse = h.Member.Quota })}, "b no-space: ctl -- alarm disarm (quota)"},
+		"space again":      {3, []accident{alarm("NOSPACE", "b")}, "b no-space: ctl -- alarm disarm"},
+		"disk almost full": {3, []accident{on("b", func(h *Host) { h.Free = 1 << 20 })}, "b disk-full: status (disk-space) warning"},
+		"disk full":        {3, []accident{on("b", exits("error: no space left on device")), on("b", func(h *Host) { h.Free = 0 })}, "b disk-full: status (disk-space)"},
+
+		"expired":                    {3, []accident{on("abc", expire)}, "cluster certificates-expired: certs renew"},
+		"expired on the workstation": {3, []accident{workstation(func(w *Workstation) { w.ClientExpires = yesterday })}, "cluster certificates-expired: certs renew"},
+		"expired, no CA key":         {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CanSign = false })}, "cluster certificates-expired: certs rotate-ca"},
+		"expired and stopped":        {1, []accident{on("a", expire), on("a", stops)}, "a member-stopped: apply; cluster certificates-expired: certs renew"},
+		"CA expired":                 {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CAExpires = yesterday })}, "cluster certificates-expired: certs rotate-ca"},
+		"pki missing":                {3, []accident{workstation(func(w *Workstation) { w.PKIError = "no such file" })}, "cluster pki-missing: certs recover"},
+		"pki outdated":               {3, []accident{workstation(func(w *Workstation) { w.CAs = []string{"old"} })}, "cluster pki-outdated: certs recover (pki)"},
+
+		"one new address":   {3, []accident{on("c", move)}, "c address-changed: apply"},
+		"all addresses new": {3, []accident{on("abc", exits()), on("abc", move)}, "cluster address-changed: recover blocks"},
+		"address gone":      {3, []accident{on("c", exits("error: bind: cannot assign requested address"))}, "c address-changed: status (inventory)"},
+		"port closed":       {3, []accident{on("c", waits), on("a", func(h *Host) { h.Closed = []string{"c"} })}, "a -> c port-closed: status (network)"},
+		"clock":             {3, []accident{on("c", func(h *Host) { h.ClockOffset = time.Hour })}, "c clock-differs: status (clock) warning"},
+
+		"backup complete":           {3, []accident{backup(func(*Backup) {})}, ""},
+		"backup not verified yet":   {3, []accident{backup(func(b *Backup) { b.Verified = time.Time{} })}, ""},
+		"backup just started":       {3, []accident{backup(func(b *Backup) { b.Complete, b.Started = time.Time{}, now })}, ""},
+		"backup fails at once":      {3, []accident{backup(func(b *Backup) { b.Complete, b.Started, b.Failed = time.Time{}, now, true })}, "cluster backup-broken: logs (backup-store)"},
+		"backup never complete":     {3, []accident{backup(func(b *Backup) { b.Complete = time.Time{} })}, "cluster backup-broken: logs (backup-store)"},
+		"backup late":               {3, []accident{backup(func(b *Backup) { b.Complete = now.Add(-time.Hour) })}, "cluster backup-broken: logs (backup-store)"},
+		"backup damaged":            {3, []accident{backup(func(b *Backup) { b.Damaged = true })}, "cluster backup-broken: logs (backup-store)"},
+		"backup verified long ago":  {3, []accident{backup(func(b *Backup) { b.Verified = now.Add(-100 * time.Hour) })}, "cluster backup-broken: logs (backup-store) warning"},
+		"scheduled snapshot failed": {3, []accident{on("b", func(h *Host) { h.SnapshotLog = "journalctl" })}, "b backup-broken: exec b -- journalctl (inspection)"},
+	} {
+		o := healthy(c.size)
+		for _, happen := range c.accidents {
+			happen(&o)
+		}
+		found := Of(o)
+		if got := summary(found); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+		for _, f := range found {
+			if f.What == "" || f.Remedy == "" || f.Needs == "" && !strings.Contains(f.Remedy, f.Next) {
+				t.Errorf("%s: the finding lacks its cause or its fix: %+v", name, f)
+			}
+		}
+	}
+}

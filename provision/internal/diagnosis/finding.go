@@ -1,0 +1,110 @@
+package diagnosis
+
+import "slices"
+
+// Finding is one thing that is wrong, with its cause and its fix.
+type Finding struct {
+	// Where is a host, "HOST -> HOST", or Cluster.
+	Where string
+	// What is the cause, and Remedy the fix in words.
+	What, Remedy string
+	Code         Code
+	// Next is the command to run; Needs is what a person must provide before it.
+	Next  string
+	Needs Need
+	// Warning is set if the cluster is healthy all the same.
+	Warning bool
+	// Blocks is set if apply and replace cannot help and must not try.
+	Blocks bool
+}
+
+// Cluster is the place of a finding that is not about one host.
+const Cluster = "cluster"
+
+// Code names a kind of finding. Scripts depend on the values; docs/runbook.md lists them.
+type Code string
+
+// The kinds of findings.
+const (
+	NotInstalled        Code = "not-installed"
+	HostUnreachable     Code = "host-unreachable"
+	ClockDiffers        Code = "clock-differs"
+	Interrupted         Code = "interrupted"
+	PKIMissing          Code = "pki-missing"
+	PKIOutdated         Code = "pki-outdated"
+	CertificatesExpired Code = "certificates-expired"
+	DiskUnmounted       Code = "disk-unmounted"
+	DiskFull            Code = "disk-full"
+	MemberEmptied       Code = "member-emptied"
+	MemberDamaged       Code = "member-damaged"
+	MemberForeign       Code = "member-foreign"
+	MemberStopped       Code = "member-stopped"
+	MemberFailing       Code = "member-failing"
+	MajorityLost        Code = "majority-lost"
+	DataLost            Code = "data-lost"
+	HistoryDiffers      Code = "history-differs"
+	SetBack             Code = "set-back"
+	DataDiffers         Code = "data-differs"
+	NotCompared         Code = "not-compared"
+	AddressChanged      Code = "address-changed"
+	PortClosed          Code = "port-closed"
+	MembersDiffer       Code = "members-differ"
+	NoSpace             Code = "no-space"
+	LeftRunning         Code = "left-behind"
+	BackupBroken        Code = "backup-broken"
+)
+
+// Need is what only a person can provide. Scripts depend on the values.
+type Need string
+
+// What a person may have to provide.
+const (
+	Machine     Need = "machine"
+	Inventory   Need = "inventory"
+	PKI         Need = "pki"
+	Disk        Need = "disk"
+	DiskSpace   Need = "disk-space"
+	Quota       Need = "quota"
+	Network     Need = "network"
+	Clock       Need = "clock"
+	BackupStore Need = "backup-store"
+	Snapshot    Need = "snapshot"
+	Shutdown    Need = "shutdown"
+	Choice      Need = "choice"
+	Inspection  Need = "inspection"
+)
+
+// Findings are in the order in which to act on them.
+type Findings []Finding
+
+// With returns the findings of some kinds.
+func (all Findings) With(codes ...Code) Findings {
+	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return !slices.Contains(codes, f.Code) })
+}
+
+// First returns the first finding that makes the cluster unhealthy.
+func (all Findings) First() (Finding, bool) {
+	return all.first(func(f Finding) bool { return !f.Warning })
+}
+
+// Blocking returns the first finding that keeps apply and replace from working.
+func (all Findings) Blocking() (Finding, bool) {
+	return all.first(func(f Finding) bool { return f.Blocks })
+}
+
+// About returns the first finding about a host.
+func (all Findings) About(host string) (Finding, bool) {
+	return all.first(func(f Finding) bool { return f.Where == host })
+}
+
+// Lost returns the finding that the member of a host cannot run with the data that it has.
+func (all Findings) Lost(host string) (Finding, bool) {
+	return all.With(MemberEmptied, MemberDamaged, MemberForeign).About(host)
+}
+
+func (all Findings) first(is func(Finding) bool) (Finding, bool) {
+	if at := slices.IndexFunc(all, is); at >= 0 {
+		return all[at], true
+	}
+	return Finding{}, false
+}

@@ -1,0 +1,131 @@
+package diagnosis
+
+import "time"
+
+// Observation is what was seen of a cluster at one time. IDs are hexadecimal.
+type Observation struct {
+	Now         time.Time
+	Hosts       []Host
+	Workstation Workstation
+	// Voters are the voting members. Listed reports that a member has named them; otherwise they
+	// are the best guess.
+	Voters []Voter
+	Listed bool
+	// Disagreement says how the member lists differ from each other or from the inventory.
+	Disagreement string
+	// Backup is nil if the inventory has no continuous backup.
+	Backup *Backup
+	// LeftBehind are the members of replaced clusters that still answer.
+	LeftBehind []LeftBehind
+}
+
+// Voter is an entry of the member list. Only Name is certain to be known.
+type Voter struct {
+	Name, PeerURL string
+	Started       bool
+}
+
+// LeftBehind is a member of a cluster that a restore or a recovery has replaced.
+type LeftBehind struct{ Name, ClientURL, ClusterID string }
+
+// Workstation is what the machine has on which muster runs.
+type Workstation struct {
+	PKIDir string
+	// PKIError says why the certificates cannot be read; the other fields about them are empty then.
+	PKIError string
+	// CAs are the fingerprints of the CAs, and CAExpires is when the last one expires.
+	CAs           []string
+	CAExpires     time.Time
+	ClientExpires time.Time
+	// CanSign reports that the key of the CA is there. ExternalCA says that a person has to sign.
+	CanSign, ExternalCA bool
+
+	// ClusterID, History and Revision are what the workstation has last seen of the cluster.
+	ClusterID, History string
+	Revision           int64
+	// Replaced are the IDs of the clusters that restores have replaced.
+	Replaced []string
+	// Snapshot is the path of the newest snapshot; empty if there is none.
+	Snapshot string
+}
+
+// Host is one host of the inventory.
+type Host struct {
+	Name, DataDir, PeerURL string
+	// Unreachable says why the host could not be examined, and UnreachableHint what to do. All
+	// other fields are empty then.
+	Unreachable, UnreachableHint string
+	// Unprivileged says that muster cannot see the files of the host.
+	Unprivileged bool
+	// ClockOffset is how much the clock certainly differs from that of the workstation.
+	ClockOffset time.Duration
+
+	// Unit is what people call the unit or the pod, UnitState its state in words, and Start the
+	// shell command that starts it, if there is one.
+	Unit, UnitState, Start string
+	// Started reports that the unit is not stopped, and Running that the member has a process.
+	Installed, Started, Running bool
+	// InstalledPeerURL is the one in the unit.
+	InstalledPeerURL string
+	// Log has the last lines of a member that does not answer, oldest first.
+	Log []string
+
+	// ClusterID, MemberID and CA are from the record of the host.
+	ClusterID, MemberID, CA string
+	// Interrupted is the command that has not ended on this host, such as "muster restore".
+	Interrupted string
+	// CertificatesExpire is when the first certificate of the member expires; CAExpires likewise
+	// for the last CA that it trusts.
+	CertificatesExpire, CAExpires time.Time
+
+	HasData bool
+	// MemberFile is the content of member.json in the data directory.
+	MemberFile string
+	// MissingMount is where the disk of the data should be mounted, if it is not.
+	MissingMount    string
+	Free, DiskBytes int64 // of the disk of the data; DiskBytes is 0 if they are unknown
+	// SnapshotLog is the command that shows why the last scheduled snapshot has failed, if it has.
+	SnapshotLog string
+
+	Member Member
+	// Closed are the hosts whose peer port listens but cannot be reached from this one.
+	Closed []string
+}
+
+// Member is what the member of a host answers.
+type Member struct {
+	// Problem says why it does not serve; empty if it does, even with an alarm.
+	Problem       string
+	Serves        bool
+	ID, ClusterID string
+	Revision      int64
+	InUse, Quota  int64 // bytes; Quota is 0 if it is unknown
+	Alarms        []Alarm
+
+	History string
+	// Conflicts are the IDs of the members whose history differs from that of this one.
+	Conflicts []string
+	// SetBack reports that the history contradicts the one that the workstation has last seen.
+	// Both have CommonRevision; 0 if that is unknown.
+	SetBack        bool
+	CommonRevision int64
+	// Hash is that of the keys, at the same revision on all members. It is empty if the members
+	// were not compared; HashError says why that has failed.
+	Hash, HashError string
+}
+
+// Alarm is one of etcd's, such as NOSPACE, about a member.
+type Alarm struct{ Type, MemberID string }
+
+// Backup is the state of the continuous backup.
+type Backup struct {
+	Every     time.Duration
+	Encrypted bool
+	// Complete and Verified are zero if that has not happened since the members started. Started is
+	// when the last of them did.
+	Complete, Verified, Started time.Time
+	// Failed reports that an attempt to write it has failed since then.
+	Failed, Damaged bool
+	// Missing is the number of revisions that the backup has and the cluster has lost.
+	Missing int64
+}
