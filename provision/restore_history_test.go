@@ -282,3 +282,43 @@ func TestRestoreAndRecoverWithExpiredCertificates(t *testing.T) {
 	l.restoreByDefault(report.Before)
 	l.mustHaveKeys("k1")
 }
+
+// Two members were set back and have a quorum. The third has the writes that they have lost.
+func TestRecoverChoosesBetweenHistories(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	on := func(script string, hosts ...int) {
+		t.Helper()
+		for _, i := range hosts {
+			l.sh(i, script)
+		}
+	}
+	const stop, start = "systemctl stop musterd", "systemctl start --no-block musterd"
+	on(stop, 0, 1, 2)
+	for _, h := range l.hosts[:2] {
+		if err := os.CopyFS(h.Path("/var/lib/old"), os.DirFS(h.Path("/var/lib/muster"))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	on(start, 0, 1, 2)
+	l.put(2, "k1", "v")
+	on(stop, 0, 1, 2)
+	on("rm -rf /var/lib/muster; mv /var/lib/old /var/lib/muster; chmod 0700 /var/lib/muster; "+start, 0, 1)
+	l.put(0, "k2", "v")
+	if _, err := l.recover(RecoverOptions{}); err == nil || !strings.Contains(err.Error(), "the cluster has a quorum") {
+		t.Fatalf("with a quorum: %v", err)
+	}
+	on(stop, 1)
+	l.awaitNoLeader(0)
+	if _, err := l.recover(RecoverOptions{}); err == nil || !strings.Contains(err.Error(), "have different histories") {
+		t.Fatalf("without a choice: %v", err)
+	}
+	on(start, 1)
+	l.put(0, "k3", "v")
+	report := l.mustRecover(RecoverOptions{From: "controller-2"})
+	l.mustHaveKeys("k1")
+	if other, err := snapshot.Check(l.context(), report.Before); err != nil || other.Keys != 2 {
+		t.Errorf("the other history: %+v, %v", other, err)
+	}
+}

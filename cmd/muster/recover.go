@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -100,15 +101,16 @@ func (a *app) confirmCopy(ctx context.Context, find recovery.Find, agreed bool) 
 
 func findText(f recovery.Find) string {
 	var b strings.Builder
+	other := func(c recovery.Copy) bool { return c.Differs || c.Cluster != f.Copies[0].Cluster }
 	for i, c := range f.Copies {
 		fmt.Fprintf(&b, "%s: term %d, index %d", c.Host, c.Term, c.Index)
 		if c.Time != nil {
 			fmt.Fprintf(&b, ", last write %s", c.Time.Local().Format("2006-01-02 15:04:05"))
 		}
-		if c.Revision > 0 {
+		if c.Revision > 0 && slices.ContainsFunc(f.Copies, other) {
 			fmt.Fprintf(&b, ", revision %d", c.Revision)
 		}
-		if c.Differs || c.Cluster != f.Copies[0].Cluster {
+		if other(c) {
 			b.WriteString(" (another history: ITS WRITES ARE LOST)")
 		}
 		if i == 0 {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/provision/archive"
+	"muster/provision/recovery"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
@@ -94,6 +96,20 @@ func TestLossText(t *testing.T) {
 		})
 		if got != test.want {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, test.want)
+		}
+	}
+}
+
+// Both commands name the other one when it would lose less.
+func TestTheBetterCommandIsNamed(t *testing.T) {
+	copies := []recovery.Copy{{Host: "m0"}}
+	for want, got := range map[string]string{
+		"m1 HAS NEWER DATA than the snapshot: muster recover keeps it\n": lossText(restore.Loss{Newer: &restore.Newer{Host: "m1"}}),
+		"muster recover --from m1 keeps it\n":                            lossText(restore.Loss{Newer: &restore.Newer{Host: "m1", Outvoted: true}}),
+		"muster restore --history a.1 keeps them\n":                      findText(recovery.Find{Copies: copies, Backup: &archive.Span{History: "a.1"}}),
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is not in\n%s", want, got)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func Interrupted(e *Exam) error {
 		e.Problem("the adoption of the etcd on this host was interrupted", "run muster adopt again, or muster adopt --undo")
 	case r != (observed.Restoring{}):
 		e.Problem(fmt.Sprintf("a restore that started at %s was interrupted", r.Begun.Format(time.RFC3339)),
-			fmt.Sprintf("run muster restore again with the same file (SHA-256 %.16s...) and --bump-revision %d", cmp.Or(r.Saved, r.Snapshot), r.Bump))
+			fmt.Sprintf("run muster restore again with the same file (SHA-256 %.16s...) and --bump-revision %d, or without an argument", cmp.Or(r.Saved, r.Snapshot), r.Bump))
 	}
 	return nil
 }
