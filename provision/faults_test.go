@@ -422,12 +422,8 @@ func TestLostDataIsNotReplaced(t *testing.T) {
 	l.console(h, "systemctl stop musterd && mv /var/lib/muster /var/lib/away")
 	l.mustFail("controller-2", "its data is lost")
 
-	h.Reboot()
-	err := l.mustFail("controller-2")
-	var failure *Failure
-	if !errors.As(err, &failure) || !strings.Contains(failure.Details(), "data directory") {
-		t.Errorf("the member's refusal is not told: %v", err)
-	}
+	l.awaitRefusal(2, "musterd", unitRefusal, h.Reboot)
+	l.mustFail("controller-2", "its data is lost")
 	l.console(h, "systemctl stop musterd && rm -rf /var/lib/muster && mv /var/lib/away /var/lib/muster")
 	l.mustApply()
 }

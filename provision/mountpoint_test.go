@@ -1,13 +1,16 @@
 package provision
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"muster/provision/found"
 	"muster/provision/recovery"
+	"muster/provision/simulated/oldetcd"
 	"muster/provision/snapshot"
 )
 
@@ -28,14 +31,14 @@ func (l *lab) unmount(host int, dir string) {
 // glob returns the last elements of the paths on a host that match a pattern.
 func (l *lab) glob(host int, pattern string) []string {
 	l.t.Helper()
-	found, err := filepath.Glob(filepath.Join(l.hosts[host].Path("/"), pattern))
+	names, err := filepath.Glob(filepath.Join(l.hosts[host].Path("/"), pattern))
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	for i := range found {
-		found[i] = filepath.Base(found[i])
+	for i := range names {
+		names[i] = filepath.Base(names[i])
 	}
-	return found
+	return names
 }
 
 func TestReplaceAtAMountPoint(t *testing.T) {
@@ -108,4 +111,27 @@ func TestApplyWaitsForTheDiskInFstab(t *testing.T) {
 	l.mustFail("controller-0", "is not mounted at /var/lib/muster")
 	l.mount(0, "/var/lib/muster")
 	l.mustApply()
+}
+
+// The old and the new member of a static pod have the same data directory.
+func TestAdoptAtAMountPoint(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, found.Kubeadm, 1, func(c *oldetcd.Cluster) {
+		if err := c.Hosts[0].Mount("/var/lib/etcd"); err != nil {
+			t.Fatal(err)
+		}
+	})
+	a.load(stacked)
+	ctx, cancel := context.WithCancel(a.context())
+	defer cancel()
+	opts := a.opts
+	opts.Reporter = &cutter{recorder: &recorder{t: t}, text: "started the static pod etcd", cancel: cancel}
+	if _, err := Adopt(ctx, a.cluster, opts, AdoptOptions{}); err == nil {
+		t.Fatal("the adoption was not interrupted")
+	}
+	a.undo()
+	a.thereAndBack()
+	if beside := a.glob(0, "/var/lib/etcd.*"); len(beside) > 0 {
+		t.Errorf("the root disk has %v", beside)
+	}
 }

@@ -19,6 +19,9 @@ type Setting struct {
 
 const execStart = "Service/ExecStart"
 
+// lineBreak continues a setting on the next line.
+var lineBreak = regexp.MustCompile(` *\\\n *`)
+
 // ReadUnit takes a unit apart: the words of its command line, and the other
 // settings in their order. Comments and line breaks are lost. Variables are empty.
 func ReadUnit(text string) (command []string, settings []Setting, err error) {
@@ -27,7 +30,7 @@ func ReadUnit(text string) (command []string, settings []Setting, err error) {
 		return nil, nil, fmt.Errorf("read the unit: %w", err)
 	}
 	for _, o := range options {
-		s := Setting{Name: o.Section + "/" + o.Name, Value: o.Value}
+		s := Setting{Name: o.Section + "/" + o.Name, Value: lineBreak.ReplaceAllString(o.Value, " ")}
 		if s.Name != execStart {
 			settings = append(settings, s)
 			continue

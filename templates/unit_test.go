@@ -196,3 +196,47 @@ func compare(t *testing.T, golden string, got []byte) {
 		t.Errorf("differs from %s; -update rewrites it\n%s", golden, got)
 	}
 }
+
+// systemd accepts the test of the start guard, and a real shell refuses only a link that leads nowhere.
+func TestUnitTestsTheGuard(t *testing.T) {
+	dir := t.TempDir()
+	u := exampleUnit()
+	u.Binary, u.DataDir, u.Guard = "/bin/true", dir, filepath.Join(dir, "guard")
+	text, err := u.Render()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, settings, err := ReadUnit(string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	line := settings[slices.IndexFunc(settings, func(s Setting) bool { return s.Name == "Service/ExecStartPre" })].Value
+	words, err := SplitWords(strings.TrimPrefix(line, "+"))
+	if err != nil || strings.Contains(line, "\n") {
+		t.Fatalf("%q: %v", line, err)
+	}
+	data := filepath.Join(dir, "member.json")
+	if err := os.WriteFile(filepath.Join(dir, "tested.service"), text, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		name   string
+		change func() error
+		starts bool
+	}{
+		{"a new member", func() error { return nil }, true},
+		{"without its data", func() error { return os.Symlink(data, u.Guard) }, false},
+		{"with its data", func() error { return os.WriteFile(data, nil, 0o600) }, true},
+	} {
+		if err := step.change(); err != nil {
+			t.Fatal(err)
+		}
+		out, err := exec.Command(words[0], words[1:]...).CombinedOutput()
+		if (err == nil) != step.starts || strings.Contains(string(out), "\nhint: ") == step.starts {
+			t.Errorf("%s: %v: %s", step.name, err, out)
+		}
+	}
+	if out, err := exec.Command(systemdAnalyze(t), "verify", "--man=no", filepath.Join(dir, "tested.service")).CombinedOutput(); err != nil || strings.Contains(string(out), "tested.service") {
+		t.Errorf("systemd-analyze verify: %v: %s", err, out)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/pki"
@@ -70,7 +71,7 @@ func (s *State) SetBootstraps(bootstraps map[string]desired.Bootstrap) error {
 
 // UpdateWant determines what each host should have.
 func (s *State) UpdateWant() error {
-	want, err := desired.ForMembers(s.Cluster, s.Bundle, desired.Known{Bootstraps: s.bootstraps, Images: s.images})
+	want, err := desired.ForMembers(s.Cluster, s.Bundle, desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: s.unguarded()})
 	if err != nil {
 		return err
 	}
@@ -87,6 +88,21 @@ func (s *State) UpdateWant() error {
 		a.Want = apiserver.Want(a, s.Bundle)
 	}
 	return nil
+}
+
+// unguarded returns the hosts of an older release for which a replacement postpones the start
+// guard: the new unit would restart members while the quorum depends on each of them.
+func (s *State) unguarded() map[string]bool {
+	if len(s.Replaces) == 0 {
+		return nil
+	}
+	hosts := map[string]bool{}
+	for _, h := range s.Hosts {
+		if unit, exists := h.Facts.Files[h.Unit().Path]; exists && !slices.Contains(s.Replaces, h.Name) {
+			hosts[h.Name] = !strings.Contains(unit.Text, h.Want.Paths.Guard)
+		}
+	}
+	return hosts
 }
 
 // GatherFacts reads the state of a host, and measures its disk if there is no data yet.

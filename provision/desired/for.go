@@ -77,6 +77,8 @@ type Known struct {
 	// Images are the names of the container images of a stacked cluster's hosts,
 	// by name: they follow from the programs for the host's architecture.
 	Images map[string]string
+	// Unguarded are the hosts, by name, whose unit does not get the start guard yet.
+	Unguarded map[string]bool
 }
 
 // Bootstrap is what a member is told about its cluster for the time when it
@@ -110,12 +112,16 @@ func ForMembers(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]H
 		if !ok {
 			return nil, fmt.Errorf("determine the configuration of %s: it has no certificates", h.Name)
 		}
+		guard := pathsOf(cluster.Instance).Guard
+		if known.Unguarded[h.Name] {
+			guard = ""
+		}
 		var want Host
 		var err error
 		if cluster.Topology == inventory.Stacked {
-			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, known.Images[h.Name])
+			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, known.Images[h.Name], guard)
 		} else {
-			want, err = externalFor(cluster, h, bundle, pairs, bootstrap)
+			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("determine the configuration of %s: %w", h.Name, err)
@@ -148,7 +154,7 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 	return spec
 }
 
-func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap) (Host, error) {
+func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string) (Host, error) {
 	at := placesOf(cluster.Instance)
 	unit, err := templates.MusterdUnit{
 		Cluster:     cluster.Name,
@@ -158,7 +164,7 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 		Config:      at.config,
 		Environment: at.paths.Environment,
 		DataDir:     h.Server.DataDir,
-		Guard:       at.paths.Guard,
+		Guard:       guard,
 		Args:        arguments(cluster, h, bootstrap, at.pki),
 		Writes:      archiveDirectories(cluster),
 	}.Render()
@@ -189,7 +195,7 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 		},
 		Links:  at.links(),
 		Files:  files,
-		Units:  []Unit{{Name: at.unit, Path: unitPath, Enabled: true, Flags: shownFlags(cluster, h), RestartOn: append([]string{path.Join(binDir, at.server)}, serverFiles(files)...)}},
+		Units:  []Unit{{Name: at.unit, Path: unitPath, Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: append([]string{path.Join(binDir, at.server)}, serverFiles(files)...)}},
 		Backup: backup,
 		Member: memberOf(h),
 	}, nil

@@ -28,14 +28,14 @@ const (
 	foundingState   = "new"
 )
 
-func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, image string) (Host, error) {
+func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, image, guard string) (Host, error) {
 	manifest, err := templates.EtcdPod{
 		AdvertiseClientURLs: h.ClientURL(),
 		Image:               image,
 		MetricsPort:         h.Server.MetricsPort,
 		DataDir:             h.Server.DataDir,
 		CertificatesDir:     stackedPKI,
-		Guard:               pathsOf("").Guard,
+		Guard:               guard,
 		Args:                podArguments(cluster, h, bootstrap),
 	}.Render()
 	if err != nil {
@@ -76,7 +76,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		Files: files,
 		Units: []Unit{{
 			Name: podName, Path: stagedManifest, Manifest: path.Join(manifestDir, "etcd.yaml"),
-			Enabled: true, Flags: shownFlags(cluster, h), RestartOn: restartOn,
+			Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: restartOn,
 		}},
 		Backup: backup,
 		Member: memberOf(h),

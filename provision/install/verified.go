@@ -18,9 +18,13 @@ func Guard(ctx context.Context, h *engine.Host) error {
 	if len(h.Take(plan.SetGuard)) == 0 {
 		return nil
 	}
-	return h.Change(ctx, "created "+h.Want.Paths.Guard+", which keeps the member from starting without its data", func(ctx context.Context) error {
+	return h.Change(ctx, guardSentence(h), func(ctx context.Context) error {
 		return setGuard(ctx, h)
 	})
+}
+
+func guardSentence(h *engine.Host) string {
+	return "created " + h.Want.Paths.Guard + ", which keeps the member from starting without its data"
 }
 
 func setGuard(ctx context.Context, h *engine.Host) error {
@@ -42,9 +46,14 @@ func Verified(ctx context.Context, h *engine.Host, clusterID, memberID string) e
 	if !isNew {
 		return writeRecord(ctx, h, want)
 	}
-	return h.Change(ctx, "recorded the cluster and member ID in "+h.Want.Paths.Record, func(ctx context.Context) error {
+	sentences := []string{"recorded the cluster and member ID in " + h.Want.Paths.Record}
+	guards := h.Unit().Guarded && (have.ClusterID == "" || have.MemberID == "")
+	if guards {
+		sentences = append(sentences, guardSentence(h))
+	}
+	return h.ChangeTogether(ctx, sentences, func(ctx context.Context) error {
 		// The guard comes second: a plan adds one that is missing.
-		if err := writeRecord(ctx, h, want); err != nil {
+		if err := writeRecord(ctx, h, want); err != nil || !guards {
 			return err
 		}
 		return setGuard(ctx, h)

@@ -272,14 +272,17 @@ func (c *comparison) record() {
 // guard is for a member that was verified before. Any other gets its guard with its IDs.
 func (c *comparison) guard() {
 	have := c.Have.Guard
-	if c.Have.Record.ClusterID == "" || have.Target == have.Wanted {
-		return
+	if c.Want.Units[0].Guarded && c.Have.Record.ClusterID != "" && have.Target != have.Wanted {
+		c.addGuard(SetGuard)
 	}
+}
+
+func (c *comparison) addGuard(task Task) {
 	action := Update
-	if have.Target == "" {
+	if c.Have.Guard.Target == "" {
 		action = Create
 	}
-	c.add(SetGuard, action, Link, c.Want.Paths.Guard, "to "+have.Wanted, "the member does not start without its data")
+	c.add(task, action, Link, c.Want.Paths.Guard, "keeps the member from starting without its data")
 }
 
 func (c *comparison) unit() {
@@ -337,6 +340,9 @@ func (c *comparison) identity() {
 	switch {
 	case have.ClusterID == "" || have.MemberID == "":
 		c.add(WriteIDs, Update, Record, c.Want.Paths.Record, "with the IDs of the cluster and the member")
+		if c.Want.Units[0].Guarded {
+			c.addGuard(WriteIDs)
+		}
 	case known && (have.ClusterID != c.Record.ClusterID || have.MemberID != c.Record.MemberID):
 		c.add(WriteIDs, Update, Record, c.Want.Paths.Record, arrow("member ID", have.MemberID, c.Record.MemberID))
 	}

@@ -119,6 +119,7 @@ func TestCompare(t *testing.T) {
 		{"a restart that is due", func(f *observed.Facts) { f.RestartPending = true }, []string{"restart service musterd.service"}},
 		{"no record", func(f *observed.Facts) { f.Record = observed.Record{} }, []string{
 			"create record /etc/muster/cluster.json (a member of cluster prod)", "update record /etc/muster/cluster.json (with the cluster ID and the member ID)",
+			"create link /etc/muster/member-data (keeps the member from starting without its data)",
 		}},
 		{"another CA in the record", func(f *observed.Facts) { f.Record.CA = "old" }, []string{"update record /etc/muster/cluster.json"}},
 	} {
