@@ -248,7 +248,7 @@ type Recovery struct {
 
 // RecoverCertificates rebuilds the directory on the workstation from what the
 // hosts have. Nothing that is in the directory is replaced, and no host is
-// changed. The CA key is on no host. Hosts that cannot be reached are warned
+// changed. The CA key is not copied. Hosts that cannot be reached are warned
 // about: what only they have stays missing.
 func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Options) (*Recovery, error) {
 	o = o.withDefaults()

@@ -190,8 +190,8 @@ func newCertsRecoverCommand(c certs) *cobra.Command {
 		Use:   "recover",
 		Short: "restore lost certificates on this workstation from the hosts",
 		Long: `recover copies the certificates and keys that are missing on this workstation
-from the hosts. It keeps existing files and changes no host. The CA key is on no
-host: if it is lost, muster certs rotate-ca replaces the CA without downtime.`,
+from the hosts. It keeps existing files and changes no host. It does not copy the
+CA key: if that is lost, muster certs rotate-ca replaces the CA without downtime.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.recover(cmd.Context()) },
 	}

@@ -18,8 +18,8 @@ import (
 )
 
 // TakeOver starts the new members with the data of the old ones, one at a
-// time and while the others are a majority without it; who is down first, the
-// leader last. A member that does not come up goes back to what ran it before.
+// time and only while the others have a quorum: stopped members first, the
+// leader last. A member that does not start is rolled back to the old etcd.
 func (a *Adoption) TakeOver(ctx context.Context) error {
 	due := a.Only(func(h *engine.Host) bool { return !h.Facts.Adoption.Done })
 	if len(due) == 0 {
@@ -90,12 +90,12 @@ func (a *Adoption) succeed(ctx context.Context, h *engine.Host, old observed.Ado
 	return a.Members.Ready.Await(ctx, h)
 }
 
-// GivenBackError is a host whose new member did not come up, so that the old
-// one was started again.
+// GivenBackError reports a rollback: the new member of a host did not start, and
+// the old one was started again.
 type GivenBackError struct {
 	Host  string
 	Cause error
-	// Journal is what the new member said, oldest line first.
+	// Journal is the log of the new member, oldest line first.
 	Journal []string
 }
 

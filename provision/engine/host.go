@@ -14,8 +14,8 @@ import (
 // Host is one machine during a run: a controller, or a machine with a kube-apiserver.
 type Host struct {
 	inventory.Host
-	// OnlyCalls is set on a machine with a kube-apiserver to which another cluster
-	// delivers the certificates.
+	// OnlyCalls says that the certificates of this kube-apiserver machine are managed
+	// elsewhere: another cluster of the inventory delivers them.
 	OnlyCalls bool
 	// Want is what the host should have. Files of certificates that do not exist yet
 	// have no content.

@@ -55,7 +55,8 @@ const (
 
 // Cluster is the inventory of one cluster. Load fills in every default and
 // merges the cluster-wide ssh and server settings into each host, so that
-// readers need Hosts only.
+// readers need Hosts only. Hosts keeps the order of the document, and PKI.Dir
+// is absolute.
 type Cluster struct {
 	// Name of the cluster, a DNS label. The default PKI directory and the
 	// default token contain it.
@@ -73,8 +74,7 @@ type Cluster struct {
 	// and its files are in /etc/muster-events. It is a DNS label, and must not
 	// change later.
 	Instance string `yaml:"instance,omitempty" json:"instance,omitempty"`
-	// Hosts are the controllers, in the order of the document. Each one is a
-	// voting member.
+	// The machines of the cluster. Each one runs a voting member.
 	Hosts []Host `yaml:"controllers" json:"controllers"`
 	// SSH has the connection settings for all hosts.
 	SSH SSH `yaml:"ssh,omitempty" json:"ssh,omitzero"`
@@ -185,7 +185,7 @@ type Server struct {
 // PKI says where the certificates are stored on the workstation and how new
 // ones are created.
 type PKI struct {
-	// Dir is the certificate directory, absolute after Load. Defaults to
+	// Dir is the certificate directory on the workstation. Defaults to
 	// CLUSTER-pki next to the inventory.
 	Dir string `yaml:"dir,omitempty" json:"dir,omitempty"`
 	// External says that your own CA signs the certificates: muster creates

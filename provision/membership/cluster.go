@@ -57,7 +57,8 @@ type Conversation struct {
 	mu      sync.Mutex
 }
 
-// Converse begins a conversation with the current certificates.
+// Converse returns a set of clients for the members, with the current certificates.
+// Each client connects when it is first used.
 func (c *Cluster) Converse() (*Conversation, error) {
 	config, err := member.TLS(c.CA, c.Client)
 	if err != nil {

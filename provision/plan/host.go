@@ -14,25 +14,25 @@ import (
 	"muster/templates"
 )
 
-// Host is one host as it should be and as it is.
+// Host has the desired and the observed state of one host.
 type Host struct {
 	Want desired.Host
 	Have observed.Facts
 	// Programs are those to install, by their path on the host.
 	Programs map[string]Content
-	// Record is what the host should remember. Its CA is empty when the CA has
-	// yet to be made, its IDs when the cluster has yet to be created or asked.
+	// Record is the desired cluster record of the host. Its CA is empty until the CA
+	// exists, and its IDs are empty until a member has reported them.
 	Record observed.Record
 	// Joins says that the member is added to a running cluster.
 	Joins bool
-	// Undecided says that the content of the unit depends on the member list, which nobody
-	// could be asked for.
+	// Undecided says that the content of the unit depends on the member list, which is
+	// unknown because no member answers.
 	Undecided bool
 	// Aside is where the data of a replaced member goes; empty when none is replaced.
 	Aside string
 }
 
-// Content is a program without its bytes.
+// Content describes a program file.
 type Content struct {
 	SHA256 string
 	Size   int64 // bytes
@@ -164,8 +164,7 @@ func (c *comparison) programs() {
 	}
 }
 
-// image is the container image that the program is imported as. Those that the
-// member ran from before go.
+// image plans the import of the member's container image. Old images are removed.
 func (c *comparison) image() {
 	if c.Want.Image == "" {
 		return
@@ -247,7 +246,7 @@ func kindOf(f desired.File) Kind {
 func contentDetails(kind Kind, f desired.File, have string) []string {
 	switch {
 	case f.Secret:
-		return nil // that it differs is all there is to say
+		return nil // the change is listed without details
 	case kind == Certificate:
 		return certificateDetails(have, string(f.Content))
 	case kind == Unit && have != "":
@@ -269,7 +268,7 @@ func (c *comparison) record() {
 	}
 }
 
-// guard is for a member that was verified before. Any other gets its guard with its IDs.
+// guard plans the start guard of a verified member. Other members get it when their IDs are recorded.
 func (c *comparison) guard() {
 	have := c.Have.Guard
 	if c.Want.Units[0].Guarded && c.Have.Record.ClusterID != "" && have.Target != have.Wanted {
@@ -333,7 +332,7 @@ func (c *comparison) foreignManifest() []string {
 	return append(details, unitDetails(c.Have.Files[unit.Manifest].Text, c.Have.Files[unit.Path].Text, templates.ReadPod)...)
 }
 
-// identity is what is recorded when the cluster has been verified.
+// identity plans the cluster record, which is written after the cluster is verified.
 func (c *comparison) identity() {
 	have := c.Have.Record
 	known := c.Record.ClusterID != "" && c.Record.MemberID != ""

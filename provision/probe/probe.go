@@ -28,9 +28,9 @@ type Opening struct {
 
 // Opened is the answer.
 type Opened struct {
-	// Taken are the addresses at which somebody listens already.
+	// Taken are the addresses on which another process listens.
 	Taken []string `json:"taken,omitempty"`
-	// Failed says of the other addresses that cannot be listened at why.
+	// Failed maps each other address that cannot be opened to its listen error.
 	Failed map[string]string `json:"failed,omitempty"`
 }
 
@@ -188,7 +188,7 @@ func flushes(ctx context.Context, dir string) (took []time.Duration, err error) 
 	if err != nil {
 		return nil, err
 	}
-	// Without a name from here on: a process that is killed leaves nothing.
+	// Unlink the file now, so that a killed process does not leave it behind.
 	if err := os.Remove(f.Name()); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

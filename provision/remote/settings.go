@@ -204,7 +204,7 @@ func splitFiles(text string) []string {
 }
 
 // ownHome replaces the home directory that ssh uses by muster's, which is $HOME,
-// unless only the file of ssh exists.
+// unless the file exists only in the home directory of passwd.
 func (c clientConfig) ownHome(files []string) []string {
 	if c.passwdHome == c.home || c.passwdHome == "" {
 		return files
