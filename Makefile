@@ -24,11 +24,15 @@ LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
 # The modules beside the product's own.
 MODULES := kvserver/chaos kvserver/benchmark kvserver/rpcserver/conformance examples/kubernetes
+APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
+APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
+# The newest commit that counts as released.
+RELEASED := 191a323
 NFPM_VERSION := v2.45.2
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/clients/install
+SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/clients/install
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -157,7 +161,8 @@ test-kubernetes: ## build Kubernetes, compare it on musterd and on etcd, run etc
 	  ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
 	cd examples/kubernetes && $(GO) vet . && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
 
-lint: $(LINT) ## run golangci-lint (installed into .cache) and shellcheck
+lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint and shellcheck (tools go into .cache)
+	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(LINT) run ./...
 	$(LINT) run --build-tags lab,grpcnotrace ./examples/lab
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/clients
@@ -165,10 +170,13 @@ lint: $(LINT) ## run golangci-lint (installed into .cache) and shellcheck
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(SCRIPTS)
 
+$(APIDIFF):
+	GOBIN=$(abspath $(@D)) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
+
 $(LINT):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-bench: ## compare musterd with etcd on this machine (half an hour): medians of three rounds, and a chart for the README
+bench: ## compare musterd with etcd on this machine (half an hour): medians of three rounds, and a chart for docs/performance.md
 	cd kvserver/benchmark && $(GO) run . -rounds 3 -chart ../../docs/performance.svg $(BENCHFLAGS)
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store

@@ -43,7 +43,7 @@ func (d *document) checkArchive(c *Cluster) {
 		case !strings.Contains(string(text), "aws_access_key_id"):
 			d.problem(f, b.Credentials+" has no aws_access_key_id", "write the file as ~/.aws/credentials: [default], aws_access_key_id = ..., aws_secret_access_key = ...")
 		}
-		b.keys = text
+		b.keys = string(text)
 	}
 }
 

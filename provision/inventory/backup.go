@@ -48,11 +48,16 @@ type Backup struct {
 	// Defaults to no encryption.
 	Recipient string `yaml:"recipient,omitempty" json:"recipient,omitempty"`
 
-	keys []byte
+	keys string // not a slice: programs compare values of this type
 }
 
 // Keys is the content of the credentials.
-func (b *Backup) Keys() []byte { return b.keys }
+func (b *Backup) Keys() []byte {
+	if b.keys == "" {
+		return nil
+	}
+	return []byte(b.keys)
+}
 
 func (b *Backup) fillDefaults() {
 	if b == nil {

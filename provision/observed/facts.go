@@ -90,6 +90,9 @@ type FileFact struct {
 	Text string
 }
 
+// SymbolicLink is the Type of a link that leads nowhere.
+const SymbolicLink = "symbolic link"
+
 // DataState says what a host has for a data directory.
 type DataState string
 
