@@ -122,7 +122,7 @@ func findText(f recovery.Find) string {
 		fmt.Fprintf(&b, "%s: no data\n", name)
 	}
 	if f.Complete {
-		b.WriteString("the copy has every acknowledged write, unless a disk was set back to an earlier state\n")
+		b.WriteString("the copy has every acknowledged write\n  (unless a disk was set back to an earlier state: nothing that is left shows that)\n")
 	} else {
 		fmt.Fprintf(&b, "WRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST: the newest ones may not have reached %s\n", f.Copies[0].Host)
 	}
