@@ -96,7 +96,7 @@ func (e *episode) backupSources() (sources []source) {
 	json.Unmarshal(e.archive("list", place).stdout, &spans) // check 4 reports a list that fails
 	for _, s := range spans {
 		if state, err := e.restoreAt(s, s.To); err == nil {
-			sources = append(sources, source{"the continuous backup", state})
+			sources = append(sources, source{s.History, state})
 		}
 	}
 	return sources

@@ -13,7 +13,7 @@ var (
 	hintLine = regexp.MustCompile(`(?m)^ *hint: .*$`)
 	// repairCommand matches the commands that change something, with their hosts, files and flags.
 	repairCommand = regexp.MustCompile(`muster ((?:apply|replace|restore|recover|heal|certs (?:renew|recover|rotate-ca)|ctl -- alarm disarm)` +
-		`(?: (?:--[a-z-]+|controller-\d|[0-9a-f]{8,}\b|\S+\.db|FILE|HOST|ID\b))*)`)
+		`(?: (?:--[a-z-]+|controller-\d|[0-9a-f]{8,}(?:\.\w+)*|\S+\.db|FILE|HOST|ID\b))*)`)
 )
 
 func hints(output string) string { return strings.Join(hintLine.FindAllString(output, -1), "\n") }
@@ -39,6 +39,21 @@ func (e *episode) suggestion(text string) []string {
 		return commandIn(text, nil)
 	}
 	return commandIn(text, snapshots[len(snapshots)-1:])
+}
+
+// chooseHistory answers a hint that offers several histories of the continuous backup. The operator
+// knows which one has the data. Without a second history the question is a failure.
+func (e *episode) chooseHistory(hint string) (history string) {
+	if !e.forked || strings.Count(hint, "--history ") < 2 {
+		return ""
+	}
+	most := -1
+	for _, s := range e.backupSources() {
+		if kept := len(s.writes.within(e.model.required())); strings.Contains(hint, "--history "+s.name+" ") && kept >= most {
+			history, most = s.name, kept
+		}
+	}
+	return history
 }
 
 // followHints is a step with a release that has no findings. It does not name needs, so the operator

@@ -116,6 +116,9 @@ func (r *repair) step() (verdict, string) {
 	if err != nil || len(words) < 2 || words[0] != "muster" {
 		r.fail(noWayOut, "%q is no command of muster", f.Next)
 	}
+	if slices.Contains([]string{"status", "logs", "doctor"}, words[1]) {
+		return noWayOut, "the finding stays, and its command changes nothing: " + describe(f)
+	}
 	r.follow(words[1:])
 	return "", ""
 }
@@ -152,6 +155,9 @@ func (r *repair) follow(args []string) {
 			r.write(serving)
 		}
 		next := r.suggestion(hints(outcome.text))
+		if history := r.chooseHistory(hints(outcome.text)); history != "" {
+			next = []string{"restore", "--history", history}
+		}
 		if outcome.code == 0 || slices.Equal(next, args) {
 			return
 		}
@@ -161,7 +167,7 @@ func (r *repair) follow(args []string) {
 
 // finish ends a repair with a healthy cluster, which must take writes.
 func (r *repair) finish() {
-	r.healthy = true
+	r.healthy, r.workstation.pkiMissing = true, false
 	for _, m := range r.machines {
 		m.damaged = false
 		if m.disk != nil && !m.disk.mounted { // it has a new member on its root file system
