@@ -77,11 +77,14 @@ func (m *machines) startKubelet(page walkthrough) {
 // imageChanged is a diff of kubeadm's manifest and muster's.
 var imageChanged = regexp.MustCompile(`^--- .*\n\+\+\+ .*\n@@ \S+ \S+ @@\n-    image: registry\.k8s\.io/etcd:\S+\n\+    image: muster\.local/etcd:\S+\n$`)
 
-// compareManifests: the image is all that differs.
+// withoutGuard prints muster's manifest without the volume of the start guard.
+const withoutGuard = `sed -e '\|mountPath: /etc/muster/member-data|,+2d' -e '/# No container is created/,+4d' /etc/kubernetes/manifests/etcd.yaml`
+
+// compareManifests: the image and the start guard are all that differs.
 func (m *machines) compareManifests() {
 	m.t.Helper()
 	theirs := m.mustOn("controlplane", "cat dry-run/etcd.yaml")
-	ours := m.mustOn("controlplane", "cat /etc/kubernetes/manifests/etcd.yaml")
+	ours := m.mustOn("controlplane", withoutGuard)
 	m.write("kubeadm.manifest", theirs, 0o600)
 	m.write("muster.manifest", ours, 0o600)
 	diff := m.types(time.Minute, "diff -U0 kubeadm.manifest muster.manifest || true")

@@ -108,10 +108,10 @@ func (m *machines) podRuns(image string) {
 	})
 }
 
-// onlyImageDiffers: of kubeadm's manifest muster has changed the image.
+// onlyImageDiffers: of kubeadm's manifest muster has changed the image, and added the start guard.
 func (m *machines) onlyImageDiffers() {
 	m.t.Helper()
-	out := m.mustOn("controlplane", "diff -U0 kubeadms.yaml /etc/kubernetes/manifests/etcd.yaml || true")
+	out := m.mustOn("controlplane", withoutGuard+" | diff -U0 kubeadms.yaml - || true")
 	m.t.Logf("what has become of kubeadm's manifest:\n%s", out)
 	if !imageChanged.MatchString(out) {
 		m.t.Error("more than the image is different, or nothing is")
