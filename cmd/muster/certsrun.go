@@ -378,27 +378,35 @@ func (c certs) export(ctx context.Context, purpose, client, to string) error {
 // clientFiles are what a client of the cluster with this name needs, a kube-apiserver
 // when there is none. They are created when they are missing.
 func (a *app) clientFiles(ctx context.Context, cluster *inventory.Cluster, client string) (*pki.Store, []pki.File, error) {
-	store, bundle, err := a.existingCertificates(ctx, cluster)
+	store, err := a.existingStore(ctx, cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	spec := desired.Certificates(cluster)
+	if client != "" {
+		if _, _, err := store.Client(ctx, spec, client); err != nil {
+			return nil, nil, err
+		}
+	}
+	bundle, _, err := store.Ensure(ctx, spec)
 	if err != nil {
 		return nil, nil, err
 	}
 	if client == "" {
 		return store, pki.ExportOf(bundle.CA, pki.APIServerName, bundle.APIServerEtcdClient), nil
 	}
-	pair, _, err := store.Client(ctx, desired.Certificates(cluster), client)
-	return store, pki.ExportOf(bundle.CA, client, pair), err
+	return store, pki.ExportOf(bundle.CA, client, bundle.Clients[client]), nil
 }
 
-// existingCertificates returns the certificates of a cluster that has a CA, renewed where they are due.
-func (a *app) existingCertificates(ctx context.Context, cluster *inventory.Cluster) (*pki.Store, pki.Bundle, error) {
-	store, spec := pki.Open(cluster.PKI.Dir, a.caKeys(ctx)), desired.Certificates(cluster)
-	if in, err := store.Inspect(spec); err != nil {
-		return nil, pki.Bundle{}, err
+// existingStore opens the certificates of a cluster that has a CA.
+func (a *app) existingStore(ctx context.Context, cluster *inventory.Cluster) (*pki.Store, error) {
+	store := pki.Open(cluster.PKI.Dir, a.caKeys(ctx))
+	if in, err := store.Inspect(desired.Certificates(cluster)); err != nil {
+		return nil, err
 	} else if len(in.Bundle.CA) == 0 {
-		return nil, pki.Bundle{}, &usageError{fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts"}
+		return nil, &usageError{fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts"}
 	}
-	bundle, _, err := store.Ensure(ctx, spec)
-	return store, bundle, err
+	return store, nil
 }
 
 func writeTar(out io.Writer, files []pki.File) error {

@@ -95,11 +95,15 @@ func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (
 			cluster.Name, cluster.Hosts[i].Server.Binary, cluster.Hosts[i].MetricsURL())
 		return a.clientFiles(ctx, cluster, monitoringClient)
 	}
-	store, bundle, err := a.existingCertificates(ctx, cluster)
+	store, err := a.existingStore(ctx, cluster)
 	if err != nil {
 		return nil, nil, err
 	}
 	pair, _, err := store.Monitoring(ctx, desired.Certificates(cluster))
+	if err != nil {
+		return nil, nil, err
+	}
+	bundle, _, err := store.Ensure(ctx, desired.Certificates(cluster))
 	if err != nil {
 		return nil, nil, err
 	}
