@@ -10,7 +10,8 @@ import (
 )
 
 var (
-	hintLine = regexp.MustCompile(`(?m)^ *hint: .*$`)
+	hintLine  = regexp.MustCompile(`(?m)^ *hint: .*$`)
+	addedFlag = regexp.MustCompile(`the same command with (--[a-z-]+)`)
 	// repairCommand matches the commands that change something, with their hosts, files and flags.
 	repairCommand = regexp.MustCompile(`muster ((?:apply|replace|restore|recover|heal|certs (?:renew|recover|rotate-ca)|ctl -- alarm disarm)` +
 		`(?: (?:--[a-z-]+|controller-\d|[0-9a-f]{8,}(?:\.\w+)*|\S+\.db|FILE|HOST|ID\b))*)`)

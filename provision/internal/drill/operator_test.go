@@ -156,7 +156,9 @@ func (r *repair) follow(args []string) {
 		}
 		next := r.suggestion(hints(outcome.text))
 		if history := r.chooseHistory(hints(outcome.text)); history != "" {
-			next = []string{"restore", "--history", history}
+			next = slices.Concat(args, []string{"--history", history})
+		} else if flag := addedFlag.FindStringSubmatch(hints(outcome.text)); flag != nil {
+			next = slices.Concat(args, flag[1:])
 		}
 		if outcome.code == 0 || slices.Equal(next, args) {
 			return
@@ -221,20 +223,27 @@ func (e *episode) command(args ...string) result {
 // answer runs a command up to its question, reads what it says, and runs it again with the answer.
 func (e *episode) answer(args []string) result {
 	e.note("muster %s", strings.Join(args, " "))
-	flags, warning := confirmation(args), ""
-	if flags != nil && args[0] != "certs" && (args[0] != "apply" || slices.Contains(args, "--new-cluster")) {
-		asked := e.muster(args...)
-		if asked.code == 0 || !strings.Contains(hints(asked.text), "--yes") {
-			return asked
+	announced := false
+	defer func() {
+		if announced {
+			maps.Copy(e.model.announced, e.model.required())
 		}
-		warning = lossWarning.FindString(asked.text)
-	}
-	if warning != "" {
-		e.note("  %s", warning)
-		defer func() { maps.Copy(e.model.announced, e.model.required()) }()
-	}
+	}()
 	if e.busy {
 		defer e.client.keepWriting()()
+	}
+	flags := confirmation(args)
+	if flags != nil && args[0] != "certs" && (args[0] != "apply" || slices.Contains(args, "--new-cluster")) {
+		first := e.run(e.killAfter, e.programs.muster, args...)
+		asks := first.code > 0 && strings.Contains(hints(first.text), "--yes")
+		// A restore on bare hosts only warns.
+		if warning := lossWarning.FindString(first.text); warning != "" && (asks || first.code <= 0) {
+			e.note("  %s", warning)
+			announced = true
+		}
+		if !asks {
+			return first
+		}
 	}
 	return e.run(e.killAfter, e.programs.muster, slices.Concat(args, flags)...)
 }
