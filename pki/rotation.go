@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -237,6 +239,19 @@ func (s *Store) EndRotation(ctx context.Context) ([]Change, error) {
 		return nil
 	})
 	return changes, err
+}
+
+// FormerCAs returns the certificates that EndRotation has archived in a directory, as far as they
+// can be read.
+func FormerCAs(dir string) (bundle []byte) {
+	archive := os.DirFS(filepath.Join(dir, archiveDir))
+	names, _ := fs.Glob(archive, "ca-*.crt")
+	for _, name := range names {
+		if cert, err := fs.ReadFile(archive, name); err == nil {
+			bundle = append(bundle, withNewline(cert)...)
+		}
+	}
+	return bundle
 }
 
 // settle completes a SwitchCA that was killed after its decisive write, that of

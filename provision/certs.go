@@ -3,6 +3,8 @@ package provision
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -28,11 +30,12 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 	}))
 }
 
-// leaveOutLost lets expired certificates be renewed although members are lost: replace needs
-// valid ones, and installs them on those hosts.
+// leaveOutLost lets expired certificates be renewed, and a CA without a key be replaced, although
+// members are lost: replace needs valid certificates, and installs them on those hosts.
 func leaveOutLost(ctx context.Context, s *converge.State) {
 	findCauses(ctx, s)
-	if len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
+	_, err := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.key"))
+	if noKey := err != nil && !s.Cluster.PKI.External; !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
 		return
 	}
 	for _, h := range s.Hosts {

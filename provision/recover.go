@@ -17,9 +17,10 @@ import (
 type RecoverOptions struct {
 	// From is the host whose copy is used; empty for the most complete one.
 	From string
-	// BumpRevision and AboveKnown are as in RestoreOptions.
+	// BumpRevision, AboveKnown and NewCA are as in RestoreOptions.
 	BumpRevision int64
 	AboveKnown   bool
+	NewCA        bool
 	// Confirm is shown what was found and says whether to go on.
 	Confirm func(recovery.Find) (bool, error)
 }
@@ -33,7 +34,7 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 	if err != nil {
 		return nil, err
 	}
-	next := RestoreOptions{File: r.File, BumpRevision: how.BumpRevision, AboveKnown: how.AboveKnown, Confirm: func(restore.Loss) (bool, error) { return true, nil }}
+	next := RestoreOptions{File: r.File, BumpRevision: how.BumpRevision, AboveKnown: how.AboveKnown, NewCA: how.NewCA, Confirm: func(restore.Loss) (bool, error) { return true, nil }}
 	if r.Resumed {
 		next.BumpRevision, next.AboveKnown = r.Bump, false
 	}

@@ -29,6 +29,8 @@ type RestoreOptions struct {
 	// AboveKnown adds BumpRevision to the highest revision that members, hosts, backups or the
 	// workstation know of, if that is higher than the snapshot's.
 	AboveKnown bool
+	// NewCA creates a new CA if certificates are needed and the key of the present one is missing.
+	NewCA bool
 	// Source says where the file comes from; empty for a file that the operator has named.
 	Source restore.Source
 	// Confirm is shown what will be lost and says whether to go on. It is not
@@ -162,6 +164,7 @@ func readSource(ctx context.Context, o Options, how RestoreOptions, s *restore.R
 		return err
 	}
 	s.File, s.Contents, s.Source = how.File, s.Saved, how.Source
+	s.CAKeyLost = how.NewCA
 	if s.Source.File, err = filepath.Abs(how.File); err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ func newRecoverCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	var lose, from string
 	var bump int64
+	var newCA bool
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "rebuild a cluster that has lost its quorum for good, from the data of a member",
@@ -40,13 +41,14 @@ the last backup with muster restore.
 The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.recover(cmd.Context(), flags, lose, provision.RecoverOptions{From: from, BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision")})
+			return a.recover(cmd.Context(), flags, lose, provision.RecoverOptions{From: from, BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "host whose data is used (default the most complete)")
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose newest writes may be lost")
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
+	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	flags.timeout.addTo(f)

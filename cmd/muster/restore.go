@@ -21,10 +21,13 @@ import (
 // is up to a week old, at 1500 writes per second.
 const defaultBump = 1_000_000_000
 
+const newCAUsage = "create a new CA if certificates are needed and the CA key is lost; every client then needs new files"
+
 func newRestoreCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	var lose string
 	var bump int64
+	var newCA bool
 	var source restoreSource
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|PLACE]",
@@ -63,7 +66,7 @@ the revisions after the snapshot are used again for other writes.`,
 			if len(args) > 0 {
 				source.file = args[0]
 			}
-			return a.restore(cmd.Context(), flags, source, lose, provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision")})
+			return a.restore(cmd.Context(), flags, source, lose, provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA})
 		},
 	}
 	f := cmd.Flags()
@@ -72,6 +75,7 @@ the revisions after the snapshot are used again for other writes.`,
 	f.StringVar(&source.identity, "identity", "", "age identity file that decrypts the continuous backup")
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose writes since the snapshot may be lost")
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
+	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	flags.timeout.addTo(f)

@@ -84,3 +84,9 @@ func trustedCAs(dir string) ([]string, error) {
 	}
 	return sums, nil
 }
+
+// formerCAs returns the fingerprints of the CAs that rotations have replaced.
+func formerCAs(dir string) []string {
+	sums, _ := observed.Fingerprints(pki.FormerCAs(dir)) // an error means none
+	return sums
+}

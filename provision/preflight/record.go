@@ -28,6 +28,7 @@ func Record(e *Exam) error {
 	}
 	switch {
 	case slices.Contains(e.trusted, record.CA):
+	case len(e.trusted) > 0 && slices.Contains(formerCAs(cluster.PKI.Dir), record.CA): // the host has missed a rotation
 	case len(e.trusted) == 0:
 		e.Problem(fmt.Sprintf("the CA that this host trusts (SHA-256 %.16s...) is not in %s, which is empty", record.CA, cluster.PKI.Dir),
 			"restore that directory, or set pki.dir to the directory that has the CA")

@@ -9,11 +9,12 @@ import (
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/observed"
 )
 
 // MakeCertificates creates the missing certificates and determines what is to be installed. A CA
-// that has expired is replaced, unless other clusters have it too.
+// that has expired, or whose key is lost, is replaced, unless other clusters have it too.
 func (s *Restore) MakeCertificates(ctx context.Context) error {
 	_, missing := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.crt"))
 	err := s.State.MakeCertificates(ctx)
@@ -21,8 +22,13 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 		s.warnOfNewCA()
 	}
 	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 {
-		if begun, _ := s.PKI.Rotation(ctx); errors.Is(err, pki.ErrExpired) || begun.Expired {
+		begun, _ := s.PKI.Rotation(ctx)
+		noKey := errors.Is(err, pki.ErrKeyMissing)
+		switch {
+		case errors.Is(err, pki.ErrExpired), begun.Expired, noKey && s.CAKeyLost:
 			err = s.replaceCA(ctx)
+		case noKey: // it may only be kept elsewhere
+			err = engine.Local(hint.Add(err, "put the key back for this run; if it is lost, run the same command with --new-ca, after which every client needs new certificate files"))
 		}
 	}
 	if err != nil {
@@ -36,8 +42,8 @@ func (s *Restore) warnOfNewCA() {
 	s.Report(engine.Warning, "certificates", "", "the CA is new: every client needs new certificate files from "+s.Cluster.PKI.Dir)
 }
 
-// replaceCA goes through all phases of a rotation at once: no member works with an expired CA, and
-// muster certs rotate-ca needs members that run. Each phase can be repeated.
+// replaceCA goes through all phases of a rotation at once, because muster certs rotate-ca needs
+// members that run. Each phase can be repeated.
 func (s *Restore) replaceCA(ctx context.Context) error {
 	if _, err := s.PKI.StartRotation(ctx, desired.Certificates(s.Cluster)); err != nil {
 		return engine.Local(err)

@@ -46,7 +46,7 @@ type Aside struct {
 }
 
 // Confirm shows what will be lost, and goes on only if that is accepted. Where
-// there is no data, nobody is asked.
+// there is no data, it warns and nobody is asked.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(context.Context) error {
 		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.now, Newer: s.newer()}
@@ -56,6 +56,9 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 			}
 		}
 		if len(loss.Aside) == 0 {
+			if !s.Recovers {
+				s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
+			}
 			return nil
 		}
 		ok, err := ask(loss)

@@ -54,6 +54,8 @@ type Restore struct {
 	Margin *int64
 	// Recovers says that the snapshot is the present state, salvaged from a member.
 	Recovers bool
+	// CAKeyLost allows a new CA if certificates are needed and the key of the present one is missing.
+	CAKeyLost bool
 
 	// Past is what the restore replaces, and Moves what that means for other machines.
 	Past  Past
