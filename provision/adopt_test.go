@@ -5,11 +5,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -34,21 +32,6 @@ func installers(short found.Installer) []found.Installer {
 	}
 	return []found.Installer{found.Kubeadm, found.Etcdadm, found.Kubespray}
 }
-
-// etcdBinary is etcd's own server, made once.
-var etcdBinary = sync.OnceValues(func() (string, error) {
-	dir, err := binaries()
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "etcd")
-	build := exec.Command("go", "build", "-trimpath", "-o", path, "go.etcd.io/etcd/server/v3")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build etcd: %w\n%s", err, out)
-	}
-	return path, nil
-})
 
 // adoptionLab is a lab whose hosts have an etcd of somebody else's.
 type adoptionLab struct {
@@ -128,7 +111,7 @@ func (a *adoptionLab) fill() {
 func (a *adoptionLab) loaded() *counter {
 	w := &counter{l: a.lab, clients: a.clients[:1], stop: make(chan struct{}), ended: make(chan struct{})}
 	go w.run()
-	for ctx := a.context(); w.acknowledged.Load() < 10; {
+	for ctx := a.context(); w.acknowledged.Load() < 10; <-time.After(writePause) {
 		if ctx.Err() != nil {
 			a.t.Fatal("nothing was written")
 		}
@@ -197,9 +180,11 @@ func (a *adoptionLab) mustKeepOld() {
 // An etcd stays etcd, with its data, its ID and its CA: its members are taken
 // over one at a time while a client writes with the certificate it has.
 func TestAdoptInPlace(t *testing.T) {
+	t.Parallel()
 	for _, installer := range installers(found.Kubeadm) {
 		t.Run(string(installer), func(t *testing.T) {
-			a := newAdoption(t, installer, *adopted)
+			t.Parallel()
+			a := newAdoption(t, installer, 3)
 			a.fill()
 			before, err := a.clients[0].MemberList(a.context())
 			if err != nil {
@@ -243,8 +228,10 @@ func TestAdoptInPlace(t *testing.T) {
 // An etcd becomes a musterd. What was acknowledged before writes were refused is
 // there, what was tried meanwhile is not half there, and the old data is kept.
 func TestAdoptToMusterd(t *testing.T) {
+	t.Parallel()
 	for _, installer := range installers(found.Etcdadm) {
 		t.Run(string(installer), func(t *testing.T) {
+			t.Parallel()
 			a := newAdoption(t, installer, *adopted)
 			a.fill()
 			w := a.loaded()
@@ -270,11 +257,12 @@ func TestAdoptToMusterd(t *testing.T) {
 
 // A new member that does not come up gives way to the old one.
 func TestAdoptUndone(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Kubespray, 1)
 	a.fill()
-	inventories := []string{"server: {flags: {no-such-flag: \"1\"}}\n"}
-	if *adopted >= 3 {
-		inventories = append(inventories, "server: {binary: "+a.old.Program+", dataDir: /var/lib/etcd, flags: {no-such-flag: \"1\"}}\n")
+	inventories := []string{
+		"server: {flags: {no-such-flag: \"1\"}}\n",
+		"server: {binary: " + a.old.Program + ", dataDir: /var/lib/etcd, flags: {no-such-flag: \"1\"}}\n",
 	}
 	for i, inventory := range inventories {
 		a.load(inventory)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -50,6 +51,7 @@ func (a *adoptionLab) count(prefix string) int64 {
 // An etcd of kubeadm's becomes a musterd in the same static pod, and goes back
 // with everything that was written meanwhile, twice.
 func TestAdoptKubeadmsPod(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Kubeadm, *adopted)
 	a.fill()
 	a.mustFind("", inventory.Stacked)
@@ -103,8 +105,7 @@ func TestAdoptKubeadmsPod(t *testing.T) {
 func (a *adoptionLab) upgradedByKubeadm(keys int64) {
 	a.t.Helper()
 	a.sh(0, "cat /etc/kubernetes/etcd.yaml.before-muster >/etc/kubernetes/etcd.yaml.upgrade && mv -fT /etc/kubernetes/etcd.yaml.upgrade /etc/kubernetes/manifests/etcd.yaml")
-	ctx := a.context()
-	for {
+	for ctx := a.context(); ; <-time.After(100 * time.Millisecond) {
 		out := a.sh(0, "cat /var/log/pods/kube-system_etcd-*/etcd/*.log")
 		if strings.Contains(out, "member") && strings.Contains(out, "not a directory") {
 			break
@@ -138,6 +139,7 @@ func (a *adoptionLab) thereAndBack() {
 
 // What is given back may have been on systemd, in a directory of its own.
 func TestAdoptedIsGivenBack(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Etcdadm, *adopted)
 	a.thereAndBack()
 	a.mustAdopt()
@@ -147,6 +149,7 @@ func TestAdoptedIsGivenBack(t *testing.T) {
 // The oldest etcd that is taken over reads what it is given back, which is in the
 // oldest form that there is.
 func TestOlderEtcdIsGivenBack(t *testing.T) {
+	t.Parallel()
 	older := etcd34.Program(t, "etcd")
 	a := newAdoption(t, found.Etcdadm, *adopted, func(c *oldetcd.Cluster) { c.Program = older })
 	a.thereAndBack()
@@ -157,6 +160,7 @@ func TestOlderEtcdIsGivenBack(t *testing.T) {
 
 // A pod that does not come up gives way to the old one, and its data to the old.
 func TestAdoptOfAPodUndone(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Kubeadm, 1)
 	a.fill()
 	before := a.count("/")
@@ -185,6 +189,7 @@ func TestAdoptOfAPodUndone(t *testing.T) {
 // An adoption that was cut off is undone, wherever that was: before the old pod is
 // stopped its manifest is where the new one's will be.
 func TestCutOffAdoptionOfAPodIsUndone(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Kubeadm, 1)
 	a.fill()
 	a.load(stacked)
@@ -212,6 +217,7 @@ func TestCutOffAdoptionOfAPodIsUndone(t *testing.T) {
 
 // Giving back goes on where a run was cut off.
 func TestGivingBackGoesOn(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Kubeadm, 1)
 	a.load(stacked)
 	ends := []string{"blocked writes on all members", "stopped and disabled", "restored the data of the old member", "the old members accept writes", "recorded the snapshot for the old", "unpacked the snapshot", "recorded that the old member", "moved /etc/kubernetes/etcd.yaml.before-muster back"}

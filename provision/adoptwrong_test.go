@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"gopkg.in/yaml.v3"
 
@@ -34,6 +35,7 @@ func (a *adoptionLab) mustRefuse(how AdoptOptions, want string) {
 }
 
 func TestAdoptRefusesWhatIsNoEtcd(t *testing.T) {
+	t.Parallel()
 	a := &adoptionLab{lab: newLab(t, 1)}
 	a.mustRefuse(AdoptOptions{}, "controller-0: there is no etcd installed by kubeadm, etcdadm or kubespray")
 	if _, err := FindEtcd(a.context(), a.cluster, a.opts, "", ""); err == nil || !strings.Contains(err.Error(), "name only hosts on which etcd is installed") {
@@ -43,6 +45,7 @@ func TestAdoptRefusesWhatIsNoEtcd(t *testing.T) {
 
 // What is wrong with members or inventory is found before any change.
 func TestAdoptRefuses(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Etcdadm, 2, func(c *oldetcd.Cluster) { c.NoCAKey = true })
 	key, err := os.ReadFile(filepath.Join(a.old.PKI, "ca.key"))
 	if err != nil {
@@ -64,9 +67,6 @@ func TestAdoptRefuses(t *testing.T) {
 	a.cluster.Hosts[1].Server.PeerPort++
 	a.mustRefuse(given, "etcd on this host uses https://127.0.0.1:")
 
-	if *adopted < 3 {
-		return
-	}
 	// Half of the members are no majority.
 	a.load("")
 	if out, status := a.hosts[1].Console(a.context(), "systemctl stop etcd.service"); status != 0 {
@@ -88,7 +88,7 @@ func TestAdoptRefuses(t *testing.T) {
 		if m.Name != "controller-1" {
 			continue
 		}
-		for ctx := a.context(); ; { // refused until the two have been connected for a while
+		for ctx := a.context(); ; <-time.After(100 * time.Millisecond) { // refused until the two have been connected for a while
 			_, err := a.clients[0].MemberRemove(ctx, m.ID)
 			if err == nil {
 				break
@@ -114,8 +114,7 @@ func TestAdoptRefuses(t *testing.T) {
 // awaitLoss waits until the first member knows that it has no leader.
 func (a *adoptionLab) awaitLoss() {
 	a.t.Helper()
-	ctx := a.context()
-	for {
+	for ctx := a.context(); ; <-time.After(50 * time.Millisecond) {
 		status, err := a.clients[0].Status(ctx, a.clients[0].Endpoints()[0])
 		if err != nil {
 			a.t.Fatal(err)
@@ -128,8 +127,10 @@ func (a *adoptionLab) awaitLoss() {
 
 // Two clusters are told apart by their CAs, and by their IDs when they share one.
 func TestAdoptRefusesTwoClusters(t *testing.T) {
+	t.Parallel()
 	for _, shared := range []bool{false, true} {
 		t.Run(fmt.Sprintf("shared=%t", shared), func(t *testing.T) {
+			t.Parallel()
 			a := &adoptionLab{lab: newLab(t, 2)}
 			for i, h := range a.hosts {
 				c := oldetcd.Cluster{Installer: found.Etcdadm, Hosts: []*simulated.Host{h}, Program: buildEtcd(t), PKI: filepath.Join(a.lab.dir, "old-pki")}
@@ -154,7 +155,7 @@ func TestAdoptRefusesTwoClusters(t *testing.T) {
 
 func (a *adoptionLab) awaitUnit(h *simulated.Host) {
 	a.t.Helper()
-	for ctx := a.context(); h.UnitState(found.UnitName)["ActiveState"] != "active"; {
+	for ctx := a.context(); h.UnitState(found.UnitName)["ActiveState"] != "active"; <-time.After(50 * time.Millisecond) {
 		if ctx.Err() != nil {
 			a.t.Fatalf("%s does not run", found.UnitName)
 		}
@@ -163,6 +164,7 @@ func (a *adoptionLab) awaitUnit(h *simulated.Host) {
 
 // The inventory that is written of what was found is the one to adopt with.
 func TestFindEtcd(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, found.Kubespray, 1, func(c *oldetcd.Cluster) {
 		c.Flags = map[string]string{"heartbeat-interval": "250", "election-timeout": "2500"}
 	})

@@ -79,6 +79,7 @@ func sentences(p *plan.Plan, host string) []string {
 }
 
 func TestAPIServersGetTheirCertificates(t *testing.T) {
+	t.Parallel()
 	l, master := newKubernetesLab(t)
 	all := []string{
 		"create directory /etc/kubernetes", "create directory /etc/kubernetes/pki", "create directory /etc/kubernetes/pki/etcd",

@@ -7,6 +7,7 @@ import (
 )
 
 func TestApplyTwice(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	first := l.mustApply()
 	if first.Changes == 0 {

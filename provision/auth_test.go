@@ -17,6 +17,7 @@ import (
 // With auth on, muster's own certificate is a user like any other. Whoever runs it
 // is told what that user lacks, and when it has that, everything works.
 func TestAuthIsOn(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	all := func(steps ...func() error) {

@@ -81,6 +81,7 @@ func (l *lab) mustBackup(place snapshot.Place) *snapshot.Saved {
 }
 
 func TestBackup(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.opts.SSH.RetryFor = 100 * time.Millisecond
 	place := snapshot.Place{Dir: filepath.Join(l.dir, "backups"), Keep: 1}
@@ -136,6 +137,7 @@ func TestBackup(t *testing.T) {
 
 // What keeps a snapshot from being written is told once, not once a member.
 func TestBackupToAPlaceThatIsTaken(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	place := snapshot.Place{Dir: l.dir, File: "s.db"}

@@ -24,6 +24,7 @@ func (l *lab) plannedTexts() []string {
 }
 
 func TestBackupTimer(t *testing.T) {
+	t.Parallel()
 	const dir = "/var/backups/muster"
 	l := newLab(t, 1)
 	l.mustApply()

@@ -32,6 +32,7 @@ func (c *CertificateCheck) problems() []string {
 // A check finds what is wrong with certificates in every place, and touches
 // none of them.
 func TestCheckCertificates(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	c := l.checkCertificates()
@@ -82,6 +83,7 @@ func TestCheckCertificates(t *testing.T) {
 // A lost directory comes back from the hosts, but for the CA key; a new CA
 // then makes the cluster whole again, without a pause.
 func TestLostDirectoryIsRecovered(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	before := l.checkCertificates()

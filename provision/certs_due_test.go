@@ -20,6 +20,7 @@ func newDueLab(t *testing.T) *lab {
 }
 
 func TestPlanAsksMembersBeforeRenewal(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	isRemoval := func(c plan.Change) bool { return c.Action == plan.Remove && c.Name == "controller-2" }
@@ -37,6 +38,7 @@ func TestPlanAsksMembersBeforeRenewal(t *testing.T) {
 }
 
 func TestRollBackWithDueCertificates(t *testing.T) {
+	t.Parallel()
 	l := newDueLab(t)
 	l.load("server:\n  flags: {heartbeat-interval: nonsense}\n")
 	l.mustFail("it was rolled back and is running")
@@ -53,6 +55,7 @@ func TestRollBackWithDueCertificates(t *testing.T) {
 }
 
 func TestReplaceWithDueCertificates(t *testing.T) {
+	t.Parallel()
 	l := newDueLab(t)
 	w := l.startCounter(0, 1)
 	l.console(l.hosts[2], "systemctl stop musterd && rm -rf /var/lib/muster")
@@ -72,6 +75,7 @@ func TestReplaceWithDueCertificates(t *testing.T) {
 }
 
 func TestHealWithDueCertificates(t *testing.T) {
+	t.Parallel()
 	l := newDueLab(t)
 	l.load("heal: true\n")
 	w := l.startCounter(0, 1)

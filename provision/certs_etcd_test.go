@@ -4,25 +4,24 @@ import (
 	"flag"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/version"
+
 	"muster/pki"
+	"muster/provision/internal/testenv"
 )
 
-var etcdMembers = flag.Int("etcd-members", 1, "how many members of etcd's own server have their CA replaced; 3 take a minute")
+var etcdMembers = flag.Int("etcd-members", 1, "number of members in the tests that rotate the CA of etcd and restore etcd")
 
-// buildEtcd makes etcd's own server from the module that the tests compare
-// with.
+// buildEtcd returns a launcher of the etcd that go.mod names.
 func buildEtcd(t *testing.T) string {
 	t.Helper()
-	path, err := etcdBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return testenv.EtcdLauncher(t, version.Version)
 }
 
 // etcd reads its CA bundle once, when it starts: its members are restarted
 // where a proof fails, one at a time, and its leaves need no restart.
 func TestRotateCAOfEtcd(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, *etcdMembers)
 	l.load("server: {binary: " + buildEtcd(t) + "}\n")
 	l.mustApply()

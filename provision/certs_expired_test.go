@@ -103,6 +103,7 @@ func (l *lab) expire(withCA bool) {
 // member admits another one. One command brings the cluster back, with its
 // data.
 func TestExpiredCertificatesAreRenewed(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
 	l.expire(false)
@@ -132,6 +133,7 @@ func TestExpiredCertificatesAreRenewed(t *testing.T) {
 
 // The error names the certificate and not the quorum, and its hint leads to a whole cluster.
 func TestReplaceWithExpiredCertificates(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.put(0, "k1", "v")

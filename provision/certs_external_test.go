@@ -114,6 +114,7 @@ func (c *corporate) answer(dir string) (answered int) {
 // A cluster whose certificates another CA signs: muster asks, checks, installs
 // and has new ones taken up, and never needs that CA's key.
 func TestExternalCA(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.load("pki: {external: true}\n")
 	dir, ca := l.cluster.PKI.Dir, newCorporate(t)

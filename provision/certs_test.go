@@ -90,6 +90,7 @@ func (w *writer) write(ctx context.Context, name string, fresh bool) {
 	var client *clientv3.Client
 	last := time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
+		<-time.After(writePause)
 		var err error
 		if client == nil {
 			if client, err = w.connect(); err != nil {
@@ -222,6 +223,7 @@ func (l *lab) mustChangeNothing() {
 // Certificates are renewed and the CA is replaced while clients write, and no
 // member is restarted for it.
 func TestCertificatesForLife(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	processes := l.processes()

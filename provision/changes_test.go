@@ -31,6 +31,7 @@ func (l *lab) loadAddresses(internal func(i int) string, clientPorts []int) {
 // Members with new addresses or ports are restarted one at a time, although the next process
 // answers elsewhere: they are asked where they are now.
 func TestNewAddressesKeepTheQuorum(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
 	ports := []int{l.hosts[0].Ports().Client, l.hosts[1].Ports().Client, l.hosts[2].Ports().Client}
@@ -66,6 +67,7 @@ func TestNewAddressesKeepTheQuorum(t *testing.T) {
 
 // A restart that is due since an interrupted run is done while the member answers at its old address.
 func TestNewAddressesAfterAnInterruptedRun(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	ports := freePorts(t, 3)
@@ -91,6 +93,7 @@ func TestNewAddressesAfterAnInterruptedRun(t *testing.T) {
 
 // Links in the place of a directory or a program are corrected once, or not at all.
 func TestLinksAreNoChange(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.sh(0, "mkdir -p /srv && mv -fT /etc/muster /srv/muster && ln -sfn /srv/muster /etc/muster && mv -fT /usr/local/bin/musterctl /srv/musterctl && ln -sfn /srv/musterctl /usr/local/bin/musterctl")
@@ -113,6 +116,7 @@ func (l *lab) lose(i int) {
 
 // Two of five machines are lost: they are replaced in one call, or one after the other.
 func TestReplaceTwoOfFive(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 5)
 	id := l.mustApply().Status.ClusterID
 	l.lose(1)
@@ -142,6 +146,7 @@ func TestReplaceTwoOfFive(t *testing.T) {
 
 // A member can be replaced while another machine does not answer at all.
 func TestReplaceBesideAnUnreachableHost(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 5)
 	l.mustApply()
 	l.lose(1)
@@ -163,6 +168,7 @@ func TestReplaceBesideAnUnreachableHost(t *testing.T) {
 // After the members of a stopped cluster answer, the operator is asked again before a change that
 // the first plan could not list.
 func TestUnplannedChangesAreAskedAbout(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.console(l.hosts[0], "systemctl stop musterd")
@@ -189,6 +195,7 @@ func TestUnplannedChangesAreAskedAbout(t *testing.T) {
 
 // Who approves the start of a stopped member unseen has not approved the removal of others.
 func TestNobodyApprovesRemovalsUnseen(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.mustApply()
 	l.console(l.hosts[0], "systemctl stop musterd")
@@ -203,6 +210,7 @@ func TestNobodyApprovesRemovalsUnseen(t *testing.T) {
 // A reset with the data leaves none, also none that was moved aside earlier; and it says when the
 // rest of a running cluster needs the member.
 func TestResetSaysAndRemovesEverything(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.lose(2)
@@ -233,6 +241,7 @@ func TestResetSaysAndRemovesEverything(t *testing.T) {
 // A host leaves the cluster while clients write, with the leadership if it has that, and nothing of
 // muster's is left on it.
 func TestRemoveHost(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	w := l.startCounter(0, 1)
@@ -260,6 +269,7 @@ func TestRemoveHost(t *testing.T) {
 
 // A name that only the workstation knows cannot be the internal address of a member.
 func TestUnknownNameIsRefused(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	p := l.hosts[0].Ports()
 	l.loadText(fmt.Sprintf("cluster: test\ncontrollers:\n  - {name: a, address: 127.0.0.1, internalAddress: node1.invalid, ssh: {port: %d, hostKey: %q, user: root, identityFile: %s}, server: {clientPort: %d, peerPort: %d, metricsPort: %d}}\n",
@@ -271,6 +281,7 @@ func TestUnknownNameIsRefused(t *testing.T) {
 
 // A removed member that returns while no other member answers is refused before anything changes.
 func TestRemovedMemberReturnsToAStoppedCluster(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.loadHosts("", l.hosts[0])

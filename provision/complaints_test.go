@@ -96,6 +96,7 @@ func testsOf(t *testing.T, root string) map[string]bool {
 // No member of a new cluster is ready before the others are there. Whoever
 // waits for the first one waits for ever; apply starts all of them.
 func TestMembersStartTogether(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	for _, h := range l.hosts {
@@ -119,6 +120,7 @@ func TestMembersStartTogether(t *testing.T) {
 // How long members may take is a setting, which the error names, and too short
 // a time does no harm.
 func TestTimeoutIsASetting(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	usual := l.opts.ReadyTimeout
 	l.opts.ReadyTimeout = time.Millisecond
@@ -129,6 +131,7 @@ func TestTimeoutIsASetting(t *testing.T) {
 
 // A program that runs is replaced by another one, and by nothing else.
 func TestUpgradeOfARunningMember(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	id := l.mustApply().Status.ClusterID
 	next := t.TempDir()
@@ -155,6 +158,7 @@ func TestUpgradeOfARunningMember(t *testing.T) {
 // A data directory that is a link is refused: what is behind it may belong to
 // somebody, or be gone after the next boot.
 func TestDataDirectoryIsALink(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.console(l.hosts[1], "mkdir -p /srv/elsewhere && ln -sfn /srv/elsewhere /var/lib/muster")
 	before := l.snapshot()

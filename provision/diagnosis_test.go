@@ -39,6 +39,7 @@ func (l *lab) systemctl(verb string, hosts ...int) {
 }
 
 func TestAllCommandsNameRecoverForALostMajority(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.load("heal: true\n")
@@ -64,6 +65,7 @@ func TestAllCommandsNameRecoverForALostMajority(t *testing.T) {
 }
 
 func TestMajorityThatWasSetBack(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.systemctl("stop", 1, 2)
@@ -90,6 +92,7 @@ func TestMajorityThatWasSetBack(t *testing.T) {
 }
 
 func TestOnlyMemberThatWasSetBack(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.systemctl("stop", 0)

@@ -74,6 +74,7 @@ func (l *lab) hostFiles(i int) map[string]string {
 }
 
 func TestDoctorBeforeInstallation(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.opts.SSH.RetryFor = 100 * time.Millisecond
 	before := l.hostFiles(0)
@@ -121,6 +122,7 @@ func TestDoctorBeforeInstallation(t *testing.T) {
 }
 
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	if found := l.doctor().unexpected(); len(found) > 0 {

@@ -165,12 +165,14 @@ func (l *lab) mustListExactly(p *plan.Plan, h *simulated.Host, made map[string]s
 // For random inventories and host states, apply makes exactly the changes that the plan lists,
 // or stops before the first one; and then there is nothing left to do.
 func TestApplyMakesExactlyThePlannedChanges(t *testing.T) {
+	t.Parallel()
 	first := *planSeed
 	if first == 0 {
 		first = rand.Uint64N(1 << 32)
 	}
 	for seed := first; seed < first+uint64(*planSeeds); seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // repeatable
 			l := newLab(t, 3)
 			for round := range 5 {

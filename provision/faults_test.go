@@ -16,6 +16,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/testenv"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 	"muster/provision/simulated"
@@ -96,6 +97,7 @@ func (l *lab) snapshot() [][]string {
 // A member that starts while its host is asked is not taken for a stranger that
 // listens on its ports.
 func TestMemberStartsWhileTheHostIsAsked(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.hosts[0].Inject(simulated.Faults{RestartBefore: "ss "})
@@ -107,6 +109,7 @@ func TestMemberStartsWhileTheHostIsAsked(t *testing.T) {
 // A member that fails at every start has its ports for a moment, and ss may not
 // find its process. That is no reason to refuse the run that repairs the member.
 func TestBriefSocketDoesNotTakeThePort(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	for _, listing := range []int{1, 2} {
@@ -119,6 +122,7 @@ func TestBriefSocketDoesNotTakeThePort(t *testing.T) {
 // What is wrong with one host is found before any host is changed, and when it
 // is put right the same command succeeds.
 func TestPreflightFindsIt(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name   string
 		faults simulated.Faults
@@ -131,6 +135,7 @@ func TestPreflightFindsIt(t *testing.T) {
 		{"clock behind", simulated.Faults{ClockOffset: -3 * time.Second}, []string{"controller-1: the clock is 3", "behind"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
 			l := newLab(t, 3)
 			l.hosts[1].Inject(tc.faults)
 			before := l.snapshot()
@@ -150,6 +155,7 @@ func TestPreflightFindsIt(t *testing.T) {
 }
 
 func TestPreflightReportsEveryHost(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.hosts[0].Inject(simulated.Faults{Machine: "i686"})
 	l.hosts[1].Inject(simulated.Faults{ClockOffset: -time.Hour, FreeSpace: 1 << 20})
@@ -166,6 +172,7 @@ func TestPreflightReportsEveryHost(t *testing.T) {
 // A program that is nowhere is missed before any change, and no host is asked
 // for its journal.
 func TestProgramsAreFoundFirst(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.opts.BinaryDir = t.TempDir()
 	before := l.snapshot()
@@ -178,6 +185,7 @@ func TestProgramsAreFoundFirst(t *testing.T) {
 }
 
 func TestPortTaken(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	p := l.hosts[2].Ports()
 	stranger, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Peer)))
@@ -205,6 +213,7 @@ func (l *lab) loginAs(user string) {
 }
 
 func TestSudoWantsAPassword(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3, asUser(false))
 	l.loginAs("ops")
 	l.hosts[0].Inject(simulated.Faults{SudoPassword: true})
@@ -216,6 +225,7 @@ func TestSudoWantsAPassword(t *testing.T) {
 }
 
 func TestApplyAsAnotherUser(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3, func(i int, o *simulated.HostOptions) { asUser(i == 2)(i, o) })
 	l.loginAs("ops")
 	l.mustApply()
@@ -225,6 +235,7 @@ func TestApplyAsAnotherUser(t *testing.T) {
 }
 
 func TestApplyThroughABastion(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	first := l.cluster.Hosts[0]
 	for i := 1; i < 3; i++ {
@@ -237,6 +248,7 @@ func TestApplyThroughABastion(t *testing.T) {
 
 // A host that shows another key gets nothing, not even a login.
 func TestChangedHostKey(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.hosts[1].Inject(simulated.Faults{ChangedHostKey: true})
 	before := l.snapshot()
@@ -263,7 +275,9 @@ func (l *lab) mustBeTidy() {
 }
 
 func TestConnectionDropsInAnUpload(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
+	l.opts.BinaryDir = testenv.Programs(t)
 	l.hosts[1].Inject(simulated.Faults{DropUploadAfter: 5 << 20})
 	var failure *Failure
 	if err := l.mustFail("controller-1: "); !errors.As(err, &failure) || failure.Details() != "" {
@@ -278,7 +292,9 @@ func TestConnectionDropsInAnUpload(t *testing.T) {
 
 // df promises room and the disk is full all the same.
 func TestDiskFillsUp(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
+	l.opts.BinaryDir = testenv.Programs(t)
 	l.hosts[1].Inject(simulated.Faults{DiskFullAfter: 5 << 20})
 	l.mustFail("controller-1: ", "free disk space on controller-1")
 	if _, err := os.Stat(l.hosts[1].Path("/usr/local/bin/musterd")); !errors.Is(err, fs.ErrNotExist) {
@@ -292,6 +308,7 @@ func TestDiskFillsUp(t *testing.T) {
 // The host reboots somewhere in an apply, early or late; the next apply
 // finishes what is left, with the certificates there are.
 func TestHostRebootsMeanwhile(t *testing.T) {
+	t.Parallel()
 	for _, before := range []string{
 		"id ",
 		"dd ",
@@ -303,6 +320,7 @@ func TestHostRebootsMeanwhile(t *testing.T) {
 		"systemctl start ",
 	} {
 		t.Run(strings.TrimSpace(before), func(t *testing.T) {
+			t.Parallel()
 			l := newLab(t, 3)
 			l.hosts[1].Inject(simulated.Faults{RebootBefore: before})
 			l.mustFail("controller-1", "run the same command again when the host is reachable")
@@ -336,6 +354,7 @@ func (g *gate) Report(e engine.Event) {
 }
 
 func TestTwoRuns(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	g := &gate{recorder: &recorder{t: t}, step: "programs", reached: make(chan struct{}), open: make(chan struct{})}
 	first := l.opts
@@ -365,6 +384,7 @@ func TestTwoRuns(t *testing.T) {
 
 // A unit that systemd does not accept is not put in place.
 func TestUnitIsRefused(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.hosts[1].Inject(simulated.Faults{FailCommands: map[string]string{"systemd-analyze": "musterd.service:3: Unknown key"}})
 	l.mustFail("controller-1", "musterd.service:3: Unknown key")
@@ -394,6 +414,7 @@ func (i *interrupter) Report(e engine.Event) {
 
 // A run that ends when one member was started is finished by the next one.
 func TestPartialCluster(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
@@ -416,6 +437,7 @@ func (l *lab) console(h *simulated.Host, script string) {
 // A member whose data is gone is not founded anew beside the others: not by
 // apply, and not by the host when it boots.
 func TestLostDataIsNotReplaced(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	h := l.hosts[2]
@@ -443,6 +465,7 @@ func (l *lab) mustServe() {
 // A change that makes members fail stops at the first of them, which gets back
 // what it had, and the report holds what the member said.
 func TestBadFlagIsRolledBack(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	before := l.sh(2, "cat /etc/systemd/system/musterd.service")
@@ -466,6 +489,7 @@ func TestBadFlagIsRolledBack(t *testing.T) {
 // A program that does not run is tried on one member, which gets its old one
 // back.
 func TestBadProgramIsRolledBack(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	good := l.opts.BinaryDir
@@ -492,6 +516,7 @@ func TestBadProgramIsRolledBack(t *testing.T) {
 }
 
 func TestSlowDiskIsWarnedAbout(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.hosts[0].Inject(simulated.Faults{SlowSync: 30 * time.Millisecond})
 	l.mustApply()

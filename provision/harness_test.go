@@ -8,53 +8,28 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/engine"
+	"muster/provision/internal/testenv"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/simulated"
 )
 
-// binaries is a directory with the programs to install, the same ones for all
-// tests whatever happens to the source meanwhile.
-var binaries = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "muster-programs-")
-	if err != nil {
-		return "", err
-	}
-	binariesMade.Store(dir)
-	p := newPrograms(Options{Reporter: nobody{}})
-	for _, name := range []string{"musterd", "musterctl"} {
-		payload, err := p.Find(context.Background(), name, "", runtime.GOARCH)
-		if err != nil {
-			return "", err
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), payload.Content(), 0o700); err != nil { //nolint:gosec // it is a program
-			return "", err
-		}
-	}
-	return dir, nil
-})
-
-// binariesMade is what TestMain has to remove.
-var binariesMade atomic.Value
-
 func TestMain(m *testing.M) {
-	code := m.Run()
-	if dir, ok := binariesMade.Load().(string); ok {
-		_ = os.RemoveAll(dir)
-	}
-	os.Exit(code)
+	testenv.RaiseParallel()
+	os.Exit(m.Run())
 }
+
+// writePause is the time between two writes of a client. Without it the client takes a whole processor.
+const writePause = 10 * time.Millisecond
 
 // lab is an inventory, the practice hosts in it, and a workstation.
 type lab struct {
@@ -68,13 +43,10 @@ type lab struct {
 }
 
 // newLab starts n practice hosts. What adjust changes in a host's options
-// holds for that host.
+// holds for that host. The programs to install are launchers. With -short the test is skipped.
 func newLab(t *testing.T, n int, adjust ...func(i int, o *simulated.HostOptions)) *lab {
 	t.Helper()
-	programs, err := binaries()
-	if err != nil {
-		t.Fatal(err)
-	}
+	programs := testenv.Launchers(t)
 	l := &lab{t: t, dir: t.TempDir(), events: &recorder{t: t}}
 	l.makeKey()
 	for i := range n {

@@ -45,6 +45,7 @@ func (l *lab) damage(hosts ...*simulated.Host) {
 }
 
 func TestHeal(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	if _, err := Heal(l.context(), l.cluster, l.opts); !errors.Is(err, ErrHealOff) {

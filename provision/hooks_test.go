@@ -41,6 +41,7 @@ func ran(t *testing.T, file string) []string {
 }
 
 func TestHooks(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	yaml, file := l.hooks(inventory.Moments()...)
 	l.load(yaml)

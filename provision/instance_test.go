@@ -3,14 +3,15 @@ package provision
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"muster/provision/engine"
+	"muster/provision/internal/testenv"
 	"muster/provision/inventory"
+	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
 
@@ -18,21 +19,24 @@ import (
 func freePorts(t *testing.T, n int) []int {
 	t.Helper()
 	var ports []int
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+	// Outgoing connections of other tests could take a port that the system chooses. A simulated
+	// host reserves three ports outside of that range.
+	for len(ports) < n {
+		h, err := simulated.StartHost(simulated.HostOptions{Name: "reservation", Dir: t.TempDir()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer l.Close() //nolint:errcheck // it was only for its port
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		t.Cleanup(func() { _ = h.Close() })
+		ports = append(ports, h.Ports().Client, h.Ports().Peer, h.Ports().Metrics)
 	}
-	return ports
+	return ports[:n]
 }
 
 // TestTwoClustersOnTheSameMachines: the second one, for events, has units, files,
 // an account and data of its own, and nothing that is done to one is felt by the
 // other.
 func TestTwoClustersOnTheSameMachines(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.load("")
 	main := l.cluster
@@ -106,7 +110,9 @@ func TestTwoClustersOnTheSameMachines(t *testing.T) {
 // Two clusters on the same machines can be installed at the same time: neither run removes what the
 // other one is uploading.
 func TestTwoClustersAreInstalledTogether(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
+	l.opts.BinaryDir = testenv.Programs(t)
 	main, ports := l.cluster, freePorts(t, 6)
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster: events\ninstance: events\nssh: {user: root, identityFile: %s}\ncontrollers:\n", filepath.Join(l.dir, "id"))

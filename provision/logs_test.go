@@ -25,6 +25,7 @@ func (l *lab) logs(logs LogOptions) ([]journal.Entry, error) {
 }
 
 func TestLogsAndExec(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.opts.SSH.RetryFor = 100 * time.Millisecond
 	l.mustApply()

@@ -3,11 +3,9 @@ package provision
 import "testing"
 
 // The members of etcd's own server are added, rolled, replaced and removed in
-// the same way. It joins more slowly, so this needs -etcd-members 3.
+// the same way.
 func TestMembersOfEtcd(t *testing.T) {
-	if *etcdMembers < 3 {
-		t.Skip("takes a minute; say -etcd-members 3")
-	}
+	t.Parallel()
 	l := newLab(t, 3)
 	all := l.hosts
 	server := "server: {binary: " + buildEtcd(t) + "}\n"

@@ -47,7 +47,7 @@ func (w *counter) run() {
 		select {
 		case <-w.stop:
 			return
-		default:
+		case <-time.After(writePause):
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		_, err := w.clients[try%len(w.clients)].Put(ctx, fmt.Sprintf("load/%08d", n), strconv.Itoa(n))
@@ -93,6 +93,7 @@ func (l *lab) mustBeDone() {
 }
 
 func TestGrowAndShrinkUnderLoad(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 5)
 	all := l.hosts
 	l.loadHosts("", all[0])
@@ -133,6 +134,7 @@ func TestGrowAndShrinkUnderLoad(t *testing.T) {
 
 // Wherever a run that adds a member ends, the next one finishes it.
 func TestAddingGoesOn(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 5)
 	all := l.hosts
 	l.loadHosts("", all[0])
@@ -169,6 +171,7 @@ func (c *cutter) Report(e engine.Event) {
 // A dead member that is not in the inventory any more goes before anything
 // else; one that would take the quorum with it does not go at all.
 func TestDeadMembersAreRemoved(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 4)
 	all := l.hosts
 	l.loadHosts("", all[:3]...)
@@ -188,6 +191,7 @@ func TestDeadMembersAreRemoved(t *testing.T) {
 // A cluster that has grown comes back from a reset, where no unit tells any more
 // who founded it, and from a stop of all its members while a flag changes.
 func TestGrownClusterComesBack(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.loadHosts("", l.hosts[0])
 	id := l.mustApply().Status.ClusterID
@@ -209,6 +213,7 @@ func TestGrownClusterComesBack(t *testing.T) {
 // Two clusters of one inventory's name do not become one, whichever answers
 // first, and nothing is changed on the way.
 func TestTwoClustersStayTwo(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.loadHosts("", l.hosts[1])
 	l.mustApply()
@@ -250,6 +255,7 @@ func (l *lab) mustPlan() *plan.Plan {
 // While the only member of the inventory is stopped, nobody can say who else is in the
 // cluster. The plan says so, and what it did not list is not removed.
 func TestOnlyPlannedMembersAreRemoved(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.console(l.hosts[0], "systemctl stop musterd")

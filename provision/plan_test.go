@@ -73,6 +73,7 @@ func (l *lab) planned() *plan.Plan {
 }
 
 func TestPlanTouchesNothingAndApplyDoesIt(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3, func(i int, o *simulated.HostOptions) {
 		if i == 2 {
 			o.User = "ops"
@@ -127,6 +128,7 @@ func TestPlanTouchesNothingAndApplyDoesIt(t *testing.T) {
 // What was approved is what is done: when a host changes while the operator
 // thinks, nothing is.
 func TestHostsChangeWhileSomebodyThinks(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2)
 	l.mustApply()
 	l.load("server:\n  flags: {heartbeat-interval: \"150\"}\n")
@@ -159,6 +161,7 @@ func TestHostsChangeWhileSomebodyThinks(t *testing.T) {
 // A plan for bare hosts is about the content of the files that are created: who has
 // approved it has not approved other flags.
 func TestPlanCoversCreatedFiles(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	approved := l.mustPlan()
 	l.load("server:\n  flags: {unsafe-no-fsync: true}\n")

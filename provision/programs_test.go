@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/provision/internal/testenv"
 	"muster/provision/remote"
 )
 
@@ -86,6 +87,7 @@ func TestFindPrograms(t *testing.T) {
 }
 
 func TestBuiltProgramsAreTheSameEveryTime(t *testing.T) {
+	testenv.Slow(t)
 	t.Setenv("GOFLAGS", "")
 	var sums []string
 	for range 2 {

@@ -38,6 +38,7 @@ func (l *lab) mustRecover(how RecoverOptions) *RestoreReport {
 
 // Two of three machines are lost for good, and new ones take their place.
 func TestRecoverFromTheLastMember(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.opts.SSH.RetryFor = 100 * time.Millisecond
 	id := l.mustApply().Status.ClusterID
@@ -91,6 +92,7 @@ func TestRecoverFromTheLastMember(t *testing.T) {
 
 // Wherever a run ends, the next one completes it, and no copy is lost.
 func TestRecoverGoesOn(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	for round, end := range []string{"stopped musterd.service", "copied the snapshot", "moved the data in", "started "} {
@@ -126,6 +128,7 @@ func TestRecoverGoesOn(t *testing.T) {
 
 // The data of etcd's own server is read by its own program.
 func TestRecoverEtcd(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.load("server: {binary: " + buildEtcd(t) + "}\n")
 	l.mustApply()

@@ -43,6 +43,7 @@ func (l *lab) newMachine(name, dir string) *simulated.Host {
 }
 
 func TestReplaceByANewMachine(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
 	w := l.startCounter(0, 1)
@@ -62,6 +63,7 @@ func TestReplaceByANewMachine(t *testing.T) {
 
 // Data that is of no use is moved aside, wherever a run before has ended.
 func TestReplaceGoesOn(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	for _, end := range []string{"removed the member controller-2", "moved the data", "removed the cluster ID", "added controller-2", "started "} {
@@ -86,6 +88,7 @@ func TestReplaceGoesOn(t *testing.T) {
 // What is planned is what is done, also here; and where no majority is left,
 // nothing is.
 func TestReplacePlansAndKeepsTheQuorum(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.console(l.hosts[2], "systemctl stop musterd && rm -rf /var/lib/muster")
@@ -127,6 +130,7 @@ func (l *lab) alarmCorrupt(host int) {
 
 // A member that answers with wrong data is replaced, too, and the cluster serves again.
 func TestReplaceWrongData(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.put(0, "k1", "v")

@@ -40,6 +40,7 @@ func exists(t *testing.T, path string) bool {
 }
 
 func TestResetKeepsTheData(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
 	stranger := l.hosts[0].Path("/usr/local/bin/etcd")
@@ -76,6 +77,7 @@ func TestResetKeepsTheData(t *testing.T) {
 }
 
 func TestResetWithData(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.mustReset(ResetOptions{Data: true})
@@ -100,6 +102,7 @@ func TestResetWithData(t *testing.T) {
 
 // An account that the host had before stays when everything else goes.
 func TestResetKeepsAForeignAccount(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	h := l.hosts[0]
 	l.console(h, "groupadd --system muster && useradd --system --gid muster --comment ours muster")
@@ -111,6 +114,7 @@ func TestResetKeepsAForeignAccount(t *testing.T) {
 }
 
 func TestResetDeclined(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	before := l.snapshot()
@@ -132,6 +136,7 @@ func TestResetDeclined(t *testing.T) {
 }
 
 func TestResetRefusesAnotherCluster(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.cluster.Name = "other"
@@ -145,6 +150,7 @@ func TestResetRefusesAnotherCluster(t *testing.T) {
 }
 
 func TestResetLeavesForeignDataAlone(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	data := l.hosts[0].Path("/var/lib/muster/precious")
 	if err := os.MkdirAll(filepath.Dir(data), 0o755); err != nil { //nolint:gosec // a test's directory

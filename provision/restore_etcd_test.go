@@ -14,6 +14,7 @@ import (
 // server in the inventory, restoring changes a cluster from etcd to musterd,
 // and back.
 func TestRestoreOfEtcd(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, *etcdMembers)
 	etcd := "server: {binary: " + buildEtcd(t) + "}\n"
 	l.load(etcd)
@@ -59,9 +60,7 @@ func TestRestoreOfEtcd(t *testing.T) {
 }
 
 func TestRestoreOfEtcdInterrupted(t *testing.T) {
-	if *etcdMembers < 3 {
-		t.Skip("takes a minute; say -etcd-members 3")
-	}
+	t.Parallel()
 	l := newLab(t, 3)
 	l.load("server: {binary: " + buildEtcd(t) + "}\n")
 	l.interruptRestores()

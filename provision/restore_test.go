@@ -94,6 +94,7 @@ func (l *lab) asides(host int) []string {
 }
 
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	before := l.mustApply().Status.ClusterID
 	revision := l.put(0, "k1", "old")
@@ -163,6 +164,7 @@ func TestRestore(t *testing.T) {
 
 // No member works, one host has lost its data, another is new.
 func TestRestoreOfADeadCluster(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.loadHosts("", l.hosts[:2]...)
 	l.mustApply()
@@ -191,6 +193,7 @@ func TestRestoreOfADeadCluster(t *testing.T) {
 
 // Members that came to the cluster later found the restored one like all others.
 func TestRestoreOfAClusterThatGrew(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.loadHosts("", l.hosts[0])
 	l.mustApply()
@@ -215,7 +218,10 @@ func TestRestoreOfAClusterThatGrew(t *testing.T) {
 
 // A restore that ends at any of its changes is finished by the next one, which
 // moves no data that came from the snapshot. Apply keeps out in between.
-func TestRestoreInterrupted(t *testing.T) { newLab(t, 3).interruptRestores() }
+func TestRestoreInterrupted(t *testing.T) {
+	t.Parallel()
+	newLab(t, 3).interruptRestores()
+}
 
 func (l *lab) interruptRestores() {
 	t := l.t
@@ -269,6 +275,7 @@ func (f reporterFunc) Report(e engine.Event) { f(e) }
 // A host that reboots after it has lost its data founds from the snapshot, not
 // from nothing; the next run finds it so.
 func TestRestoreWithAReboot(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.put(0, "k1", "old")
@@ -294,6 +301,7 @@ func TestRestoreWithAReboot(t *testing.T) {
 }
 
 func TestRestoreRefuses(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.opts.SSH.RetryFor = 100 * time.Millisecond
 	l.mustApply()

@@ -48,6 +48,7 @@ func restarts(changed []string) []string {
 }
 
 func TestChangedFlagRestartsOneAfterTheOther(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
 	l.load("server:\n  flags: {heartbeat-interval: \"150\"}\n")
@@ -68,6 +69,7 @@ func TestChangedFlagRestartsOneAfterTheOther(t *testing.T) {
 }
 
 func TestOneChangedHostIsTheOnlyOneRestarted(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	// Somebody edits a file on one host.
@@ -80,6 +82,7 @@ func TestOneChangedHostIsTheOnlyOneRestarted(t *testing.T) {
 }
 
 func TestAttributesAreCorrected(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	l.sh(0, "chmod 0644 /etc/muster/pki/server.key; chown root:root /var/lib/muster; chmod 0700 /usr/local/bin/musterctl; rm /usr/local/bin/etcdutl")
@@ -96,6 +99,7 @@ func TestAttributesAreCorrected(t *testing.T) {
 }
 
 func TestRestartThatDidNotHappenIsMadeUpFor(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	before := l.sh(0, "systemctl show -p MainPID musterd")
@@ -121,6 +125,7 @@ func TestRestartThatDidNotHappenIsMadeUpFor(t *testing.T) {
 }
 
 func TestRestartKeepsTheQuorum(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.sh(1, "echo changed >> /etc/systemd/system/musterd.service")
@@ -134,6 +139,7 @@ func TestRestartKeepsTheQuorum(t *testing.T) {
 }
 
 func TestFailureShowsTheJournal(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.load("server:\n  flags: {heartbeat-interval: \"not-a-number\"}\n")
 	_, err := l.apply()
@@ -156,6 +162,7 @@ func TestFailureShowsTheJournal(t *testing.T) {
 }
 
 func TestFailureShowsTheCommand(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.hosts[0].Inject(simulated.Faults{FailCommands: map[string]string{"useradd": "useradd: cannot lock /etc/passwd"}})
 	_, err := l.apply()
@@ -171,6 +178,7 @@ func TestFailureShowsTheCommand(t *testing.T) {
 }
 
 func TestAnotherCAIsRefused(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	if err := os.Rename(l.cluster.PKI.Dir, l.cluster.PKI.Dir+".away"); err != nil {
@@ -205,6 +213,7 @@ func TestAnotherCAIsRefused(t *testing.T) {
 }
 
 func TestRecordIsRespected(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
 	for _, test := range []struct {
@@ -234,6 +243,7 @@ func TestRecordIsRespected(t *testing.T) {
 // A flag of all members and the peer port of one, while somebody writes: nothing
 // is lost, and the member that moved is found where it is.
 func TestRollUnderLoad(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 4)
 	three := l.hosts[:3]
 	l.loadHosts("", three...)
@@ -262,6 +272,7 @@ func TestRollUnderLoad(t *testing.T) {
 // A member that fails after the first stops the roll: it is said how far it
 // came, and the next run goes on.
 func TestRollStopsAtAMember(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
 	l.load("server:\n  flags: {heartbeat-interval: \"150\"}\n")

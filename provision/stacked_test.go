@@ -34,6 +34,7 @@ func newStackedLab(t *testing.T, n int) *lab {
 const stacked = "topology: stacked\n"
 
 func TestStackedFromNothing(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 3)
 	l.mustApply()
 	for i, h := range l.hosts {
@@ -93,6 +94,7 @@ func (l *lab) stackedLogs() {
 // TestStackedForLife takes a stacked cluster through everything that happens to
 // an external one, under load.
 func TestStackedForLife(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 4)
 	all := l.hosts
 	l.loadHosts(stacked, all[0])
@@ -188,7 +190,7 @@ func TestStackedForLife(t *testing.T) {
 // that is there, and the member serves.
 func (l *lab) awaitPod(host int) {
 	l.t.Helper()
-	for ctx := l.context(); ; {
+	for ctx := l.context(); ; <-time.After(50 * time.Millisecond) {
 		out, status := l.hosts[host].Console(ctx, "ps -C etcd -o pid=,args=")
 		if status == 0 && !strings.Contains(out, "--snapshot-count") {
 			if _, err := l.client(host).Get(ctx, "k"); err == nil {
@@ -226,6 +228,7 @@ func (l *lab) anotherServer() string {
 
 // A member without data may found another cluster before a restore has stopped it.
 func TestRestoreLooksForDataAgain(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 3)
 	l.mustApply()
 	l.put(0, "k1", "old")
@@ -246,6 +249,7 @@ func TestRestoreLooksForDataAgain(t *testing.T) {
 }
 
 func TestStackedRestore(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 3)
 	before := l.mustApply().Status.ClusterID
 	l.put(0, "k1", "old")
@@ -295,6 +299,7 @@ func TestStackedRestore(t *testing.T) {
 // been there, and where the machines have come up without a quorum. It has to be
 // started again for that.
 func TestStackedWithoutAPIServer(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 3)
 	for i, h := range l.hosts {
 		h.Inject(simulated.Faults{NoAPIServer: true})
@@ -317,6 +322,7 @@ func TestStackedWithoutAPIServer(t *testing.T) {
 // The connection ends while the kubelet is stopped. It is started again, and the next run
 // waits for it.
 func TestStackedInterrupted(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 3)
 	l.mustApply()
 	l.load(stacked + "server:\n  flags:\n    snapshot-count: \"20000\"\n")
@@ -329,6 +335,7 @@ func TestStackedInterrupted(t *testing.T) {
 }
 
 func TestStackedRefuses(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.load(stacked)
 	l.mustFail("controller-0: the kubelet is not running", "staticPodPath: /etc/kubernetes/manifests", "commands are missing: ctr", "containerd")
@@ -357,6 +364,7 @@ func TestStackedRefuses(t *testing.T) {
 // CA, as kubeadm certs renew does where it made the cluster: muster goes on with
 // them. Others it replaces.
 func TestStackedRenewedByKubeadm(t *testing.T) {
+	t.Parallel()
 	l := newStackedLab(t, 1)
 	l.mustApply()
 	spec := desired.Certificates(l.cluster)

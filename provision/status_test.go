@@ -19,6 +19,7 @@ func (l *lab) status() *Status {
 }
 
 func TestStatus(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3)
 	if _, err := GetStatus(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), l.cluster.PKI.Dir) {
 		t.Fatalf("without certificates: error %v", err)

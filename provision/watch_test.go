@@ -10,6 +10,7 @@ import (
 
 // A host that goes away and comes back is seen to, over the same watch.
 func TestWatchStatus(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 1)
 	l.opts.SSH.RetryFor = 100 * time.Millisecond
 	l.mustApply()

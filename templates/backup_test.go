@@ -40,7 +40,7 @@ func TestBackupUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	analyze := systemdAnalyze(t)
+	analyze := need(t, "systemd-analyze")
 	if out, err := exec.Command(analyze, append([]string{"verify", "--man=no"}, paths...)...).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}

@@ -59,7 +59,7 @@ func dependenciesOnMount(t *testing.T, service []byte, mountPoint string) []stri
 			t.Fatal(err)
 		}
 	}
-	verify := exec.Command(systemdAnalyze(t), "verify", "--man=no", filepath.Join(dir, "tested.service"))
+	verify := exec.Command(need(t, "systemd-analyze"), "verify", "--man=no", filepath.Join(dir, "tested.service"))
 	// At this level systemd prints the loaded unit.
 	verify.Env = append(os.Environ(), "SYSTEMD_LOG_LEVEL=debug")
 	out, err := verify.Output()

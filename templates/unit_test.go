@@ -133,19 +133,10 @@ func TestSystemdUnderstandsTheUnit(t *testing.T) {
 	u := exampleUnit()
 	u.Binary = "/bin/true"
 	u.Args = append(u.Args, Argument{Flag: "odd", Value: `50% of "$HOME"`})
-	out, err := exec.Command(systemdAnalyze(t), "verify", "--man=no", unitFile(t, u)).CombinedOutput()
+	out, err := exec.Command(need(t, "systemd-analyze"), "verify", "--man=no", unitFile(t, u)).CombinedOutput()
 	if err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
-}
-
-func systemdAnalyze(t *testing.T) string {
-	t.Helper()
-	path, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Fatal("systemd-analyze is missing; install it: apt-get install systemd")
-	}
-	return path
 }
 
 func unitFile(t *testing.T, u MusterdUnit) string {
@@ -166,7 +157,7 @@ func unitFile(t *testing.T, u MusterdUnit) string {
 const maxExposure = "15"
 
 func TestExposure(t *testing.T) {
-	analyze, path := systemdAnalyze(t), unitFile(t, exampleUnit())
+	analyze, path := need(t, "systemd-analyze"), unitFile(t, exampleUnit())
 	// With --threshold the command fails when the unit is more exposed.
 	out, err := exec.Command(analyze, "security", "--offline=true", "--no-pager", "--threshold="+maxExposure, path).CombinedOutput()
 	if err != nil {
@@ -236,7 +227,7 @@ func TestUnitTestsTheGuard(t *testing.T) {
 			t.Errorf("%s: %v: %s", step.name, err, out)
 		}
 	}
-	if out, err := exec.Command(systemdAnalyze(t), "verify", "--man=no", filepath.Join(dir, "tested.service")).CombinedOutput(); err != nil || strings.Contains(string(out), "tested.service") {
+	if out, err := exec.Command(need(t, "systemd-analyze"), "verify", "--man=no", filepath.Join(dir, "tested.service")).CombinedOutput(); err != nil || strings.Contains(string(out), "tested.service") {
 		t.Errorf("systemd-analyze verify: %v: %s", err, out)
 	}
 }

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"errors"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,21 +15,6 @@ import (
 	"muster/provision/simulated/oldetcd"
 )
 
-// etcd returns the path of the server of etcd, which is built once.
-func (w *workstation) etcd(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(w.home, "etcd")
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return path
-	}
-	build := exec.Command("go", "build", "-trimpath", "-o", path, "go.etcd.io/etcd/server/v3")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build etcd: %v\n%s", err, out)
-	}
-	return path
-}
-
 // adopts runs the two commands of the documentation: inspect the hosts, then take
 // over the cluster.
 func (w *workstation) adopts(t *testing.T) {
@@ -42,7 +24,7 @@ func (w *workstation) adopts(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	h := c.Hosts[0]
-	old := oldetcd.Cluster{Installer: found.Kubespray, Hosts: c.Hosts, Program: w.etcd(t), PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}
+	old := oldetcd.Cluster{Installer: found.Kubespray, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}
 	bundle, err := old.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)

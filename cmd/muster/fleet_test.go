@@ -35,6 +35,7 @@ var (
 // members. muster runs in its own process. The test prints times and memory, which
 // must not grow faster than the number of hosts.
 func TestFleet(t *testing.T) {
+	t.Parallel()
 	hosts, inventories := numbers(t, *fleetHosts), numbers(t, *fleetInventories)
 	if len(hosts) != len(inventories) {
 		t.Fatalf("-hosts %s and -inventories %s are not as many numbers", *fleetHosts, *fleetInventories)

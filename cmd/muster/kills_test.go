@@ -44,6 +44,9 @@ func practiceClusterOf(t *testing.T, opts simulated.ClusterOptions) *simulated.C
 	return c
 }
 
+// writePause is the time between two writes. Without it the load takes a whole processor.
+const writePause = 10 * time.Millisecond
+
 // load writes numbered keys through random members of a cluster until it is
 // stopped.
 type load struct {
@@ -69,7 +72,7 @@ func startLoad(t *testing.T, c *simulated.Cluster, ca []byte, pair pki.Pair) *lo
 	t.Cleanup(func() { _ = client.Close() })
 	l := &load{client: client, stop: make(chan struct{}), ended: make(chan struct{})}
 	go l.run()
-	for deadline := time.Now().Add(time.Minute); l.acknowledged.Load() < 10; {
+	for deadline := time.Now().Add(time.Minute); l.acknowledged.Load() < 10; <-time.After(writePause) {
 		if time.Now().After(deadline) {
 			t.Fatal("nothing was written")
 		}
@@ -83,7 +86,7 @@ func (l *load) run() {
 		select {
 		case <-l.stop:
 			return
-		default:
+		case <-time.After(writePause):
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		_, err := l.client.Put(ctx, fmt.Sprintf("load/%08d", n), fmt.Sprint(n))
@@ -248,7 +251,7 @@ func (w *workstation) killedBackingUp(t *testing.T) {
 // running etcd or move to musterd, alternately.
 func (w *workstation) killedAdopting(t *testing.T) {
 	random := w.random(t)
-	program := w.etcd(t)
+	program := mustPrepare(t, etcdProgram)
 	// The first half installs files that are not in use yet.
 	totals := map[bool]int{true: 160, false: 240}
 	turn := random.IntN(2)
@@ -315,7 +318,7 @@ func (w *workstation) killedStacked(t *testing.T) {
 func (w *workstation) killedAdoptingPods(t *testing.T) {
 	random := w.random(t)
 	c := practiceClusterOf(t, simulated.ClusterOptions{Stacked: true})
-	old := oldetcd.Cluster{Installer: found.Kubeadm, Hosts: c.Hosts, Program: w.etcd(t), PKI: filepath.Join(t.TempDir(), "pki")}
+	old := oldetcd.Cluster{Installer: found.Kubeadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki")}
 	bundle, err := old.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,9 @@ import (
 // of the dashboard.
 func (w *workstation) monitored(t *testing.T) {
 	if _, err := exec.LookPath("prometheus"); err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatalf("%v; make setup installs it", err)
+		}
 		t.Skip("prometheus is not installed; make setup installs it")
 	}
 	file, dir := w.hosts(t), t.TempDir()

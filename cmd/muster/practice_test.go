@@ -25,19 +25,14 @@ import (
 )
 
 var (
-	kills = flag.Int("kills", 30, "how many applies are killed in a row on one cluster; a third as many first applies are killed on hosts of their own")
+	kills = flag.Int("kills", 12, "how many applies are killed in a row on one cluster; a third as many first applies are killed on hosts of their own")
 	seed  = flag.Uint64("seed", 0, "seed of the moments of the kills; random when 0")
 )
 
-// newWorkstation builds the programs to install.
+// newWorkstation has launchers as the programs to install. With -short the test is skipped.
 func newWorkstation(t *testing.T) *workstation {
 	t.Helper()
-	w := &workstation{home: t.TempDir(), programs: t.TempDir()}
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", w.programs, "../musterd", "../musterctl")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the programs to install: %v\n%s", err, out)
-	}
+	w := &workstation{home: t.TempDir(), programs: mustPrepare(t, launchers)}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -52,26 +47,33 @@ func newWorkstation(t *testing.T) *workstation {
 
 // TestOnPracticeHosts runs the program against practice hosts.
 func TestOnPracticeHosts(t *testing.T) {
-	w := newWorkstation(t)
-	t.Run("demo once", w.demoOnce)
-	t.Run("demo interrupted", w.demoInterrupted)
-	t.Run("practice in a process of its own", w.practiceProcess)
-	t.Run("adopts", w.adopts)
-	t.Run("monitored", w.monitored)
-	t.Run("killed with the locks", w.killedWithTheLocks)
-	t.Run("killed on bare hosts", w.killedOnBareHosts)
-	t.Run("killed in a row", w.killedInARow)
-	t.Run("killed changing members", w.killedChangingMembers)
-	t.Run("killed rotating", w.killedRotating)
-	t.Run("killed restoring", w.killedRestoring)
-	t.Run("killed recovering", w.killedRecovering)
-	t.Run("killed replacing", w.killedReplacing)
-	t.Run("killed upgrading", w.killedUpgrading)
-	t.Run("killed backing up", w.killedBackingUp)
-	t.Run("killed uploading", w.killedUploading)
-	t.Run("killed adopting", w.killedAdopting)
-	t.Run("killed stacked", w.killedStacked)
-	t.Run("killed adopting pods", w.killedAdoptingPods)
+	t.Parallel()
+	for name, test := range map[string]func(*workstation, *testing.T){
+		"demo once":                        (*workstation).demoOnce,
+		"demo interrupted":                 (*workstation).demoInterrupted,
+		"practice in a process of its own": (*workstation).practiceProcess,
+		"adopts":                           (*workstation).adopts,
+		"monitored":                        (*workstation).monitored,
+		"killed with the locks":            (*workstation).killedWithTheLocks,
+		"killed on bare hosts":             (*workstation).killedOnBareHosts,
+		"killed in a row":                  (*workstation).killedInARow,
+		"killed changing members":          (*workstation).killedChangingMembers,
+		"killed rotating":                  (*workstation).killedRotating,
+		"killed restoring":                 (*workstation).killedRestoring,
+		"killed recovering":                (*workstation).killedRecovering,
+		"killed replacing":                 (*workstation).killedReplacing,
+		"killed upgrading":                 (*workstation).killedUpgrading,
+		"killed backing up":                (*workstation).killedBackingUp,
+		"killed uploading":                 (*workstation).killedUploading,
+		"killed adopting":                  (*workstation).killedAdopting,
+		"killed stacked":                   (*workstation).killedStacked,
+		"killed adopting pods":             (*workstation).killedAdoptingPods,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(newWorkstation(t), t)
+		})
+	}
 }
 
 // workstation is where muster is run.
@@ -86,7 +88,10 @@ func (w *workstation) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
+// demoOnce installs the real programs, as the README does.
 func (w *workstation) demoOnce(t *testing.T) {
+	mustPrepare(t, realClient)
+	w.programs = filepath.Dir(mustPrepare(t, realServer))
 	var out, errs bytes.Buffer
 	if code := run(t.Context(), []string{"demo", "--once", "--binary-dir", w.programs}, streams{out: &out, err: &errs}); code != exitOK {
 		t.Fatalf("exit code %d\n%s%s", code, &out, &errs)

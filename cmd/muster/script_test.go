@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"flag"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,16 +20,21 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	// These tests mostly wait, for elections and restarts.
+	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
 	testscript.Main(m, map[string]func(){"muster": main})
 }
 
 // TestScripts runs the command line as an operator would, errors and exit
 // codes included. UPDATE_SCRIPTS=1 rewrites the expected output.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
 		UpdateScripts: os.Getenv("UPDATE_SCRIPTS") != "",
-		Cmds:          map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "poll": poll, "s3": startS3, "until": until},
+		Cmds:          map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "poll": poll, "programs": addPrograms, "s3": startS3, "until": until},
 		Setup:         withCheckout,
 	})
 }

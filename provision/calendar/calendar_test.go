@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 func TestValid(t *testing.T) {
@@ -23,9 +25,7 @@ func TestValid(t *testing.T) {
 
 // TestValidIsSystemds compares random events with systemd.
 func TestValidIsSystemds(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("systemd-analyze is not installed; make setup installs it")
-	}
+	testenv.Need(t, "systemd-analyze")
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 // TestFault has openssl write files in its formats, and follows the hints.
 func TestFault(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip(err)
-	}
+	testenv.Need(t, "openssl")
 	dir := filepath.Join(t.TempDir(), "my files")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)

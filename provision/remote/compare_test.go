@@ -29,6 +29,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
+
+	"muster/provision/internal/testenv"
 )
 
 var (
@@ -110,12 +112,9 @@ type sshd struct {
 
 func newSSHLab(t *testing.T) *sshLab {
 	t.Helper()
-	program, err := exec.LookPath("sshd")
-	if err != nil {
-		program = "/usr/sbin/sshd"
-	}
+	program := "/usr/sbin/sshd" // not in the PATH of most users
 	if _, err := os.Stat(program); err != nil {
-		t.Skip("sshd is not installed; make setup installs it")
+		program = testenv.Need(t, "sshd")
 	}
 	me, err := user.Current()
 	if err != nil {

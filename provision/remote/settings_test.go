@@ -2,10 +2,11 @@ package remote
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 // ssh logs in as the local user if none is configured. muster has another default, but
@@ -35,9 +36,7 @@ func TestConfiguredUser(t *testing.T) {
 // Without the program ssh, muster reads the files itself. Where it can, the result is
 // the same.
 func TestWithoutSSH(t *testing.T) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Fatal("this test compares with ssh: ", err)
-	}
+	testenv.Need(t, "ssh")
 	w := newWorkstation(t)
 	w.write("more", "Host inner\n IdentityFile ~/.ssh/%r_%h\n IdentityFile \"~/.ssh/a key\"\n")
 	w.write("config", `

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/internal/testenv"
 )
 
 // Scripts, arguments and files arrive unchanged whatever the login shell is and
@@ -20,9 +21,7 @@ func TestLoginShells(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	for _, shell := range []string{"sh", "bash", "tcsh", "bsd-csh", "fish"} {
 		t.Run(shell, func(t *testing.T) {
-			if _, err := exec.LookPath(shell); err != nil {
-				t.Skip(err)
-			}
+			testenv.Need(t, shell)
 			w := newWorkstation(t)
 			s, target := pinned(t, w)
 			s.shell, s.greeting = shell, "Welcome to node1\nlast login: never"

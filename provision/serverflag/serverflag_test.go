@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/internal/testenv"
 )
 
 // TestChecksAreMusterds compares the answers with those of musterd itself.
@@ -29,10 +31,7 @@ func TestChecksAreMusterds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	program := filepath.Join(t.TempDir(), "musterd")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, "muster/cmd/musterd").CombinedOutput(); err != nil {
-		t.Fatalf("build musterd: %v\n%s", err, out)
-	}
+	program := testenv.Program(t, "musterd")
 	t.Run("values", func(t *testing.T) { compareValues(t, program) })
 	t.Run("contradictions", func(t *testing.T) { compareContradictions(t, program) })
 	t.Run("contradictions with certificates", func(t *testing.T) { compareWithCertificates(t, program) })

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 func TestQuote(t *testing.T) {
@@ -19,9 +21,7 @@ func TestQuote(t *testing.T) {
 
 // TestShellReadsTheSame has bash read random words back.
 func TestShellReadsTheSame(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("bash is not installed")
-	}
+	testenv.Need(t, "bash")
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))

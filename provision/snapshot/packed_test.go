@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 // TestPackedSnapshot packs a snapshot with the usual programs, and follows the hint.
@@ -17,9 +19,7 @@ func TestPackedSnapshot(t *testing.T) {
 	for _, pack := range []string{"gzip s.db", "zstd -q --rm s.db", "xz s.db", "bzip2 s.db", "tar --remove-files -cf s.tar s.db", "zip -qm s.zip s.db"} {
 		t.Run(pack, func(t *testing.T) {
 			program, _, _ := strings.Cut(pack, " ")
-			if _, err := exec.LookPath(program); err != nil {
-				t.Skip(err)
-			}
+			testenv.Need(t, program)
 			dir := t.TempDir()
 			shell := func(command string) {
 				t.Helper()
@@ -41,9 +41,7 @@ func TestPackedSnapshot(t *testing.T) {
 				t.Fatalf("hint %q", hinted.Hint())
 			}
 			if program == "zip" {
-				if _, err := exec.LookPath("unzip"); err != nil {
-					t.Skip(err)
-				}
+				testenv.Need(t, "unzip")
 			}
 			shell(command)
 			if _, err := Check(t.Context(), filepath.Join(dir, "s.db")); err != nil {

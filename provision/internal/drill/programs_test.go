@@ -3,11 +3,12 @@
 package drill
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 // programs are the programs under test.
@@ -23,7 +24,6 @@ func preparePrograms(t *testing.T, dir string) programs {
 	run := func(name string, args ...string) string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %v\n%s", cmd, err, out)
@@ -31,8 +31,8 @@ func preparePrograms(t *testing.T, dir string) programs {
 		return string(out)
 	}
 	if dir == "" {
-		dir = t.TempDir()
-		run("go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", dir, "muster/cmd/muster", "muster/cmd/musterd", "muster/cmd/musterctl")
+		testenv.Program(t, "muster")
+		dir = testenv.Programs(t)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -40,7 +40,9 @@ func preparePrograms(t *testing.T, dir string) programs {
 	}
 	launchers := t.TempDir()
 	for _, name := range []string{"musterd", "musterctl"} {
-		run("go", "build", "-buildvcs=false", "-ldflags=-s -w -X 'main.program="+filepath.Join(dir, name)+"'", "-o", filepath.Join(launchers, name), "./testdata/launcher")
+		if err := testenv.BuildLauncher(filepath.Join(launchers, name), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	p := programs{muster: filepath.Join(launchers, "muster"), musterd: filepath.Join(dir, "musterd")}
 	run("cp", filepath.Join(dir, "muster"), p.muster)

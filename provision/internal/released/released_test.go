@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"muster/provision/internal/testenv"
 )
 
 func goTool(t *testing.T, args ...string) {
@@ -19,8 +21,7 @@ func TestProgramsOfReleasedCommits(t *testing.T) {
 		goTool(t, "vet", "./testdata/"+commits[0], "./testdata/"+commits[1])
 		return
 	}
-	programs := t.TempDir()
-	goTool(t, "build", "-ldflags=-s -w", "-o", programs, "muster/cmd/musterd", "muster/cmd/musterctl")
+	programs := testenv.Launchers(t)
 	for _, commit := range commits {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()

@@ -1,5 +1,5 @@
-// Launcher runs another program in its place. The drill installs it instead of the large
-// programs, which muster would hash and upload in every episode.
+// Launcher runs another program in its place. Tests install it instead of the large
+// programs, which muster would hash and upload in every operation.
 package main
 
 import (

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// prepared returns a function that builds a program once, in the directory that the tests of
+// provision use too. See provision/internal/testenv.
+func prepared(name string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
+		var errs bytes.Buffer
+		cmd := exec.Command("go", "run", "muster/provision/internal/testenv/prepare", name)
+		cmd.Stderr = &errs
+		path, err := cmd.Output()
+		if err != nil {
+			return "", fmt.Errorf("prepare %s: %w\n%s", name, err, &errs)
+		}
+		return string(path), nil
+	})
+}
+
+var (
+	// launchers is a directory with small programs that run musterd and musterctl.
+	launchers   = prepared("launchers")
+	etcdProgram = prepared("etcd")
+	realServer  = prepared("musterd")
+	realClient  = prepared("musterctl")
+)
+
+// mustPrepare returns the path of a prepared program. It skips the test with -short.
+func mustPrepare(t *testing.T, program func() (string, error)) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short; make test runs it")
+	}
+	path, err := program()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// addPrograms puts a muster on the PATH that has launchers of musterd and musterctl beside it: programs.
+func addPrograms(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 0 {
+		ts.Fatalf("usage: programs")
+	}
+	from, err := launchers()
+	ts.Check(err)
+	muster, err := exec.LookPath("muster")
+	ts.Check(err)
+	dir := filepath.Join(ts.Getenv("WORK"), ".programs")
+	ts.Check(os.Mkdir(dir, 0o700))
+	// muster would follow a symbolic link to its own directory.
+	ts.Check(os.Link(muster, filepath.Join(dir, "muster")))
+	for _, name := range []string{"musterd", "musterctl"} {
+		ts.Check(os.Symlink(filepath.Join(from, name), filepath.Join(dir, name)))
+	}
+	ts.Setenv("PATH", dir+string(os.PathListSeparator)+ts.Getenv("PATH"))
+}

@@ -1,0 +1,44 @@
+// Package testenv gives the tests of provision and cmd/muster the programs that they run.
+package testenv
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"testing"
+)
+
+// Need returns the path of a reference program. Without the program the test is skipped. In CI,
+// which installs the program, the test fails, except with -short.
+func Need(t testing.TB, program string) string {
+	t.Helper()
+	path, err := exec.LookPath(program)
+	if err == nil {
+		return path
+	}
+	if os.Getenv("CI") != "" && !testing.Short() {
+		t.Fatalf("%v; make setup installs it", err)
+	}
+	t.Skipf("%v; make setup installs it", err)
+	return ""
+}
+
+// Slow skips the test with -short.
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short; make test runs it")
+	}
+}
+
+// testsPerProcessor is more than one because tests of clusters mostly wait, for elections and restarts.
+const testsPerProcessor = 4
+
+// RaiseParallel raises the default of -parallel. Call it in TestMain.
+func RaiseParallel() {
+	if err := flag.Set("test.parallel", strconv.Itoa(testsPerProcessor*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
+}
