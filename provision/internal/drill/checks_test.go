@@ -115,10 +115,13 @@ func (e *episode) sources() []source { return slices.Concat(e.memberSources(), e
 
 // findLosslessWay records whether some source has every required write.
 func (e *episode) findLosslessWay() {
+	if len(e.model.announced) == 0 { // no earlier command has begun to lose writes
+		e.model.avoidable = set{}
+	}
 	required := e.model.required().without(e.model.announced)
 	complete := func(s source) bool { return len(required.without(s.writes)) == 0 }
 	if slices.ContainsFunc(e.memberSources(), complete) || slices.ContainsFunc(e.backupSources(), complete) {
-		e.model.avoidable = required
+		maps.Copy(e.model.avoidable, required)
 	}
 }
 

@@ -24,7 +24,7 @@ var (
 	seedFlag     = flag.Uint64("drill.seed", 0, "seed of the first of these episodes (default random)")
 	seedsFlag    = flag.String("drill.seeds", "", "run the episodes with these seeds, separated by commas")
 	programsFlag = flag.String("drill.programs", "", "directory with muster, musterd and musterctl (default built from the checkout)")
-	parallelFlag = flag.Int("drill.parallel", 5*runtime.NumCPU(), "number of episodes that run at the same time")
+	parallelFlag = flag.Int("drill.parallel", 4*runtime.NumCPU(), "number of episodes that run at the same time")
 	releasedFlag = flag.String("drill.released", "", "directory with the programs of the last release, for TestUpgrade")
 	logsFlag     = flag.String("drill.logs", "", "directory for the output of all commands and members of failed episodes")
 )
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	}
 	runtime.LockOSThread() // Pdeathsig is sent when the thread ends
 	child := exec.Command("/proc/self/exe", os.Args[1:]...)
-	child.Env = append(os.Environ(), namespaceVariable+"=1")
+	child.Env = append(os.Environ(), namespaceVariable+"=1", "GOGC=400")
 	child.Stdout, child.Stderr = os.Stdout, os.Stderr
 	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if os.Getuid() != 0 {

@@ -124,7 +124,7 @@ func (e *episode) install() {
 func (e *episode) savedSnapshot() string { return filepath.Join(e.dir, "saved.db") }
 
 // settleTime is how long members get to start and to elect a leader.
-const settleTime = 6 * time.Second
+const settleTime = 4 * time.Second
 
 // settle waits until the members of the running machines serve, and returns those that do.
 func (e *episode) settle(machines []*machine) (serving []*machine) {
@@ -150,16 +150,20 @@ func (e *episode) write(to []*machine) {
 	e.note("client: writes %v are acknowledged", setOf(acknowledged...))
 }
 
-// within polls until done returns true, and reports whether it did.
+// within polls until done returns true, and reports whether it did. The last attempt begins after
+// the limit, because on a busy machine one attempt can take all the time.
 func within(limit time.Duration, done func() bool) bool {
-	pause := 100 * time.Millisecond
-	for deadline := time.Now().Add(limit); !done(); pause = min(2*pause, max(limit/10, pause)) {
-		if time.Now().After(deadline) {
+	deadline := time.Now().Add(limit)
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, limit/10) {
+		late := time.Now().After(deadline)
+		if done() {
+			return true
+		}
+		if late {
 			return false
 		}
 		<-time.After(pause)
 	}
-	return true
 }
 
 // note adds a line to the script, unless it repeats the last one.

@@ -11,5 +11,6 @@ import (
 var program string
 
 func main() {
-	panic(syscall.Exec(program, os.Args, os.Environ()))
+	// Many members share the processors, and memory is plentiful.
+	panic(syscall.Exec(program, os.Args, append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")))
 }
