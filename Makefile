@@ -23,7 +23,7 @@ PROGRAMS := muster musterd musterctl
 LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
 # The modules beside the product's own.
-MODULES := kvserver/chaos kvserver/benchmark kvserver/rpcserver/conformance examples/kubernetes
+MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance examples/kubernetes
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
 # The newest commit that counts as released.
@@ -32,7 +32,7 @@ NFPM_VERSION := v2.45.2
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/clients/install
+SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/test/otherclients/install
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -92,9 +92,9 @@ test-unit: ## run the tests that need neither root nor Docker
 	$(GO) vet ./...
 	$(GO) test -timeout 40m $(TESTFLAGS) ./...
 	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
-	cd kvserver/rpcserver/conformance && $(GO) vet . && $(GO) test $(TESTFLAGS) .
-	cd kvserver/chaos && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
-	cd kvserver/benchmark && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
+	cd kvserver/test/conformance && $(GO) vet . && $(GO) test $(TESTFLAGS) .
+	cd kvserver/test/chaos && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
+	cd kvserver/test/benchmark && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
 
 test-crashes: ## simulate a crash after every file operation of a member, and start it again
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash
@@ -104,17 +104,17 @@ test-race: ## run the same tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race -timeout 40m $(TESTFLAGS) ./...
 
 test-faults: ## kill and stop leaders ROUNDS (20) times under load; TAGS=plant_... must fail
-	$(GO) test -count=1 -v -timeout 60m -tags '$(TAGS)' $(TESTFLAGS) ./kvserver/clustertest -rounds $(ROUNDS)
+	$(GO) test -count=1 -v -timeout 60m -tags '$(TAGS)' $(TESTFLAGS) ./kvserver/test/faults -rounds $(ROUNDS)
 	$(GO) test -count=1 -timeout 20m -tags '$(TAGS)' $(TESTFLAGS) ./kvserver/replica
 
 test-chaos: ## cause faults in clusters under load for three minutes
 	$(MAKE) chaos CHAOS_TIME=3m CHAOS_SEED=1
 
 chaos: ## cause faults in clusters under load for CHAOS_TIME (30m) and check all responses; CHAOS_SEED=N repeats a run
-	cd kvserver/chaos && $(GO) run . -time $(CHAOS_TIME) -seed $(CHAOS_SEED) $(CHAOSFLAGS)
+	cd kvserver/test/chaos && $(GO) run . -time $(CHAOS_TIME) -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 minutes at most)
-	cd kvserver/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
+	cd kvserver/test/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
 	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/drill -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
@@ -135,13 +135,13 @@ test-fleet: ## apply 50, 125, 250 and 500 practice hosts in one run each; time, 
 
 test-differential: ## send the same REQUESTS (1000000) with SEEDS (50) to etcd and musterd, and compare the responses
 	examples/lab/judge
-	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/difftest -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
+	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
 	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
 test-clients: ## compare other clients on etcd and on musterd: Patroni, CoreDNS, Traefik, libraries for Python and Node.js
 	examples/lab/judge
-	kvserver/clients/install
-	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/clients
+	kvserver/test/otherclients/install
+	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/test/otherclients
 
 test-lab: build ## install a cluster on three systemd hosts in containers, and test it under faults
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 15m -v $(TESTFLAGS) -run TestLab ./examples/lab
@@ -165,7 +165,7 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golang
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(LINT) run ./...
 	$(LINT) run --build-tags lab,grpcnotrace ./examples/lab
-	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/clients
+	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
 	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(SCRIPTS)
@@ -177,14 +177,14 @@ $(LINT):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
 bench: ## compare musterd with etcd on this machine (half an hour): medians of three rounds, and a chart for docs/performance.md
-	cd kvserver/benchmark && $(GO) run . -rounds 3 -chart ../../docs/performance.svg $(BENCHFLAGS)
+	cd kvserver/test/benchmark && $(GO) run . -rounds 3 -chart ../../docs/performance.svg $(BENCHFLAGS)
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
-	cd kvserver/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
+	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
 
 bench-faults: ## compare how long musterd and etcd pause after faults (10 minutes; needs root): 100 killed leaders and more
 	examples/lab/require ip:iproute2 iptables:iptables
-	cd kvserver/benchmark && $(GO) run . -parts faults $(BENCHFLAGS)
+	cd kvserver/test/benchmark && $(GO) run . -parts faults $(BENCHFLAGS)
 
 bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated nodes (40 to 80 minutes and the builds of Kubernetes)
 	examples/lab/require ssh-keygen:openssh-client

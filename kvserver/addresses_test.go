@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/sockets"
+	"muster/kvserver/test/support/loopback"
 )
 
 // reach sends a gRPC and an HTTP request to a client URL.

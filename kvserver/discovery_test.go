@@ -18,8 +18,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/dns/dnsmessage"
 
-	"muster/kvserver/internal/loopback"
-	"muster/kvserver/internal/nameserver"
+	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/nameserver"
 )
 
 // New members find each other with a discovery service, which can be a member of another

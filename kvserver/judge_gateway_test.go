@@ -24,7 +24,7 @@ import (
 	"golang.org/x/net/websocket"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 // exchange is an HTTP request as curl would send it.

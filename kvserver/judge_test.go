@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"muster/kvserver/etcdsnap"
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 // side is one of the two servers whose answers are compared.

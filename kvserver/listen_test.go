@@ -10,7 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 // With --listen-client-http-urls the other client ports serve only gRPC.

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/peerport"
+	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/tlsfiles"
 	"muster/pki"
 )

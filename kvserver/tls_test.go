@@ -16,7 +16,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 // With --auto-tls and --peer-auto-tls a member creates its own certificates for clients

@@ -12,7 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/kvserver/etcd34"
+	"muster/kvserver/test/support/etcd34"
 	"muster/provision/found"
 	"muster/provision/inventory"
 	"muster/provision/simulated/oldetcd"

@@ -25,7 +25,7 @@ import (
 
 	"muster/cmd/musterctl/ctlv2"
 	"muster/kvserver"
-	"muster/kvserver/etcd34"
+	"muster/kvserver/test/support/etcd34"
 )
 
 // TestTranscriptV2 has etcdctl 3.4 and this program say what

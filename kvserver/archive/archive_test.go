@@ -21,8 +21,8 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/archive"
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/machine"
+	"muster/kvserver/test/support/loopback"
 )
 
 const patience = time.Minute

@@ -11,7 +11,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/archive"
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 // single starts one member again and again, always with the same cluster ID and backup place.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"muster/kvserver/internal/nameserver"
+	"muster/kvserver/test/support/nameserver"
 )
 
 func TestCheck(t *testing.T) {

@@ -22,9 +22,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/etcdsnap"
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
+	"muster/kvserver/test/support/loopback"
 )
 
 // An etcd that runs in this process.

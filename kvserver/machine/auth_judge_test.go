@@ -21,8 +21,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/internal/randomtest"
 	"muster/kvserver/machine/auth"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // authJudge is everything with which etcd's server applies requests.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"muster/kvserver/internal/randomtest"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // etcdServer starts etcd in this process and returns its API.

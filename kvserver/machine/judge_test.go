@@ -22,7 +22,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/internal/randomtest"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // judge is etcd's own store and the functions with which its server applies

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/internal/randomtest"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // eventsOf reads events in lines such as "4 put a=2 (1)", with the previous

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/pkg/v3/traceutil"
 	etcdmvcc "go.etcd.io/etcd/server/v3/storage/mvcc"
 
-	"muster/kvserver/internal/randomtest"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // TestHashLikeEtcd makes the same random changes and compactions in etcd's

@@ -23,7 +23,7 @@ import (
 
 	"go.etcd.io/etcd/pkg/v3/traceutil"
 
-	"muster/kvserver/internal/randomtest"
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (

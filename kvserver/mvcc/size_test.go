@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"muster/kvserver/internal/randomtest"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // bytesIn is what countBytes finds in the store.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
 	"muster/kvserver/peerport"
+	"muster/kvserver/test/support/loopback"
 	"muster/pki"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/membership"
+	"muster/kvserver/test/support/loopback"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 
-	"muster/kvserver/internal/crashdisk"
+	"muster/kvserver/test/support/crashdisk"
 )
 
 var everyCrash = flag.Bool("replica.every-crash", false, "try each kind of crash at each crash point, not one kind at some points")

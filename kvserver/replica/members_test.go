@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
 	"muster/kvserver/peerport"
+	"muster/kvserver/test/support/loopback"
 )
 
 // newcomer prepares a member that is not in the cluster yet and returns its

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 // A member has moved, and not everybody here knows its new peer URL yet: a

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"muster/kvserver/internal/crashdisk"
+	"muster/kvserver/test/support/crashdisk"
 )
 
 // stage sends a snapshot to a member, which records it and does not install it.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/metrics"
 	"muster/kvserver/peerport"
+	"muster/kvserver/test/support/loopback"
 )
 
 func openTransport(t *testing.T, member uint64, logger *slog.Logger) *transport {

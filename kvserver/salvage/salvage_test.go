@@ -20,7 +20,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/loopback"
 )
 
 const patience = time.Minute

@@ -24,8 +24,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"muster/kvserver"
-	"muster/kvserver/etcd34"
-	"muster/kvserver/internal/loopback"
+	"muster/kvserver/test/support/etcd34"
+	"muster/kvserver/test/support/loopback"
 )
 
 var (

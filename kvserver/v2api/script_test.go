@@ -13,9 +13,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"muster/kvserver"
-	"muster/kvserver/etcd34"
-	"muster/kvserver/internal/loopback"
 	"muster/kvserver/machine"
+	"muster/kvserver/test/support/etcd34"
+	"muster/kvserver/test/support/loopback"
 )
 
 // script sends requests to both servers and compares the answers. Each line contains the

@@ -1,0 +1,214 @@
+// Command benchmark measures musterd and etcd side by side on this machine, in
+// turn and under the same load, and prints one table of ratios. Single requests
+// come from etcd's own benchmark tool, and from a client that leaves more of the
+// processor time to the server.
+//
+// It is a module of its own so that nothing it needs reaches the product.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/kvserver/test/benchmark/turns"
+)
+
+// options is what the command line sets.
+type options struct {
+	members, keys, parts string
+	rounds               int
+	puts                 int
+	ranges               int
+	single               int
+	workDir              string
+	musterd              string
+	chart                string
+	kills                int
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
+	flag.StringVar(&o.parts, "parts", "requests,rewrites,deletions,apiserver,growth", "what to measure, separated by commas; faults need root, ip and iptables")
+	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
+	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
+	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
+	flag.IntVar(&o.ranges, "ranges", 150_000, "linearizable ranges of 1000 clients")
+	flag.StringVar(&o.keys, "keys", "100000,1000000,5000000", "numbers of 256-byte keys in the stores of the part growth, separated by commas")
+	flag.StringVar(&o.chart, "chart", "", "write an SVG chart of the ratios to this file")
+	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
+	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
+	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, o); err != nil {
+		fmt.Fprintln(os.Stderr, "error:", err)
+		stop()
+		os.Exit(1) //nolint:forbidigo // main
+	}
+}
+
+func run(ctx context.Context, o options) error {
+	dir := o.workDir
+	if dir == "" {
+		var err error
+		if dir, err = os.MkdirTemp("", "muster-benchmark-"); err != nil {
+			return fmt.Errorf("create the working directory: %w", err)
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+	}
+	tools, err := build(ctx, dir, o.musterd)
+	if err != nil {
+		return err
+	}
+	sizes, err := numbers("members", o.members, 9)
+	if err != nil {
+		return err
+	}
+	keys, err := numbers("keys", o.keys, 100_000_000)
+	if err != nil {
+		return err
+	}
+	results, growth := table{rows: new([]*row)}, table{rows: new([]*row)}
+	with := func(size int, measure func(context.Context, *cluster, *clientv3.Client, table, func() error) error) func(kind, func() error) error {
+		return func(k kind, pass func() error) (err error) {
+			c, err := startCluster(ctx, tools.dir, k, size)
+			if err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, c.stop()) }()
+			client, err := connect(c.endpoints()...)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = client.Close() }()
+			return measure(ctx, c, client, results, pass)
+		}
+	}
+	rewritten := step{"rewritten keys", with(3, measureRewrites)}
+	steps := map[string][]step{
+		"faults":    {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, o.kills, results) }}},
+		"rewrites":  {rewritten, rewritten},
+		"deletions": {{"deleted keys", with(1, measureDeletions)}},
+		"apiserver": {{"load of a kube-apiserver", with(3, measureMixed)}},
+		"growth":    {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
+	}
+	for _, size := range sizes {
+		steps["requests"] = append(steps["requests"], step{fmt.Sprintf("requests, %d member(s)", size), func(k kind, pass func() error) error { return measureRequests(ctx, tools, k, size, o, results, pass) }})
+	}
+	begun := time.Now()
+	for round := range o.rounds {
+		for part := range strings.SplitSeq(o.parts, ",") {
+			if steps[part] == nil {
+				return fmt.Errorf("-parts %q: there is no part %q; write some of %s", o.parts, part, strings.Join(slices.Sorted(maps.Keys(steps)), ","))
+			}
+			for i, step := range steps[part] {
+				var measurements []func(func() error) error
+				for _, kind := range tools.inTurn(round + i) {
+					measurements = append(measurements, func(pass func() error) error {
+						fmt.Fprintf(os.Stderr, "%6.1fs  round %d  %s  %s\n", time.Since(begun).Seconds(), round+1, step.name, kind.name)
+						if err := step.measure(kind, pass); err != nil {
+							return fmt.Errorf("%s, %s: %w", step.name, kind.name, err)
+						}
+						return nil
+					})
+				}
+				if err := turns.Run(measurements...); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	fmt.Fprintf(os.Stderr, "%6.1fs  done\n", time.Since(begun).Seconds())
+	if o.chart != "" {
+		if err := results.draw(o.chart); err != nil {
+			return fmt.Errorf("write the chart: %w", err)
+		}
+	}
+	if len(*results.rows) > 0 {
+		if err := results.print(os.Stdout); err != nil {
+			return err
+		}
+	}
+	if len(*growth.rows) == 0 {
+		return nil
+	}
+	return growth.printGrowth(os.Stdout, keys)
+}
+
+// step is a measurement of one server. It calls pass to let the other server continue with its own.
+type step struct {
+	name    string
+	measure func(k kind, pass func() error) error
+}
+
+func numbers(name, list string, most int) (found []int, err error) {
+	for _, text := range strings.Split(list, ",") {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 1 || n > most {
+			return nil, fmt.Errorf("-%s %q: write numbers from 1 to %d, as in 1,3", name, list, most)
+		}
+		found = append(found, n)
+	}
+	return found, nil
+}
+
+// kind is one of the two servers.
+type kind struct{ name, binary string }
+
+// tools are the programs of a run, built from the versions that go.mod pins.
+type tools struct {
+	etcd, muster kind
+	benchmark    string
+	dir          string
+}
+
+// inTurn alternates who is first: a machine gets warm, and disks fill up.
+func (t tools) inTurn(round int) []kind {
+	if round%2 == 1 {
+		return []kind{t.muster, t.etcd}
+	}
+	return []kind{t.etcd, t.muster}
+}
+
+func build(ctx context.Context, dir, musterd string) (tools, error) {
+	t := tools{dir: dir, benchmark: filepath.Join(dir, "benchmark")}
+	t.etcd = kind{"etcd", filepath.Join(dir, "etcd")}
+	t.muster = kind{"musterd", filepath.Join(dir, "musterd")}
+	type target struct{ output, from, pkg string }
+	targets := []target{
+		{t.benchmark, ".", "go.etcd.io/etcd/v3/tools/benchmark"},
+		{t.etcd.binary, ".", "go.etcd.io/etcd/server/v3"},
+	}
+	if musterd != "" {
+		t.muster.binary = musterd
+	} else {
+		targets = append(targets, target{t.muster.binary, "../../..", "./cmd/musterd"})
+	}
+	for _, target := range targets {
+		command := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", target.output, target.pkg)
+		command.Dir = target.from
+		command.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if output, err := command.CombinedOutput(); err != nil {
+			return t, fmt.Errorf("build %s (run this command in kvserver/test/benchmark): %w\n%s", target.pkg, err, output)
+		}
+	}
+	return t, nil
+}
+
+var errMemberDied = errors.New("a member exited during the measurement")

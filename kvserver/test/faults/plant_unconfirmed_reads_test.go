@@ -1,0 +1,5 @@
+//go:build plant_unconfirmed_reads
+
+package faults
+
+func init() { plantTags = append(plantTags, "plant_unconfirmed_reads") }

@@ -1,0 +1,191 @@
+package faults
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// releases are the versions that members are upgraded from and go back to.
+var releases = []struct {
+	commit string
+	backup bool // it has the continuous backup
+}{
+	{"537527d091fe0059c42bf55eaba9cb2c1aa22376", false},
+	{"191a3233d65c1e6df498e79de38fc4be43c74638", true},
+}
+
+// buildReleased builds musterd as it was released, from the repository's history.
+func buildReleased(t *testing.T, released string) string {
+	t.Helper()
+	if output, err := exec.Command("git", "rev-parse", "--verify", "--quiet", released+"^{commit}").CombinedOutput(); err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatalf("commit %s is needed, and is not in this clone: %v %s; clone the whole history", released, err, output)
+		}
+		t.Skipf("commit %s is not in this clone; fetch the whole history to run this test", released)
+	}
+	dir := t.TempDir()
+	source, binary := filepath.Join(dir, "source"), filepath.Join(dir, "musterd")
+	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := `mkdir "$2" && git -C "$1" archive "$3" | tar -x -C "$2" && cd "$2" && go build -o "$4" ./cmd/musterd`
+	build := exec.Command("bash", "-euo", "pipefail", "-c", script, "build", string(root[:len(root)-1]), source, released, binary)
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build musterd of %s: %v\n%s", released, err, output)
+	}
+	return binary
+}
+
+// TestRollingUpgrade replaces the released musterd by the present one, member by
+// member, and goes back in the same way. Clients write and watch all the time.
+func TestRollingUpgrade(t *testing.T) {
+	for _, release := range releases {
+		t.Run(release.commit[:7], func(t *testing.T) { rollingUpgrade(t, buildReleased(t, release.commit), release.backup) })
+	}
+}
+
+func rollingUpgrade(t *testing.T, old string, withBackup bool) {
+	present, err := buildServer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	place := t.TempDir()
+	var flags []string
+	if withBackup {
+		flags = []string{"--backup-to", place, "--backup-every", "200ms"}
+	}
+	c := startClusterWith(t, old, 3, 500*time.Millisecond, flags...)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	watchers := watchAll(ctx, c)
+	l := startLoad(c, theSeed(t))
+	round := 0
+	for _, binary := range []string{present, old} {
+		c.binary = binary
+		for _, m := range c.members {
+			l.next(round)
+			variety(t, c, round, watchers)
+			round++
+			c.signal(m, syscall.SIGTERM)
+			<-m.exited
+			c.start(m)
+			c.awaitRead(m)
+			c.alive()
+		}
+		if withBackup {
+			backupHasEverything(t, c, place, binary)
+		}
+	}
+	l.next(round)
+	verify(t, c, l.stop())
+
+	var reference *pb.HashKVResponse
+	for _, m := range c.members {
+		hash, err := pb.NewMaintenanceClient(c.dialOnce(m)).HashKV(ctx, &pb.HashKVRequest{Revision: reference.GetHashRevision()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reference == nil {
+			reference = hash
+		}
+		if hash.Hash != reference.Hash || hash.CompactRevision != reference.CompactRevision {
+			t.Errorf("%s and %s differ: %v, %v", c.members[0].name, m.name, reference, hash)
+		}
+	}
+	for _, w := range watchers {
+		eventually(t, "a watcher has seen everything", func() error { return w.complete(reference.GetHashRevision()) })
+	}
+	for _, w := range watchers[1:] {
+		if err := sameEvents(watchers[0], w); err != nil {
+			t.Error(err)
+		}
+	}
+	if withBackup {
+		backupHasEverything(t, c, place, old)
+		backupHasEverything(t, c, place, present)
+	}
+}
+
+// backupHasEverything restores the newest state of the continuous backup with a program, and compares
+// the keys that are written only once with those of the cluster.
+func backupHasEverything(t *testing.T, c *cluster, place, binary string) {
+	t.Helper()
+	unique := func(c *cluster, revision int64) *pb.RangeResponse {
+		t.Helper()
+		var keys *pb.RangeResponse
+		eventually(t, "the keys are read", func() (err error) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			keys, err = pb.NewKVClient(c.dialOnce(c.members[0])).Range(ctx, &pb.RangeRequest{Key: []byte("unique/"), RangeEnd: []byte("unique0"), Revision: revision})
+			return err
+		})
+		return keys
+	}
+	want := unique(c, 0)
+	file := filepath.Join(t.TempDir(), "newest.db")
+	eventually(t, "the backup has the present revision", func() error {
+		var state struct{ Revision int64 }
+		output, err := exec.Command(binary, "archive", "save", place, file).CombinedOutput()
+		if err != nil || json.Unmarshal(output, &state) != nil || state.Revision < want.Header.Revision {
+			return fmt.Errorf("revision %d is needed: %v %s", want.Header.Revision, err, output)
+		}
+		return nil
+	})
+	restored := startClusterWith(t, binary, 1, c.electionTimeout, "--restore-snapshot", file)
+	got := unique(restored, want.Header.Revision)
+	restored.kill(restored.members[0])
+	if len(want.Kvs) == 0 || !slices.EqualFunc(got.Kvs, want.Kvs, func(a, b *mvccpb.KeyValue) bool { return proto.Equal(a, b) }) {
+		t.Errorf("at revision %d the %d keys of the backup differ from the %d of the cluster", want.Header.Revision, len(got.Kvs), len(want.Kvs))
+	}
+}
+
+// variety makes the kinds of requests that the clients do not, through every
+// member.
+func variety(t *testing.T, c *cluster, round int, watchers []*watcher) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	key := func(i int) []byte { return fmt.Appendf(nil, "variety/%d/%d", round, i) }
+	put := func(i int, lease int64) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key(i), Lease: lease}}}
+	}
+	compacted := watchers[0].seen()
+	for _, w := range watchers {
+		compacted = min(compacted, w.seen())
+	}
+	for i, m := range c.members {
+		kv, leases := pb.NewKVClient(c.dialOnce(m)), pb.NewLeaseClient(c.dialOnce(m))
+		id := int64(10*round + i + 1)
+		eventually(t, "every kind of request through "+m.name, func() error {
+			_, _ = leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id}) // of an earlier try
+			if _, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 600}); err != nil {
+				return err
+			}
+			if _, err := kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{put(1, id), put(2, 0), put(3, 0)}}); err != nil {
+				return err
+			}
+			if _, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: key(2), RangeEnd: key(9)}); err != nil {
+				return err
+			}
+			_, err := leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id})
+			return err
+		})
+	}
+	// Others may have compacted meanwhile; nobody else does here.
+	if _, err := pb.NewKVClient(c.dialOnce(c.members[0])).Compact(ctx, &pb.CompactionRequest{Revision: compacted}); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,182 @@
+//go:build clients
+
+package otherclients
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"muster/kvserver/test/support/loopback"
+)
+
+// patience is the time limit of each step on a busy machine.
+const patience = time.Minute
+
+// installed is where `make test-clients` installs the clients.
+var installed = sync.OnceValue(func() string {
+	dir, err := filepath.Abs("../../../.cache/clients")
+	if err != nil {
+		panic(err)
+	}
+	return dir
+})
+
+// servers builds both servers and returns their paths by name.
+var servers = sync.OnceValues(func() (map[string]string, error) {
+	paths := map[string]string{}
+	for name, source := range map[string]string{"etcd": "go.etcd.io/etcd/server/v3", "musterd": "muster/cmd/musterd"} {
+		paths[name] = filepath.Join(installed(), name)
+		if output, err := exec.Command("go", "build", "-o", paths[name], source).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("build %s: %w\n%s", name, err, output)
+		}
+	}
+	return paths, nil
+})
+
+// member is a server process.
+type member struct {
+	name, log string
+	endpoint  string // host:port for clients
+	flags     []string
+	process   *process
+}
+
+// cluster is three members on loopback. Their clients use TLS.
+type cluster struct {
+	binary  string
+	members []*member
+	tls     transport.TLSInfo // of clients
+}
+
+// startCluster starts the members and puts the leader first.
+func startCluster(t *testing.T, binary string, flags ...string) *cluster {
+	t.Helper()
+	certificate, err := transport.SelfCert(zap.NewNop(), t.TempDir(), []string{loopback.Host() + ":0"}, 1)
+	check(t, err)
+	c := &cluster{binary: binary, tls: transport.TLSInfo{TrustedCAFile: certificate.CertFile}}
+	var initial []string
+	for i := range 3 {
+		name, client, peer := fmt.Sprint("m", i), loopback.Address(t), "http://"+loopback.Address(t)
+		initial = append(initial, name+"="+peer)
+		data := filepath.Join(t.TempDir(), name)
+		c.members = append(c.members, &member{name: name, log: data + ".log", endpoint: client, flags: append([]string{
+			"--name", name, "--data-dir", data, "--logger", "zap", "--log-level", "warn",
+			"--cert-file", certificate.CertFile, "--key-file", certificate.KeyFile,
+			"--listen-client-urls", "https://" + client, "--advertise-client-urls", "https://" + client,
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+		}, flags...)})
+	}
+	for _, m := range c.members {
+		m.flags = append(m.flags, "--initial-cluster", strings.Join(initial, ","))
+		c.start(t, m)
+	}
+	for _, m := range c.members {
+		c.await(t, m)
+	}
+	for i, m := range c.members {
+		if c.leads(t, m) {
+			c.members[0], c.members[i] = m, c.members[0]
+		}
+	}
+	return c
+}
+
+func (c *cluster) start(t *testing.T, m *member) {
+	t.Helper()
+	m.process = startProcess(t, m.log, exec.Command(c.binary, m.flags...))
+}
+
+// await returns when a member answers a linearizable read.
+func (c *cluster) await(t *testing.T, m *member) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := c.client(t, "", m).Get(ctx, "none")
+	if !errors.Is(err, rpctypes.ErrUserEmpty) { // the member reads before it checks the user
+		check(t, err)
+	}
+}
+
+func (c *cluster) leads(t *testing.T, m *member) bool {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	status, err := c.client(t, "", m).Status(ctx, m.endpoint)
+	check(t, err)
+	return status.Leader == status.Header.MemberId
+}
+
+// client logs in with the password of protect, unless user is empty.
+func (c *cluster) client(t *testing.T, user string, members ...*member) *clientv3.Client {
+	t.Helper()
+	tls, err := c.tls.ClientConfig()
+	check(t, err)
+	config := clientv3.Config{TLS: tls, Username: user, Logger: zap.NewNop()}
+	if user != "" {
+		config.Password = password
+	}
+	for _, m := range members {
+		config.Endpoints = append(config.Endpoints, m.endpoint)
+	}
+	client, err := clientv3.New(config)
+	check(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+const password = "pass"
+
+// protect enables auth. User "client" may read and write the keys with a prefix. It
+// returns a client of root.
+func (c *cluster) protect(t *testing.T, prefix string) *clientv3.Client {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	anyone := c.client(t, "", c.members...)
+	for _, name := range []string{"root", "client"} {
+		_, err := anyone.UserAdd(ctx, name, password)
+		check(t, err)
+		_, err = anyone.RoleAdd(ctx, name)
+		check(t, err)
+		_, err = anyone.UserGrantRole(ctx, name, name)
+		check(t, err)
+	}
+	_, err := anyone.RoleGrantPermission(ctx, "client", prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite))
+	check(t, err)
+	_, err = anyone.AuthEnable(ctx)
+	check(t, err)
+	for _, m := range c.members {
+		eventually(t, "auth is enabled on "+m.name, func() bool {
+			status, err := c.client(t, "", m).AuthStatus(ctx)
+			check(t, err)
+			return status.Enabled
+		})
+	}
+	return c.client(t, "root", c.members...)
+}
+
+func (c *cluster) endpoints() (endpoints []string) {
+	for _, m := range c.members {
+		endpoints = append(endpoints, m.endpoint)
+	}
+	return endpoints
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
