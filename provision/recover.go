@@ -38,7 +38,9 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 	if r.Resumed {
 		next.BumpRevision, next.AboveKnown = r.Bump, false
 	}
-	return runRestore(ctx, cluster, o, next, &restore.Restore{Recovers: true, Past: r.Past, Before: r.Other})
+	restoring := &restore.Restore{Recovers: true, Before: r.Other}
+	restoring.SetPast(r.Past)
+	return runRestore(ctx, cluster, o, next, restoring)
 }
 
 func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how RecoverOptions) (*recovery.Recovery, error) {

@@ -47,7 +47,7 @@ func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) 
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", s.Resume),
 		engine.Together("preflight", s.Preflight),
-		engine.Together("examine", s.Examine),
+		engine.Together("examine", s.FindPresent),
 		engine.Together("confirm", s.Confirm(confirm)),
 		engine.Together("certificates", s.MakeCertificates),
 		engine.EachHost("account", install.Account),
@@ -147,7 +147,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	}
 	return &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(s.State),
-		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves,
+		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(),
 	}, nil
 }
 

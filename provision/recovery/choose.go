@@ -27,7 +27,7 @@ func (r *Recovery) find(ctx context.Context) (*Find, error) {
 			return old
 		})
 	}
-	slices.SortFunc(usable, copies.ByCompleteness)
+	slices.SortFunc(usable, byCompleteness)
 	var lineage string
 	for _, c := range usable {
 		if c.Lineage != "" && (lineage == "" || c.Host == r.From) {
@@ -36,7 +36,7 @@ func (r *Recovery) find(ctx context.Context) (*Find, error) {
 	}
 	for i, c := range usable {
 		var err error
-		if usable[i].Differs, err = r.tools.Differs(ctx, r.State, c, lineage); err != nil {
+		if usable[i].Differs, err = r.tools.Differs(ctx, r.State, copies.Copy(c), lineage); err != nil {
 			return nil, err
 		}
 	}
@@ -56,7 +56,7 @@ func choose(cluster string, all []Copy, from string) (*Find, error) {
 		return nil, hint.Add(errors.New("no host has data that can be used"), "restore the last backup: muster restore FILE")
 	}
 	find := &Find{Cluster: cluster, Copies: slices.Clone(all), Without: []string{}}
-	slices.SortStableFunc(find.Copies, copies.ByCompleteness)
+	slices.SortStableFunc(find.Copies, byCompleteness)
 	if from != "" {
 		at := slices.IndexFunc(find.Copies, func(c Copy) bool { return c.Host == from })
 		if at < 0 {
@@ -93,7 +93,7 @@ func (r *Recovery) doubt(ctx context.Context, find *Find) error {
 		find.Doubts = append(find.Doubts, fmt.Sprintf("a restore has replaced cluster %s, and the copy has nothing that was written since", used.Cluster))
 	}
 	if known.ClusterID == used.Cluster {
-		differs, err := r.tools.Differs(ctx, r.State, used, known.Lineage)
+		differs, err := r.tools.Differs(ctx, r.State, copies.Copy(used), known.Lineage)
 		if err != nil {
 			r.Log.Info("cannot compare the copy with the ledger", "error", err)
 		}
@@ -112,7 +112,7 @@ func (r *Recovery) doubt(ctx context.Context, find *Find) error {
 // applied is in its log, if that log is the most complete one.
 func (f *Find) revision() (most int64) {
 	for _, c := range f.Copies {
-		if !f.isOther(c) && copies.ByCompleteness(f.Copies[0], c) <= 0 {
+		if !f.isOther(c) && byCompleteness(f.Copies[0], c) <= 0 {
 			most = max(most, c.Revision)
 		}
 	}

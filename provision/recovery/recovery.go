@@ -20,7 +20,9 @@ import (
 )
 
 // Copy is the data that a host has.
-type Copy = copies.Copy
+type Copy copies.Copy
+
+func byCompleteness(a, b Copy) int { return copies.ByCompleteness(copies.Copy(a), copies.Copy(b)) }
 
 // Find is what is there to rebuild a cluster from.
 type Find struct {
@@ -95,7 +97,7 @@ func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
 	if found != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.copies = append(r.copies, *found)
+		r.copies = append(r.copies, Copy(*found))
 	}
 	return err
 }
@@ -115,7 +117,11 @@ func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) er
 				find.Without = append(find.Without, h.Name)
 			}
 		}
-		r.Past.Learn(ctx, r.State, r.copies)
+		var found []copies.Copy
+		for _, c := range r.copies {
+			found = append(found, copies.Copy(c))
+		}
+		r.Past.Learn(ctx, r.State, found)
 		find.Moves = r.Past.Moves(r.Hosts)
 		if err := r.doubt(ctx, find); err != nil {
 			return err

@@ -33,7 +33,7 @@ func (r *Recovery) Stop(ctx context.Context) error {
 func (r *Recovery) Save(ctx context.Context) error {
 	for {
 		used := r.chosen.Copies[0]
-		file, contents, err := r.tools.Save(ctx, r.State, used, r.Members.BackupDir("recover"))
+		file, contents, err := r.tools.Save(ctx, r.State, copies.Copy(used), r.Members.BackupDir("recover"))
 		if err == nil {
 			r.File = file
 			r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
@@ -66,7 +66,7 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 		return nil
 	}
 	other := r.chosen.Copies[at]
-	file, contents, err := r.tools.Save(ctx, r.State, other, r.Members.BackupDir("before-restore"))
+	file, contents, err := r.tools.Save(ctx, r.State, copies.Copy(other), r.Members.BackupDir("before-restore"))
 	if err != nil {
 		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other history cannot be saved (%v); its data is only moved aside", err))
 		return ctx.Err()

@@ -49,7 +49,7 @@ type Aside struct {
 // there is no data, it warns and nobody is asked.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(context.Context) error {
-		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.now, Newer: s.newer()}
+		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.seen().now, Newer: s.newer()}
 		for _, h := range s.Hosts {
 			if h.Facts.Data == observed.DataFilled && !s.continues(h) {
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})

@@ -158,10 +158,10 @@ func (s *Restore) Remember(context.Context) error {
 	if s.resumes() {
 		return nil
 	}
-	s.replaces = strings.Join(s.Past.Clusters, ",")
+	s.replaces = strings.Join(s.seen().past.Clusters, ",")
 	ledger.Note(s.Cluster, s.Log, func(e *ledger.Entry) {
-		e.Replace(s.Past.Clusters, s.Moves.LeftBehind)
-		e.Revision = max(e.Revision, s.Past.Revision, s.Contents.Revision)
+		e.Replace(s.seen().past.Clusters, s.seen().moves.LeftBehind)
+		e.Revision = max(e.Revision, s.seen().past.Revision, s.Contents.Revision)
 	})
 	return nil
 }

@@ -53,6 +53,8 @@ func (s Source) describe(c snapshot.Contents) string {
 
 // present is what a restore finds on the hosts.
 type present struct {
+	past  Past
+	moves Moves
 	now   *Current // nil if no member answers
 	live  bool     // that member has a leader
 	found []copies.Copy
@@ -61,30 +63,44 @@ type present struct {
 	presentDone bool
 }
 
-// Examine names the source, and finds out what the restore replaces.
-func (s *Restore) Examine(ctx context.Context) error {
+// seen returns what was found so far. The first call is in a step for all hosts together.
+func (s *Restore) seen() *present {
+	if s.known == nil {
+		s.known = &present{}
+	}
+	return s.known
+}
+
+// SetPast tells the restore what a recovery has found out about the clusters that it replaces.
+func (s *Restore) SetPast(past Past) { s.seen().past = past }
+
+// Moves returns what the restore means for other machines.
+func (s *Restore) Moves() Moves { return s.seen().moves }
+
+// FindPresent names the source, and finds out what the restore replaces.
+func (s *Restore) FindPresent(ctx context.Context) error {
 	s.Report(engine.Note, "examine", "", s.Source.describe(s.Saved))
 	known, err := ledger.Read(s.Cluster)
 	if err != nil {
 		s.Report(engine.Warning, "examine", "", err.Error()+", so the revisions that this workstation has seen are unknown")
 	}
-	s.now = s.current(ctx)
+	s.seen().now = s.current(ctx)
 	if s.resumes() {
-		s.Past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
-		s.Moves = s.Past.Moves(s.Hosts)
-		s.Moves.LeftBehind = known.LeftBehind
+		s.seen().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
+		s.seen().moves = s.seen().past.Moves(s.Hosts)
+		s.seen().moves.LeftBehind = known.LeftBehind
 		return nil
 	}
-	if s.now != nil {
-		s.Past.saw(s.now.Revision)
-		s.live = s.hasLeader(ctx)
+	if s.seen().now != nil {
+		s.seen().past.saw(s.seen().now.Revision)
+		s.seen().live = s.hasLeader(ctx)
 	}
 	if !s.Recovers {
-		s.inspect(ctx, s.Only(func(h *engine.Host) bool { return !s.live || h.Facts.Unit.Active != "active" }))
+		s.inspect(ctx, s.Only(func(h *engine.Host) bool { return !s.seen().live || h.Facts.Unit.Active != "active" }))
 	}
-	s.Past.Learn(ctx, s.State, s.found)
+	s.seen().past.Learn(ctx, s.State, s.seen().found)
 	s.recall(ctx, known)
-	s.Moves = s.Past.Moves(s.Hosts)
+	s.seen().moves = s.seen().past.Moves(s.Hosts)
 	if !s.Recovers && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
 		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
 	}
@@ -95,7 +111,7 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFille
 
 func (s *Restore) hasLeader(ctx context.Context) bool {
 	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		if h.Name != s.now.Member {
+		if h.Name != s.seen().now.Member {
 			return false
 		}
 		status, err := s.Members.Status(ctx, h)
@@ -108,7 +124,7 @@ func (s *Restore) inspect(ctx context.Context, hosts []*engine.Host) {
 	var mu sync.Mutex
 	var found []copies.Copy
 	_ = s.On(hosts, func(h *engine.Host) error { // none fails
-		c, err := s.tools.Inspect(ctx, s.State, h)
+		c, err := s.seen().tools.Inspect(ctx, s.State, h)
 		if err != nil && ctx.Err() == nil {
 			h.Warn("the data cannot be read: " + err.Error())
 		}
@@ -125,7 +141,7 @@ func (s *Restore) inspect(ctx context.Context, hosts []*engine.Host) {
 		}
 		return copies.ByCompleteness(a, b)
 	})
-	s.found = found
+	s.seen().found = found
 }
 
 // Newer is a member that no cluster serves the data of, and whose data goes further than the
@@ -143,18 +159,18 @@ func (s *Restore) newer() *Newer {
 		return nil
 	}
 	least := s.Saved.Revision
-	if s.live {
-		least = max(least, s.now.Revision)
+	if s.seen().live {
+		least = max(least, s.seen().now.Revision)
 	}
-	for _, c := range s.found {
-		further := !s.live && c.Revision == 0 && c.Cluster == s.Source.ClusterID &&
+	for _, c := range s.seen().found {
+		further := !s.seen().live && c.Revision == 0 && c.Cluster == s.Source.ClusterID &&
 			(s.Source.Index > 0 && c.Index > s.Source.Index || s.Source.Index == 0 && c.Time != nil && c.Time.After(s.Source.Time))
 		if c.Revision > least || further {
-			return &Newer{Host: c.Host, Revision: c.Revision, Outvoted: s.live}
+			return &Newer{Host: c.Host, Revision: c.Revision, Outvoted: s.seen().live}
 		}
 	}
-	if !s.live && s.now != nil && s.now.Revision > least {
-		return &Newer{Host: s.now.Member, Revision: s.now.Revision}
+	if !s.seen().live && s.seen().now != nil && s.seen().now.Revision > least {
+		return &Newer{Host: s.seen().now.Member, Revision: s.seen().now.Revision}
 	}
 	return nil
 }
@@ -166,7 +182,7 @@ const beforeDir = "before-restore"
 // SaveUnserved is SavePresent for a cluster that has no leader. It comes early, because the saved
 // state tells the revision of that cluster.
 func (s *Restore) SaveUnserved(ctx context.Context) error {
-	if s.live {
+	if s.seen().live {
 		return nil
 	}
 	return s.SavePresent(ctx)
@@ -176,16 +192,16 @@ func (s *Restore) SaveUnserved(ctx context.Context) error {
 // sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
 // on: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
-	if s.presentDone || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
+	if s.seen().presentDone || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
 		return nil
 	}
-	s.presentDone = true
+	s.seen().presentDone = true
 	dir := s.Members.BackupDir(beforeDir)
 	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
 	switch {
 	case saved != nil:
 		s.Before, err = saved.Path, nil
-		s.Past.saw(saved.Revision)
+		s.seen().past.saw(saved.Revision)
 	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
 		if err := s.Stop(ctx); err != nil {
 			return err
@@ -204,14 +220,14 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 }
 
 func (s *Restore) saveStopped(ctx context.Context, dir string) error {
-	if s.live || s.now != nil { // the logs may have grown
+	if s.seen().live || s.seen().now != nil { // the logs may have grown
 		s.inspect(ctx, s.Hosts)
 	}
 	err := errors.New("no host has data that can be read")
-	for _, c := range s.found {
+	for _, c := range s.seen().found {
 		var contents snapshot.Contents
-		if s.Before, contents, err = s.tools.Save(ctx, s.State, c, dir); err == nil {
-			s.Past.saw(contents.Revision)
+		if s.Before, contents, err = s.seen().tools.Save(ctx, s.State, c, dir); err == nil {
+			s.seen().past.saw(contents.Revision)
 			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Host))
 			return nil
 		}
@@ -220,4 +236,6 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 }
 
 // TidyTools removes from a host what was needed to read its data.
-func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error { return s.tools.Tidy(ctx, h) }
+func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error {
+	return s.seen().tools.Tidy(ctx, h)
+}

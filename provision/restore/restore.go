@@ -57,9 +57,6 @@ type Restore struct {
 	// CAKeyLost allows a new CA if certificates are needed and the key of the present one is missing.
 	CAKeyLost bool
 
-	// Past is what the restore replaces, and Moves what that means for other machines.
-	Past  Past
-	Moves Moves
 	// Before is the snapshot of the state that is replaced; empty if none was saved.
 	Before string
 	// NewCA says that the restore has created the CA.
@@ -69,7 +66,7 @@ type Restore struct {
 	replaces string             // as in observed.Record
 	begun    observed.Restoring // by the run that this one resumes
 	scratch  string             // directory of a File that Raise has made
-	present
+	known    *present           // see seen; a pointer, so that the released type stays comparable
 }
 
 // Identify makes an ID for the restore, unless an earlier run has: the restored

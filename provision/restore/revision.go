@@ -77,32 +77,32 @@ func (s *Restore) begins() int64 {
 	if s.Margin == nil {
 		return s.Contents.Revision
 	}
-	return max(s.Saved.Revision, s.Past.Revision) + *s.Margin
+	return max(s.Saved.Revision, s.seen().past.Revision) + *s.Margin
 }
 
 // recall adds the revisions that hosts, backups and the workstation know of.
 func (s *Restore) recall(ctx context.Context, known ledger.Entry) {
-	s.Past.saw(known.Revision)
+	s.seen().past.saw(known.Revision)
 	for _, h := range s.Hosts {
-		s.Past.saw(h.Facts.Record.Began)
+		s.seen().past.saw(h.Facts.Record.Began)
 	}
 	for _, dir := range []string{ledger.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
 		saved, _ := snapshot.List(dir, s.Cluster.Name) // most of them do not exist
 		for _, m := range saved {
-			s.Past.saw(m.Revision)
+			s.seen().past.saw(m.Revision)
 		}
 	}
 	if s.Margin == nil {
 		return
 	}
-	spans := backupstore.Spans(ctx, s.State, &s.tools, "which revisions it has")
+	spans := backupstore.Spans(ctx, s.State, &s.seen().tools, "which revisions it has")
 	for _, span := range spans {
-		s.Past.saw(span.Revision)
+		s.seen().past.saw(span.Revision)
 	}
 	if len(spans) == 0 {
 		return
 	}
-	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID && last.Name() != s.Source.History && !s.live {
+	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID && last.Name() != s.Source.History && !s.seen().live {
 		if err := s.readRevision(ctx, last); err != nil {
 			s.Report(engine.Warning, "examine", "", fmt.Sprintf("the revision of cluster %s in the continuous backup is unknown: %v", last.Cluster, err))
 		}
@@ -116,10 +116,10 @@ func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
-	return backupstore.With(ctx, s.State, &s.tools, backupstore.Place(s.Cluster), func(r archive.Reader) error {
+	return backupstore.With(ctx, s.State, &s.seen().tools, backupstore.Place(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {
-			s.Past.saw(state.Revision)
+			s.seen().past.saw(state.Revision)
 		}
 		return err
 	})

@@ -119,7 +119,7 @@ func (d *diagnosis) histories(serving []host) {
 		d.add(Finding{
 			Where: Cluster, Code: SetBack, Blocks: true, Needs: Choice, Next: "muster restore",
 			What:   fmt.Sprintf("the members were set back: the continuous backup has %d revisions that they have lost", d.Backup.Missing),
-			Remedy: fmt.Sprintf("run muster restore to get them back, or %s to keep the present data", recoverFrom(live)),
+			Remedy: fmt.Sprintf("run muster restore and choose the earlier history to get them back, or %s to keep the present data", recoverFrom(live)),
 		})
 	case seen.ClusterID != "" && seen.ClusterID != live.Member.ClusterID && slices.Contains(seen.Replaced, live.Member.ClusterID):
 		d.add(Finding{
