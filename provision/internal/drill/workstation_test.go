@@ -108,7 +108,8 @@ func (e *episode) run(killAfter int, program string, args ...string) result {
 	defer kill()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = e.workstation.dir
-	cmd.Env = []string{"HOME=" + cmd.Dir, "TMPDIR=" + filepath.Join(e.dir, "tmp"), "PATH=" + filepath.Dir(e.programs.muster), "TZ=UTC", "NO_COLOR=1", "GOMAXPROCS=1", "GOGC=400"}
+	cmd.Env = []string{"HOME=" + cmd.Dir, "TMPDIR=" + filepath.Join(e.dir, "tmp"), "PATH=" + filepath.Dir(e.programs.muster), "TZ=UTC", "NO_COLOR=1"}
+	cmd.Env = append(cmd.Env, thrifty...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var stdout bytes.Buffer

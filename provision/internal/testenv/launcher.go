@@ -3,13 +3,15 @@ package testenv
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
 // BuildLauncher builds a program of about 1 MiB that runs program in its place. A test installs the
 // launcher on simulated hosts, and muster does not read, hash and upload 30 MiB in every operation.
-func BuildLauncher(output, program string) error {
-	return goBuild("", output, "muster/provision/internal/testenv/testdata/launcher", "-X 'main.program="+program+"'")
+// The program gets the variables, each NAME=VALUE, in addition to its environment.
+func BuildLauncher(output, program string, variables ...string) error {
+	return goBuild("", output, "muster/provision/internal/testenv/testdata/launcher", "-X 'main.program="+program+"' -X 'main.variables="+strings.Join(variables, " ")+"'")
 }
 
 // BuildLaunchers returns a directory with launchers of musterd and musterctl.

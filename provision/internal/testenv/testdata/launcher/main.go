@@ -4,13 +4,13 @@ package main
 
 import (
 	"os"
+	"strings"
 	"syscall"
 )
 
-// program is set by the linker.
-var program string
+// The linker sets the program, and variables to add to its environment.
+var program, variables string
 
 func main() {
-	// Many members share the processors, and memory is plentiful.
-	panic(syscall.Exec(program, os.Args, append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")))
+	panic(syscall.Exec(program, os.Args, append(os.Environ(), strings.Fields(variables)...)))
 }
