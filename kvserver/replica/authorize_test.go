@@ -18,6 +18,7 @@ import (
 	"muster/kvserver/membership"
 	"muster/kvserver/peerport"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/wait"
 	"muster/pki"
 )
 
@@ -144,7 +145,7 @@ func (c *testCluster) admit(through, i int) {
 	c.t.Helper()
 	c.change(through, Change{Action: AddMember, PeerURLs: c.members[i].config.Self.PeerURLs})
 	c.joined(i)
-	eventually(c.t, "the newcomer leads", func() bool {
+	wait.Eventually(c.t, "the newcomer leads", func() bool {
 		for _, m := range c.members {
 			if m.Replica == nil {
 				continue

@@ -12,6 +12,7 @@ import (
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftconfig"
 )
 
 // dataLossTimeout bounds the question to another initial member whether this member
@@ -123,7 +124,7 @@ func (b *bootstrapper) bootstrap() error {
 	switch {
 	case b.identity.Founded:
 		return b.complete()
-	case b.snapshots.index() > 0:
+	case b.snapshots.Index() > 0:
 		b.markBootstrapped() // stopped between creating or receiving the state and marking it
 		return nil
 	case b.identity.Joined:
@@ -148,13 +149,13 @@ func (b *bootstrapper) bootstrap() error {
 	if err := b.log.SetUint64(raftTermKey, bootstrapTerm); err != nil {
 		return fmt.Errorf("bootstrap the cluster: %w", err)
 	}
-	if err := b.log.wipe(); err != nil { // of an earlier start that was stopped
+	if err := b.log.Wipe(); err != nil { // of an earlier start that was stopped
 		return fmt.Errorf("bootstrap the cluster: %w", err)
 	}
 	if err := b.log.StoreLog(&raft.Log{Index: bootstrapIndex + 1, Term: bootstrapTerm, Type: raft.LogNoop}); err != nil {
 		return fmt.Errorf("bootstrap the cluster: %w", err)
 	}
-	if err := b.snapshots.bootstrap(configuration); err != nil {
+	if err := b.snapshots.Bootstrap(bootstrapIndex, bootstrapTerm, configuration); err != nil {
 		return fmt.Errorf("bootstrap the cluster: %w", err)
 	}
 	b.markBootstrapped()
@@ -164,7 +165,7 @@ func (b *bootstrapper) bootstrap() error {
 func (b *bootstrapper) initialState() (configuration raft.Configuration, members []machine.Member) {
 	for _, peer := range b.config.Cluster.Peers {
 		configuration.Servers = append(configuration.Servers, raft.Server{
-			Suffrage: raft.Voter, ID: serverID(peer.ID), Address: memberAddress{peerURLs: peer.PeerURLs}.address(),
+			Suffrage: raft.Voter, ID: raftconfig.ServerID(peer.ID), Address: raftconfig.Address{PeerURLs: peer.PeerURLs}.Encode(),
 		})
 		members = append(members, machine.Member{ID: peer.ID, Name: peer.Name, PeerURLs: peer.PeerURLs})
 	}
@@ -182,7 +183,7 @@ func (b *bootstrapper) complete() error {
 	if err != nil {
 		return fmt.Errorf("read the raft log: %w", err)
 	}
-	if term == 0 || last == 0 && b.snapshots.index() <= bootstrapIndex {
+	if term == 0 || last == 0 && b.snapshots.Index() <= bootstrapIndex {
 		return missingData(b.config.Dir, "raft log")
 	}
 	return nil

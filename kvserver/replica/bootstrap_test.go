@@ -16,6 +16,9 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
+	"muster/kvserver/test/support/wait"
 )
 
 func TestRestartKeepsMembershipAndData(t *testing.T) {
@@ -66,11 +69,11 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 			remove(t, config.Dir, "log")
 		}, ErrWiped, "its raft log is missing"},
 		"lost raft log entries": {func(t *testing.T, config *Config) {
-			log, err := openLog(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), nil)
+			log, err := raftlog.Open(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := errors.Join(log.wipe(), log.Close()); err != nil {
+			if err := errors.Join(log.Wipe(), log.Close()); err != nil {
 				t.Fatal(err)
 			}
 		}, ErrWiped, "its raft log is missing"},
@@ -84,7 +87,7 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 			write(t, filepath.Join(config.Dir, identityFile), "{")
 		}, disk.ErrDamaged, "/member.json: the file is damaged"},
 		"damaged snapshot record": {func(t *testing.T, config *Config) {
-			path := filepath.Join(config.Dir, "snapshots", snapshotFile)
+			path := filepath.Join(config.Dir, "snapshots", snapshotstore.RecordFile)
 			text, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
@@ -95,7 +98,7 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 			write(t, filepath.Join(config.Dir, identityFile), `{"format": 99}`)
 		}, nil, "has format 99, this musterd reads 2"},
 		"newer format of the snapshot record": {func(t *testing.T, config *Config) {
-			write(t, filepath.Join(config.Dir, "snapshots", snapshotFile), `{"format": 99}`)
+			write(t, filepath.Join(config.Dir, "snapshots", snapshotstore.RecordFile), `{"format": 99}`)
 		}, nil, "has format 99, this musterd reads 1"},
 		"another name": {func(_ *testing.T, config *Config) {
 			config.Self.Name = "other"
@@ -104,10 +107,10 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 			config.Cluster.Token = "other"
 		}, ErrForeignData, `was created with --initial-cluster-token "test", but the flag is now "other"`},
 		"another store's newer snapshot record": {func(t *testing.T, config *Config) {
-			write(t, filepath.Join(config.Dir, "snapshots", snapshotFile), `{"format": 1, "index": 1000, "term": 2, "applied": 1000}`)
+			write(t, filepath.Join(config.Dir, "snapshots", snapshotstore.RecordFile), `{"format": 1, "index": 1000, "term": 2, "applied": 1000}`)
 		}, nil, "the data directory is damaged"},
 		"a gap between snapshot and log": {func(t *testing.T, config *Config) {
-			log, err := openLog(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), nil)
+			log, err := raftlog.Open(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -223,10 +226,10 @@ func foundPartly(t *testing.T, config Config, upTo int) {
 	if r.machine, err = machine.Open(filepath.Join(config.Dir, "kv"), machine.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	if r.log, err = openLog(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), func(error) {}); err != nil {
+	if r.log, err = raftlog.Open(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), func(error) {}); err != nil {
 		t.Fatal(err)
 	}
-	if r.snapshots, err = openSnapshots(vfs.Default, filepath.Join(config.Dir, "snapshots"), r.machine, config.Logger); err != nil {
+	if r.snapshots, err = snapshotstore.Open(vfs.Default, filepath.Join(config.Dir, "snapshots"), r.machine, config.Logger); err != nil {
 		t.Fatal(err)
 	}
 	configuration, members := (&bootstrapper{local: &local{config: config}}).initialState()
@@ -239,7 +242,7 @@ func foundPartly(t *testing.T, config Config, upTo int) {
 		},
 		func() error { return r.log.SetUint64([]byte("CurrentTerm"), 1) },
 		func() error { return r.log.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogNoop}) },
-		func() error { return r.snapshots.bootstrap(configuration) },
+		func() error { return r.snapshots.Bootstrap(bootstrapIndex, bootstrapTerm, configuration) },
 	}
 	for _, step := range steps[:upTo+1] {
 		if err := step(); err != nil {
@@ -267,7 +270,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	c.members[1].config.Self, _ = other.ByName("m1")
 	c.startAll()
 	for i := range c.members {
-		eventually(t, "both members to say that the cluster ids differ", func() bool {
+		wait.Eventually(t, "both members to say that the cluster ids differ", func() bool {
 			return heard[i].contain("cluster ID mismatch")
 		})
 	}

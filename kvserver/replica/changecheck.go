@@ -11,6 +11,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -63,11 +64,11 @@ func (c *reconfigurer) check(ctx context.Context, change *Change) (raft.Server, 
 	default:
 		return raft.Server{}, fmt.Errorf("unknown membership change %d", change.Action)
 	}
-	server, found := find(servers, change.Member)
+	server, found := raftconfig.Find(servers, change.Member)
 	if !found {
 		return server, ErrMemberNotFound
 	}
-	at, err := parseAddress(server.Address)
+	at, err := raftconfig.ParseAddress(server.Address)
 	if err != nil {
 		return server, err
 	}
@@ -79,26 +80,26 @@ func (c *reconfigurer) check(ctx context.Context, change *Change) (raft.Server, 
 		if urlTaken(members, change.Member, change.PeerURLs) {
 			return server, ErrPeerURLExists
 		}
-		at.peerURLs = change.PeerURLs
+		at.PeerURLs = change.PeerURLs
 	case PromoteMember:
-		at.learner, server.Suffrage = false, raft.Voter
+		at.Learner, server.Suffrage = false, raft.Voter
 	case admitMember:
-		if !waitsToVote(server) {
+		if !raftconfig.WaitsToVote(server) {
 			return server, ErrMemberNotFound // it was removed meanwhile
 		}
 		server.Suffrage = raft.Voter
 	}
-	server.Address = at.address()
+	server.Address = at.Encode()
 	return server, nil
 }
 
 func (c *reconfigurer) checkAdd(ctx context.Context, change *Change, members []machine.Member) (raft.Server, error) {
-	voting := voters(members)
+	voting := raftconfig.Voters(members)
 	if c.strict {
 		if !change.Learner && !enoughToAdd(voting) {
 			return raft.Server{}, ErrNotEnoughStarted
 		}
-		if len(voting) > 1 && c.answering(ctx, voting) < quorum(len(voting)+1) {
+		if len(voting) > 1 && c.answering(ctx, voting) < raftconfig.Quorum(len(voting)+1) {
 			return raft.Server{}, ErrUnhealthy
 		}
 	}
@@ -118,18 +119,18 @@ func (c *reconfigurer) checkAdd(ctx context.Context, change *Change, members []m
 		return raft.Server{}, ErrTooManyLearners
 	}
 	return raft.Server{
-		Suffrage: raft.Nonvoter, ID: serverID(change.Member),
-		Address: memberAddress{learner: change.Learner, peerURLs: change.PeerURLs}.address(),
+		Suffrage: raft.Nonvoter, ID: raftconfig.ServerID(change.Member),
+		Address: raftconfig.Address{Learner: change.Learner, PeerURLs: change.PeerURLs}.Encode(),
 	}, nil
 }
 
 func (c *reconfigurer) checkRemove(ctx context.Context, id uint64, members []machine.Member) error {
-	voting := voters(members)
+	voting := raftconfig.Voters(members)
 	if !c.strict || slices.ContainsFunc(members, func(m machine.Member) bool { return m.ID == id && m.Learner }) {
 		return nil
 	}
 	rest := slices.DeleteFunc(slices.Clone(voting), func(m machine.Member) bool { return m.ID == id })
-	if started(rest) < quorum(len(rest)) {
+	if started(rest) < raftconfig.Quorum(len(rest)) {
 		return ErrNotEnoughStarted
 	}
 	if len(rest) == len(voting) {
@@ -139,7 +140,7 @@ func (c *reconfigurer) checkRemove(ctx context.Context, id uint64, members []mac
 	if c.answering(ctx, leaving) == 0 {
 		return nil // nobody counts on it
 	}
-	if c.answering(ctx, rest) < quorum(len(rest)) {
+	if c.answering(ctx, rest) < raftconfig.Quorum(len(rest)) {
 		return ErrUnhealthy
 	}
 	return nil
@@ -151,11 +152,11 @@ func (c *reconfigurer) checkPromote(ctx context.Context, id uint64, members []ma
 	if i < 0 {
 		return ErrMemberNotFound
 	}
-	server, _ := find(servers, id)
+	server, _ := raftconfig.Find(servers, id)
 	if position, ok := c.positionOf(ctx, server); !ok || float64(position.logged) < readyPercent*float64(c.raft().LastIndex()) {
 		return ErrLearnerNotReady
 	}
-	if voting := voters(members); c.strict && started(voting)+1 < quorum(len(voting)+1) {
+	if voting := raftconfig.Voters(members); c.strict && started(voting)+1 < raftconfig.Quorum(len(voting)+1) {
 		return ErrNotEnoughStarted
 	}
 	if !members[i].Learner {
@@ -173,7 +174,7 @@ func (c *reconfigurer) answering(ctx context.Context, members []machine.Member) 
 			continue
 		}
 		go func() {
-			_, ok := c.positionOf(ctx, raft.Server{ID: serverID(member.ID), Address: memberAddress{peerURLs: member.PeerURLs}.address()})
+			_, ok := c.positionOf(ctx, raft.Server{ID: raftconfig.ServerID(member.ID), Address: raftconfig.Address{PeerURLs: member.PeerURLs}.Encode()})
 			answers <- ok
 		}()
 	}
@@ -193,7 +194,7 @@ type logPosition struct{ logged, applied uint64 }
 func (c *reconfigurer) positionOf(ctx context.Context, server raft.Server) (_ logPosition, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
-	member, err := memberID(server.ID)
+	member, err := raftconfig.MemberID(server.ID)
 	if err != nil {
 		return logPosition{}, false
 	}
@@ -201,20 +202,16 @@ func (c *reconfigurer) positionOf(ctx context.Context, server raft.Server) (_ lo
 		applied, _ := c.machine.Applied()
 		return logPosition{logged: c.raft().LastIndex(), applied: applied}, true
 	}
-	at, err := parseAddress(server.Address)
+	at, err := raftconfig.ParseAddress(server.Address)
 	if err != nil {
 		return logPosition{}, false
 	}
-	client, err := c.peers.ready(ctx, member, at.peerURLs)
+	client, err := c.peers.ready(ctx, member, at.PeerURLs)
 	if err != nil {
 		return logPosition{}, false
 	}
 	response, err := client.Term(ctx, &peerpb.TermRequest{})
 	return logPosition{response.GetLogged(), response.GetApplied()}, err == nil
-}
-
-func voters(members []machine.Member) []machine.Member {
-	return slices.DeleteFunc(slices.Clone(members), func(m machine.Member) bool { return m.Learner })
 }
 
 // started counts the members that have been started once: they have a name.
@@ -228,13 +225,11 @@ func started(members []machine.Member) int {
 	return n
 }
 
-func quorum(members int) int { return members/2 + 1 }
-
 // enoughToAdd is etcd's rule: with the new member, which counts as not
 // started, there is still a quorum, or there is one member only.
 func enoughToAdd(voting []machine.Member) bool {
 	n := started(voting)
-	return n == 1 && len(voting) == 1 || n >= quorum(len(voting)+1)
+	return n == 1 && len(voting) == 1 || n >= raftconfig.Quorum(len(voting)+1)
 }
 
 func urlTaken(members []machine.Member, by uint64, peerURLs []string) bool {

@@ -18,6 +18,7 @@ import (
 
 	"muster/kvserver/membership"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/wait"
 )
 
 const (
@@ -153,7 +154,7 @@ func (c *testCluster) index(member uint64) int {
 func (c *testCluster) leader() int {
 	c.t.Helper()
 	found := -1
-	eventually(c.t, "a leader", func() bool {
+	wait.Eventually(c.t, "a leader", func() bool {
 		votes := map[uint64]int{}
 		for _, m := range c.members {
 			if m.Replica != nil {
@@ -206,7 +207,7 @@ func (c *testCluster) tryPut(i int, key, value string, timeout time.Duration) er
 // that does not matter twice: a connection breaks, or another leader comes.
 func (c *testCluster) put(i int, key, value string) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("put %s=%s through m%d", key, value, i), func() bool {
+	wait.Eventually(c.t, fmt.Sprintf("put %s=%s through m%d", key, value, i), func() bool {
 		err := c.tryPut(i, key, value, 5*testElection)
 		if err != nil && !errors.Is(err, ErrTimeout) && !errors.Is(err, ErrLeaderLost) {
 			c.t.Fatalf("put %s=%s through m%d: %v", key, value, i, err)
@@ -266,17 +267,6 @@ func (c *testCluster) deafen(i int) {
 	for _, m := range c.members {
 		m.gate.mute(func(from uint64) bool { return from == id })
 	}
-}
-
-// eventually polls until is holds.
-func eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(5 * time.Millisecond) {
-		if is() {
-			return
-		}
-	}
-	t.Fatalf("waited %v for %s", patience, what)
 }
 
 // testLogger keeps what a member logs for the output of a failed test.

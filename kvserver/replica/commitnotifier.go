@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/raftconfig"
 )
 
 // commitNotifier tells followers that an index is committed. A follower whose
@@ -20,7 +22,7 @@ type commitNotifier struct {
 	self       uint64
 	transport  raft.Transport
 	leadership *leadership
-	locate     func(member uint64) (memberAddress, error)
+	locate     func(member uint64) (raftconfig.Address, error)
 	others     func() []uint64 // IDs of the other members
 	ctx        context.Context
 
@@ -130,7 +132,7 @@ func (n *commitNotifier) send(follower uint64) {
 
 // notifyRemoved tells a member that its removal is committed at index. raft sends
 // it that entry and then nothing more, so it would not learn of the commit.
-func (n *commitNotifier) notifyRemoved(member uint64, at memberAddress, index uint64) {
+func (n *commitNotifier) notifyRemoved(member uint64, at raftconfig.Address, index uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.ctx.Err() != nil {
@@ -145,7 +147,7 @@ func (n *commitNotifier) notifyRemoved(member uint64, at memberAddress, index ui
 
 // deliver gives up after a few tries: the follower may not have the entry yet,
 // and raft's next message carries the same commit index.
-func (n *commitNotifier) deliver(follower uint64, at memberAddress, index uint64, tries int, interval time.Duration) {
+func (n *commitNotifier) deliver(follower uint64, at raftconfig.Address, index uint64, tries int, interval time.Duration) {
 	term := n.leadership.led()
 	if term == 0 {
 		return
@@ -153,7 +155,7 @@ func (n *commitNotifier) deliver(follower uint64, at memberAddress, index uint64
 	request := commitMessage(commit{leader: n.self, term: term, index: index})
 	for range tries {
 		var response raft.AppendEntriesResponse
-		err := n.transport.AppendEntries(serverID(follower), at.address(), request, &response)
+		err := n.transport.AppendEntries(raftconfig.ServerID(follower), at.Encode(), request, &response)
 		if err == nil && response.Success {
 			n.markKnown(follower, index)
 		}

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/raftconfig"
 )
 
 // commit says that the leader of a term has committed its entry at index.
@@ -20,8 +22,8 @@ func commitMessage(c commit) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
 			ProtocolVersion: raft.ProtocolVersionMax,
-			ID:              []byte(serverID(c.leader)),
-			Addr:            []byte(serverID(c.leader)),
+			ID:              []byte(raftconfig.ServerID(c.leader)),
+			Addr:            []byte(raftconfig.ServerID(c.leader)),
 		},
 		Term:              c.term,
 		PrevLogEntry:      c.index,

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/test/support/wait"
 )
 
 // recordingTransport keeps the messages that only tell of a commit.
@@ -38,7 +41,7 @@ func TestAnswerCarriesTheCommit(t *testing.T) {
 	leader, follower := c.members[c.leader()], c.follower()
 	c.put(follower, "k", "v")
 	receiver := c.members[follower].commitReceiver
-	eventually(t, "the follower to receive the commit", func() bool {
+	wait.Eventually(t, "the follower to receive the commit", func() bool {
 		receiver.mu.Lock()
 		defer receiver.mu.Unlock()
 		n := receiver.newest
@@ -56,7 +59,7 @@ func TestFollowersAreNotifiedOfCommits(t *testing.T) {
 	leader.commitNotifier.transport = recording
 	leader.commitNotifier.mu.Unlock()
 	told := map[raft.ServerID]bool{}
-	eventually(t, "a notification to each follower", func() bool {
+	wait.Eventually(t, "a notification to each follower", func() bool {
 		c.put(at, "k", "v")
 		select {
 		case p := <-recording.notified:
@@ -89,12 +92,12 @@ func TestCommitIsPassedToRaft(t *testing.T) {
 			l.receive(commit{leader: 1, term: 3, index: 5})
 			l.receive(commit{leader: 1, term: 3, index: 7})
 			l.receive(commit{leader: 2, term: 2, index: 9})
-			ended := background(func() { l.run(ctx) })
+			ended := wait.Background(func() { l.run(ctx) })
 			for i, answer := range test.answers {
 				select {
 				case rpc := <-incoming:
 					request, ok := rpc.Command.(*raft.AppendEntriesRequest)
-					if !ok || request.Term != 3 || request.PrevLogEntry != 7 || request.PrevLogTerm != 3 || request.LeaderCommitIndex != 7 || len(request.Entries) != 0 || string(request.ID) != string(serverID(1)) {
+					if !ok || request.Term != 3 || request.PrevLogEntry != 7 || request.PrevLogTerm != 3 || request.LeaderCommitIndex != 7 || len(request.Entries) != 0 || string(request.ID) != string(raftconfig.ServerID(1)) {
 						t.Errorf("message %d is %+v", i, rpc.Command)
 					}
 					rpc.Respond(answer.Response, answer.Error)

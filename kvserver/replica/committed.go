@@ -9,6 +9,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftlog"
 )
 
 // ErrDeleted is returned for entries that are not in the raft log any more.
@@ -49,7 +50,7 @@ func ApplyLog(m *machine.Machine, logs []*raft.Log) error {
 const replayed = 64
 
 // replay applies the log up to an index. snapshot is the index of the last snapshot.
-func replay(ctx context.Context, log *durableLog, m *machine.Machine, snapshot, last uint64) error {
+func replay(ctx context.Context, log *raftlog.Log, m *machine.Machine, snapshot, last uint64) error {
 	applied, _ := m.Applied()
 	for next := applied + 1; next <= last && ctx.Err() == nil; {
 		logs := make([]*raft.Log, min(replayed, last-next+1))

@@ -1,9 +1,22 @@
-//go:build !plant_verifyleader && !plant_unconfirmed_reads
-
 package replica
 
-import "context"
+import (
+	"context"
 
-// confirmedIndex is replaced only by the build tags that show that the fault
-// tests notice.
-func confirmedIndex(ctx context.Context, r *reader) (uint64, error) { return r.quorumIndex(ctx) }
+	"muster/kvserver/replica/internal/plant"
+)
+
+// confirmedIndex returns the commit index once a quorum has confirmed this leader.
+func confirmedIndex(ctx context.Context, r *reader) (uint64, error) {
+	switch {
+	case plant.UnconfirmedReads:
+		return r.raft().CommitIndex(), nil
+	case plant.VerifyLeader:
+		index := r.raft().CommitIndex()
+		if err := r.raft().VerifyLeader().Error(); err != nil {
+			return 0, errNotLeader
+		}
+		return index, nil
+	}
+	return r.quorumIndex(ctx)
+}

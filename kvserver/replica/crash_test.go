@@ -16,11 +16,12 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 
+	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/test/support/crashdisk"
+	"muster/kvserver/test/support/testlog"
 )
 
 var everyCrash = flag.Bool("replica.every-crash", false, "try each kind of crash at each crash point, not one kind at some points")
@@ -124,14 +125,6 @@ func (s *recordedSegment) Sync() error {
 	return s.files.SyncDir(s.dir)
 }
 
-// smallSegments lets the log begin a new file after some writes.
-func smallSegments(t *testing.T) {
-	t.Helper()
-	before := wal.DefaultSegmentSize
-	wal.DefaultSegmentSize = 16 << 10
-	t.Cleanup(func() { wal.DefaultSegmentSize = before })
-}
-
 // record has the files of a member recorded. The member must be a new one.
 func record(t *testing.T, config *Config) *crashdisk.Recorder {
 	t.Helper()
@@ -157,7 +150,7 @@ func kindsAt(point int) []crashdisk.Crash {
 // A member that is stopped by a crash at any moment of its life starts again
 // with every write that it has acknowledged.
 func TestEveryCrashPoint(t *testing.T) {
-	smallSegments(t)
+	testlog.SmallSegments(t)
 	c := newCluster(t, 1, func(config *Config) {
 		config.HastenElection = true
 		config.SnapshotEntries, config.TrailingEntries = 60, 1
@@ -228,7 +221,7 @@ func TestEveryCrashPoint(t *testing.T) {
 // its start after a snapshot. Whatever happens meanwhile, it has what it has
 // confirmed.
 func TestEveryCrashPointOfTheLog(t *testing.T) {
-	smallSegments(t)
+	testlog.SmallSegments(t)
 	random := seededRandom(t)
 	logger := hashicorpLogger("log", slog.New(slog.DiscardHandler))
 	fail := func(err error) { t.Errorf("the log fails: %v", err) }
@@ -241,7 +234,7 @@ func TestEveryCrashPointOfTheLog(t *testing.T) {
 	root := t.TempDir()
 	recorder := crashdisk.New(root)
 	recorder.Watch(filepath.Join(root, metadb.FileName))
-	log, err := openLog(root, recordedFiles{recorder}, logger, fail)
+	log, err := raftlog.Open(root, recordedFiles{recorder}, logger, fail)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +296,7 @@ func TestEveryCrashPointOfTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			at := fmt.Sprintf("%v at crash point %d", kind, replay.At())
-			log, err := openLog(dir, nil, logger, fail)
+			log, err := raftlog.Open(dir, nil, logger, fail)
 			if err != nil {
 				t.Fatalf("%s: %v", at, err)
 			}

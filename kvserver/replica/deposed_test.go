@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftconfig"
 )
 
 // A leader that hears of a newer one stamps no entry with the newer term: the
@@ -18,11 +19,11 @@ func TestDeposedLeaderStampsNothing(t *testing.T) {
 	leader, other := c.members[i], c.members[(i+1)%3]
 	term := leader.Status().Term
 	heartbeat := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(other.Member())), Addr: []byte(other.transport.LocalAddr())},
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(raftconfig.ServerID(other.Member())), Addr: []byte(other.transport.LocalAddr())},
 		Term:      term + 1,
 	}
-	target := memberAddress{peerURLs: leader.config.Self.PeerURLs}.address()
-	if err := other.transport.AppendEntries(serverID(leader.Member()), target, heartbeat, &raft.AppendEntriesResponse{}); err != nil {
+	target := raftconfig.Address{PeerURLs: leader.config.Self.PeerURLs}.Encode()
+	if err := other.transport.AppendEntries(raftconfig.ServerID(leader.Member()), target, heartbeat, &raft.AppendEntriesResponse{}); err != nil {
 		t.Fatal(err)
 	}
 	// Straight into raft: the proposer would ask who leads first.

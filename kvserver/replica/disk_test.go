@@ -7,20 +7,17 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/fs"
-	"github.com/hashicorp/raft-wal/types"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
+	"muster/kvserver/test/support/wait"
 )
 
 // faultyDisk is a disk whose writes fail or hang on demand.
@@ -140,42 +137,6 @@ func TestFullDiskStopsTheLeader(t *testing.T) {
 	}
 }
 
-// The disk is full when the log needs its next file. The error says so.
-func TestFullDiskAtTheEndOfASegment(t *testing.T) {
-	smallSegments(t)
-	failed := make(chan error, 1)
-	files := &fullFiles{logFiles: diskFiles{fs.New()}}
-	log, err := openLog(t.TempDir(), files, hashicorpLogger("log", testLogger(t, "log")), func(err error) { failed <- err })
-	if err != nil {
-		t.Fatal(err)
-	}
-	files.full.Store(true)
-	for index := uint64(1); err == nil; index++ {
-		err = log.StoreLog(&raft.Log{Index: index, Term: 1, Data: make([]byte, 1000)})
-	}
-	select {
-	case err := <-failed:
-		if !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("the error is %v", err)
-		}
-	case <-time.After(patience):
-		t.Error("the failure is not reported")
-	}
-}
-
-// fullFiles has no space for another file.
-type fullFiles struct {
-	logFiles
-	full atomic.Bool
-}
-
-func (f *fullFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if f.full.Load() {
-		return nil, &os.PathError{Op: "preallocate", Path: filepath.Join(dir, name), Err: syscall.ENOSPC}
-	}
-	return f.logFiles.Create(dir, name, size)
-}
-
 // A start on a full disk ends with an error. When there is space again, the
 // same start works.
 func TestStartOnAFullDisk(t *testing.T) {
@@ -277,12 +238,12 @@ func TestHangingDiskStopsTheMember(t *testing.T) {
 	c.awaitReady(0)
 	release := slow.hold()
 	defer release()
-	flushed := background(func() { _ = c.members[0].machine.Flush() })
+	flushed := wait.Background(func() { _ = c.members[0].machine.Flush() })
 	if err := c.awaitFailure(0); !strings.Contains(err.Error(), "a write to the disk has not ended for") {
 		t.Errorf("the error is %v", err)
 	}
 	release()
-	within(t, "the flush", flushed)
+	wait.Closed(t, "the flush", flushed)
 }
 
 // A bit of the store changes on the disk. The member that finds out stops, and

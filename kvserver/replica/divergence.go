@@ -18,6 +18,8 @@ import (
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/transport"
 )
 
 // ErrDiverged is why a member stops, or does not start, whose history differs from that of
@@ -181,7 +183,7 @@ func (c *historyCheck) screen(command any) error {
 	if own, err := c.log.GetUint64(raftTermKey); err != nil || term < own {
 		return err
 	}
-	if leader, err := memberID(raft.ServerID(header.ID)); err == nil && !c.overwritten.Swap(true) {
+	if leader, err := raftconfig.MemberID(raft.ServerID(header.ID)); err == nil && !c.overwritten.Swap(true) {
 		go c.giveWay(leader, at)
 	}
 	return errOverwrites
@@ -249,7 +251,7 @@ func (c *historyCheck) greetAll(ctx context.Context, timeout time.Duration) {
 
 // greet opens a connection only for what its opening exchanges.
 func (c *historyCheck) greet(ctx context.Context, member machine.Member) {
-	conn, err := dialInTurn(ctx, member.PeerURLs, func(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := transport.DialInTurn(ctx, member.PeerURLs, func(ctx context.Context, address string) (net.Conn, error) {
 		return c.port.Dial(ctx, peerport.RPC, address, member.ID)
 	})
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/peerport"
+	"muster/kvserver/test/support/wait"
 )
 
 // copyDisks copies the data of stopped members, and returns a function that sets them back to it.
@@ -96,7 +97,7 @@ func TestMemberWithAnotherHistoryStops(t *testing.T) {
 			if want := "agree up to revision 2"; accident == "set back" && !strings.Contains(err.Error(), want) {
 				t.Errorf("%v: want %q", err, want)
 			}
-			eventually(t, "the others report the conflict", func() bool { return len(c.members[1].Conflicts())+len(c.members[2].Conflicts()) > 0 })
+			wait.Eventually(t, "the others report the conflict", func() bool { return len(c.members[1].Conflicts())+len(c.members[2].Conflicts()) > 0 })
 			c.put(1, "owner", "the others continue")
 
 			c.stopAll()
@@ -136,12 +137,12 @@ func TestLeaderCannotOverwriteAppliedEntries(t *testing.T) {
 			}
 			request := commitMessage(commit{leader: 7, term: term})
 			request.Entries = []*raft.Log{&applied}
-			if err := m.transport.screen(request); err != nil {
+			if err := m.transport.Screen(request); err != nil {
 				t.Fatalf("an entry that arrives twice: %v", err)
 			}
 			request.Term = uint64(int(term) + c.leaderTerm)
 			request.Entries = []*raft.Log{{Index: index, Term: uint64(int(term) + c.entryTerm), Data: machine.EncodeBatch(7, nil)}}
-			if err := m.transport.screen(request); (err != nil) != c.refused {
+			if err := m.transport.Screen(request); (err != nil) != c.refused {
 				t.Fatalf("screen: %v", err)
 			}
 			if c.refused {

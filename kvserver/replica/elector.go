@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
 	"muster/kvserver/sockets"
 )
@@ -70,11 +71,11 @@ func (e *elector) run(ctx context.Context) {
 	for pause, longer := check, time.Duration(0); ; {
 		begun := time.Now()
 		select {
-		case <-e.detector.wake:
+		case <-e.detector.Woken():
 			longer = 0
 		case <-time.After(pause):
 			// While this process did not run, it received no messages.
-			e.detector.ignorePause(time.Since(begun) - pause)
+			e.detector.IgnorePause(time.Since(begun) - pause)
 		case <-ctx.Done():
 			return
 		}
@@ -95,7 +96,7 @@ func (e *elector) run(ctx context.Context) {
 // the elector.
 func (e *elector) untilTimeout() time.Duration {
 	if leader := e.follows(); leader != e.Member() {
-		return e.detector.untilTimeout(leader, e.config.ElectionTimeout)
+		return e.detector.UntilTimeout(leader, e.config.ElectionTimeout)
 	}
 	return e.config.ElectionTimeout
 }
@@ -103,7 +104,7 @@ func (e *elector) untilTimeout() time.Duration {
 // leaderless reports whether this member is a voter and has no leader.
 func (e *elector) leaderless() bool {
 	instance := e.currentRaft()
-	if instance == nil || instance.State() == raft.Leader || e.detector.hasLeader(e.follows(), e.config.ElectionTimeout) {
+	if instance == nil || instance.State() == raft.Leader || e.detector.HasLeader(e.follows(), e.config.ElectionTimeout) {
 		return false
 	}
 	voters, err := e.voters()
@@ -116,7 +117,7 @@ func (e *elector) leaderless() bool {
 // leader, because it was restarted.
 func (e *elector) checkLeader(ctx context.Context) {
 	leader := e.follows()
-	if leader == 0 || leader == e.Member() || !e.detector.suspects(leader) {
+	if leader == 0 || leader == e.Member() || !e.detector.Suspects(leader) {
 		return
 	}
 	at, err := e.locate(leader)
@@ -127,14 +128,14 @@ func (e *elector) checkLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, e.config.ElectionTimeout/4)
 	defer cancel()
 	if e.isDown(ctx, leader, at) || e.ask(ctx, leader, at).view == peerpb.SuccessionResponse_LEADERLESS {
-		e.detector.markFailed(leader, begun)
+		e.detector.MarkFailed(leader, begun)
 	}
 }
 
 // isDown reports whether no process listens at any peer URL of the member, or
 // whatever listens there, such as a proxy, closes the connection at once.
-func (e *elector) isDown(ctx context.Context, member uint64, at memberAddress) bool {
-	for _, peerURL := range at.peerURLs {
+func (e *elector) isDown(ctx context.Context, member uint64, at raftconfig.Address) bool {
+	for _, peerURL := range at.PeerURLs {
 		conn, err := e.port.Dial(ctx, peerport.RPC, sockets.Address(peerURL), member)
 		if err == nil {
 			_ = conn.Close()
@@ -167,7 +168,7 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 	agreed, best := 1, own
 	var enough <-chan time.Time
 	for ; due > 0; due-- {
-		if agreed >= quorum(len(voters)) && enough == nil {
+		if agreed >= raftconfig.Quorum(len(voters)) && enough == nil {
 			enough = time.After(lateAnswers)
 		}
 		select {
@@ -185,12 +186,12 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 			due = 1
 		}
 	}
-	return agreed >= quorum(len(voters)) && best == own && own.canStand
+	return agreed >= raftconfig.Quorum(len(voters)) && best == own && own.canStand
 }
 
 // ask returns the report of another member, an empty one if it does not answer.
-func (e *elector) ask(ctx context.Context, member uint64, at memberAddress) report {
-	client, err := e.peers.ready(ctx, member, at.peerURLs)
+func (e *elector) ask(ctx context.Context, member uint64, at raftconfig.Address) report {
+	client, err := e.peers.ready(ctx, member, at.PeerURLs)
 	if err != nil {
 		return report{}
 	}
@@ -213,7 +214,7 @@ func (e *elector) report() report {
 		own.view = peerpb.SuccessionResponse_LED
 	case e.leaderless():
 		own.view = peerpb.SuccessionResponse_LEADERLESS
-	case e.detector.hasLeader(e.follows(), e.config.ElectionTimeout):
+	case e.detector.HasLeader(e.follows(), e.config.ElectionTimeout):
 		own.view = peerpb.SuccessionResponse_LED
 	}
 	stats := instance.Stats()
@@ -239,7 +240,7 @@ func (e *elector) announceElection(ctx context.Context) {
 		if member == e.Member() || member == e.follows() {
 			continue
 		}
-		client, err := e.peers.client(member, at.peerURLs)
+		client, err := e.peers.client(member, at.PeerURLs)
 		if err != nil {
 			continue
 		}
@@ -253,15 +254,15 @@ func (e *elector) announceElection(ctx context.Context) {
 
 // startElection makes the raft of this member start an election at once.
 func (e *elector) startElection(ctx context.Context) {
-	e.detector.electionStarted()
+	e.detector.ElectionStarted()
 	e.announceElection(ctx)
 	e.logger.Info("starting an election: a quorum of members has no leader", "term", e.currentRaft().CurrentTerm()+1)
 	answered := make(chan raft.RPCResponse, 1)
 	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(e.Member())), Addr: []byte(serverID(e.Member())),
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(raftconfig.ServerID(e.Member())), Addr: []byte(raftconfig.ServerID(e.Member())),
 	}}
 	select {
-	case e.transport.incoming <- raft.RPC{Command: request, RespChan: answered}:
+	case e.transport.Inbox() <- raft.RPC{Command: request, RespChan: answered}:
 	case <-ctx.Done():
 	}
 }

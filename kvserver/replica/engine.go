@@ -16,6 +16,9 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
 	"muster/kvserver/sockets"
 )
 
@@ -49,13 +52,13 @@ func (e *engine) shutDown() error {
 // stopRaft returns when raft has stopped. It waits for no other member.
 func (e *engine) stopRaft() error {
 	stopped := e.currentRaft().Shutdown()
-	e.transport.closeAll()
+	e.transport.CloseAll()
 	return stopped.Error()
 }
 
 func (e *engine) raftConfig() *raft.Config {
 	config := raft.DefaultConfig()
-	config.LocalID = serverID(e.Member())
+	config.LocalID = raftconfig.ServerID(e.Member())
 	// The elector starts elections after an election timeout. raft's own timers do so
 	// only where that is not possible.
 	config.HeartbeatTimeout = e.config.ElectionTimeout * 5 / 4
@@ -85,11 +88,11 @@ func (e *engine) raftConfig() *raft.Config {
 
 // startRaft makes a raft instance from what is on disk and follows who leads.
 func (e *engine) startRaft() error {
-	index, term := e.snapshots.position()
-	if err := e.log.fit(index, term); err != nil {
+	index, term := e.snapshots.Position()
+	if err := e.log.Fit(index, term); err != nil {
 		return err
 	}
-	e.log.late.allowed = e.replicatesFirst
+	e.log.AllowLateSync(e.replicatesFirst)
 	machineAdapter := &fsm{
 		machine: e.machine, snapshots: e.snapshots, log: e.log,
 		progress: e.progress, waiters: e.waiters, led: e.leadership.applied,
@@ -118,7 +121,7 @@ func (e *engine) startRaft() error {
 const recentEntries = 8
 
 // newRaft returns an error where raft panics because it cannot read a log entry.
-func newRaft(config *raft.Config, machineAdapter raft.FSM, log *durableLog, snapshots *snapshots, transport raft.Transport) (instance *raft.Raft, err error) {
+func newRaft(config *raft.Config, machineAdapter raft.FSM, log *raftlog.Log, snapshots *snapshotstore.Store, transport raft.Transport) (instance *raft.Raft, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = hint.Add(fmt.Errorf("cannot read the raft log: %v", cause), "remove this member from the cluster, move its data directory away and add it again")
@@ -148,13 +151,13 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 	}
 	for {
 		_, id := instance.LeaderWithID()
-		leader, err := memberID(id)
+		leader, err := raftconfig.MemberID(id)
 		if id == "" || err != nil {
 			leader = 0
 		}
 		if leader != e.leadership.current() {
 			e.leadership.set(leader)
-			e.detector.wakeUp()
+			e.detector.WakeUp()
 		}
 		select {
 		case <-observations:
@@ -214,14 +217,14 @@ func (e *engine) replaceRaft() {
 	}
 	// raft may have stopped between receiving another snapshot and installing it. The new
 	// instance would skip the entries of that snapshot.
-	if err := e.snapshots.finish(); err != nil && !errors.Is(err, errDiscarded) {
+	if err := e.snapshots.Finish(); err != nil && !errors.Is(err, snapshotstore.ErrDiscarded) {
 		e.fail(err)
 		return
 	}
 	applied, _ := e.machine.Applied()
 	e.progress.advance(applied)
 	e.membersChanged()
-	e.transport.reopen()
+	e.transport.Reopen()
 	e.logger.Info("restarting raft: a received snapshot replaced a diverged raft log")
 	if err := e.startRaft(); err != nil {
 		e.fail(err)
@@ -248,7 +251,7 @@ func (e *engine) view() (term, leader uint64) {
 		return 0, 0
 	}
 	_, id := instance.LeaderWithID()
-	leader, err := memberID(id)
+	leader, err := raftconfig.MemberID(id)
 	if err != nil {
 		leader = 0
 	}
@@ -281,7 +284,7 @@ func (e *engine) replicatesFirst() bool {
 }
 
 // voters returns the addresses of all voters in raft's configuration.
-func (e *engine) voters() (map[uint64]memberAddress, error) {
+func (e *engine) voters() (map[uint64]raftconfig.Address, error) {
 	servers, err := serversOf(e.currentRaft())
 	if err != nil || len(servers) == 0 {
 		return nil, err
@@ -290,16 +293,16 @@ func (e *engine) voters() (map[uint64]memberAddress, error) {
 	if known := e.knownVoters.Load(); known != nil && known.servers == &servers[0] {
 		return known.voters, nil
 	}
-	found := map[uint64]memberAddress{}
+	found := map[uint64]raftconfig.Address{}
 	for _, server := range servers {
 		if server.Suffrage != raft.Voter {
 			continue
 		}
-		member, err := memberID(server.ID)
+		member, err := raftconfig.MemberID(server.ID)
 		if err != nil {
 			return nil, err
 		}
-		if found[member], err = parseAddress(server.Address); err != nil {
+		if found[member], err = raftconfig.ParseAddress(server.Address); err != nil {
 			return nil, err
 		}
 	}
@@ -310,12 +313,14 @@ func (e *engine) voters() (map[uint64]memberAddress, error) {
 // knownVoters are the voters of one configuration.
 type knownVoters struct {
 	servers *raft.Server
-	voters  map[uint64]memberAddress
+	voters  map[uint64]raftconfig.Address
 }
 
 var errUnknownMember = errors.New("not a member of this cluster")
 
-func (e *engine) locate(member uint64) (memberAddress, error) { return locate(e.currentRaft(), member) }
+func (e *engine) locate(member uint64) (raftconfig.Address, error) {
+	return locate(e.currentRaft(), member)
+}
 
 // others are the ids of the other members.
 func (e *engine) others() []uint64 {
@@ -328,16 +333,16 @@ func (e *engine) others() []uint64 {
 	return ids
 }
 
-func locate(instance *raft.Raft, member uint64) (memberAddress, error) {
+func locate(instance *raft.Raft, member uint64) (raftconfig.Address, error) {
 	servers, err := serversOf(instance)
 	if err != nil {
-		return memberAddress{}, err
+		return raftconfig.Address{}, err
 	}
-	server, found := find(servers, member)
+	server, found := raftconfig.Find(servers, member)
 	if !found {
-		return memberAddress{}, fmt.Errorf("member %x: %w", member, errUnknownMember)
+		return raftconfig.Address{}, fmt.Errorf("member %x: %w", member, errUnknownMember)
 	}
-	return parseAddress(server.Address)
+	return raftconfig.ParseAddress(server.Address)
 }
 
 func serversOf(instance *raft.Raft) ([]raft.Server, error) {

@@ -10,6 +10,9 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -24,8 +27,8 @@ type forcer struct{ *local }
 // what was acknowledged may be there and nowhere else any more. The others are
 // removed by an entry like any other, which this member alone commits.
 func (f *forcer) force() error {
-	index, term := f.snapshots.position()
-	if err := f.log.fit(index, term); err != nil {
+	index, term := f.snapshots.Position()
+	if err := f.log.Fit(index, term); err != nil {
 		return err
 	}
 	last, err := f.log.LastIndex()
@@ -37,7 +40,7 @@ func (f *forcer) force() error {
 	if err != nil {
 		return err
 	}
-	self, found := find(configuration.Servers, f.Member())
+	self, found := raftconfig.Find(configuration.Servers, f.Member())
 	if !found {
 		return hint.Add(fmt.Errorf("%w: --force-new-cluster cannot keep the old cluster ID with this data", peerport.ErrRemoved), "restore a snapshot with --restore-snapshot")
 	}
@@ -48,11 +51,11 @@ func (f *forcer) force() error {
 	if err := f.othersAreGone(configuration); err != nil {
 		return err
 	}
-	at, err := parseAddress(self.Address)
+	at, err := raftconfig.ParseAddress(self.Address)
 	if err != nil {
 		return err
 	}
-	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: self.ID, Address: memberAddress{peerURLs: at.peerURLs}.address()}}}
+	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: self.ID, Address: raftconfig.Address{PeerURLs: at.PeerURLs}.Encode()}}}
 	if term, err = f.log.GetUint64(raftTermKey); err != nil {
 		return fmt.Errorf("read the raft log: %w", err)
 	}
@@ -66,7 +69,7 @@ func (f *forcer) force() error {
 
 // latestConfiguration is that of the last membership entry up to last, which
 // need not have been committed.
-func latestConfiguration(log *durableLog, store *snapshots, last uint64) (raft.Configuration, error) {
+func latestConfiguration(log *raftlog.Log, store *snapshotstore.Store, last uint64) (raft.Configuration, error) {
 	snapshots, err := store.List()
 	if err != nil {
 		return raft.Configuration{}, err
@@ -91,7 +94,7 @@ func latestConfiguration(log *durableLog, store *snapshots, last uint64) (raft.C
 func (f *forcer) othersAreGone(configuration raft.Configuration) error {
 	ctx, cancel := context.WithTimeout(f.ctx, askTimeout)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(configuration.Servers), func(s raft.Server) bool { return s.ID == serverID(f.Member()) })
+	others := slices.DeleteFunc(slices.Clone(configuration.Servers), func(s raft.Server) bool { return s.ID == raftconfig.ServerID(f.Member()) })
 	answers := make(chan error, len(others))
 	for _, server := range others {
 		go func() { answers <- f.isGone(ctx, server) }()
@@ -104,20 +107,20 @@ func (f *forcer) othersAreGone(configuration raft.Configuration) error {
 }
 
 func (f *forcer) isGone(ctx context.Context, server raft.Server) error {
-	member, err := memberID(server.ID)
+	member, err := raftconfig.MemberID(server.ID)
 	if err != nil {
 		return err
 	}
-	at, err := parseAddress(server.Address)
+	at, err := raftconfig.ParseAddress(server.Address)
 	if err != nil {
 		return err
 	}
-	client, err := f.peers.client(member, at.peerURLs)
+	client, err := f.peers.client(member, at.PeerURLs)
 	if err != nil {
 		return err
 	}
 	if _, err := client.Term(ctx, &peerpb.TermRequest{}); err != nil {
 		return nil //nolint:nilerr // whatever it is, nobody answers there as this member
 	}
-	return hint.Add(fmt.Errorf("%w: --force-new-cluster requires that all other members are lost, but member %x answers at %s", ErrNotAlone, member, at.peerURLs), "stop it permanently first, or use `etcdctl member remove`")
+	return hint.Add(fmt.Errorf("%w: --force-new-cluster requires that all other members are lost, but member %x answers at %s", ErrNotAlone, member, at.PeerURLs), "stop it permanently first, or use `etcdctl member remove`")
 }

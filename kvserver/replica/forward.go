@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -21,7 +22,7 @@ var errForwardLost = errors.New("the leader did not report the outcome")
 type forwarder struct {
 	leadership *leadership
 	peers      *peers
-	locate     func(member uint64) (memberAddress, error)
+	locate     func(member uint64) (raftconfig.Address, error)
 	// onCommit is called with what the leader says it has committed.
 	onCommit func(commit)
 
@@ -44,7 +45,7 @@ func (f *forwarder) to(ctx context.Context, leader uint64) (*link, error) {
 	}
 	// Nothing waits for a leader that was deposed: it may be stopped or cut off.
 	leading, end := f.leadership.while(ctx, leader)
-	client, err := f.peers.ready(leading, leader, at.peerURLs)
+	client, err := f.peers.ready(leading, leader, at.PeerURLs)
 	if err != nil {
 		end()
 		return nil, err

@@ -11,13 +11,16 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
 )
 
 // fsm adapts the state machine to raft. raft calls it from one goroutine.
 type fsm struct {
 	machine   *machine.Machine
-	snapshots *snapshots
-	log       *durableLog
+	snapshots *snapshotstore.Store
+	log       *raftlog.Log
 	progress  *progress
 	waiters   *waiters
 	led       func(proposer, index, term uint64)
@@ -84,7 +87,7 @@ func machineEntries(logs []*raft.Log) (entries []machine.Entry, reconfigured boo
 		case raft.LogCommand:
 			entries = append(entries, machine.Entry{Index: log.Index, Term: log.Term, Payload: log.Data})
 		case raft.LogConfiguration:
-			members, err := membersOf(raft.DecodeConfiguration(log.Data))
+			members, err := raftconfig.Members(raft.DecodeConfiguration(log.Data))
 			if err != nil {
 				return nil, false, fmt.Errorf("apply raft entry %d: %w", log.Index, err)
 			}
@@ -111,8 +114,8 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	defer source.Close()
 	f.metrics.SnapshotInstalls.Inc()
 	defer f.metrics.SnapshotInstalls.Dec()
-	if err := f.snapshots.restore(); err != nil {
-		if !errors.Is(err, errDiscarded) {
+	if err := f.snapshots.Restore(); err != nil {
+		if !errors.Is(err, snapshotstore.ErrDiscarded) {
 			f.fail(err) // raft would continue with a record that does not match the store
 		}
 		return err
@@ -124,7 +127,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
-	index, term := f.snapshots.position()
+	index, term := f.snapshots.Position()
 	var entry raft.Log
 	if last > index || last == index && (f.log.GetLog(last, &entry) != nil || entry.Term != term) {
 		f.replace()
@@ -132,7 +135,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	return nil
 }
 
-// flushedSnapshot is a snapshot that copies nothing: see snapshots.
+// flushedSnapshot is a snapshot that copies nothing: see snapshotstore.Store.
 type flushedSnapshot struct {
 	machine *machine.Machine
 	applied uint64
@@ -142,8 +145,8 @@ func (s *flushedSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.machine.Flush(); err != nil {
 		return fmt.Errorf("flush the store: %w", err)
 	}
-	if own, ok := sink.(*snapshotSink); ok {
-		own.record.Applied = s.applied
+	if own, ok := sink.(*snapshotstore.Sink); ok {
+		own.SetApplied(s.applied)
 	}
 	return nil
 }

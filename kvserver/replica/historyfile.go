@@ -16,6 +16,8 @@ import (
 	"muster/kvserver/internal/lineage"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // The store reaches the disk only every few megabytes, and raft's log does not say which
 // entries are committed. After a restart a member would therefore let a leader that was set
 // back overwrite acknowledged writes. The history file has the lineage of a moment ago. It is
@@ -53,8 +55,8 @@ func (k historyKeeper) catchUp() error {
 	if _, differ := lineage.Compare(known, k.machine.Lineage()); differ || applied == 0 || tip.Last <= applied {
 		return nil
 	}
-	index, term := k.snapshots.position()
-	if err := k.log.fit(index, term); err != nil {
+	index, term := k.snapshots.Position()
+	if err := k.log.Fit(index, term); err != nil {
 		return err
 	}
 	var entry raft.Log

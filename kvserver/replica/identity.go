@@ -11,6 +11,7 @@ import (
 
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
+	"muster/kvserver/replica/internal/jsonrecord"
 )
 
 const (
@@ -78,7 +79,7 @@ func loadIdentity(files vfs.FS, dir string) (*Identity, error) {
 		return nil, fmt.Errorf("read the identity of the data directory: %w", err)
 	}
 	identity := &Identity{}
-	if err := decodeRecord(data, identity); err != nil {
+	if err := jsonrecord.Decode(data, identity); err != nil {
 		return nil, disk.Damaged(path, err)
 	}
 	if identity.Format != identityFormat {
@@ -89,7 +90,7 @@ func loadIdentity(files vfs.FS, dir string) (*Identity, error) {
 
 func (i Identity) save(files vfs.FS, dir string) error {
 	i.Format = identityFormat
-	data, err := encodeRecord(i)
+	data, err := jsonrecord.Encode(i)
 	if err != nil {
 		return err
 	}

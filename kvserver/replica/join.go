@@ -17,6 +17,8 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/membership"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/plant"
+	"muster/kvserver/replica/internal/transport"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -119,7 +121,7 @@ func adopt(ctx context.Context, config Config, response *peerpb.MembersResponse)
 // checkNotStarted refuses a member without data that had data before: it has
 // forgotten its votes and the writes that it acknowledged.
 func checkNotStarted(member *peerpb.MemberInfo, dir string) error {
-	if len(member.GetClientUrls()) == 0 || !wipedMembersAreRefused {
+	if len(member.GetClientUrls()) == 0 || plant.WipedMember {
 		return nil
 	}
 	id := ID(member.GetId())
@@ -133,7 +135,7 @@ func askMembers(ctx context.Context, clientTLS *tls.Config, peerURLs []string) (
 	conn, err := grpc.NewClient("passthrough:///join",
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the peer port has done TLS
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return dialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
+			return transport.DialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
 				return peerport.Knock(ctx, clientTLS, address)
 			})
 		}),

@@ -13,6 +13,9 @@ import (
 	"muster/kvserver/disk"
 	"muster/kvserver/machine"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
+	"muster/kvserver/replica/internal/transport"
 )
 
 // local is the state of this member that its parts share.
@@ -24,13 +27,13 @@ type local struct {
 
 	disk       *disk.Watch // is config.disk
 	machine    *machine.Machine
-	log        *durableLog
-	snapshots  *snapshots
+	log        *raftlog.Log
+	snapshots  *snapshotstore.Store
 	port       *peerport.Port
-	transport  *transport
+	transport  *transport.Transport
 	peers      *peers
 	leadership *leadership
-	detector   *failureDetector
+	detector   *transport.FailureDetector
 	progress   *progress
 	waiters    *waiters
 
@@ -70,7 +73,7 @@ func (l *local) fail(err error) {
 // no request waits for it while there is memory left.
 func (l *local) stalled() bool {
 	now := time.Now()
-	return l.log.stalled(now) > l.config.ElectionTimeout || l.disk.Stalled(now) > storeStall*l.config.ElectionTimeout
+	return l.log.Stalled(now) > l.config.ElectionTimeout || l.disk.Stalled(now) > storeStall*l.config.ElectionTimeout
 }
 
 // storeStall is how many election timeouts a write to the store may take.
@@ -79,7 +82,7 @@ const storeStall = 5
 // diskFailed reports whether a write has failed. Whatever waits for the disk after
 // that may wait forever.
 func (l *local) diskFailed() bool {
-	return l.disk.Failed() || l.log != nil && l.log.failed.Load()
+	return l.disk.Failed() || l.log != nil && l.log.Failed()
 }
 
 // do runs a task until it returns, which it has to when the member stops.
@@ -106,7 +109,7 @@ func (l *local) close() error {
 		errs = append(errs, l.peers.close())
 	}
 	if l.transport != nil {
-		errs = append(errs, l.transport.shut())
+		errs = append(errs, l.transport.Shut())
 	}
 	if l.port != nil {
 		errs = append(errs, l.port.Close())

@@ -15,6 +15,7 @@ import (
 	"muster/kvserver/membership"
 	"muster/kvserver/peerport"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/wait"
 )
 
 // newcomer prepares a member that is not in the cluster yet and returns its
@@ -146,7 +147,7 @@ func TestGrowAndShrink(t *testing.T) {
 		c.put(i, fmt.Sprint("through ", i), "v")
 	}
 	for i := range c.members {
-		eventually(t, "three members that vote", func() bool {
+		wait.Eventually(t, "three members that vote", func() bool {
 			voters, err := c.members[i].voters()
 			return err == nil && len(voters) == 3
 		})
@@ -201,7 +202,7 @@ func TestLearnerIsPromotedWhenItIsReady(t *testing.T) {
 	if voters, err := c.members[i].voters(); err != nil || len(voters) != 3 {
 		t.Errorf("with a learner the voters are %v, %v", voters, err)
 	}
-	eventually(t, "the learner to be ready", func() bool {
+	wait.Eventually(t, "the learner to be ready", func() bool {
 		_, err := c.tryChange(i, Change{Action: PromoteMember, Member: learner.ID})
 		if err != nil && !errors.Is(err, ErrLearnerNotReady) {
 			t.Fatal(err)
@@ -328,7 +329,7 @@ func TestJoiningIsRefused(t *testing.T) {
 		_, err := Discover(ctx, m.config)
 		stopped <- err
 	}()
-	eventually(t, "the newcomer to say what it waits for", func() bool { return heard.contain("etcdctl member add m1") })
+	wait.Eventually(t, "the newcomer to say what it waits for", func() bool { return heard.contain("etcdctl member add m1") })
 	cancel()
 	if err := <-stopped; !errors.Is(err, errNotYet) {
 		t.Errorf("stopped while it waited: %v", err)
@@ -341,7 +342,7 @@ func TestJoiningIsRefused(t *testing.T) {
 		t.Errorf("an --initial-cluster with a member too many: %v", err)
 	}
 	c.joined(i)
-	eventually(t, "the other member to know that it has started", func() bool { return started(c.members[0].Machine().Members()) == 2 })
+	wait.Eventually(t, "the other member to know that it has started", func() bool { return started(c.members[0].Machine().Members()) == 2 })
 
 	// Wiped: it must not come back as the one it was, however it is started.
 	c.stop(i)

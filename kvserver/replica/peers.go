@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/transport"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -105,7 +106,7 @@ func (p *peers) conn(member uint64, peerURLs []string) (*peerConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+strconv.FormatUint(member, 16),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the peer port has done TLS
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return dialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
+			return transport.DialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
 				return p.port.Dial(ctx, peerport.RPC, address, member)
 			})
 		}),

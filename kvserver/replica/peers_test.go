@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/wait"
 )
 
 // A member has moved, and not everybody here knows its new peer URL yet: a
@@ -23,7 +24,7 @@ func TestReplacedConnectionIsNotWaitedFor(t *testing.T) {
 		_, err := peers.ready(ctx, member, urls)
 		connected <- err
 	}()
-	eventually(t, "a connection to be tried", func() bool {
+	wait.Eventually(t, "a connection to be tried", func() bool {
 		peers.mu.Lock()
 		defer peers.mu.Unlock()
 		return peers.conns[member] != nil

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/test/support/wait"
 )
 
 func putRequest(key string) *pb.InternalRaftRequest {
@@ -33,7 +36,7 @@ func TestUnknownOutcomeIsNotProposedAgain(t *testing.T) {
 			before := c.members[c.follower()].currentRaft().LastIndex()
 			done := make(chan error, 1)
 			go func() { done <- c.tryPut(at, "k", "v", patience) }()
-			eventually(t, "both followers to have the entry", func() bool {
+			wait.Eventually(t, "both followers to have the entry", func() bool {
 				for i, m := range c.members {
 					if i != leader && m.currentRaft().LastIndex() == before {
 						return false
@@ -45,7 +48,7 @@ func TestUnknownOutcomeIsNotProposedAgain(t *testing.T) {
 				// The leader's answer to the member that forwarded is lost too.
 				c.members[leader].gate.block(func(uint64) bool { return true })
 			}
-			eventually(t, "the entry to commit under another leader", func() bool {
+			wait.Eventually(t, "the entry to commit under another leader", func() bool {
 				for i, m := range c.members {
 					if i != leader && m.value("k") == "v" && m.Status().Leader != c.members[leader].Member() {
 						return true
@@ -102,7 +105,7 @@ func TestRequestsAreAppliedAtMostOnce(t *testing.T) {
 		case 2:
 			_ = c.members[leader].currentRaft().LeadershipTransfer().Error() // may fail; the others go on
 		}
-		eventually(t, "another leader", func() bool { return c.leader() != leader })
+		wait.Eventually(t, "another leader", func() bool { return c.leader() != leader })
 		c.heal()
 		c.put(leader, fmt.Sprintf("round-%d", round), "v")
 	}
@@ -140,7 +143,7 @@ func TestLeadershipTransferLeavesNobodyStuck(t *testing.T) {
 	leader, target := c.leader(), c.follower()
 	c.isolate(target)
 	to := c.members[target]
-	err := c.members[leader].currentRaft().LeadershipTransferToServer(serverID(to.Member()), memberAddress{peerURLs: to.config.Self.PeerURLs}.address()).Error()
+	err := c.members[leader].currentRaft().LeadershipTransferToServer(raftconfig.ServerID(to.Member()), raftconfig.Address{PeerURLs: to.config.Self.PeerURLs}.Encode()).Error()
 	if err == nil {
 		t.Fatal("leadership went to an isolated member")
 	}

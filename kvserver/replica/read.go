@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -58,7 +59,7 @@ type reader struct {
 	raft       func() *raft.Raft
 	leadership *leadership
 	peers      *peers
-	voters     func() (map[uint64]memberAddress, error)
+	voters     func() (map[uint64]raftconfig.Address, error)
 	notify     func(origin, index uint64)
 	// roundTimeout bounds one round.
 	roundTimeout time.Duration
@@ -207,7 +208,7 @@ func (r *reader) askLeader(ctx context.Context, leader, commit uint64) (uint64, 
 	defer expire()
 	ctx, cancel := r.leadership.while(ctx, leader)
 	defer cancel()
-	client, err := r.peers.ready(ctx, leader, at.peerURLs)
+	client, err := r.peers.ready(ctx, leader, at.PeerURLs)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errNotLeader, err)
 	}
@@ -306,7 +307,7 @@ func (r *reader) quorumIndex(ctx context.Context) (uint64, error) {
 // responsiveFirst returns the voters to ask, starting with those that answered in
 // the last round. The leader asks only as many as it needs for a quorum, unless they
 // are late.
-func (r *reader) responsiveFirst(voters map[uint64]memberAddress) []uint64 {
+func (r *reader) responsiveFirst(voters map[uint64]raftconfig.Address) []uint64 {
 	var responsive, others []uint64
 	for member := range voters {
 		switch {
@@ -321,8 +322,8 @@ func (r *reader) responsiveFirst(voters map[uint64]memberAddress) []uint64 {
 }
 
 // termOf returns the member's current term, 0 when it does not answer.
-func (r *reader) termOf(ctx context.Context, member uint64, at memberAddress) uint64 {
-	client, err := r.peers.ready(ctx, member, at.peerURLs)
+func (r *reader) termOf(ctx context.Context, member uint64, at raftconfig.Address) uint64 {
+	client, err := r.peers.ready(ctx, member, at.PeerURLs)
 	if err != nil {
 		return 0
 	}

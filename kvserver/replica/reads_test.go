@@ -9,6 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/test/support/wait"
 )
 
 // Every member's read sees every write that any member acknowledged before it.
@@ -43,11 +46,11 @@ func TestDeposedLeaderAnswersNoRead(t *testing.T) {
 		}
 		// What the first message of a newer leader does.
 		newer := &raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(1)), Addr: []byte("127.0.0.1:1")},
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(raftconfig.ServerID(1)), Addr: []byte("127.0.0.1:1")},
 			Term:      term + 1,
 		}
 		var response raft.AppendEntriesResponse
-		if err := leader.transport.AppendEntries(serverID(m.Member()), memberAddress{peerURLs: m.config.Self.PeerURLs}.address(), newer, &response); err != nil {
+		if err := leader.transport.AppendEntries(raftconfig.ServerID(m.Member()), raftconfig.Address{PeerURLs: m.config.Self.PeerURLs}.Encode(), newer, &response); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,11 +111,11 @@ func TestWhoseTermIsEnough(t *testing.T) {
 		}
 	}
 	newer := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(1)), Addr: []byte("127.0.0.1:1")},
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(raftconfig.ServerID(1)), Addr: []byte("127.0.0.1:1")},
 		Term:      term + 1,
 	}
-	target := memberAddress{peerURLs: leader.config.Self.PeerURLs}.address()
-	if err := follower.transport.AppendEntries(serverID(leader.Member()), target, newer, &raft.AppendEntriesResponse{}); err != nil {
+	target := raftconfig.Address{PeerURLs: leader.config.Self.PeerURLs}.Encode()
+	if err := follower.transport.AppendEntries(raftconfig.ServerID(leader.Member()), target, newer, &raft.AppendEntriesResponse{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, ok := leader.reader.followerConfirmed(follower.Member(), term); ok {
@@ -178,7 +181,7 @@ func TestNewLeaderAnswersWithoutAWrite(t *testing.T) {
 	for i := range c.members {
 		c.linearize(i)
 	}
-	eventually(t, "another leader", func() bool {
+	wait.Eventually(t, "another leader", func() bool {
 		_ = c.members[old].currentRaft().LeadershipTransfer().Error() // it can take too long on a busy machine
 		return c.leader() != old
 	})

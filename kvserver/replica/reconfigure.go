@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -143,7 +144,7 @@ func (c *reconfigurer) ask(ctx context.Context, leader uint64, change Change) (C
 		return Changed{}, errNotLeader //nolint:nilerr // not known yet
 	}
 	connecting, cancel := c.leadership.while(ctx, leader)
-	client, err := c.peers.ready(connecting, leader, at.peerURLs)
+	client, err := c.peers.ready(connecting, leader, at.PeerURLs)
 	cancel()
 	if err != nil {
 		return Changed{}, errNotLeader //nolint:nilerr // nothing was sent
@@ -204,7 +205,7 @@ func (c *reconfigurer) lead(ctx context.Context, change Change) (Changed, error)
 			return Changed{}, timeoutOf(ctx)
 		}
 		c.logger.Info("membership changed", "change", change.Action.String(), "member", ID(change.Member), "index", index)
-		if at, err := parseAddress(server.Address); err == nil && change.Action == RemoveMember && change.Member != c.self {
+		if at, err := raftconfig.ParseAddress(server.Address); err == nil && change.Action == RemoveMember && change.Member != c.self {
 			c.notifier.notifyRemoved(change.Member, at, index)
 		}
 		return Changed{Member: change.Member, Members: c.machine.Members(), index: index}, nil
@@ -261,8 +262,8 @@ func (c *reconfigurer) promoteVoters(ctx context.Context) {
 			continue
 		}
 		for _, server := range servers {
-			member, err := memberID(server.ID)
-			if err != nil || !waitsToVote(server) {
+			member, err := raftconfig.MemberID(server.ID)
+			if err != nil || !raftconfig.WaitsToVote(server) {
 				continue
 			}
 			if position, ok := c.positionOf(ctx, server); !ok || position.applied+votingLag < c.raft().CommitIndex() {

@@ -6,6 +6,9 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
 )
 
 // errLogIsAhead keeps raft from installing a snapshot. The leader gets a success.
@@ -14,16 +17,15 @@ var errLogIsAhead = errors.New("the snapshot is not needed, because this member 
 // redundant handles messages in which a leader sends what this member has already. They
 // arrive when the network has delayed a request or lost an answer.
 type redundant struct {
-	log       *durableLog
-	snapshots *snapshots
-	closed    <-chan struct{}
+	log       *raftlog.Log
+	snapshots *snapshotstore.Store
 }
 
 // adapt returns the message that raft gets instead.
-func (r redundant) adapt(rpc raft.RPC) raft.RPC {
+func (r redundant) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
 	switch request := rpc.Command.(type) {
 	case *raft.InstallSnapshotRequest:
-		return r.guardLog(rpc, request)
+		return r.guardLog(rpc, request, closed)
 	case *raft.AppendEntriesRequest:
 		if first, err := r.log.FirstIndex(); err == nil {
 			anchorAt(request, first)
@@ -37,7 +39,7 @@ func (r redundant) adapt(rpc raft.RPC) raft.RPC {
 //
 // The check runs when raft reads the snapshot. That is in raft's main loop, where no
 // entries can arrive between the check and the installation.
-func (r redundant) guardLog(rpc raft.RPC, request *raft.InstallSnapshotRequest) raft.RPC {
+func (r redundant) guardLog(rpc raft.RPC, request *raft.InstallSnapshotRequest, closed <-chan struct{}) raft.RPC {
 	answers := make(chan raft.RPCResponse, 1)
 	go func() {
 		select {
@@ -46,7 +48,7 @@ func (r redundant) guardLog(rpc raft.RPC, request *raft.InstallSnapshotRequest) 
 				response.Success, answer.Error = true, nil
 			}
 			rpc.RespChan <- answer
-		case <-r.closed:
+		case <-closed:
 		}
 	}()
 	reader := &checkedReader{rpc.Reader, func() error {
@@ -67,7 +69,7 @@ func (r redundant) lastEntry() (index, term uint64, err error) {
 	if err != nil {
 		return 0, 0, fmt.Errorf("read the raft log: %w", err)
 	}
-	if index, term = r.snapshots.position(); index >= last {
+	if index, term = r.snapshots.Position(); index >= last {
 		return index, term, nil
 	}
 	var entry raft.Log

@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/test/support/testlog"
+	"muster/kvserver/test/support/wait"
 )
 
 // silence stops the raft of a leader, so that a test can send its messages. It returns their header and term.
@@ -14,11 +18,11 @@ func (m *testMember) silence(t *testing.T) (raft.RPCHeader, uint64) {
 	if err := m.currentRaft().Shutdown().Error(); err != nil {
 		t.Fatal(err)
 	}
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(m.Member())), Addr: []byte(m.transport.LocalAddr())}, term
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(raftconfig.ServerID(m.Member())), Addr: []byte(m.transport.LocalAddr())}, term
 }
 
 func (m *testMember) target() (raft.ServerID, raft.ServerAddress) {
-	return serverID(m.config.Self.ID), memberAddress{peerURLs: m.config.Self.PeerURLs}.address()
+	return raftconfig.ServerID(m.config.Self.ID), raftconfig.Address{PeerURLs: m.config.Self.PeerURLs}.Encode()
 }
 
 // The leader and one follower have the writes. Then the follower gets a snapshot from before them,
@@ -77,16 +81,16 @@ func TestEntriesAfterASnapshotMayArriveAgain(t *testing.T) {
 	c.fallBehind(learner)
 	c.heal()
 	leader, m := c.members[0], c.members[learner]
-	eventually(t, "the snapshot", func() bool { return m.value("k19") == "new" })
+	wait.Eventually(t, "the snapshot", func() bool { return m.value("k19") == "new" })
 	c.mustCatchUp(learner, "new", "one entry")
 	c.mustCatchUp(learner, "new", "two entries")
 
 	header, term := leader.silence(t)
-	index, indexTerm := m.snapshots.position()
+	index, indexTerm := m.snapshots.Position()
 	if first, err := m.log.FirstIndex(); err != nil || first != index+1 {
 		t.Fatalf("the log begins at %d (%v), and the snapshot ends at %d", first, err, index)
 	}
-	sent, err := leader.Committed(index, maxAppendBytes)
+	sent, err := leader.Committed(index, 1<<20)
 	if err != nil || len(sent) < 2 {
 		t.Fatalf("the leader has %d entries after the snapshot: %v", len(sent), err)
 	}
@@ -97,7 +101,7 @@ func TestEntriesAfterASnapshotMayArriveAgain(t *testing.T) {
 	}{
 		{"one entry", sent[:1], true},
 		{"two entries", sent[:2], true},
-		{"entries of a different term", commands(term+1, index+1, index+2), false}, // last: the member stops
+		{"entries of a different term", testlog.Commands(term+1, index+1, index+2), false}, // last: the member stops
 	} {
 		request := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index, PrevLogTerm: indexTerm, Entries: test.entries}
 		var response raft.AppendEntriesResponse
@@ -118,7 +122,7 @@ func TestAnchorAt(t *testing.T) {
 		{13, 13},
 		{14, previous},
 	} {
-		request := &raft.AppendEntriesRequest{PrevLogEntry: previous, PrevLogTerm: 1, Entries: commands(2, previous+1, last)}
+		request := &raft.AppendEntriesRequest{PrevLogEntry: previous, PrevLogTerm: 1, Entries: testlog.Commands(2, previous+1, last)}
 		anchorAt(request, test.first)
 		wantTerm := uint64(2)
 		if test.want == previous {

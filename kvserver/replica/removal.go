@@ -14,6 +14,7 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -129,7 +130,7 @@ func (g *guard) knownMembers() []machine.Member {
 		}
 	}
 	if servers, err := g.servers(); err == nil {
-		if members, err := membersOf(raft.Configuration{Servers: servers}); err == nil {
+		if members, err := raftconfig.Members(raft.Configuration{Servers: servers}); err == nil {
 			known = append(known, members...)
 		}
 	}

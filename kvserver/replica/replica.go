@@ -16,14 +16,14 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"google.golang.org/grpc"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
 	"muster/kvserver/metrics"
+	"muster/kvserver/replica/internal/raftlog"
 )
 
 // Outcome is what applying a request produced.
@@ -61,7 +61,7 @@ type Config struct {
 	LogDir string
 	// files has the raft log, and disk everything else; nil is the operating
 	// system's.
-	files logFiles
+	files raftlog.Files
 	disk  vfs.FS
 	// Cluster is the cluster with its initial members, and Self this member.
 	Cluster membership.Cluster
@@ -206,7 +206,7 @@ func (r *Replica) MemberConn(ctx context.Context, member uint64) (grpc.ClientCon
 	if err != nil {
 		return nil, err
 	}
-	return r.peers.readyConn(ctx, member, at.peerURLs)
+	return r.peers.readyConn(ctx, member, at.PeerURLs)
 }
 
 // Linearize returns once this member has applied every write that any member
@@ -278,7 +278,7 @@ func (r *Replica) Close() error {
 		r.closed = r.shutDown()
 		r.stopServers()
 		if errors.Is(r.closed, errDiskFailed) {
-			r.closed = errors.Join(r.closed, r.peers.close(), r.transport.shut(), r.port.Close())
+			r.closed = errors.Join(r.closed, r.peers.close(), r.transport.Shut(), r.port.Close())
 			return
 		}
 		r.tasks.Wait()
@@ -304,7 +304,7 @@ func (r *Replica) Lineage() lineage.Lineage { return r.machine.Lineage() }
 func (r *Replica) Conflicts() []uint64 { return r.history.differing() }
 
 // LogEntries is how many entries of the raft log are kept.
-func (r *Replica) LogEntries() uint64 { return r.log.length() }
+func (r *Replica) LogEntries() uint64 { return r.log.Length() }
 
 // Status is a member's view of the cluster at one moment.
 type Status struct {

@@ -124,11 +124,11 @@ func (s *peerService) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRe
 // Succession implements peerpb.PeerServer.
 func (s *peerService) Succession(_ context.Context, request *peerpb.SuccessionRequest) (*peerpb.SuccessionResponse, error) {
 	if request.GetStands() {
-		s.replica.detector.electionStarted()
+		s.replica.detector.ElectionStarted()
 	}
 	// The member that asks is running, and has lost its leader.
 	s.replica.peers.wake(request.GetOrigin())
-	s.replica.detector.wakeUp()
+	s.replica.detector.WakeUp()
 	own := s.replica.elector.report()
 	return &peerpb.SuccessionResponse{View: own.view, CanStand: own.canStand, LastTerm: own.lastTerm, LastIndex: own.lastIndex}, nil
 }

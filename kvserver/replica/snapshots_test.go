@@ -18,6 +18,11 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
+	"muster/kvserver/test/support/testlog"
+	"muster/kvserver/test/support/wait"
 )
 
 // installed is what raft logs once a follower has a whole snapshot.
@@ -57,13 +62,13 @@ func (c *testCluster) cutLog(i int) {
 func (c *testCluster) transfer() int {
 	c.t.Helper()
 	before := c.members[c.leader()].Status().Term
-	eventually(c.t, "leadership to move", func() bool {
+	wait.Eventually(c.t, "leadership to move", func() bool {
 		leader := c.leader()
 		if c.members[leader].Status().Term > before {
 			return true
 		}
 		to := c.members[c.follower()].config.Self
-		_ = c.members[leader].currentRaft().LeadershipTransferToServer(serverID(to.ID), memberAddress{peerURLs: to.PeerURLs}.address()).Error()
+		_ = c.members[leader].currentRaft().LeadershipTransferToServer(raftconfig.ServerID(to.ID), raftconfig.Address{PeerURLs: to.PeerURLs}.Encode()).Error()
 		return false
 	})
 	return c.leader()
@@ -86,7 +91,7 @@ func TestLogIsCutWhenItHasGrown(t *testing.T) {
 			c := startCluster(t, 1, adjust)
 			c.fill(0, 30, "v")
 			m := c.members[0]
-			eventually(t, "a snapshot", func() bool { return m.snapshots.index() > 20 })
+			wait.Eventually(t, "a snapshot", func() bool { return m.snapshots.Index() > 20 })
 			c.stop(0)
 			c.start(0)
 			c.awaitReady(0)
@@ -131,7 +136,7 @@ func TestMemberThatFellBehindConverges(t *testing.T) {
 			c.fill(leader, 20, value)
 			c.cut()
 			if tail != -far {
-				snapshot := c.members[leader].snapshots.index()
+				snapshot := c.members[leader].snapshots.Index()
 				addUncommitted(t, c.members[behind].config, uint64(int(snapshot)+tail)) //nolint:gosec // positive
 			}
 			before := heard.count(installed)
@@ -168,7 +173,7 @@ func TestMemberThatFellBehindConverges(t *testing.T) {
 // deposed leader might have sent it.
 func addUncommitted(t *testing.T, config Config, index uint64) {
 	t.Helper()
-	log, err := openLog(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), func(error) {})
+	log, err := raftlog.Open(filepath.Join(config.Dir, "log"), nil, hashicorpLogger("log", config.Logger), func(error) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +215,7 @@ func TestInterruptedInstallIsFinished(t *testing.T) {
 				c.cut()
 				config := c.members[behind].config
 				if tail > 0 {
-					addUncommitted(t, config, c.members[leader].snapshots.index()+tail)
+					addUncommitted(t, config, c.members[leader].snapshots.Index()+tail)
 				}
 				receive(t, c.members[leader].snapshots, config, upTo)
 				c.start(behind)
@@ -221,7 +226,7 @@ func TestInterruptedInstallIsFinished(t *testing.T) {
 						t.Fatalf("k%d is %q", i, got)
 					}
 				}
-				if _, err := os.Stat(filepath.Join(config.Dir, "snapshots", stagedDir)); err == nil && upTo > 0 {
+				if _, err := os.Stat(filepath.Join(config.Dir, "snapshots", snapshotstore.StagedDir)); err == nil && upTo > 0 {
 					t.Error("the received snapshot is still there")
 				}
 				c.put(behind, "after", "v")
@@ -231,13 +236,13 @@ func TestInterruptedInstallIsFinished(t *testing.T) {
 }
 
 // receive brings a stopped member's directory to the given point.
-func receive(t *testing.T, from *snapshots, config Config, upTo int) {
+func receive(t *testing.T, from *snapshotstore.Store, config Config, upTo int) {
 	t.Helper()
 	m, err := machine.Open(filepath.Join(config.Dir, "kv"), machine.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	into, err := openSnapshots(vfs.Default, filepath.Join(config.Dir, "snapshots"), m, config.Logger)
+	into, err := snapshotstore.Open(vfs.Default, filepath.Join(config.Dir, "snapshots"), m, config.Logger)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,45 +270,12 @@ func receive(t *testing.T, from *snapshots, config Config, upTo int) {
 	}
 	switch upTo {
 	case 2:
-		err = errors.Join(err, m.Install(filepath.Join(into.dir, stagedDir)))
+		err = errors.Join(err, m.Install(filepath.Join(config.Dir, "snapshots", snapshotstore.StagedDir)))
 	case 3:
-		err = errors.Join(err, into.restore())
+		err = errors.Join(err, into.Restore())
 	}
 	if err := errors.Join(err, stream.Close(), m.Close()); err != nil {
 		t.Fatal(err)
-	}
-	if _, err := os.Stat(stream.(*removeOnClose).dir); err == nil {
-		t.Error("the sender keeps the checkpoint")
-	}
-}
-
-// raft takes its own snapshots beside its main loop, where one may be received
-// meanwhile.
-func TestOwnSnapshotDoesNotReplaceANewerOne(t *testing.T) {
-	dir := t.TempDir()
-	m, err := machine.Open(filepath.Join(dir, "kv"), machine.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
-	s, err := openSnapshots(vfs.Default, filepath.Join(dir, "snapshots"), m, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	own, err := s.Create(1, 5, 1, raft.Configuration{}, 1, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, staged := range []bool{true, false} {
-		if err := s.recordLocked(snapshotRecord{Format: snapshotFormat, Index: 9, Term: 1, Staged: staged}); err != nil {
-			t.Fatal(err)
-		}
-		if err := own.Close(); !errors.Is(err, errOutdated) {
-			t.Errorf("staged %v: an older snapshot is recorded: %v", staged, err)
-		}
-		if s.current.Index != 9 || s.current.Staged != staged {
-			t.Errorf("staged %v: the record is %+v", staged, s.current)
-		}
 	}
 }
 
@@ -334,8 +306,16 @@ func TestSnapshotMayEndOnRaftsOwnEntry(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s := &snapshots{files: vfs.Default, dir: filepath.Join(m.config.Dir, "snapshots")}
-	if err := s.recordLocked(snapshotRecord{Format: snapshotFormat, Index: last + 1, Term: term, Applied: applied, Configuration: configuration, ConfigurationIndex: 1}); err != nil {
+	s, err := snapshotstore.Open(vfs.Default, filepath.Join(m.config.Dir, "snapshots"), nil, m.config.Logger)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, err := s.Create(1, last+1, term, configuration, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink.(*snapshotstore.Sink).SetApplied(applied)
+	if err := sink.Close(); err != nil {
 		t.Fatal(err)
 	}
 	c.start(0)
@@ -370,14 +350,14 @@ func TestReceivedSnapshotIsJudged(t *testing.T) {
 			if err := feed(t, sink); err == nil {
 				t.Error("accepted")
 			}
-			if m.snapshots.index() != bootstrapIndex {
+			if m.snapshots.Index() != bootstrapIndex {
 				t.Error("recorded")
 			}
-			if err := m.snapshots.restore(); err == nil {
+			if err := m.snapshots.Restore(); err == nil {
 				t.Error("restored")
 			}
 			c.put(0, "k", "v")
-			if _, _, err := m.snapshots.Open("9-9"); !errors.Is(err, errNoSnapshot) {
+			if _, _, err := m.snapshots.Open("9-9"); !errors.Is(err, snapshotstore.ErrNotFound) {
 				t.Errorf("open an unknown snapshot: %v", err)
 			}
 		})
@@ -396,7 +376,7 @@ func TestDamagedLogRefusesToStart(t *testing.T) {
 			}
 			dir := c.members[0].config.Dir
 			c.stop(0)
-			flipByte(t, filepath.Join(dir, "log"), []byte("needle"), nth)
+			testlog.FlipByte(t, filepath.Join(dir, "log"), []byte("needle"), nth)
 			err := c.tryStart(0)
 			if err == nil {
 				t.Fatal("started with a damaged log")
@@ -433,13 +413,13 @@ func TestInstallReplacesRaftWhenTheLogDiverged(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer m.Close()
-			into, err := openSnapshots(vfs.Default, filepath.Join(dir, "snapshots"), m, slog.New(slog.DiscardHandler))
+			into, err := snapshotstore.Open(vfs.Default, filepath.Join(dir, "snapshots"), m, slog.New(slog.DiscardHandler))
 			if err != nil {
 				t.Fatal(err)
 			}
 			stage(t, from, into)
 			log := openTestLog(t, filepath.Join(dir))
-			if err := log.StoreLogs(commands(test.term, 1, test.last)); err != nil {
+			if err := log.StoreLogs(testlog.Commands(test.term, 1, test.last)); err != nil {
 				t.Fatal(err)
 			}
 			replaced := false

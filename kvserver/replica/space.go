@@ -106,7 +106,7 @@ func (s *space) othersHaveRoom(ctx context.Context) bool {
 			continue
 		}
 		asking.Go(func() {
-			client, err := s.peers.ready(ctx, id, at.peerURLs)
+			client, err := s.peers.ready(ctx, id, at.PeerURLs)
 			if err != nil {
 				return
 			}

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/machine"
+	"muster/kvserver/test/support/wait"
 )
 
 // fillingDisk says that it is almost full, when it is told to.
@@ -39,7 +40,7 @@ func TestAlarmBeforeTheDisksAreFull(t *testing.T) {
 		c.awaitReady(i)
 	}
 	disks[0].full.Store(true)
-	eventually(t, "m0 notices that its disk is almost full", c.members[0].space.short.Load)
+	wait.Eventually(t, "m0 notices that its disk is almost full", c.members[0].space.short.Load)
 	if !c.members[0].space.othersHaveRoom(t.Context()) {
 		t.Error("two members with room are not enough")
 	}
@@ -49,7 +50,7 @@ func TestAlarmBeforeTheDisksAreFull(t *testing.T) {
 	}
 
 	disks[1].full.Store(true)
-	eventually(t, "the alarm is raised", func() bool { return len(c.members[0].machine.Alarms()) > 0 })
+	wait.Eventually(t, "the alarm is raised", func() bool { return len(c.members[0].machine.Alarms()) > 0 })
 	propose := func(request *pb.InternalRaftRequest) error {
 		outcome, err := c.members[0].Propose(t.Context(), request)
 		return errors.Join(err, outcome.Err)
@@ -63,8 +64,8 @@ func TestAlarmBeforeTheDisksAreFull(t *testing.T) {
 	}
 
 	disks[1].full.Store(false)
-	eventually(t, "m1 notices that there is space again", func() bool { return !c.members[1].space.short.Load() })
-	eventually(t, "puts are accepted again", func() bool {
+	wait.Eventually(t, "m1 notices that there is space again", func() bool { return !c.members[1].space.short.Load() })
+	wait.Eventually(t, "puts are accepted again", func() bool {
 		for _, alarm := range c.members[0].machine.Alarms() {
 			disarm := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, Alarm: alarm.GetAlarm(), MemberID: alarm.GetMemberID()}
 			if err := propose(&pb.InternalRaftRequest{Alarm: disarm}); err != nil {

@@ -10,11 +10,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"muster/kvserver/replica/internal/snapshotstore"
 	"muster/kvserver/test/support/crashdisk"
+	"muster/kvserver/test/support/testlog"
+	"muster/kvserver/test/support/wait"
 )
 
 // stage sends a snapshot to a member, which records it and does not install it.
-func stage(t *testing.T, from, into *snapshots) {
+func stage(t *testing.T, from, into *snapshotstore.Store) {
 	t.Helper()
 	listed, err := from.List()
 	if err != nil || len(listed) != 1 {
@@ -56,7 +59,7 @@ func (c *testCluster) fallBehind(i int) {
 func (c *testCluster) mustCatchUp(i int, value, when string) {
 	c.t.Helper()
 	c.put(0, "after", when)
-	eventually(c.t, "a new write after "+when, func() bool { return c.members[i].value("after") == when })
+	wait.Eventually(c.t, "a new write after "+when, func() bool { return c.members[i].value("after") == when })
 	for k := range 20 {
 		if got := c.members[i].value(fmt.Sprint("k", k)); got != value {
 			c.t.Fatalf("%s: k%d is %q, want %q", when, k, got, value)
@@ -64,11 +67,13 @@ func (c *testCluster) mustCatchUp(i int, value, when string) {
 	}
 }
 
-func (m *testMember) stagedPath() string { return filepath.Join(m.config.Dir, "snapshots", stagedDir) }
+func (m *testMember) stagedPath() string {
+	return filepath.Join(m.config.Dir, "snapshots", snapshotstore.StagedDir)
+}
 
 // The member receives one snapshot when it joins, and one that replaces its data.
 func TestEveryCrashPointOfAnInstall(t *testing.T) {
-	smallSegments(t)
+	testlog.SmallSegments(t)
 	c, learner := newLearner(t)
 	m := c.members[learner]
 	recorder := record(t, &m.config)
@@ -102,7 +107,7 @@ func TestEveryCrashPointOfAnInstall(t *testing.T) {
 			if err := c.tryStart(learner); err != nil {
 				t.Fatalf("%s: %v", at, err)
 			}
-			now := state{m.Machine().Position().Index, m.snapshots.index(), m.currentRaft().LastIndex(), heard.contain("resuming the installation")}
+			now := state{m.Machine().Position().Index, m.snapshots.Index(), m.currentRaft().LastIndex(), heard.contain("resuming the installation")}
 			if now.resumed {
 				resumed++
 			}
@@ -158,7 +163,7 @@ func TestUnusableSnapshotIsDiscarded(t *testing.T) {
 				stage(t, c.members[0].snapshots, m.snapshots)
 				removeMatches(t, filepath.Join(m.stagedPath(), pattern))
 				if test.running {
-					if err := m.snapshots.restore(); !errors.Is(err, errDiscarded) {
+					if err := m.snapshots.Restore(); !errors.Is(err, snapshotstore.ErrDiscarded) {
 						t.Fatalf("the snapshot was not discarded: %v", err)
 					}
 				}
@@ -220,7 +225,7 @@ func TestNewRaftInstanceHasTheStagedSnapshot(t *testing.T) {
 // A leader that missed a response may send a snapshot of entries that the member has
 // applied in memory only.
 func TestPowerLossAfterASnapshotWithNothingNew(t *testing.T) {
-	smallSegments(t)
+	testlog.SmallSegments(t)
 	c, learner := newLearner(t)
 	m := c.members[learner]
 	recorder := record(t, &m.config)
@@ -228,7 +233,7 @@ func TestPowerLossAfterASnapshotWithNothingNew(t *testing.T) {
 	c.fill(0, 20, "new")
 	c.mustCatchUp(learner, "new", "the first snapshot")
 	stage(t, c.members[0].snapshots, m.snapshots)
-	if err := m.snapshots.restore(); err != nil {
+	if err := m.snapshots.Restore(); err != nil {
 		t.Fatal(err)
 	}
 	replay := recorder.Replay()

@@ -17,6 +17,9 @@ import (
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
+	"muster/kvserver/replica/internal/transport"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -45,7 +48,7 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 	own.config.disk = own.disk
 	own.ctx, own.stop = context.WithCancel(context.Background())
 	own.progress = &progress{stopped: own.ctx.Done()}
-	own.detector = newFailureDetector()
+	own.detector = transport.NewFailureDetector()
 	guard := &guard{local: own}
 	r := &Replica{
 		local:  own,
@@ -124,22 +127,22 @@ func (r *Replica) open() error {
 	if r.identity.Founded && len(r.machine.Members()) == 0 {
 		return missingData(r.config.Dir, "store")
 	}
-	logDir, err := openLogDir(r.config.Dir, r.config.LogDir, r.logger)
+	logDir, err := raftlog.OpenDir(r.config.Dir, r.config.LogDir, r.logger)
 	if err != nil {
 		return err
 	}
-	if r.log, err = openLog(logDir, r.config.files, hashicorpLogger("log", r.logger), r.fail); err != nil {
+	if r.log, err = raftlog.Open(logDir, r.config.files, hashicorpLogger("log", r.logger), r.fail); err != nil {
 		return err
 	}
-	r.log.onWrite = func(bytes int, took time.Duration) {
+	r.log.OnWrite = func(bytes int, took time.Duration) {
 		r.config.Metrics.FsyncSeconds.Observe(took.Seconds())
 		r.config.Metrics.LogBytes.Add(float64(bytes))
 	}
-	if r.snapshots, err = openSnapshots(r.config.disk, filepath.Join(r.config.Dir, "snapshots"), r.machine, r.logger); err != nil {
+	if r.snapshots, err = snapshotstore.Open(r.config.disk, filepath.Join(r.config.Dir, "snapshots"), r.machine, r.logger); err != nil {
 		return err
 	}
-	r.snapshots.onReceive = func(took time.Duration) { r.config.Metrics.SnapshotSeconds.Observe(took.Seconds()) }
-	if err := r.snapshots.finish(); err != nil && !errors.Is(err, errDiscarded) {
+	r.snapshots.OnReceive = func(took time.Duration) { r.config.Metrics.SnapshotSeconds.Observe(took.Seconds()) }
+	if err := r.snapshots.Finish(); err != nil && !errors.Is(err, snapshotstore.ErrDiscarded) {
 		return err
 	}
 	if err := (historyKeeper{r.local}).catchUp(); err != nil {
@@ -150,16 +153,16 @@ func (r *Replica) open() error {
 		Cluster: uint64(r.identity.Cluster), Member: r.Member(),
 		ServerTLS: r.config.ServerTLS, ClientTLS: r.config.ClientTLS, CheckAddress: r.config.CheckAddress,
 		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history,
-		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.connectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
+		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.ConnectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
 	}); err != nil {
 		return err
 	}
-	r.transport = newTransport(r.port, r.Member(), r.config.Metrics, hashicorpLogger("raft-net", r.logger), r.stalled, r.log.awaitDurable)
-	r.transport.stopped, r.transport.current = r.ctx.Done(), r.isCurrent
-	r.transport.detector, r.transport.view = r.detector, r.view
-	r.transport.adapt = redundant{r.log, r.snapshots, r.transport.closed}.adapt
-	r.transport.screen = r.history.screen
-	r.transport.election, r.transport.patience = r.config.ElectionTimeout, r.config.ElectionTimeout/8
+	r.transport = transport.New(transport.Config{
+		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger),
+		Detector: r.detector, Stopped: r.ctx.Done(), Election: r.config.ElectionTimeout, Patience: r.config.ElectionTimeout / 8,
+		Stalled: r.stalled, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view,
+		Screen: r.history.screen, Adapt: redundant{r.log, r.snapshots}.adapt,
+	})
 	r.peers = newPeers(r.port)
 	if r.guard.isRemoved(r.Member()) {
 		return r.guard.removedError()
@@ -205,11 +208,11 @@ func (r *Replica) stopCause() error {
 // wire connects the parts that work in the background.
 func (r *Replica) wire() {
 	r.commitNotifier = &commitNotifier{
-		self: r.Member(), transport: singleTry{r.transport}, leadership: r.leadership, locate: r.locate, others: r.others,
+		self: r.Member(), transport: transport.SingleTry{Transport: r.transport}, leadership: r.leadership, locate: r.locate, others: r.others,
 		ctx: r.ctx, pending: map[uint64]uint64{}, known: map[uint64]uint64{},
 	}
-	r.transport.onCommitSent = r.commitNotifier.markKnown
-	r.commitReceiver = newCommitReceiver(func() uint64 { return r.currentRaft().CommitIndex() }, r.transport.incoming)
+	r.transport.OnCommitSent = r.commitNotifier.markKnown
+	r.commitReceiver = newCommitReceiver(func() uint64 { return r.currentRaft().CommitIndex() }, r.transport.Inbox())
 	proposer := newProposer(&proposer{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
 		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.commitReceiver.receive},

@@ -19,6 +19,9 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/replica/internal/snapshotstore"
 )
 
 // Extent is how far the data of a member goes.
@@ -40,9 +43,9 @@ type Extent struct {
 type Stopped struct {
 	Extent
 	dir       string
-	log       *durableLog
+	log       *raftlog.Log
 	machine   *machine.Machine
-	snapshots *snapshots
+	snapshots *snapshotstore.Store
 }
 
 // Inspect returns how far the data in a directory goes. It reads a copy of the log, which it
@@ -70,15 +73,15 @@ func OpenStopped(dir, copied string, logger *slog.Logger) (_ *Stopped, err error
 	if s.machine, err = machine.Open(filepath.Join(copied, "kv"), machine.Options{Logger: logger}); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the store: %w", err), s.Close())
 	}
-	s.snapshots.machine = s.machine
-	if err := s.snapshots.finish(); err != nil {
-		if errors.Is(err, errDiscarded) { // the data ends before the index that Inspect has reported
+	s.snapshots.Attach(s.machine)
+	if err := s.snapshots.Finish(); err != nil {
+		if errors.Is(err, snapshotstore.ErrDiscarded) { // the data ends before the index that Inspect has reported
 			err = hint.Add(err, "start this member once, so that it returns to its earlier data, and try again")
 		}
 		return nil, errors.Join(err, s.Close())
 	}
-	index, term := s.snapshots.position()
-	if err := s.log.fit(index, term); err != nil {
+	index, term := s.snapshots.Position()
+	if err := s.log.Fit(index, term); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -101,10 +104,10 @@ func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopp
 	if err = copyParts(dir, copied, parts); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", dir, err)
 	}
-	if s.log, err = openLog(filepath.Join(copied, "log"), nil, hashicorpLogger("log", logger), func(error) {}); err != nil {
+	if s.log, err = raftlog.Open(filepath.Join(copied, "log"), nil, hashicorpLogger("log", logger), func(error) {}); err != nil {
 		return nil, err
 	}
-	if s.snapshots, err = openSnapshots(vfs.Default, filepath.Join(copied, "snapshots"), nil, logger); err != nil {
+	if s.snapshots, err = snapshotstore.Open(vfs.Default, filepath.Join(copied, "snapshots"), nil, logger); err != nil {
 		return nil, err
 	}
 	return s, s.measure()
@@ -112,7 +115,7 @@ func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopp
 
 // measure determines the extent of the log, or of the snapshot behind which it is empty.
 func (s *Stopped) measure() error {
-	s.Index, s.Term = s.snapshots.position()
+	s.Index, s.Term = s.snapshots.Position()
 	last, err := s.log.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read the raft log: %w", err)
@@ -131,7 +134,7 @@ func (s *Stopped) measure() error {
 	for _, server := range configuration.Servers {
 		if server.Suffrage == raft.Voter {
 			s.Voters++
-			s.Votes = s.Votes || server.ID == serverID(uint64(s.Identity.Member))
+			s.Votes = s.Votes || server.ID == raftconfig.ServerID(uint64(s.Identity.Member))
 		}
 	}
 	return nil
@@ -140,7 +143,7 @@ func (s *Stopped) measure() error {
 // Replay applies every entry of the raft log, also those that the member does not know to
 // be committed: an acknowledged write may exist nowhere else.
 func (s *Stopped) Replay() (*machine.Machine, error) {
-	if err := replay(context.Background(), s.log, s.machine, s.snapshots.index(), s.Index); err != nil {
+	if err := replay(context.Background(), s.log, s.machine, s.snapshots.Index(), s.Index); err != nil {
 		return nil, err
 	}
 	return s.machine, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/machine"
+	"muster/kvserver/replica/internal/raftconfig"
 )
 
 var (
@@ -49,7 +50,7 @@ func (c *reconfigurer) transfer(ctx context.Context, to uint64) {
 	if err != nil {
 		return
 	}
-	server, found := find(servers, to)
+	server, found := raftconfig.Find(servers, to)
 	if !found || server.Suffrage != raft.Voter {
 		return // it will vote once it has caught up
 	}
@@ -116,7 +117,7 @@ func (c *reconfigurer) successor(ctx context.Context) (raft.Server, bool) {
 	defer cancel()
 	answers, due := make(chan answer, len(servers)), 0
 	for _, server := range servers {
-		if server.Suffrage == raft.Voter && server.ID != serverID(c.self) {
+		if server.Suffrage == raft.Voter && server.ID != raftconfig.ServerID(c.self) {
 			due++
 			go func() {
 				position, ok := c.positionOf(ctx, server)

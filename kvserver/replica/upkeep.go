@@ -40,10 +40,10 @@ func (u *upkeep) interval() time.Duration {
 func (u *upkeep) keepSnapshots(ctx context.Context) {
 	var bytesAt uint64
 	for tick(ctx, u.interval()) {
-		recorded := u.snapshots.index()
+		recorded := u.snapshots.Index()
 		last := u.currentRaft().LastIndex()
 		entries := last - min(last, recorded)
-		grown := u.log.bytesWritten() - bytesAt
+		grown := u.log.BytesWritten() - bytesAt
 		if entries < u.config.SnapshotEntries && grown < u.config.SnapshotBytes {
 			continue
 		}
@@ -125,7 +125,7 @@ func (u *upkeep) watchDisk(ctx context.Context) {
 	var longestBefore time.Duration
 	for tick(ctx, u.interval()) {
 		stalled, now := u.stalled(), time.Now()
-		longest := max(u.log.stalled(now), u.disk.Stalled(now))
+		longest := max(u.log.Stalled(now), u.disk.Stalled(now))
 		if stalled && stalledBefore && !reported {
 			u.logger.Error("the disk does not respond; this member gives up leadership", "for", longest)
 		}

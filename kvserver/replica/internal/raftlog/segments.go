@@ -1,0 +1,114 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/types"
+
+	"muster/kvserver/disk"
+	"muster/kvserver/replica/internal/plant"
+	"muster/kvserver/replica/walrepair"
+)
+
+// Files are the files of the raft log.
+type Files interface {
+	types.VFS
+	// SyncDir makes sure that the files in dir are found after a power loss.
+	SyncDir(dir string) error
+	// SegmentList keeps which segments there are, and raft's term and vote.
+	SegmentList() types.MetaStore
+}
+
+// OSFiles returns the files of the operating system.
+func OSFiles() Files { return diskFiles{fs.New()} }
+
+type diskFiles struct{ *fs.FS }
+
+func (diskFiles) SyncDir(dir string) error { return disk.SyncDir(vfs.Default, dir) }
+
+func (diskFiles) SegmentList() types.MetaStore { return &metadb.BoltMetaDB{} }
+
+// segmentList is raft-wal's list of the files of the log. It repairs what a
+// stop has left, and never says of a file that it is complete before it is
+// synced.
+type segmentList struct {
+	types.MetaStore
+	files  Files
+	late   *lateSync
+	failed func(error) error // see lateFS
+}
+
+// Load implements types.MetaStore. After an error raft-wal does not close the
+// list, and the next start would wait for its lock.
+func (l segmentList) Load(dir string) (types.PersistentState, error) {
+	state, err := l.load(dir)
+	if err != nil {
+		err = errors.Join(err, l.Close())
+	}
+	return state, err
+}
+
+func (l segmentList) load(dir string) (types.PersistentState, error) {
+	state, err := l.MetaStore.Load(dir)
+	if err != nil {
+		return state, err
+	}
+	if err := syncSegments(l.files, dir); err != nil {
+		return state, err
+	}
+	if plant.SealedSegment {
+		return state, nil
+	}
+	state, changed, err := walrepair.Repair(dir, l.files, state)
+	if err == nil && changed {
+		err = l.MetaStore.CommitState(state)
+	}
+	return state, err
+}
+
+// CommitState implements types.MetaStore.
+func (l segmentList) CommitState(state types.PersistentState) error {
+	l.late.settle()
+	if err := l.MetaStore.CommitState(state); err != nil {
+		return l.failed(fmt.Errorf("write the list of raft log segments: %w", err))
+	}
+	return nil
+}
+
+// syncSegments makes sure of what a member that was killed had written and not
+// synced: it will be found, and counted, like everything else.
+func syncSegments(files Files, dir string) error {
+	names, err := files.ListDir(dir)
+	if err != nil {
+		return fmt.Errorf("list the raft log: %w", err)
+	}
+	for _, name := range names {
+		if filepath.Ext(name) != ".wal" {
+			continue
+		}
+		file, err := files.OpenWriter(dir, name)
+		if err == nil {
+			err = errors.Join(file.Sync(), file.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("sync the raft log: %w", err)
+		}
+	}
+	if err := files.SyncDir(dir); err != nil {
+		return fmt.Errorf("sync the directory of the raft log: %w", err)
+	}
+	return nil
+}
+
+func segmentBytes() int {
+	if plant.SealedSegment {
+		return 64 << 10 // small, so that a crash meets the end of a segment
+	}
+	return wal.DefaultSegmentSize
+}

@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// heldPipeline is raft's pipeline to a follower. It sends nothing while the
+// local log write hangs, and shows an answer when the entries it is for are
+// synced here, too.
+type heldPipeline struct {
+	raft.AppendPipeline
+	stalled func() bool
+	durable func(index uint64) error
+	sent    func(*raft.AppendEntriesRequest)
+	ready   chan raft.AppendFuture
+	closed  chan struct{}
+	closing sync.Once
+}
+
+func holdPipeline(pipeline raft.AppendPipeline, stalled func() bool, durable func(uint64) error, sent func(*raft.AppendEntriesRequest)) *heldPipeline {
+	p := &heldPipeline{
+		AppendPipeline: pipeline, stalled: stalled, durable: durable, sent: sent,
+		ready: make(chan raft.AppendFuture), closed: make(chan struct{}),
+	}
+	go p.pass()
+	return p
+}
+
+func (p *heldPipeline) pass() {
+	for {
+		select {
+		case answered := <-p.AppendPipeline.Consumer():
+			if awaitEntries(answered.Request(), p.durable) != nil {
+				return // the member is stopping
+			}
+			select {
+			case p.ready <- answered:
+			case <-p.closed:
+				return
+			}
+		case <-p.closed:
+			return
+		}
+	}
+}
+
+func awaitEntries(request *raft.AppendEntriesRequest, durable func(uint64) error) error {
+	if len(request.Entries) == 0 {
+		return nil
+	}
+	return durable(request.Entries[len(request.Entries)-1].Index)
+}
+
+// Consumer implements raft.AppendPipeline.
+func (p *heldPipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
+
+// AppendEntries implements raft.AppendPipeline.
+func (p *heldPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.stalled() {
+		return nil, errStalled
+	}
+	future, err := p.AppendPipeline.AppendEntries(args, resp)
+	if err == nil {
+		p.sent(args)
+	}
+	return future, err
+}
+
+// Close implements raft.AppendPipeline.
+func (p *heldPipeline) Close() error {
+	p.closing.Do(func() { close(p.closed) })
+	return p.AppendPipeline.Close()
+}
+
+type boundedPipeline struct{ raft.AppendPipeline }
+
+// AppendEntries implements raft.AppendPipeline.
+func (p boundedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	bound(args, maxPipelinedBytes)
+	return p.AppendPipeline.AppendEntries(args, resp)
+}

@@ -1,5 +1,0 @@
-//go:build plant_early_ack
-
-package replica
-
-const answersWaitForSync = false

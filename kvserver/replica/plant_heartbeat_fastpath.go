@@ -1,5 +1,0 @@
-//go:build plant_heartbeat_fastpath
-
-package replica
-
-const heartbeatsThroughMainLoop = false

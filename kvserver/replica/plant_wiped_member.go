@@ -1,5 +1,0 @@
-//go:build plant_wiped_member
-
-package replica
-
-const wipedMembersAreRefused = false
