@@ -22,6 +22,7 @@ import (
 
 	"muster/kvserver/sockets"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/wait"
 )
 
 // reach sends a gRPC and an HTTP request to a client URL.
@@ -61,6 +62,7 @@ func reach(t *testing.T, raw string, clientTLS *tls.Config) error {
 
 // Clients can use Unix sockets, and http and https at the same address, as in etcd.
 func TestClientAddresses(t *testing.T) {
+	t.Parallel()
 	files, clientTLS, _ := certificates(t)
 	var urls [2][]string
 	bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
@@ -91,6 +93,7 @@ func TestClientAddresses(t *testing.T) {
 // Members can use Unix sockets among themselves, and a socket that a process left
 // behind is replaced.
 func TestPeersOnUnixSockets(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var configs []Config
 	var cluster []string
@@ -121,6 +124,6 @@ func TestPeersOnUnixSockets(t *testing.T) {
 		servers = append(servers, server)
 	}
 	for _, server := range servers {
-		within(t, time.Minute, "the member answers", func() bool { return reach(t, "http://"+server.ClientAddrs()[0].String(), nil) == nil })
+		wait.Eventually(t, "the member answers", func() bool { return reach(t, "http://"+server.ClientAddrs()[0].String(), nil) == nil })
 	}
 }

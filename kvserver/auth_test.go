@@ -127,6 +127,7 @@ func (r *record) String() string {
 // No file of the data directory contains a password, and the log contains neither
 // passwords nor tokens (CVE-2021-28235).
 func TestPasswordsStaySecret(t *testing.T) {
+	t.Parallel()
 	config, log := single(t), &record{}
 	config.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	config.BcryptCost = bcrypt.MinCost
@@ -223,6 +224,7 @@ func connectTLS(t *testing.T, server *Server, config *tls.Config) person {
 // The common name of a client certificate is the user, unless the request has a token.
 // Requests from the JSON gateway have no user (CVE-2018-16886).
 func TestCertificateNamesTheUser(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.ListenClientURLs = []string{"https://127.0.0.1:0"}
 	config.AdvertiseClientURLs = config.ListenClientURLs
@@ -257,6 +259,7 @@ func TestCertificateNamesTheUser(t *testing.T) {
 
 // A certificate that was not verified does not identify a user.
 func TestUncheckedCertificateNamesNobody(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.ListenClientURLs = []string{"https://127.0.0.1:0"}
 	config.AdvertiseClientURLs = config.ListenClientURLs
@@ -271,6 +274,7 @@ func TestUncheckedCertificateNamesNobody(t *testing.T) {
 
 // JWTs contain the auth revision, so a change of permissions invalidates them.
 func TestWebTokensOfAServer(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	key := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(key, []byte("a shared secret"), 0o600); err != nil {
@@ -294,6 +298,7 @@ func TestWebTokensOfAServer(t *testing.T) {
 
 // A lease expires also if its keys require a permission.
 func TestLeaseExpiresWithAuth(t *testing.T) {
+	t.Parallel()
 	nobody := person{t: t, conn: connect(t, running(t, single(t)).clients[0].Addr().String()).conn}
 	nobody.enable()
 	u := nobody.login("u", "pass-u")
@@ -319,6 +324,7 @@ func TestLeaseExpiresWithAuth(t *testing.T) {
 }
 
 func TestNoSuchTokens(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.AuthToken = "jwt,sign-method=HS256"
 	server, err := Start(config)

@@ -11,6 +11,7 @@ import (
 
 	"muster/kvserver/membership"
 	"muster/kvserver/replica"
+	"muster/kvserver/test/support/tier"
 )
 
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -72,6 +73,7 @@ func TestRequestsFitTheLog(t *testing.T) {
 
 // A member with data ignores --initial-cluster-state.
 func TestMemberWithDataIgnoresTheState(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	run := func() {
 		server, err := Start(config)
@@ -101,6 +103,7 @@ var clientFront = flag.String("kvserver.client-front", frontOwn, "ClientFront of
 // single returns the configuration of a cluster of one member on free ports.
 func single(t *testing.T) Config {
 	t.Helper()
+	tier.Slow(t)
 	config := Default()
 	config.ClientFront = *clientFront
 	config.DataDir, config.Logger = filepath.Join(t.TempDir(), "data"), discard()
@@ -111,6 +114,7 @@ func single(t *testing.T) Config {
 }
 
 func TestJoiningNeedsSomebodyToJoin(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.InitialClusterState = stateExisting
 	if server, err := Start(config); err == nil || !strings.Contains(err.Error(), "--initial-cluster lists no other member") {
@@ -122,6 +126,7 @@ func TestJoiningNeedsSomebodyToJoin(t *testing.T) {
 }
 
 func TestStartFails(t *testing.T) {
+	t.Parallel()
 	taken := single(t)
 	server, err := Start(taken)
 	if err != nil {
@@ -159,6 +164,7 @@ func TestStartFails(t *testing.T) {
 
 // The raft log can be on another disk. The data directory contains a link to it.
 func TestLogOnADiskOfItsOwn(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.WALDir = filepath.Join(t.TempDir(), "wal")
 	for _, again := range []string{config.WALDir, ""} {

@@ -17,6 +17,7 @@ import (
 	"muster/kvserver/corruption"
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
+	"muster/kvserver/test/support/wait"
 )
 
 // changeOffline changes the value of a key in the store of a stopped member.
@@ -53,7 +54,7 @@ func changeOffline(t *testing.T, dataDir, key, from, to string) {
 // flushed waits until a member has written a revision to disk.
 func flushed(t *testing.T, server *Server, rev int64) {
 	t.Helper()
-	within(t, 30*time.Second, fmt.Sprintf("a member reaches revision %d", rev), func() bool {
+	wait.Eventually(t, fmt.Sprintf("a member reaches revision %d", rev), func() bool {
 		return server.replica.Machine().Revision() >= rev
 	})
 	if err := server.replica.Machine().Flush(); err != nil {
@@ -65,7 +66,7 @@ func flushed(t *testing.T, server *Server, rev int64) {
 func awaitAlarm(t *testing.T, server *Server) *pb.AlarmMember {
 	t.Helper()
 	var alarms []*pb.AlarmMember
-	within(t, time.Minute, "an alarm is raised", func() bool {
+	wait.Eventually(t, "an alarm is raised", func() bool {
 		alarms = server.replica.Machine().Alarms()
 		return len(alarms) > 0
 	})
@@ -75,25 +76,11 @@ func awaitAlarm(t *testing.T, server *Server) *pb.AlarmMember {
 	return alarms[0]
 }
 
-// within polls until a condition is true.
-func within(t *testing.T, limit time.Duration, what string, is func() bool) {
-	t.Helper()
-	deadline := time.After(limit)
-	again := time.NewTicker(5 * time.Millisecond)
-	defer again.Stop()
-	for !is() {
-		select {
-		case <-again.C:
-		case <-deadline:
-			t.Fatalf("waited %v, but never saw that %s", limit, what)
-		}
-	}
-}
-
 // TestCorruptMemberIsFound changes a value on one of three members. With the initial
 // check the member does not start. Without it, the members raise an alarm for this
 // member only.
 func TestCorruptMemberIsFound(t *testing.T) {
+	t.Parallel()
 	for name, set := range map[string]func(*Config){
 		"comparing the present": func(c *Config) { c.CorruptCheckTime = 20 * time.Millisecond },
 		"comparing compactions": func(c *Config) { c.CompactHashCheck, c.CompactHashCheckTime = true, 20*time.Millisecond },

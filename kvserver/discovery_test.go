@@ -20,11 +20,13 @@ import (
 
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/nameserver"
+	"muster/kvserver/test/support/wait"
 )
 
 // New members find each other with a discovery service, which can be a member of another
 // cluster. Later starts do not need the service.
 func TestDiscoveryService(t *testing.T) {
+	t.Parallel()
 	service, err := Start(single(t))
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +150,7 @@ func membersInDNS(t *testing.T, domain string) string {
 	defer client.Close()
 	port := regexp.MustCompile(regexp.QuoteMeta(domain) + `:\d+`)
 	var members []string
-	within(t, time.Minute, "the members of "+domain+" have names", func() bool {
+	wait.Eventually(t, "the members of "+domain+" have names", func() bool {
 		list, err := client.MemberList(t.Context())
 		if err != nil {
 			return false // there may be no leader yet

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
@@ -16,11 +15,13 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
+	"muster/kvserver/test/support/wait"
 )
 
 // etcd's recovery procedure: "etcdutl snapshot restore" creates a data directory for
 // every member, and the members start without --initial-cluster.
 func TestStartAfterEtcdutlRestore(t *testing.T) {
+	t.Parallel()
 	etcd, _ := bothSides(t)
 	path, hash := saved(t, etcd, 50)
 	var configs []Config
@@ -63,7 +64,7 @@ func TestStartAfterEtcdutlRestore(t *testing.T) {
 		}
 		for _, server := range servers {
 			awaitReady(t, server)
-			within(t, time.Minute, "the member answers", func() bool { return reach(t, "http://"+server.ClientAddrs()[0].String(), nil) == nil })
+			wait.Eventually(t, "the member answers", func() bool { return reach(t, "http://"+server.ClientAddrs()[0].String(), nil) == nil })
 			sameKeys(t, server, hash)
 			if members := server.replica.Machine().Members(); len(members) != 3 {
 				t.Errorf("%d members", len(members))
@@ -74,6 +75,7 @@ func TestStartAfterEtcdutlRestore(t *testing.T) {
 
 // The data of an etcd that has run is refused, with the commands for the migration.
 func TestUsedEtcdData(t *testing.T) {
+	t.Parallel()
 	var dir string
 	etcd, _ := bothSidesWith(t, func(etcd *embed.Config, _ *Config) { dir = etcd.Dir })
 	if _, err := pb.NewKVClient(etcd.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k")}); err != nil {

@@ -13,6 +13,7 @@ import (
 // order, and compares which requests fail. It does not send an unknown action, because
 // etcd crashes.
 func TestAlarmsAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	k := func(text string) []byte { return []byte(text) }
 	alarm := func(name string, action pb.AlarmRequest_AlarmAction, member uint64, alarm pb.AlarmType) call {

@@ -281,6 +281,7 @@ func administration() []call {
 
 // Permissions, and the errors without them, are the same as in etcd.
 func TestAuthAnswersAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	l := logins{}
 	list := append(l.beforeAuth(),
@@ -333,6 +334,7 @@ func TestAuthAnswersAreEtcds(t *testing.T) {
 
 // Clients can send tokens in both of etcd's headers, and as bearer tokens.
 func TestTokenHeadersAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	l := logins{}
 	for _, c := range []call{

@@ -157,6 +157,7 @@ func memberCalls() []call {
 }
 
 func TestMembersAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	for _, c := range memberCalls() {
 		t.Run(c.name, func(t *testing.T) { compareAnswers(t, etcd, ours, c) })
@@ -166,6 +167,7 @@ func TestMembersAreEtcds(t *testing.T) {
 // Peer URLs that nobody can reach, or that make other members of etcd panic, are
 // refused.
 func TestUpdatedURLsAreChecked(t *testing.T) {
+	t.Parallel()
 	_, ours := bothSides(t)
 	for _, bad := range [][]string{nil, {""}, {"127.0.0.1:1"}, {"unix://"}, {"http://127.0.0.1:1?a=b"}} {
 		_, err := onMembers("update", func(ctx context.Context, c pb.ClusterClient, self, _ *pb.Member) (proto.Message, error) {

@@ -2,17 +2,19 @@ package kvserver
 
 import (
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"muster/kvserver/test/support/wait"
 )
 
 // TestAutomaticCompaction makes both servers compact revisions older than a second.
 // Current keys remain.
 func TestAutomaticCompaction(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
 		etcd.AutoCompactionMode, etcd.AutoCompactionRetention = "periodic", "1s"
 		ours.AutoCompactionMode, ours.AutoCompactionRetention = "periodic", "1s"
@@ -22,7 +24,7 @@ func TestAutomaticCompaction(t *testing.T) {
 		for range 3 {
 			must(t, s, keys.Put, &pb.PutRequest{Key: []byte("a"), Value: []byte("1")})
 		}
-		within(t, 30*time.Second, s.url+" compacts revision 3", func() bool {
+		wait.Eventually(t, s.url+" compacts revision 3", func() bool {
 			_, err := keys.Range(t.Context(), &pb.RangeRequest{Key: []byte("a"), Revision: 3})
 			return status.Code(err) == codes.OutOfRange
 		})

@@ -3,18 +3,20 @@ package kvserver
 import (
 	"path/filepath"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/snapshot"
 	utl "go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
+
+	"muster/kvserver/test/support/wait"
 )
 
 // TestDowngradeIsEtcds enables and cancels a downgrade. etcd changes the cluster version
 // with a delay.
 func TestDowngradeIsEtcds(t *testing.T) {
+	t.Parallel()
 	const validate, enable, cancel = pb.DowngradeRequest_VALIDATE, pb.DowngradeRequest_ENABLE, pb.DowngradeRequest_CANCEL
 	etcd, ours := bothSides(t)
 	same := func(calls ...call) {
@@ -27,7 +29,7 @@ func TestDowngradeIsEtcds(t *testing.T) {
 	status := func(s side) *pb.StatusResponse {
 		return must(t, s, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{})
 	}
-	within(t, 30*time.Second, "etcd is of version 3.6", func() bool { return status(etcd).StorageVersion == "3.6.0" })
+	wait.Eventually(t, "etcd is of version 3.6", func() bool { return status(etcd).StorageVersion == "3.6.0" })
 	same(
 		maintain("status", pb.MaintenanceClient.Status, &pb.StatusRequest{}),
 		downgrade("the same again", validate, "3.6"),

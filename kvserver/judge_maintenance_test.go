@@ -61,6 +61,7 @@ func maintenanceCalls() []call {
 
 // A snapshot over gRPC, as etcdctl saves it, contains the current data of the member.
 func TestSnapshotOverTheWire(t *testing.T) {
+	t.Parallel()
 	server, err := Start(single(t))
 	if err != nil {
 		t.Fatal(err)

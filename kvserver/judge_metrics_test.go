@@ -43,6 +43,7 @@ const (
 // Monitoring made for etcd works: every metric of etcd has the same type and labels
 // here, or the documentation says why it is missing.
 func TestMetricsAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	for _, s := range []side{etcd, ours} {
 		for _, each := range []call{
@@ -135,6 +136,7 @@ func TestMetricsAreEtcds(t *testing.T) {
 
 // With --metrics=extensive all metrics of etcd's mixin exist.
 func TestMixinFindsItsSeries(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.ExtensiveMetrics = true
 	server := running(t, config)

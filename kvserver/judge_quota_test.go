@@ -18,6 +18,7 @@ import (
 // TestQuotaIsEtcds fills both servers up to their quota and compares the errors. After a
 // compaction the space can be used again.
 func TestQuotaIsEtcds(t *testing.T) {
+	t.Parallel()
 	const quota = 1 << 20
 	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
 		etcd.QuotaBackendBytes, ours.QuotaBackendBytes = quota, quota
@@ -94,6 +95,7 @@ func TestQuotaIsEtcds(t *testing.T) {
 
 // Without a quota no write is refused, and the status contains the configured value.
 func TestQuotaOff(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
 		etcd.QuotaBackendBytes, ours.QuotaBackendBytes = -5, -5
 	})

@@ -44,6 +44,7 @@ func streamOf(name string, r *pb.RangeRequest) call {
 }
 
 func TestRangeStreamsAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	k := func(text string) []byte { return []byte(text) }
 	list := []call{streamOf("nothing", &pb.RangeRequest{Key: k("a"), RangeEnd: k("b")})}

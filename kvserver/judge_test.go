@@ -26,6 +26,7 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/tier"
 )
 
 // side is one of the two servers whose answers are compared.
@@ -45,6 +46,7 @@ func bothSides(t *testing.T) (etcd, ours side) {
 // connections do not use TLS.
 func bothSidesWith(t *testing.T, set func(etcd *embed.Config, ours *Config)) (etcd, ours side) {
 	t.Helper()
+	tier.Slow(t)
 	config := embed.NewConfig()
 	config.Dir = filepath.Join(t.TempDir(), "etcd")
 	config.LogLevel, config.LogOutputs = "fatal", []string{filepath.Join(t.TempDir(), "etcd.log")}
@@ -289,6 +291,7 @@ func mask(m protoreflect.Message, set map[string]bool) {
 }
 
 func TestAnswersAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	for _, c := range calls() {
 		t.Run(c.name, func(t *testing.T) { compareAnswers(t, etcd, ours, c) })

@@ -19,6 +19,7 @@ import (
 
 // The flags set the limits, and larger requests fail with etcd's errors.
 func TestLimitsOfRequests(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.MaxRequestBytes, config.MaxTxnOps = 1000, 2
 	client := connect(t, running(t, config).clients[0].Addr().String())
@@ -61,6 +62,7 @@ func TestLimitsOfRequests(t *testing.T) {
 
 // A client that opens more streams than allowed is refused.
 func TestLimitOfStreams(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.MaxConcurrentStreams = 2
 	conn, err := net.Dial("tcp", running(t, config).clients[0].Addr().String())

@@ -15,6 +15,7 @@ import (
 
 // With --listen-client-http-urls the other client ports serve only gRPC.
 func TestHTTPOnPortsOfItsOwn(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.ListenClientHTTPURLs = []string{"http://" + loopback.Address(t)}
 	server := running(t, config)

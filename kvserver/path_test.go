@@ -13,6 +13,7 @@ import (
 // A gRPC path without the leading slash reaches no method, so it cannot bypass checks of
 // the path (CVE-2026-33186).
 func TestPathWithoutSlash(t *testing.T) {
+	t.Parallel()
 	server := running(t, single(t))
 	for path, want := range map[string]string{
 		"/etcdserverpb.Maintenance/Status": "0",

@@ -80,6 +80,7 @@ func sameKeys(t *testing.T, server *Server, want *pb.HashKVResponse) {
 }
 
 func TestRestoreFromEtcd(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	theirs, hash := saved(t, etcd, 50)
 	another, _ := saved(t, ours, 3)
@@ -125,6 +126,7 @@ func TestRestoreFromEtcd(t *testing.T) {
 // TestRestoreFromADataDirectory restores a snapshot that is in the data directory, for
 // members whose flags cannot be changed.
 func TestRestoreFromADataDirectory(t *testing.T) {
+	t.Parallel()
 	etcd, _ := bothSides(t)
 	theirs, hash := saved(t, etcd, 5)
 	content, err := os.ReadFile(theirs)
@@ -176,6 +178,7 @@ func TestRestoreFromADataDirectory(t *testing.T) {
 }
 
 func TestRestoreRefuses(t *testing.T) {
+	t.Parallel()
 	_, ours := bothSides(t)
 	path, _ := saved(t, ours, 3)
 	content, err := os.ReadFile(path)
@@ -288,6 +291,7 @@ func founders(t *testing.T) []Config {
 // Every initial member needs the same snapshot. A member without it is in another
 // cluster, and cannot change the data of the first one.
 func TestRestoreOnEveryMember(t *testing.T) {
+	t.Parallel()
 	_, ours := bothSides(t)
 	path, hash := saved(t, ours, 100)
 	for name, third := range map[string]string{"all alike": path, "one without": ""} {

@@ -22,6 +22,7 @@ import (
 // With --auto-tls and --peer-auto-tls a member creates its own certificates for clients
 // and peers.
 func TestMadeCertificates(t *testing.T) {
+	t.Parallel()
 	peers := []string{"https://" + loopback.Address(t), "https://" + loopback.Address(t)}
 	founding := "a=" + peers[0] + ",b=" + peers[1]
 	servers := make(chan *Server, 2)
@@ -61,6 +62,7 @@ func TestMadeCertificates(t *testing.T) {
 
 // The metrics port requires client certificates if the client port does.
 func TestSecuredMetrics(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	files, clientTLS, _ := certificates(t)
 	config.ClientTLS = files
@@ -91,6 +93,7 @@ func TestSecuredMetrics(t *testing.T) {
 // A running member loads a new certificate and revocation list. Existing connections
 // continue, new ones get the new certificate, and revoked clients are refused.
 func TestRotationUnderLiveConnections(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	files, clientTLS, _ := certificates(t)
 	dir := t.TempDir()

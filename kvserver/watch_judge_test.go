@@ -194,6 +194,7 @@ type modelWatcher struct {
 // TestWatchesAreEtcds compares all responses of random watches on a random history with
 // those of etcd.
 func TestWatchesAreEtcds(t *testing.T) {
+	t.Parallel()
 	seed := *watchSeed
 	if seed == 0 {
 		seed = rand.Uint64()
@@ -518,6 +519,7 @@ func watchOnce(name string, r *pb.WatchCreateRequest) call {
 
 // The permissions for watches, and the errors without them, are the same as in etcd.
 func TestWatchPermissionsAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	l := logins{}
 	list := []call{

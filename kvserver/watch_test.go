@@ -68,6 +68,7 @@ func nextEvents(t *testing.T, watch clientv3.WatchChan, n int) (lines []string) 
 
 // A watch works with etcd's client.
 func TestWatchByClient(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	config.WatchProgressNotifyInterval = time.Millisecond // taken for 100
 	client := clientOf(t, running(t, config))
@@ -108,6 +109,7 @@ func TestWatchByClient(t *testing.T) {
 // A member that stops ends its watches. The client continues them on the next member,
 // here the same one after its restart.
 func TestWatchOutlivesRestart(t *testing.T) {
+	t.Parallel()
 	config := single(t)
 	server, err := Start(config)
 	if err != nil {
@@ -152,6 +154,7 @@ func TestWatchOutlivesRestart(t *testing.T) {
 
 // A response above the size limit is split like in etcd if the client allows it.
 func TestFragmentsAreEtcds(t *testing.T) {
+	t.Parallel()
 	etcd, ours := bothSides(t)
 	parts := func(s side) (lines []string) {
 		kv := pb.NewKVClient(s.conn)
@@ -206,6 +209,7 @@ func TestFragmentsAreEtcds(t *testing.T) {
 // Without a leader, new streams that require one are refused, and existing ones end
 // after a while. Other streams continue.
 func TestWatchRequiresLeader(t *testing.T) {
+	t.Parallel()
 	servers, stop := three(t)
 	survivor, others := servers[0], servers[1:]
 	client := clientOf(t, survivor)
@@ -246,23 +250,12 @@ func TestWatchRequiresLeader(t *testing.T) {
 // three starts a cluster; stop stops one member before the test does.
 func three(t *testing.T) (servers []*Server, stop func(*Server)) {
 	t.Helper()
-	var configs []Config
-	var cluster []string
-	for i := range 3 {
-		config := single(t)
-		config.Name = fmt.Sprint("member", i)
-		peer := freeURL(t)
-		config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer.String()}, []string{peer.String()}
-		cluster = append(cluster, config.Name+"="+peer.String())
-		configs = append(configs, config)
-	}
 	stop = func(s *Server) {
 		if err := s.Close(); err != nil {
 			t.Log(err) // without a quorum leadership cannot be handed on
 		}
 	}
-	for _, config := range configs {
-		config.InitialCluster = strings.Join(cluster, ",")
+	for _, config := range founders(t) {
 		server, err := Start(config)
 		if err != nil {
 			t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,7 +21,8 @@ import (
 	"muster/kvserver"
 	"muster/kvserver/archive"
 	"muster/kvserver/machine"
-	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/inprocess"
+	"muster/kvserver/test/support/wait"
 )
 
 const patience = time.Minute
@@ -37,31 +37,10 @@ func check(t *testing.T, err error) {
 // start runs members, one for each data directory.
 func start(t *testing.T, change func(*kvserver.Config), dirs ...string) ([]*kvserver.Server, *clientv3.Client) {
 	t.Helper()
-	configs := make([]kvserver.Config, len(dirs))
-	var founders, endpoints []string
-	for i, dir := range dirs {
-		c := kvserver.Default()
-		c.Name, c.DataDir, c.Logger = fmt.Sprint("m", i), dir, slog.New(slog.DiscardHandler)
-		client, peer := "http://"+loopback.Address(t), "http://"+loopback.Address(t)
-		c.ListenClientURLs, c.AdvertiseClientURLs = []string{client}, []string{client}
-		c.ListenPeerURLs, c.InitialAdvertisePeerURLs = []string{peer}, []string{peer}
-		founders, endpoints, configs[i] = append(founders, c.Name+"="+peer), append(endpoints, client), c
-	}
-	var servers []*kvserver.Server
-	for _, c := range configs {
-		c.InitialCluster = strings.Join(founders, ",")
-		change(&c)
-		server, err := kvserver.Start(c)
-		check(t, err)
-		servers = append(servers, server)
-	}
-	for _, server := range servers {
-		select {
-		case <-server.Ready():
-		case <-time.After(patience):
-			t.Fatal("the cluster is not ready")
-		}
-	}
+	servers, endpoints := inprocess.StartCluster(t, len(dirs), func(i int, c *kvserver.Config) {
+		c.DataDir = dirs[i]
+		change(c)
+	})
 	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
 	check(t, err)
 	t.Cleanup(func() { _ = client.Close() })
@@ -71,7 +50,7 @@ func start(t *testing.T, change func(*kvserver.Config), dirs ...string) ([]*kvse
 func leader(t *testing.T, servers []*kvserver.Server) *kvserver.Server {
 	t.Helper()
 	var found *kvserver.Server
-	await(t, "a leader", func() bool {
+	wait.Eventually(t, "a leader", func() bool {
 		for _, s := range servers {
 			if _, leads := s.Replica().Leading(); leads {
 				found = s
@@ -82,21 +61,11 @@ func leader(t *testing.T, servers []*kvserver.Server) *kvserver.Server {
 	return found
 }
 
-// await polls until a condition holds.
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); <-time.After(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited too long for %s", what)
-		}
-	}
-}
-
 // awaitArchived waits until the archive has everything that was written.
 func awaitArchived(t *testing.T, store archive.Store, servers []*kvserver.Server) {
 	t.Helper()
 	want, _ := leader(t, servers).Replica().Machine().Applied()
-	await(t, fmt.Sprintf("entry %d in the archive", want), func() bool {
+	wait.Eventually(t, fmt.Sprintf("entry %d in the archive", want), func() bool {
 		spans, err := archive.History(context.Background(), store)
 		check(t, err)
 		return len(spans) > 0 && spans[len(spans)-1].Index >= want
@@ -134,6 +103,7 @@ func contents(t *testing.T, client *clientv3.Client) string {
 
 // The archive has every state of a cluster whose leader changes.
 func TestEveryTimeCanBeRestored(t *testing.T) {
+	t.Parallel()
 	key, err := age.GenerateX25519Identity()
 	check(t, err)
 	place := archive.Place{URL: t.TempDir()}
@@ -203,6 +173,7 @@ func TestEveryTimeCanBeRestored(t *testing.T) {
 // While the store is unreachable the cluster goes on, also when its log no longer reaches
 // back. Afterwards nothing is missing.
 func TestStoreIsAway(t *testing.T) {
+	t.Parallel()
 	parent := t.TempDir()
 	place := archive.Place{URL: filepath.Join(parent, "archive")}
 	check(t, os.WriteFile(place.URL, nil, 0o600)) // no directory can be created there
@@ -229,7 +200,7 @@ func TestStoreIsAway(t *testing.T) {
 	check(t, os.WriteFile(place.URL, nil, 0o600))
 	write("two")
 	write("three")
-	await(t, "the log to be truncated", func() bool {
+	wait.Eventually(t, "the log to be truncated", func() bool {
 		_, err := servers[0].Replica().Committed(2, 1)
 		return err != nil
 	})
@@ -245,6 +216,7 @@ func TestStoreIsAway(t *testing.T) {
 
 // One member restores the archive every day. A damaged object is reported.
 func TestArchiveIsVerified(t *testing.T) {
+	t.Parallel()
 	place := archive.Place{URL: t.TempDir()}
 	store, err := place.Open()
 	check(t, err)
@@ -272,7 +244,7 @@ func TestArchiveIsVerified(t *testing.T) {
 		}
 		return ""
 	}
-	await(t, "a verification", func() bool { return verified() != "" })
+	wait.Eventually(t, "a verification", func() bool { return verified() != "" })
 	awaitArchived(t, store, []*kvserver.Server{server})
 	if got := metric(t, server, "muster_backup_damaged"); got != 0 {
 		t.Errorf("muster_backup_damaged is %v", got)
@@ -290,7 +262,7 @@ func TestArchiveIsVerified(t *testing.T) {
 	}
 	server, _ = run(dir)
 	defer server.Close() //nolint:errcheck // the archive is damaged
-	await(t, "the damage to be reported", func() bool { return metric(t, server, "muster_backup_damaged") == 1 })
+	wait.Eventually(t, "the damage to be reported", func() bool { return metric(t, server, "muster_backup_damaged") == 1 })
 	if name := verified(); name != "" {
 		t.Errorf("a damaged archive is marked as %s", name)
 	}
@@ -317,6 +289,7 @@ func metric(t *testing.T, server *kvserver.Server, name string) float64 {
 // A member that continues alone lacks entries that are in the archive, and writes others with the
 // same numbers.
 func TestForcedClusterBeginsABranch(t *testing.T) {
+	t.Parallel()
 	place := archive.Place{URL: t.TempDir()}
 	store, err := place.Open()
 	check(t, err)
@@ -357,7 +330,7 @@ func TestForcedClusterBeginsABranch(t *testing.T) {
 	}, dirs[last])
 	put(client, "after", 5)
 	want, index := contents(t, client), uint64(0)
-	await(t, "the new branch", func() bool {
+	wait.Eventually(t, "the new branch", func() bool {
 		spans, err := archive.History(ctx, store)
 		check(t, err)
 		index, _ = forced[0].Replica().Machine().Applied()
@@ -374,6 +347,7 @@ func TestForcedClusterBeginsABranch(t *testing.T) {
 
 // A member that was killed during a write has left its temporary file.
 func TestAbandonedFilesAreRemoved(t *testing.T) {
+	t.Parallel()
 	const snapshot = "a1/snapshot-00000000000000000007-2-1.db.zst"
 	files := []struct {
 		name  string

@@ -12,6 +12,7 @@ import (
 	"muster/kvserver"
 	"muster/kvserver/archive"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/wait"
 )
 
 // single starts one member again and again, always with the same cluster ID and backup place.
@@ -50,7 +51,7 @@ func (s *single) write(prefix string, keys, spans int) []archive.Span {
 		check(s.T, err)
 	}
 	var all []archive.Span
-	await(s.T, fmt.Sprintf("%d spans", spans), func() bool {
+	wait.Eventually(s.T, fmt.Sprintf("%d spans", spans), func() bool {
 		var err error
 		all, err = archive.History(s.Context(), s.store)
 		check(s.T, err)
@@ -70,6 +71,7 @@ func (s *single) mustRestoreThePresent() {
 
 // The second life passes the index at which the first has ended, in the same term.
 func TestClusterThatIsCreatedAgainBeginsAHistory(t *testing.T) {
+	t.Parallel()
 	s := newSingle(t)
 	s.start()
 	s.write("first", 2, 1)
@@ -87,6 +89,7 @@ func TestClusterThatIsCreatedAgainBeginsAHistory(t *testing.T) {
 }
 
 func TestClusterThatWasSetBackReportsIt(t *testing.T) {
+	t.Parallel()
 	s := newSingle(t)
 	s.start()
 	s.write("common", 2, 1)
@@ -110,6 +113,7 @@ func TestClusterThatWasSetBackReportsIt(t *testing.T) {
 }
 
 func TestLeaderWritesAgainWhatHasVanished(t *testing.T) {
+	t.Parallel()
 	s := newSingle(t)
 	s.start()
 	s.write("a", 2, 1)

@@ -25,6 +25,7 @@ import (
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/tier"
 )
 
 // An etcd that runs in this process.
@@ -42,6 +43,7 @@ func freeURL(t testing.TB) url.URL {
 // configuration before.
 func startEtcd(t testing.TB, dir string, prepare func(*embed.Config)) *etcd {
 	t.Helper()
+	tier.Slow(t)
 	config := embed.NewConfig()
 	config.Dir = dir
 	config.LogLevel, config.LogOutputs = "error", []string{filepath.Join(t.TempDir(), "etcd.log")}

@@ -15,11 +15,13 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 // etcdServer starts etcd in this process and returns its API.
 func etcdServer(t *testing.T) pb.KVClient {
 	t.Helper()
+	tier.Slow(t)
 	cfg := embed.NewConfig()
 	cfg.Dir = t.TempDir()
 	cfg.LogLevel = "fatal"

@@ -25,6 +25,7 @@ import (
 // The peer port admits the certificates of members, by name or by address, and
 // nobody else's, although one CA signs them all.
 func TestOnlyMembersAreAuthorized(t *testing.T) {
+	t.Parallel()
 	bundle, _, err := pki.Ensure(t.Context(), filepath.Join(t.TempDir(), "pki"), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 		Hosts: []pki.Host{{Name: "m0"}, {Name: "renamed", SANs: []string{"10.9.9.9"}}, {Name: "stranger", SANs: []string{"10.1.1.1"}}},

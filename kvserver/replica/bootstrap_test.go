@@ -22,6 +22,7 @@ import (
 )
 
 func TestRestartKeepsMembershipAndData(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	c.put(0, "k", "before")
 	c.linearize(1)
@@ -60,6 +61,7 @@ func TestRestartKeepsMembershipAndData(t *testing.T) {
 }
 
 func TestDataDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		spoil  func(t *testing.T, config *Config)
 		want   error
@@ -141,6 +143,7 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 }
 
 func TestWipedMemberIsRefused(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	f := c.follower()
 	c.put(f, "k", "v")
@@ -160,6 +163,7 @@ func TestWipedMemberIsRefused(t *testing.T) {
 // A member lost its data and is started while no other member is there. The
 // first one that comes back knows it.
 func TestWipedMemberIsRefusedLater(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	wiped, first := c.follower(), c.leader()
 	c.put(first, "k", "v")
@@ -189,6 +193,7 @@ func TestWipedMemberIsRefusedLater(t *testing.T) {
 // Founding takes several writes to disk; a stop after any of them is completed
 // by the next start.
 func TestBootstrapIsCompleted(t *testing.T) {
+	t.Parallel()
 	steps := []string{"identity saved", "members seeded", "term written", "entry written", "founded but not marked"}
 	for upTo, name := range steps {
 		t.Run(name, func(t *testing.T) {
@@ -257,6 +262,7 @@ func foundPartly(t *testing.T, config Config, upTo int) {
 // Two clusters whose members were mixed up do not talk to each other, and both
 // sides say why.
 func TestOtherClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2)
 	other, err := membership.ParseInitialCluster("m0="+c.members[0].config.Self.PeerURLs[0]+",m1="+c.members[1].config.Self.PeerURLs[0], "another-token")
 	if err != nil {

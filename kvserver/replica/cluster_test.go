@@ -18,6 +18,7 @@ import (
 
 	"muster/kvserver/membership"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -42,6 +43,7 @@ type testMember struct {
 // newCluster prepares n members and starts none of them.
 func newCluster(t *testing.T, n int, adjust ...func(*Config)) *testCluster {
 	t.Helper()
+	tier.Slow(t)
 	c := &testCluster{t: t}
 	root := t.TempDir()
 	var initial []string

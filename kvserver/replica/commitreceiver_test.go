@@ -37,6 +37,7 @@ func (r *recordingTransport) AppendEntries(id raft.ServerID, target raft.ServerA
 // The follower whose client waits is told of the commit by the answer to what
 // it forwarded.
 func TestAnswerCarriesTheCommit(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader, follower := c.members[c.leader()], c.follower()
 	c.put(follower, "k", "v")
@@ -51,6 +52,7 @@ func TestAnswerCarriesTheCommit(t *testing.T) {
 
 // Those whose clients did not ask are told soon, when raft has not done it.
 func TestFollowersAreNotifiedOfCommits(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	at := c.leader()
 	leader := c.members[at]

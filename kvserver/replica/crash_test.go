@@ -22,6 +22,7 @@ import (
 	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/test/support/crashdisk"
 	"muster/kvserver/test/support/testlog"
+	"muster/kvserver/test/support/tier"
 )
 
 var everyCrash = flag.Bool("replica.every-crash", false, "try each kind of crash at each crash point, not one kind at some points")
@@ -221,6 +222,7 @@ func TestEveryCrashPoint(t *testing.T) {
 // its start after a snapshot. Whatever happens meanwhile, it has what it has
 // confirmed.
 func TestEveryCrashPointOfTheLog(t *testing.T) {
+	tier.Slow(t)
 	testlog.SmallSegments(t)
 	random := seededRandom(t)
 	logger := hashicorpLogger("log", slog.New(slog.DiscardHandler))

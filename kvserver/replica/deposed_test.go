@@ -14,6 +14,7 @@ import (
 // newer leader stamps its own entries with it, at the same indexes, and nobody
 // could tell them apart (hashicorp/raft#695).
 func TestDeposedLeaderStampsNothing(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
 	i := c.leader()
 	leader, other := c.members[i], c.members[(i+1)%3]

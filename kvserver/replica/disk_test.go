@@ -109,6 +109,7 @@ func (c *testCluster) awaitFailure(i int) error {
 
 // The disk of the leader is full. It stops and says why, and the others go on.
 func TestFullDiskStopsTheLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	var disks []*faultyDisk
 	for _, m := range c.members {
@@ -140,6 +141,7 @@ func TestFullDiskStopsTheLeader(t *testing.T) {
 // A start on a full disk ends with an error. When there is space again, the
 // same start works.
 func TestStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name    string
 		founded bool
@@ -176,6 +178,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 
 // A snapshot is restored onto a disk that is too small for it.
 func TestRestoreOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	full := newFaultyDisk()
 	c.members[0].config.disk = full
@@ -194,6 +197,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 
 // A start that waits for a disk ends when it is told to.
 func TestHangingStartIsInterrupted(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	slow := newFaultyDisk()
 	slow.hold() // for good: a start that continued would write files while the test removes them
@@ -218,6 +222,7 @@ func TestHangingStartIsInterrupted(t *testing.T) {
 // A start that is interrupted and does not hang comes to its end: the member can
 // then be closed in good order.
 func TestInterruptedStartIsCompleted(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -230,6 +235,7 @@ func TestInterruptedStartIsCompleted(t *testing.T) {
 
 // A member whose disk has been hanging for too long ends.
 func TestHangingDiskStopsTheMember(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	slow := newFaultyDisk()
 	c.members[0].config.disk = slow
@@ -249,6 +255,7 @@ func TestHangingDiskStopsTheMember(t *testing.T) {
 // A bit of the store changes on the disk. The member that finds out stops, and
 // names the file.
 func TestDamagedStoreStopsTheMember(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	for i := range 50 {
 		c.put(0, strings.Repeat("k", i+1), strings.Repeat("needle", 100))

@@ -26,6 +26,7 @@ func (c *testCluster) kill(i int) {
 // A leader whose process is gone is replaced at once, however long the election
 // timeout is.
 func TestFailedLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, hasty)
 	lost := c.leader()
 	c.put(lost, "k", "v")
@@ -41,6 +42,7 @@ func TestFailedLeaderIsReplaced(t *testing.T) {
 // A member that has lost its leader does not depose it while another member
 // hears it. When all have lost it, exactly one starts an election.
 func TestElectionNeedsAQuorumWithoutLeader(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 5, hasty)
 	leader := c.leader()
 	lost, term := c.members[leader].Member(), c.members[leader].Status().Term

@@ -13,6 +13,7 @@ import (
 // TestLargestRequestIsReadAgain restarts a member that was asked to take the
 // largest request and a larger one: it must be able to read what it has accepted.
 func TestLargestRequestIsReadAgain(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	const around = 100 // more than what is in a request besides the value
 	put := func(key string, value int) error {

@@ -12,6 +12,7 @@ import (
 // What only the leader of a term may ask is appended by that leader or not at
 // all: never by the next one, and never through a follower.
 func TestProposeLeading(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.members[c.leader()]
 	follower := c.members[c.follower()]
@@ -47,6 +48,7 @@ func TestProposeLeading(t *testing.T) {
 // A lone voter has nobody to wait for: it leads long before its election
 // timeout, after the founding and after every start.
 func TestLoneVoterLeadsAtOnce(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, func(config *Config) { config.ElectionTimeout, config.HastenElection = time.Hour, true })
 	for range 2 {
 		c.start(0)
@@ -61,6 +63,7 @@ func TestLoneVoterLeadsAtOnce(t *testing.T) {
 // A new cluster has no leader whose sign of life it could wait for: it elects
 // as soon as its founding members are there, long before the election timeout.
 func TestNewClusterElectsAtOnce(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, func(config *Config) { config.ElectionTimeout, config.HastenElection = time.Hour, true })
 	for i := range c.members {
 		c.start(i)

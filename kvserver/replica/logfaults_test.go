@@ -41,6 +41,7 @@ func newClusterOnSlowDisks(t *testing.T, n int) (*testCluster, []*testlog.SlowDi
 // A leader's entries reach the followers while its own disk is slow, and count
 // only when that has them, too.
 func TestLeaderCountsItsOwnCopyWhenSynced(t *testing.T) {
+	t.Parallel()
 	for _, members := range []int{1, 3} {
 		c, disks := newClusterOnSlowDisks(t, members)
 		for _, m := range c.members {
@@ -85,6 +86,7 @@ func TestLeaderCountsItsOwnCopyWhenSynced(t *testing.T) {
 // The member whose log fails stops, acknowledges nothing more, and the others
 // go on.
 func TestFailedLogWriteStopsTheMember(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
 	broken := c.members[leader]
@@ -122,6 +124,7 @@ func TestFailedLogWriteStopsTheMember(t *testing.T) {
 
 // A leader whose log write hangs gives way, and returns as a follower.
 func TestHangingLeaderGivesWay(t *testing.T) {
+	t.Parallel()
 	c, disks := newClusterOnSlowDisks(t, 3)
 	c.startAll()
 	for i := range c.members {

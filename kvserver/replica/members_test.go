@@ -133,6 +133,7 @@ func awaitFailure(t *testing.T, m *testMember, want error) {
 // A cluster grows from one to three members and shrinks again to one that was
 // not there at first; whatever was written is on the last one.
 func TestGrowAndShrink(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	c.put(0, "first", "v")
 	for range 2 {
@@ -185,6 +186,7 @@ func TestGrowAndShrink(t *testing.T) {
 }
 
 func TestLearnerIsPromotedWhenItIsReady(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, func(config *Config) { config.StrictReconfig = true })
 	f := c.follower()
 	c.put(f, "k", "v")
@@ -219,6 +221,7 @@ func TestLearnerIsPromotedWhenItIsReady(t *testing.T) {
 
 // What must be refused is, with nothing changed.
 func TestChangesAreJudged(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, func(config *Config) { config.StrictReconfig = true })
 	f := c.follower()
 	self := c.members[f].config.Self
@@ -266,6 +269,7 @@ func TestChangesAreJudged(t *testing.T) {
 // A learner that was removed while it was down holds no elections; it finds out
 // all the same.
 func TestRemovedLearnerFindsOut(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	i := c.add(0, true)
 	c.joined(i)
@@ -279,6 +283,7 @@ func TestRemovedLearnerFindsOut(t *testing.T) {
 
 // A member that comes back at another address is found there.
 func TestUpdatedPeerURLs(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	f := c.follower()
 	m := c.members[f]
@@ -304,6 +309,7 @@ func TestUpdatedPeerURLs(t *testing.T) {
 
 // The state that a cluster began with is in no log; who joins has it too.
 func TestJoinedMemberHasWhatWasRestored(t *testing.T) {
+	t.Parallel()
 	built := 0
 	c := startCluster(t, 1, func(config *Config) { config.Restore = restoring(&built) })
 	i := c.add(0, false)
@@ -315,6 +321,7 @@ func TestJoinedMemberHasWhatWasRestored(t *testing.T) {
 }
 
 func TestJoiningIsRefused(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	i := c.newcomer()
 	m := c.members[i]
@@ -365,6 +372,7 @@ func TestJoiningIsRefused(t *testing.T) {
 }
 
 func TestMoveLeader(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
 	f := (leader + 1) % 3
@@ -401,6 +409,7 @@ func TestMoveLeader(t *testing.T) {
 }
 
 func TestForceNewCluster(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	c.put(0, "k", "v")
 	c.linearize(1)
@@ -446,6 +455,7 @@ func TestForceNewCluster(t *testing.T) {
 // Who is asked to remove the leader gets it done: the leader hands over, and its
 // successor removes it.
 func TestLeaderIsRemovedThroughAFollower(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
 	removed, through := c.members[leader].Member(), c.followers(leader)[0]

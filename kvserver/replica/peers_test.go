@@ -12,6 +12,7 @@ import (
 // request that waits for a connection to it does not wait for one that somebody
 // else has replaced.
 func TestReplacedConnectionIsNotWaitedFor(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 2)
 	from, to := c.members[0], c.members[1]
 	peers, member, urls := newPeers(from.port), to.Member(), []string{"http://" + to.gate.address()}

@@ -23,6 +23,7 @@ func putRequest(key string) *pb.InternalRaftRequest {
 // loses leadership not knowing. The entry commits under the next leader, once,
 // because nobody proposes it again.
 func TestUnknownOutcomeIsNotProposedAgain(t *testing.T) {
+	t.Parallel()
 	for _, through := range []string{"leader", "follower"} {
 		t.Run("through the "+through, func(t *testing.T) {
 			c := startCluster(t, 3)
@@ -77,6 +78,7 @@ func TestUnknownOutcomeIsNotProposedAgain(t *testing.T) {
 // Under changing leaders every acknowledged request was applied, and every
 // request at most once.
 func TestRequestsAreAppliedAtMostOnce(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret
@@ -139,6 +141,7 @@ func TestRequestsAreAppliedAtMostOnce(t *testing.T) {
 // A transfer of leadership that fails does not leave the leader refusing
 // requests, and a member that led before leads again like any other.
 func TestLeadershipTransferLeavesNobodyStuck(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader, target := c.leader(), c.follower()
 	c.isolate(target)
@@ -206,6 +209,7 @@ func TestAbandonedRequestsAreDropped(t *testing.T) {
 }
 
 func TestCloseAtAnyMoment(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret

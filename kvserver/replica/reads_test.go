@@ -16,6 +16,7 @@ import (
 
 // Every member's read sees every write that any member acknowledged before it.
 func TestReadsSeeAcknowledgedWrites(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	for i := range 60 {
 		writer, reader := i%3, (i/3)%3
@@ -32,6 +33,7 @@ func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 // quorum for its term after the read arrived. raft itself still believes that
 // it leads.
 func TestDeposedLeaderAnswersNoRead(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
 	leader := c.members[c.leader()]
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -66,6 +68,7 @@ func TestDeposedLeaderAnswersNoRead(t *testing.T) {
 // A follower's own term and the leader's are a quorum of three: the leader asks
 // nobody for such a read.
 func TestFollowersReadWithoutARound(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.members[c.leader()]
 	for _, f := range c.followers(c.leader()) {
@@ -83,6 +86,7 @@ func TestFollowersReadWithoutARound(t *testing.T) {
 // What a member tells of its term counts only if it votes, in the leader's own
 // term, and if nobody else is needed.
 func TestWhoseTermIsEnough(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
 	leader, follower := c.members[c.leader()], c.members[c.follower()]
 	term := leader.Status().Term
@@ -126,6 +130,7 @@ func TestWhoseTermIsEnough(t *testing.T) {
 // Who has been answered by a member may rely on its name being on the list, for
 // the --initial-cluster of the next one.
 func TestReadsWaitUntilTheMemberIsAnnounced(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	member := c.members[0].Replica
 	unannounced := &Replica{local: member.local, engine: member.engine, reader: member.reader, ready: make(chan struct{})}
@@ -142,6 +147,7 @@ func TestReadsWaitUntilTheMemberIsAnnounced(t *testing.T) {
 
 // A leader without a quorum does not answer reads either.
 func TestIsolatedMemberAnswersNoRead(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
 	c.isolate(leader)
@@ -162,6 +168,7 @@ func TestIsolatedMemberAnswersNoRead(t *testing.T) {
 // A leader asks one of two others, the one that answered last. When that one is
 // gone the other answers, in the same round.
 func TestReadsOutliveTheOneThatIsAsked(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
 	for _, gone := range c.followers(leader) {
@@ -176,6 +183,7 @@ func TestReadsOutliveTheOneThatIsAsked(t *testing.T) {
 // first entry never reaches a state machine, so without a write the new leader
 // has to add one.
 func TestNewLeaderAnswersWithoutAWrite(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	old := c.leader()
 	for i := range c.members {
@@ -192,6 +200,7 @@ func TestNewLeaderAnswersWithoutAWrite(t *testing.T) {
 
 // The leader may answer only once it has applied an entry of its own term.
 func TestReadIndexWaitsForTheTermsFirstEntry(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	own := c.members[0].reader
 	reader := &reader{self: own.self, raft: own.raft, peers: own.peers, voters: own.voters, leadership: newLeadership(own.self)}
@@ -205,6 +214,7 @@ func TestReadIndexWaitsForTheTermsFirstEntry(t *testing.T) {
 }
 
 func TestReadsEndWhenTheMemberStops(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3)
 	f := c.follower()
 	c.isolate(f)

@@ -28,6 +28,7 @@ func (m *testMember) target() (raft.ServerID, raft.ServerAddress) {
 // The leader and one follower have the writes. Then the follower gets a snapshot from before them,
 // and the leader is lost.
 func TestLateSnapshotDeletesNoConfirmedEntry(t *testing.T) {
+	t.Parallel()
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprint("the follower has a later snapshot: ", compacted), func(t *testing.T) {
 			c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 5 * testElection })
@@ -76,6 +77,7 @@ func TestLateSnapshotDeletesNoConfirmedEntry(t *testing.T) {
 
 // The leader did not get the answer to the first entries after a snapshot.
 func TestEntriesAfterASnapshotMayArriveAgain(t *testing.T) {
+	t.Parallel()
 	c, learner := newLearner(t)
 	c.joined(learner)
 	c.fallBehind(learner)

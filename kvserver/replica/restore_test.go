@@ -37,6 +37,7 @@ func wantRestored(t *testing.T, c *testCluster, i int) {
 // A start that dies while a snapshot is restored, before or after the store
 // took it over, is repeated as if it had never been.
 func TestRestoreIsRepeated(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	built := 0
 	config := &c.members[0].config
@@ -93,6 +94,7 @@ func TestRestoreIsRepeated(t *testing.T) {
 
 // The members of a cluster that was restored agree on what was written since.
 func TestRestoredMembersAgree(t *testing.T) {
+	t.Parallel()
 	built := 0
 	c := newCluster(t, 3)
 	for i := range c.members {

@@ -83,6 +83,7 @@ func (c *testCluster) fill(through, n int, value string) {
 
 // The same, with the thresholds by which a running member decides itself.
 func TestLogIsCutWhenItHasGrown(t *testing.T) {
+	t.Parallel()
 	for name, adjust := range map[string]func(*Config){
 		"by entries": func(c *Config) { c.SnapshotEntries = 20 },
 		"by bytes":   func(c *Config) { c.SnapshotBytes = 200 },
@@ -120,6 +121,7 @@ func TestTrailing(t *testing.T) {
 // shape its own log may have: an old leader may have left entries in it that
 // never committed, ending before, at and after the snapshot.
 func TestMemberThatFellBehindConverges(t *testing.T) {
+	t.Parallel()
 	const far = 1000
 	var heard lines
 	c := startCluster(t, 3)
@@ -202,10 +204,12 @@ func addUncommitted(t *testing.T, config Config, index uint64) {
 
 // A member may die at any point of receiving a snapshot.
 func TestInterruptedInstallIsFinished(t *testing.T) {
+	t.Parallel()
 	points := []string{"half received", "staged", "installed but still recorded as staged", "recorded, log as it was"}
 	for _, tail := range []uint64{0, 60} {
 		for upTo, point := range points {
 			t.Run(fmt.Sprintf("%s, %d entries too many", point, tail), func(t *testing.T) {
+				t.Parallel()
 				c := startCluster(t, 3)
 				behind := c.follower()
 				c.put(behind, "k0", "old")
@@ -282,6 +286,7 @@ func receive(t *testing.T, from *snapshotstore.Store, config Config, upTo int) {
 // The newest entry of a snapshot may be raft's own, which never reaches the
 // state machine.
 func TestSnapshotMayEndOnRaftsOwnEntry(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	c.put(0, "k", "v")
 	m := c.members[0]
@@ -328,6 +333,7 @@ func TestSnapshotMayEndOnRaftsOwnEntry(t *testing.T) {
 
 // What was received is judged before it replaces anything.
 func TestReceivedSnapshotIsJudged(t *testing.T) {
+	t.Parallel()
 	for name, feed := range map[string]func(t *testing.T, sink raft.SnapshotSink) error{
 		"not an archive": func(_ *testing.T, sink raft.SnapshotSink) error {
 			_, err := sink.Write([]byte(strings.Repeat("x", 4096)))
@@ -368,6 +374,7 @@ func TestReceivedSnapshotIsJudged(t *testing.T) {
 // applied. The last record is the exception: raft-wal cannot tell a damaged one
 // from a write that a crash cut off.
 func TestDamagedLogRefusesToStart(t *testing.T) {
+	t.Parallel()
 	for nth := 1; nth <= 4; nth++ {
 		t.Run(fmt.Sprintf("record %d of 5", nth), func(t *testing.T) {
 			c := startCluster(t, 1)
@@ -391,6 +398,7 @@ func TestDamagedLogRefusesToStart(t *testing.T) {
 // raft goes on with its old idea of where the log ends. That is a different log
 // from the leader's when it ends past the snapshot, or at it in another term.
 func TestInstallReplacesRaftWhenTheLogDiverged(t *testing.T) {
+	t.Parallel()
 	source := startCluster(t, 1)
 	source.fill(0, 10, "v")
 	source.cut()

@@ -29,6 +29,7 @@ func (d *fillingDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // One member that runs out of space costs the cluster nothing. When too many do,
 // puts are refused while there is still space to delete.
 func TestAlarmBeforeTheDisksAreFull(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	var disks []*fillingDisk
 	for _, m := range c.members {

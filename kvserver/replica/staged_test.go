@@ -135,6 +135,7 @@ func TestEveryCrashPointOfAnInstall(t *testing.T) {
 }
 
 func TestUnusableSnapshotIsDiscarded(t *testing.T) {
+	t.Parallel()
 	for damage, pattern := range map[string]string{"no directory": "", "no tables": "*.sst", "no manifest": "MANIFEST-*"} {
 		for _, test := range []struct {
 			name                      string
@@ -148,6 +149,7 @@ func TestUnusableSnapshotIsDiscarded(t *testing.T) {
 			{"first snapshot, found before a restart", false, true, true},
 		} {
 			t.Run(damage+", "+test.name, func(t *testing.T) {
+				t.Parallel()
 				c, learner := newLearner(t)
 				m := c.members[learner]
 				if test.hasData {
@@ -196,6 +198,7 @@ func removeMatches(t *testing.T, pattern string) {
 
 // A recovery chooses the member by the recorded index, so it must not get older data.
 func TestStoppedMemberWithAnUnusableSnapshotIsRefused(t *testing.T) {
+	t.Parallel()
 	c, learner := newLearner(t)
 	m := c.members[learner]
 	c.joined(learner)
@@ -211,6 +214,7 @@ func TestStoppedMemberWithAnUnusableSnapshotIsRefused(t *testing.T) {
 // raft does not install a received snapshot if it is stopped first. The next instance
 // continues after the recorded index.
 func TestNewRaftInstanceHasTheStagedSnapshot(t *testing.T) {
+	t.Parallel()
 	c, learner := newLearner(t)
 	c.joined(learner)
 	c.fallBehind(learner)
@@ -253,6 +257,7 @@ func TestPowerLossAfterASnapshotWithNothingNew(t *testing.T) {
 }
 
 func TestStartRemovesAPartlyReceivedSnapshot(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	c.stop(0)
 	path := c.members[0].stagedPath()

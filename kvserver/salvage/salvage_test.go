@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,7 +19,9 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/hint"
+	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/processes"
 )
 
 const patience = time.Minute
@@ -34,20 +35,8 @@ func check(t *testing.T, err error) {
 
 func start(t *testing.T, dir, restored string) (*kvserver.Server, *clientv3.Client) {
 	t.Helper()
-	config := kvserver.Default()
-	config.DataDir, config.RestoreSnapshot, config.Logger = dir, restored, slog.New(slog.DiscardHandler)
-	client, peer := "http://"+loopback.Address(t), "http://"+loopback.Address(t)
-	config.ListenClientURLs, config.AdvertiseClientURLs = []string{client}, []string{client}
-	config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer}, []string{peer}
-	config.InitialCluster = config.Name + "=" + peer
-	server, err := kvserver.Start(config)
-	check(t, err)
-	select {
-	case <-server.Ready():
-	case <-time.After(patience):
-		t.Fatal("the member is not ready")
-	}
-	return server, connect(t, client)
+	servers, endpoints := inprocess.StartCluster(t, 1, func(_ int, c *kvserver.Config) { c.DataDir, c.RestoreSnapshot = dir, restored })
+	return servers[0], connect(t, endpoints[0])
 }
 
 func connect(t *testing.T, endpoint string) *clientv3.Client {
@@ -136,10 +125,7 @@ func TestMusterd(t *testing.T) {
 }
 
 func TestEtcd(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "etcd")
-	if out, err := exec.Command("go", "build", "-trimpath", "-o", program, "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	program := processes.Etcd(t)
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "snapshot.db")
 	var members []*embed.Etcd
 	var founders []string

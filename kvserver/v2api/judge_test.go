@@ -6,12 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -21,10 +19,10 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/crypto/bcrypt"
 
 	"muster/kvserver"
 	"muster/kvserver/test/support/etcd34"
+	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/loopback"
 )
 
@@ -40,45 +38,13 @@ const patience = time.Minute
 // startMusterd starts a cluster of one member and returns its client URL.
 func startMusterd(t *testing.T, change func(*kvserver.Config)) (*kvserver.Server, string) {
 	t.Helper()
-	server, endpoint := launch(t, change)
-	awaitReady(t, server)
-	return server, endpoint
-}
-
-func awaitReady(t *testing.T, server *kvserver.Server) {
-	t.Helper()
-	select {
-	case <-server.Ready():
-	case <-time.After(patience):
-		t.Fatal("musterd is not ready")
-	}
-}
-
-// launch starts a member. It is the only one unless change sets other members.
-func launch(t *testing.T, change func(*kvserver.Config)) (*kvserver.Server, string) {
-	t.Helper()
-	config := kvserver.Default()
-	config.EnableV2 = true
-	config.Name = "m0"
-	config.DataDir, config.Logger = filepath.Join(t.TempDir(), "musterd"), slog.New(slog.DiscardHandler)
-	config.BcryptCost = bcrypt.MinCost
-	client, peer := "http://"+loopback.Address(t), "http://"+loopback.Address(t)
-	config.ListenClientURLs, config.AdvertiseClientURLs = []string{client}, []string{client}
-	config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer}, []string{peer}
-	config.InitialCluster = "m0=" + peer
-	if change != nil {
-		change(&config)
-	}
-	server, err := kvserver.Start(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := server.Close(); err != nil {
-			t.Error(err)
+	servers, endpoints := inprocess.StartCluster(t, 1, func(_ int, c *kvserver.Config) {
+		c.EnableV2 = true
+		if change != nil {
+			change(c)
 		}
 	})
-	return server, config.ListenClientURLs[0]
+	return servers[0], endpoints[0]
 }
 
 // pair contains the client URLs of etcd 3.4 and musterd.

@@ -15,6 +15,7 @@ import (
 	"muster/kvserver"
 	"muster/kvserver/machine"
 	"muster/kvserver/test/support/etcd34"
+	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/loopback"
 )
 
@@ -392,23 +393,13 @@ func startThree(t *testing.T, change func(i int, c *kvserver.Config)) (endpoints
 
 func launchThree(t *testing.T, change func(i int, c *kvserver.Config)) (servers []*kvserver.Server, endpoints []string) {
 	t.Helper()
-	var peers, founders []string
-	for i := range 3 {
-		peers = append(peers, "http://"+loopback.Address(t))
-		founders = append(founders, fmt.Sprintf("m%d=%s", i, peers[i]))
-	}
-	for i := range peers {
-		server, endpoint := launch(t, func(c *kvserver.Config) {
-			c.Name, c.InitialCluster = fmt.Sprint("m", i), strings.Join(founders, ",")
-			c.ListenPeerURLs, c.InitialAdvertisePeerURLs = peers[i:i+1], peers[i:i+1]
-			if change != nil {
-				change(i, c)
-			}
-		})
-		servers, endpoints = append(servers, server), append(endpoints, endpoint)
-	}
+	servers, endpoints = inprocess.StartCluster(t, 3, func(i int, c *kvserver.Config) {
+		c.EnableV2 = true
+		if change != nil {
+			change(i, c)
+		}
+	})
 	for _, server := range servers {
-		awaitReady(t, server)
 		unknown := func(m machine.Member) bool { return len(m.ClientURLs) == 0 }
 		for deadline := time.Now().Add(patience); slices.ContainsFunc(server.Replica().Machine().Members(), unknown); <-time.After(20 * time.Millisecond) {
 			if time.Now().After(deadline) {

@@ -19,6 +19,7 @@ import (
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica"
+	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/v2api"
 )
 
@@ -191,8 +192,7 @@ func TestLaggingMember(t *testing.T) {
 			t.Fatal("the log is not cut")
 		}
 	}
-	back, _ := launch(t, func(c *kvserver.Config) { *c = configs[2] })
-	awaitReady(t, back)
+	inprocess.Start(t, configs[2])
 	watch(t, endpoints[2]+"/v2/keys/b?wait=true&waitIndex=5").until(t, "while it was away")
 	last := watch(t, endpoints[2]+"/v2/keys/c?wait=true&waitIndex=255")
 	last.until(t, `"value":"249"`)

@@ -22,6 +22,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/test/support/tier"
 )
 
 const (
@@ -70,6 +71,7 @@ type settings struct {
 }
 
 func startPair(t testing.TB, with settings) (*pair, error) {
+	tier.Slow(t)
 	dir, err := os.MkdirTemp(t.TempDir(), "")
 	if err != nil {
 		return nil, err

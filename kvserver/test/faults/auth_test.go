@@ -29,7 +29,7 @@ func TestAuthHoldsOnEveryMember(t *testing.T) {
 		must(response, err)
 		return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, response.GetToken())
 	}
-	auth := pb.NewAuthClient(c.dialOnce(c.members[0]))
+	auth := pb.NewAuthClient(c.dialOnce(c.Members[0]))
 	for _, user := range []string{"root", "u"} {
 		must(auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: user, Password: "pass"}))
 		must(auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: user}))
@@ -39,31 +39,31 @@ func TestAuthHoldsOnEveryMember(t *testing.T) {
 	must(auth.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: "u", Perm: permission}))
 	must(auth.AuthEnable(ctx, &pb.AuthEnableRequest{}))
 
-	for _, changer := range c.members {
+	for _, changer := range c.Members {
 		root := login(changer, "root", "pass")
 		admin := pb.NewAuthClient(c.dialOnce(changer))
 		u := login(changer, "u", "pass")
-		for _, m := range c.members {
+		for _, m := range c.Members {
 			kv := pb.NewKVClient(c.dialOnce(m))
 			must(kv.Put(u, &pb.PutRequest{Key: []byte("k")}))
 			must(kv.Range(u, &pb.RangeRequest{Key: []byte("k"), Serializable: true}))
 		}
 		must(admin.UserRevokeRole(root, &pb.AuthUserRevokeRoleRequest{Name: "u", Role: "u"}))
-		for _, m := range c.members {
+		for _, m := range c.Members {
 			kv := pb.NewKVClient(c.dialOnce(m))
 			if _, err := kv.Put(u, &pb.PutRequest{Key: []byte("k")}); err == nil {
-				t.Errorf("%s takes a put from a user who lost the role on %s", m.name, changer.name)
+				t.Errorf("%s takes a put from a user who lost the role on %s", m.Name, changer.Name)
 			}
 			if _, err := kv.Range(u, &pb.RangeRequest{Key: []byte("k")}); err == nil {
-				t.Errorf("%s answers a user who lost the role on %s", m.name, changer.name)
+				t.Errorf("%s answers a user who lost the role on %s", m.Name, changer.Name)
 			}
 		}
 		must(admin.UserGrantRole(root, &pb.AuthUserGrantRoleRequest{User: "u", Role: "u"}))
 		must(admin.UserChangePassword(root, &pb.AuthUserChangePasswordRequest{Name: "u", Password: "pass"}))
-		for _, m := range c.members {
+		for _, m := range c.Members {
 			_, err := pb.NewKVClient(c.dialOnce(m)).Range(u, &pb.RangeRequest{Key: []byte("k")})
 			if err == nil || rpctypes.Error(err).Error() != rpctypes.ErrInvalidAuthToken.Error() {
-				t.Errorf("%s: a token from before the password was changed on %s: %v", m.name, changer.name, err)
+				t.Errorf("%s: a token from before the password was changed on %s: %v", m.Name, changer.Name, err)
 			}
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/test/support/wait"
 )
 
 var (
@@ -34,11 +36,11 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	for round := range *rounds {
 		l.next(round)
 		leader := c.leader(nil)
-		c.kill(leader)
+		c.Kill(leader)
 		c.awaitWrite(c.leader(leader))
-		c.start(leader)
+		c.Start(leader)
 		c.awaitRead(leader)
-		c.alive()
+		c.MustRun()
 	}
 	verify(t, c, l.stop())
 }
@@ -54,14 +56,14 @@ func TestLeaderStoppedUnderLoad(t *testing.T) {
 		leader := c.leader(nil)
 		burst := l.crowdAt(leader, 24)
 		overwrite(t, c, l, leader, "before")
-		c.signal(leader, syscall.SIGSTOP)
+		c.Signal(leader, syscall.SIGSTOP)
 		successor := c.leader(leader)
 		overwrite(t, c, l, successor, "after")
 		answered := burst.burst()
-		c.signal(leader, syscall.SIGCONT)
+		c.Signal(leader, syscall.SIGCONT)
 		answered.Wait()
 		c.awaitRead(leader)
-		c.alive()
+		c.MustRun()
 	}
 	verify(t, c, l.stop())
 }
@@ -76,16 +78,16 @@ func TestMembersStutterUnderLoad(t *testing.T) {
 	for round := range *rounds {
 		l.next(round)
 		for range 15 {
-			m := c.members[random.IntN(len(c.members))]
-			c.signal(m, syscall.SIGSTOP)
+			m := c.Members[random.IntN(len(c.Members))]
+			c.Signal(m, syscall.SIGSTOP)
 			<-time.After(c.electionTimeout + time.Duration(random.Int64N(int64(2*c.electionTimeout))))
-			c.signal(m, syscall.SIGCONT)
+			c.Signal(m, syscall.SIGCONT)
 			<-time.After(time.Duration(random.Int64N(int64(c.electionTimeout))))
 		}
-		for _, m := range c.members {
+		for _, m := range c.Members {
 			c.awaitRead(m)
 		}
-		c.alive()
+		c.MustRun()
 	}
 	verify(t, c, l.stop())
 }
@@ -97,7 +99,7 @@ func overwrite(t *testing.T, c *cluster, l *load, m *member, value string) {
 	t.Helper()
 	kv := pb.NewKVClient(c.dialOnce(m))
 	for i := range registers {
-		eventually(t, m.name+" acknowledges a write", func() error {
+		wait.NoError(t, m.Name+" acknowledges a write", func() error {
 			return l.write(context.Background(), kv, l.history.client(), l.quietKey(i), value)
 		})
 	}
@@ -108,17 +110,17 @@ func overwrite(t *testing.T, c *cluster, l *load, m *member, value string) {
 func verify(t *testing.T, c *cluster, h *history) {
 	t.Helper()
 	h.check(t)
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		c.awaitRead(m)
 	}
 	var reference *pb.RangeResponse
 	lost := 0
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		contents := everything(t, c, m, reference.GetHeader().GetRevision())
 		if reference == nil {
 			reference = contents
 		} else if difference := differs(reference, contents); difference != "" {
-			t.Errorf("%s and %s differ at revision %d: %s", c.members[0].name, m.name, reference.GetHeader().GetRevision(), difference)
+			t.Errorf("%s and %s differ at revision %d: %s", c.Members[0].Name, m.Name, reference.GetHeader().GetRevision(), difference)
 		}
 		present := map[string]string{}
 		for _, kv := range contents.GetKvs() {
@@ -127,7 +129,7 @@ func verify(t *testing.T, c *cluster, h *history) {
 		for key, value := range h.acknowledged {
 			if present[key] != value {
 				lost++
-				t.Errorf("%s lost an acknowledged write: %s", m.name, key)
+				t.Errorf("%s lost an acknowledged write: %s", m.Name, key)
 			}
 		}
 	}
@@ -143,7 +145,7 @@ func everything(t *testing.T, c *cluster, m *member, revision int64) *pb.RangeRe
 	defer cancel()
 	response, err := pb.NewKVClient(c.dialOnce(m)).Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision})
 	if err != nil {
-		t.Fatalf("read everything from %s: %v", m.name, err)
+		t.Fatalf("read everything from %s: %v", m.Name, err)
 	}
 	return response
 }

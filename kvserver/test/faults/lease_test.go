@@ -7,6 +7,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/test/support/wait"
 )
 
 // A TTL is a minimum: whatever happens to leaders, a key lives at least as long
@@ -27,7 +29,7 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 	renew := func(besides *member) {
 		c.anyone(func(ctx context.Context, m *member) error {
 			if m == besides {
-				return fmt.Errorf("%s is down", m.name)
+				return fmt.Errorf("%s is down", m.Name)
 			}
 			before := time.Now()
 			stream, err := pb.NewLeaseClient(c.dialOnce(m)).LeaseKeepAlive(ctx)
@@ -60,15 +62,15 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 	for range *rounds {
 		leader := c.leader(nil)
 		renew(nil)
-		c.kill(leader)
+		c.Kill(leader)
 		renew(leader)
-		c.start(leader)
+		c.Start(leader)
 		c.awaitRead(leader)
 		if !present() {
 			t.Fatalf("the key is gone %v after a renewal for %d s", time.Since(renewed), ttl)
 		}
 	}
-	c.kill(c.leader(nil)) // the next leader gives the whole time again
+	c.Kill(c.leader(nil)) // the next leader gives the whole time again
 	for present() {
 		if time.Since(renewed) > 30*time.Second {
 			t.Fatalf("the key is still there %v after the last renewal for %d s", time.Since(renewed), ttl)
@@ -84,8 +86,8 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 func (c *cluster) anyone(try func(context.Context, *member) error) {
 	c.t.Helper()
 	next := 0
-	eventually(c.t, "some member answers", func() error {
-		m := c.members[next%len(c.members)]
+	wait.NoError(c.t, "some member answers", func() error {
+		m := c.Members[next%len(c.Members)]
 		next++
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()

@@ -14,6 +14,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+
+	"muster/kvserver/test/support/wait"
 )
 
 var quickReconnect = grpc.ConnectParams{
@@ -50,7 +52,7 @@ type load struct {
 func startLoad(c *cluster, seed uint64) *load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &load{cluster: c, history: newHistory(), seed: seed, cancel: cancel, ctx: ctx}
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		l.attach(m)
 	}
 	return l
@@ -79,7 +81,7 @@ func (l *load) stop() *history {
 // next begins a round once the present one has seen enough operations.
 func (l *load) next(round int) {
 	l.cluster.t.Helper()
-	eventually(l.cluster.t, "the clients got on", func() error {
+	wait.NoError(l.cluster.t, "the clients got on", func() error {
 		if n := l.history.len() - l.seen; n < perRound {
 			return fmt.Errorf("%d operations since the last fault", n)
 		}

@@ -13,6 +13,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
+
+	"muster/kvserver/test/support/wait"
 )
 
 const changeTimeout = 10 * time.Second
@@ -20,24 +22,24 @@ const changeTimeout = 10 * time.Second
 // add adds a member, which is not started.
 func (c *cluster) add(through *member, name string, learner bool) *member {
 	c.t.Helper()
-	m := newMember(c.t, name)
+	m := c.NewMember(name)
 	var added *pb.MemberAddResponse
 	c.change(through, "add "+name, func(ctx context.Context, client pb.ClusterClient) (err error) {
-		added, err = client.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{m.peerURL}, IsLearner: learner})
+		added, err = client.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{m.PeerURL}, IsLearner: learner})
 		return err
 	})
 	var initial []string
 	for _, each := range added.GetMembers() {
 		name := each.GetName()
 		if each.GetID() == added.GetMember().GetID() {
-			name = m.name
+			name = m.Name
 		}
 		if name == "" {
 			c.t.Fatalf("%s answered a read and is not named on the list: %v", each.GetPeerURLs(), added.GetMembers())
 		}
 		initial = append(initial, name+"="+each.GetPeerURLs()[0])
 	}
-	m.joins = strings.Join(initial, ",")
+	m.Joins = strings.Join(initial, ",")
 	return m
 }
 
@@ -45,8 +47,8 @@ func (c *cluster) add(through *member, name string, learner bool) *member {
 func (c *cluster) grow(through *member, name string) *member {
 	c.t.Helper()
 	m := c.add(through, name, false)
-	c.start(m)
-	c.members = append(c.members, m)
+	c.Start(m)
+	c.Members = append(c.Members, m)
 	c.awaitRead(m)
 	return m
 }
@@ -56,7 +58,7 @@ func (c *cluster) grow(through *member, name string) *member {
 func (c *cluster) change(through *member, what string, do func(ctx context.Context, client pb.ClusterClient) error) {
 	c.t.Helper()
 	client := pb.NewClusterClient(c.dialOnce(through))
-	eventually(c.t, what+" through "+through.name, func() error {
+	wait.NoError(c.t, what+" through "+through.Name, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 		defer cancel()
 		err := do(ctx, client)
@@ -66,7 +68,7 @@ func (c *cluster) change(through *member, what string, do func(ctx context.Conte
 			}
 		}
 		if err != nil {
-			c.t.Fatalf("%s through %s: %v", what, through.name, err)
+			c.t.Fatalf("%s through %s: %v", what, through.Name, err)
 		}
 		return nil
 	})
@@ -74,12 +76,12 @@ func (c *cluster) change(through *member, what string, do func(ctx context.Conte
 
 func (c *cluster) id(m *member) uint64 {
 	c.t.Helper()
-	for _, each := range c.list(c.members[0]) {
-		if each.GetName() == m.name || slices.Contains(each.GetPeerURLs(), m.peerURL) {
+	for _, each := range c.list(c.Members[0]) {
+		if each.GetName() == m.Name || slices.Contains(each.GetPeerURLs(), m.PeerURL) {
 			return each.GetID()
 		}
 	}
-	c.t.Fatalf("%s is not on the list", m.name)
+	c.t.Fatalf("%s is not on the list", m.Name)
 	return 0
 }
 
@@ -89,7 +91,7 @@ func (c *cluster) list(m *member) []*pb.Member {
 	defer cancel()
 	list, err := pb.NewClusterClient(c.dialOnce(m)).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 	if err != nil {
-		c.t.Fatalf("list the members through %s: %v", m.name, err)
+		c.t.Fatalf("list the members through %s: %v", m.Name, err)
 	}
 	return list.GetMembers()
 }
@@ -98,9 +100,8 @@ func (c *cluster) list(m *member) []*pb.Member {
 func (c *cluster) remove(through, m *member) {
 	c.t.Helper()
 	id := c.id(m)
-	c.members = slices.DeleteFunc(c.members, func(each *member) bool { return each == m })
-	c.gone = append(c.gone, m)
-	c.change(through, "remove "+m.name, func(ctx context.Context, client pb.ClusterClient) error {
+	c.Members = slices.DeleteFunc(c.Members, func(each *member) bool { return each == m })
+	c.change(through, "remove "+m.Name, func(ctx context.Context, client pb.ClusterClient) error {
 		_, err := client.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 		return err
 	})
@@ -110,30 +111,30 @@ func (c *cluster) remove(through, m *member) {
 func (c *cluster) awaitRemoval(m *member) {
 	c.t.Helper()
 	select {
-	case <-m.exited:
+	case <-m.Exited:
 	case <-time.After(30 * time.Second):
-		c.t.Fatalf("%s was removed and goes on", m.name)
+		c.t.Fatalf("%s was removed and goes on", m.Name)
 	}
-	log, err := os.ReadFile(m.dir + ".log")
+	log, err := os.ReadFile(m.Log)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if want := "error: the member has been permanently removed from the cluster"; m.process.ProcessState.ExitCode() != 1 || !strings.Contains(string(log), want) {
-		c.t.Errorf("%s exited with %v, want 1 and %q in its log", m.name, m.process.ProcessState, want)
+	if want := "error: the member has been permanently removed from the cluster"; m.Command.ProcessState.ExitCode() != 1 || !strings.Contains(string(log), want) {
+		c.t.Errorf("%s exited with %v, want 1 and %q in its log", m.Name, m.Command.ProcessState, want)
 	}
 }
 
 func (c *cluster) moveLeader(to *member) {
 	c.t.Helper()
 	id := c.id(to)
-	eventually(c.t, "the lead moves to "+to.name, func() error {
+	wait.NoError(c.t, "the lead moves to "+to.Name, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 		defer cancel()
 		_, err := pb.NewMaintenanceClient(c.dialOnce(c.leader(nil))).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: id})
 		return err
 	})
 	if leader := c.leader(nil); leader != to {
-		c.t.Errorf("%s leads, want %s", leader.name, to.name)
+		c.t.Errorf("%s leads, want %s", leader.Name, to.Name)
 	}
 }
 
@@ -142,43 +143,42 @@ func (c *cluster) moveLeader(to *member) {
 // member goes. The clients lose nothing, and every member lists the same.
 func TestMembersChangeUnderLoad(t *testing.T) {
 	c := startClusterOf(t, 1, 300*time.Millisecond)
-	first := c.members[0]
+	first := c.Members[0]
 	l := startLoad(c, theSeed(t))
 	for i := 1; i < 5; i++ {
 		l.next(i)
-		m := c.grow(c.members[i-1], fmt.Sprintf("m%d", i))
+		m := c.grow(c.Members[i-1], fmt.Sprintf("m%d", i))
 		if i == 2 {
 			l.attach(m)
 		}
 	}
-	stays := c.members[2]
+	stays := c.Members[2]
 	l.next(5)
-	c.remove(first, c.members[4])
-	c.moveLeader(c.members[3])
+	c.remove(first, c.Members[4])
+	c.moveLeader(c.Members[3])
 	l.next(6)
-	c.remove(c.members[3], c.members[3]) // the leader, through itself
+	c.remove(c.Members[3], c.Members[3]) // the leader, through itself
 
 	l.next(7)
-	dead := c.members[1]
-	c.kill(dead)
+	dead := c.Members[1]
+	c.Kill(dead)
 	c.awaitWrite(first)
 	id := c.id(dead)
-	c.members = slices.Delete(c.members, 1, 2)
-	c.change(stays, "remove "+dead.name, func(ctx context.Context, client pb.ClusterClient) error {
+	c.Members = slices.Delete(c.Members, 1, 2)
+	c.change(stays, "remove "+dead.Name, func(ctx context.Context, client pb.ClusterClient) error {
 		_, err := client.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 		return err
 	})
-	c.gone = append(c.gone, dead)
-	c.start(dead) // it comes back, and is told
+	c.Start(dead) // it comes back, and is told
 	c.awaitRemoval(dead)
 
 	l.next(8)
 	learner := c.add(stays, "m5", true)
-	c.start(learner)
+	c.Start(learner)
 	c.learnerAnswers(learner)
-	c.members = append(c.members, learner)
+	c.Members = append(c.Members, learner)
 	id = c.id(learner)
-	c.change(first, "promote "+learner.name, func(ctx context.Context, client pb.ClusterClient) error {
+	c.change(first, "promote "+learner.Name, func(ctx context.Context, client pb.ClusterClient) error {
 		_, err := client.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})
 		return err
 	})
@@ -188,20 +188,20 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 	c.moveLeader(learner)
 	c.remove(stays, first)
 	// As many as the others: no single one can be waited for.
-	c.signal(learner, syscall.SIGSTOP)
+	c.Signal(learner, syscall.SIGSTOP)
 	<-time.After(c.electionTimeout)
-	c.signal(learner, syscall.SIGCONT)
+	c.Signal(learner, syscall.SIGCONT)
 	c.awaitWrite(stays)
-	c.alive()
+	c.MustRun()
 
-	reference := c.list(c.members[0])
+	reference := c.list(c.Members[0])
 	if len(reference) != 2 {
 		t.Errorf("the members are %v, want two", reference)
 	}
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		for i, each := range c.list(m) {
 			if i >= len(reference) || each.String() != reference[i].String() {
-				t.Errorf("%s lists %v, %s lists %v", m.name, each, c.members[0].name, reference)
+				t.Errorf("%s lists %v, %s lists %v", m.Name, each, c.Members[0].Name, reference)
 			}
 		}
 	}
@@ -219,7 +219,7 @@ func (c *cluster) learnerAnswers(m *member) {
 		_, err := kv.Range(ctx, r)
 		return err
 	}
-	eventually(c.t, m.name+" answers a serializable read", func() error {
+	wait.NoError(c.t, m.Name+" answers a serializable read", func() error {
 		return read(&pb.RangeRequest{Key: []byte("probe"), Serializable: true})
 	})
 	if err := read(&pb.RangeRequest{Key: []byte("probe")}); status.Convert(err).Message() != rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner) {

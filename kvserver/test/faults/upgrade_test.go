@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/wait"
 )
 
 // releases are the versions that members are upgraded from and go back to.
@@ -26,42 +28,16 @@ var releases = []struct {
 	{"191a3233d65c1e6df498e79de38fc4be43c74638", true},
 }
 
-// buildReleased builds musterd as it was released, from the repository's history.
-func buildReleased(t *testing.T, released string) string {
-	t.Helper()
-	if output, err := exec.Command("git", "rev-parse", "--verify", "--quiet", released+"^{commit}").CombinedOutput(); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("commit %s is needed, and is not in this clone: %v %s; clone the whole history", released, err, output)
-		}
-		t.Skipf("commit %s is not in this clone; fetch the whole history to run this test", released)
-	}
-	dir := t.TempDir()
-	source, binary := filepath.Join(dir, "source"), filepath.Join(dir, "musterd")
-	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	script := `mkdir "$2" && git -C "$1" archive "$3" | tar -x -C "$2" && cd "$2" && go build -o "$4" ./cmd/musterd`
-	build := exec.Command("bash", "-euo", "pipefail", "-c", script, "build", string(root[:len(root)-1]), source, released, binary)
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build musterd of %s: %v\n%s", released, err, output)
-	}
-	return binary
-}
-
 // TestRollingUpgrade replaces the released musterd by the present one, member by
 // member, and goes back in the same way. Clients write and watch all the time.
 func TestRollingUpgrade(t *testing.T) {
 	for _, release := range releases {
-		t.Run(release.commit[:7], func(t *testing.T) { rollingUpgrade(t, buildReleased(t, release.commit), release.backup) })
+		t.Run(release.commit[:7], func(t *testing.T) { rollingUpgrade(t, processes.Released(t, release.commit), release.backup) })
 	}
 }
 
 func rollingUpgrade(t *testing.T, old string, withBackup bool) {
-	present, err := buildServer()
-	if err != nil {
-		t.Fatal(err)
-	}
+	present := processes.Musterd(t, plantTags...)
 	place := t.TempDir()
 	var flags []string
 	if withBackup {
@@ -74,16 +50,16 @@ func rollingUpgrade(t *testing.T, old string, withBackup bool) {
 	l := startLoad(c, theSeed(t))
 	round := 0
 	for _, binary := range []string{present, old} {
-		c.binary = binary
-		for _, m := range c.members {
+		c.Binary = binary
+		for _, m := range c.Members {
 			l.next(round)
 			variety(t, c, round, watchers)
 			round++
-			c.signal(m, syscall.SIGTERM)
-			<-m.exited
-			c.start(m)
+			c.Signal(m, syscall.SIGTERM)
+			<-m.Exited
+			c.Start(m)
 			c.awaitRead(m)
-			c.alive()
+			c.MustRun()
 		}
 		if withBackup {
 			backupHasEverything(t, c, place, binary)
@@ -93,7 +69,7 @@ func rollingUpgrade(t *testing.T, old string, withBackup bool) {
 	verify(t, c, l.stop())
 
 	var reference *pb.HashKVResponse
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		hash, err := pb.NewMaintenanceClient(c.dialOnce(m)).HashKV(ctx, &pb.HashKVRequest{Revision: reference.GetHashRevision()})
 		if err != nil {
 			t.Fatal(err)
@@ -102,11 +78,11 @@ func rollingUpgrade(t *testing.T, old string, withBackup bool) {
 			reference = hash
 		}
 		if hash.Hash != reference.Hash || hash.CompactRevision != reference.CompactRevision {
-			t.Errorf("%s and %s differ: %v, %v", c.members[0].name, m.name, reference, hash)
+			t.Errorf("%s and %s differ: %v, %v", c.Members[0].Name, m.Name, reference, hash)
 		}
 	}
 	for _, w := range watchers {
-		eventually(t, "a watcher has seen everything", func() error { return w.complete(reference.GetHashRevision()) })
+		wait.NoError(t, "a watcher has seen everything", func() error { return w.complete(reference.GetHashRevision()) })
 	}
 	for _, w := range watchers[1:] {
 		if err := sameEvents(watchers[0], w); err != nil {
@@ -126,17 +102,17 @@ func backupHasEverything(t *testing.T, c *cluster, place, binary string) {
 	unique := func(c *cluster, revision int64) *pb.RangeResponse {
 		t.Helper()
 		var keys *pb.RangeResponse
-		eventually(t, "the keys are read", func() (err error) {
+		wait.NoError(t, "the keys are read", func() (err error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			keys, err = pb.NewKVClient(c.dialOnce(c.members[0])).Range(ctx, &pb.RangeRequest{Key: []byte("unique/"), RangeEnd: []byte("unique0"), Revision: revision})
+			keys, err = pb.NewKVClient(c.dialOnce(c.Members[0])).Range(ctx, &pb.RangeRequest{Key: []byte("unique/"), RangeEnd: []byte("unique0"), Revision: revision})
 			return err
 		})
 		return keys
 	}
 	want := unique(c, 0)
 	file := filepath.Join(t.TempDir(), "newest.db")
-	eventually(t, "the backup has the present revision", func() error {
+	wait.NoError(t, "the backup has the present revision", func() error {
 		var state struct{ Revision int64 }
 		output, err := exec.Command(binary, "archive", "save", place, file).CombinedOutput()
 		if err != nil || json.Unmarshal(output, &state) != nil || state.Revision < want.Header.Revision {
@@ -146,7 +122,7 @@ func backupHasEverything(t *testing.T, c *cluster, place, binary string) {
 	})
 	restored := startClusterWith(t, binary, 1, c.electionTimeout, "--restore-snapshot", file)
 	got := unique(restored, want.Header.Revision)
-	restored.kill(restored.members[0])
+	restored.Kill(restored.Members[0])
 	if len(want.Kvs) == 0 || !slices.EqualFunc(got.Kvs, want.Kvs, func(a, b *mvccpb.KeyValue) bool { return proto.Equal(a, b) }) {
 		t.Errorf("at revision %d the %d keys of the backup differ from the %d of the cluster", want.Header.Revision, len(got.Kvs), len(want.Kvs))
 	}
@@ -166,10 +142,10 @@ func variety(t *testing.T, c *cluster, round int, watchers []*watcher) {
 	for _, w := range watchers {
 		compacted = min(compacted, w.seen())
 	}
-	for i, m := range c.members {
+	for i, m := range c.Members {
 		kv, leases := pb.NewKVClient(c.dialOnce(m)), pb.NewLeaseClient(c.dialOnce(m))
 		id := int64(10*round + i + 1)
-		eventually(t, "every kind of request through "+m.name, func() error {
+		wait.NoError(t, "every kind of request through "+m.Name, func() error {
 			_, _ = leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id}) // of an earlier try
 			if _, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 600}); err != nil {
 				return err
@@ -185,7 +161,7 @@ func variety(t *testing.T, c *cluster, round int, watchers []*watcher) {
 		})
 	}
 	// Others may have compacted meanwhile; nobody else does here.
-	if _, err := pb.NewKVClient(c.dialOnce(c.members[0])).Compact(ctx, &pb.CompactionRequest{Revision: compacted}); err != nil {
+	if _, err := pb.NewKVClient(c.dialOnce(c.Members[0])).Compact(ctx, &pb.CompactionRequest{Revision: compacted}); err != nil {
 		t.Fatal(err)
 	}
 }

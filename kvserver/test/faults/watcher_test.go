@@ -27,8 +27,8 @@ type watcher struct {
 // watchAll starts a watcher at every member. They end with ctx.
 func watchAll(ctx context.Context, c *cluster) []*watcher {
 	var watchers []*watcher
-	for _, m := range c.members {
-		w := &watcher{member: m.name, client: pb.NewWatchClient(c.dial(m)), last: 1}
+	for _, m := range c.Members {
+		w := &watcher{member: m.Name, client: pb.NewWatchClient(c.dial(m)), last: 1}
 		watchers = append(watchers, w)
 		go w.run(ctx)
 	}

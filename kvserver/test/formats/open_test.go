@@ -1,7 +1,6 @@
 package formats
 
 import (
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,11 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/crypto/bcrypt"
-
 	"muster/kvserver"
 	"muster/kvserver/archive"
-	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/inprocess"
 )
 
 // TestEveryFormatOpens compares what is in a data directory, a snapshot and a continuous
@@ -61,29 +58,17 @@ func TestEveryFormatOpens(t *testing.T) {
 
 func member(t *testing.T) kvserver.Config {
 	t.Helper()
-	config := kvserver.Default()
-	config.Name, config.DataDir, config.EnableV2 = "a", filepath.Join(t.TempDir(), "data"), true
-	config.Logger, config.BcryptCost = slog.New(slog.DiscardHandler), bcrypt.MinCost
-	client, peer := "http://"+loopback.Address(t), "http://"+loopback.Address(t)
-	config.ListenClientURLs, config.AdvertiseClientURLs = []string{client}, []string{client}
-	config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer}, []string{peer}
-	config.InitialCluster = "a=" + peer
+	config := inprocess.Configs(t, 1)[0]
+	config.Name, config.EnableV2 = "a", true
+	config.InitialCluster = "a=" + config.ListenPeerURLs[0]
 	return config
 }
 
 // run starts the member, asks it for its contents, and stops it.
 func run(t *testing.T, config kvserver.Config) []string {
 	t.Helper()
-	server, err := kvserver.Start(config)
-	check(t, err)
+	server := inprocess.Start(t, config)[0]
 	defer func() { check(t, server.Close()) }()
-	select {
-	case <-server.Ready():
-	case err := <-server.Replica().Failed():
-		t.Fatal(err)
-	case <-time.After(patience):
-		t.Fatal("the member is not ready")
-	}
 	return contents(t, config.AdvertiseClientURLs[0])
 }
 

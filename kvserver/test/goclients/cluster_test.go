@@ -3,12 +3,9 @@ package goclients
 import (
 	"context"
 	"flag"
-	"fmt"
-	"log/slog"
 	"net/url"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,8 +14,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/crypto/bcrypt"
 
-	"muster/kvserver"
+	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/tier"
 )
 
 // patience is how long anything may take on a machine that is busy.
@@ -50,45 +48,12 @@ func startJudge(t *testing.T) *cluster {
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
+	tier.Slow(t)
 	if *judge {
 		return startJudge(t)
 	}
-	c := &cluster{}
-	var servers []*kvserver.Server
-	configs := make([]kvserver.Config, size)
-	var founders []string
-	for i := range configs {
-		config := kvserver.Default()
-		config.Name, config.DataDir = fmt.Sprint("m", i), filepath.Join(t.TempDir(), "data")
-		config.Logger, config.BcryptCost = slog.New(slog.DiscardHandler), bcrypt.MinCost
-		client, peer := "http://"+loopback.Address(t), "http://"+loopback.Address(t)
-		config.ListenClientURLs, config.AdvertiseClientURLs = []string{client}, []string{client}
-		config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer}, []string{peer}
-		founders = append(founders, config.Name+"="+peer)
-		c.endpoints = append(c.endpoints, client)
-		configs[i] = config
-	}
-	for _, config := range configs {
-		config.InitialCluster = strings.Join(founders, ",")
-		server, err := kvserver.Start(config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := server.Close(); err != nil {
-				t.Error(err)
-			}
-		})
-		servers = append(servers, server)
-	}
-	for _, server := range servers {
-		select {
-		case <-server.Ready():
-		case <-time.After(patience):
-			t.Fatal("the cluster is not ready")
-		}
-	}
-	return c
+	_, endpoints := inprocess.StartCluster(t, size, nil)
+	return &cluster{endpoints}
 }
 
 // client is connected to the members of these numbers, or to all.

@@ -5,10 +5,7 @@ package otherclients
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +16,8 @@ import (
 	"go.uber.org/zap"
 
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/wait"
 )
 
 // patience is the time limit of each step on a busy machine.
@@ -33,31 +32,12 @@ var installed = sync.OnceValue(func() string {
 	return dir
 })
 
-// servers builds both servers and returns their paths by name.
-var servers = sync.OnceValues(func() (map[string]string, error) {
-	paths := map[string]string{}
-	for name, source := range map[string]string{"etcd": "go.etcd.io/etcd/server/v3", "musterd": "muster/cmd/musterd"} {
-		paths[name] = filepath.Join(installed(), name)
-		if output, err := exec.Command("go", "build", "-o", paths[name], source).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build %s: %w\n%s", name, err, output)
-		}
-	}
-	return paths, nil
-})
-
-// member is a server process.
-type member struct {
-	name, log string
-	endpoint  string // host:port for clients
-	flags     []string
-	process   *process
-}
+type member = processes.Member
 
 // cluster is three members on loopback. Their clients use TLS.
 type cluster struct {
-	binary  string
-	members []*member
-	tls     transport.TLSInfo // of clients
+	*processes.Cluster
+	tls transport.TLSInfo // of clients
 }
 
 // startCluster starts the members and puts the leader first.
@@ -65,37 +45,17 @@ func startCluster(t *testing.T, binary string, flags ...string) *cluster {
 	t.Helper()
 	certificate, err := transport.SelfCert(zap.NewNop(), t.TempDir(), []string{loopback.Host() + ":0"}, 1)
 	check(t, err)
-	c := &cluster{binary: binary, tls: transport.TLSInfo{TrustedCAFile: certificate.CertFile}}
-	var initial []string
-	for i := range 3 {
-		name, client, peer := fmt.Sprint("m", i), loopback.Address(t), "http://"+loopback.Address(t)
-		initial = append(initial, name+"="+peer)
-		data := filepath.Join(t.TempDir(), name)
-		c.members = append(c.members, &member{name: name, log: data + ".log", endpoint: client, flags: append([]string{
-			"--name", name, "--data-dir", data, "--logger", "zap", "--log-level", "warn",
-			"--cert-file", certificate.CertFile, "--key-file", certificate.KeyFile,
-			"--listen-client-urls", "https://" + client, "--advertise-client-urls", "https://" + client,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-		}, flags...)})
-	}
-	for _, m := range c.members {
-		m.flags = append(m.flags, "--initial-cluster", strings.Join(initial, ","))
-		c.start(t, m)
-	}
-	for _, m := range c.members {
+	flags = append([]string{"--logger", "zap", "--log-level", "warn", "--cert-file", certificate.CertFile, "--key-file", certificate.KeyFile}, flags...)
+	c := &cluster{processes.StartCluster(t, binary, 3, flags...), transport.TLSInfo{TrustedCAFile: certificate.CertFile}}
+	for _, m := range c.Members {
 		c.await(t, m)
 	}
-	for i, m := range c.members {
+	for i, m := range c.Members {
 		if c.leads(t, m) {
-			c.members[0], c.members[i] = m, c.members[0]
+			c.Members[0], c.Members[i] = m, c.Members[0]
 		}
 	}
 	return c
-}
-
-func (c *cluster) start(t *testing.T, m *member) {
-	t.Helper()
-	m.process = startProcess(t, m.log, exec.Command(c.binary, m.flags...))
 }
 
 // await returns when a member answers a linearizable read.
@@ -113,7 +73,7 @@ func (c *cluster) leads(t *testing.T, m *member) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	status, err := c.client(t, "", m).Status(ctx, m.endpoint)
+	status, err := c.client(t, "", m).Status(ctx, m.Endpoint())
 	check(t, err)
 	return status.Leader == status.Header.MemberId
 }
@@ -128,7 +88,7 @@ func (c *cluster) client(t *testing.T, user string, members ...*member) *clientv
 		config.Password = password
 	}
 	for _, m := range members {
-		config.Endpoints = append(config.Endpoints, m.endpoint)
+		config.Endpoints = append(config.Endpoints, m.Endpoint())
 	}
 	client, err := clientv3.New(config)
 	check(t, err)
@@ -144,7 +104,7 @@ func (c *cluster) protect(t *testing.T, prefix string) *clientv3.Client {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	anyone := c.client(t, "", c.members...)
+	anyone := c.client(t, "", c.Members...)
 	for _, name := range []string{"root", "client"} {
 		_, err := anyone.UserAdd(ctx, name, password)
 		check(t, err)
@@ -157,19 +117,19 @@ func (c *cluster) protect(t *testing.T, prefix string) *clientv3.Client {
 	check(t, err)
 	_, err = anyone.AuthEnable(ctx)
 	check(t, err)
-	for _, m := range c.members {
-		eventually(t, "auth is enabled on "+m.name, func() bool {
+	for _, m := range c.Members {
+		wait.Eventually(t, "auth is enabled on "+m.Name, func() bool {
 			status, err := c.client(t, "", m).AuthStatus(ctx)
 			check(t, err)
 			return status.Enabled
 		})
 	}
-	return c.client(t, "root", c.members...)
+	return c.client(t, "root", c.Members...)
 }
 
 func (c *cluster) endpoints() (endpoints []string) {
-	for _, m := range c.members {
-		endpoints = append(endpoints, m.endpoint)
+	for _, m := range c.Members {
+		endpoints = append(endpoints, m.Endpoint())
 	}
 	return endpoints
 }

@@ -7,9 +7,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"muster/kvserver/test/support/processes"
 )
 
 // scenario uses a client of a cluster and returns everything that it showed.
@@ -18,20 +19,16 @@ type scenario func(t *testing.T, c *cluster) string
 // compare runs a scenario against etcd and musterd at the same time.
 func compare(t *testing.T, run scenario) {
 	t.Helper()
-	paths, err := servers()
-	check(t, err)
-	compareWith(t, paths["etcd"], run)
+	compareWith(t, processes.Etcd(t), run)
 }
 
 // compareWith compares with the etcd at a path. The flags are for both servers.
 func compareWith(t *testing.T, etcd string, run scenario, flags ...string) {
 	t.Helper()
-	paths, err := servers()
-	check(t, err)
 	var mu sync.Mutex
 	shown := map[string]string{}
 	ran := t.Run("with", func(t *testing.T) {
-		for name, binary := range map[string]string{"etcd": etcd, "musterd": paths["musterd"]} {
+		for name, binary := range map[string]string{"etcd": etcd, "musterd": processes.Musterd(t)} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				text := normal(run(t, startCluster(t, binary, flags...)))
@@ -54,15 +51,3 @@ func compareWith(t *testing.T, etcd string, run scenario, flags ...string) {
 var identity = regexp.MustCompile(`"?\b(cluster_id|member_id|raft_term|leader|lease|ID)"?: ?"?[1-9]\d*"?`)
 
 func normal(text string) string { return identity.ReplaceAllString(text, "$1: *") }
-
-// eventually repeats a step until it reports success.
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.After(patience); !done(); {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-deadline:
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
-}

@@ -17,6 +17,8 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/wait"
 )
 
 // CoreDNS answers with records from its etcd plugin, which logs in with a password.
@@ -61,12 +63,12 @@ func TestCoreDNS(t *testing.T) {
 		check(t, err)
 		ask(dnsmessage.TypeA, "leased.example.test.")
 
-		c.members[0].process.kill()
+		c.Members[0].Kill()
 		ask(dnsmessage.TypeA, "www.example.test.")
 		put("www/a", `{"host":"10.0.0.10"}`)
 		ask(dnsmessage.TypeA, "www.example.test.")
-		c.start(t, c.members[0])
-		c.await(t, c.members[0])
+		c.Start(c.Members[0])
+		c.await(t, c.Members[0])
 		_, err = root.Delete(t.Context(), "/skydns/test/example/www/", clientv3.WithPrefix())
 		check(t, err)
 		ask(dnsmessage.TypeA, "www.example.test.")
@@ -94,7 +96,7 @@ func startCoreDNS(t *testing.T, c *cluster) nameServer {
     errors
 }
 `, port, host, strings.Join(c.endpoints(), " https://"), c.tls.TrustedCAFile, password), 0o600))
-	startProcess(t, config+".log", exec.Command(filepath.Join(installed(), "coredns"), "-conf", config))
+	processes.Start(t, config+".log", exec.Command(filepath.Join(installed(), "coredns"), "-conf", config))
 	return nameServer(address)
 }
 
@@ -109,7 +111,7 @@ func (s nameServer) answer(t *testing.T, kind dnsmessage.Type, name string) stri
 	packet, err := query.Pack()
 	check(t, err)
 	var message dnsmessage.Message
-	eventually(t, "the answer for "+name, func() bool {
+	wait.Eventually(t, "the answer for "+name, func() bool {
 		conn, err := net.Dial("udp", string(s))
 		check(t, err)
 		defer conn.Close()

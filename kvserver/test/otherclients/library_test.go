@@ -71,11 +71,11 @@ func (c *cluster) fulfil(t *testing.T, request string) {
 	if _, err := fmt.Sscan(request, &action, &number); err != nil {
 		t.Fatalf("%q: %v", request, err)
 	}
-	switch m := c.members[number]; action {
+	switch m := c.Members[number]; action {
 	case "kill":
-		m.process.kill()
+		m.Kill()
 	case "start":
-		c.start(t, m)
+		c.Start(m)
 		c.await(t, m)
 	default:
 		t.Fatalf("no such request: %q", request)

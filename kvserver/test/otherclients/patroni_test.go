@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/test/support/etcd34"
+	"muster/kvserver/test/support/wait"
 )
 
 // Two PostgreSQL servers under Patroni change roles by a switchover and by a failure.
@@ -20,7 +21,7 @@ import (
 func TestPatroni(t *testing.T) {
 	compare(t, func(t *testing.T, c *cluster) string {
 		shown := runPatroni(t, c, "etcd3")
-		keys, err := c.client(t, "", c.members...).Get(t.Context(), "/service/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+		keys, err := c.client(t, "", c.Members...).Get(t.Context(), "/service/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
 		check(t, err)
 		for _, kv := range keys.Kvs {
 			shown += string(kv.Key) + "\n"
@@ -46,7 +47,7 @@ func runPatroni(t *testing.T, c *cluster, store string) string {
 		t.Helper()
 		want := map[string]string{primary.name: "Leader, running", replica.name: "Replica, running"}
 		var got map[string]string
-		eventually(t, fmt.Sprintf("after %s, %s leads", after, primary.name), func() bool {
+		wait.Eventually(t, fmt.Sprintf("after %s, %s leads", after, primary.name), func() bool {
 			got = a.members(t)
 			status, _ := replica.query(t, "SELECT status FROM pg_stat_wal_receiver")
 			return status == "streaming" && maps.Equal(want, got)
@@ -62,12 +63,12 @@ func runPatroni(t *testing.T, c *cluster, store string) string {
 	roles("the switchover", b, a)
 	b.write(t, "INSERT INTO notes VALUES ('written on b')")
 
-	c.members[0].process.kill()
-	c.await(t, c.members[1])
+	c.Members[0].Kill()
+	c.await(t, c.Members[1])
 	a.control(t, "pause", "--wait")
 	a.control(t, "resume", "--wait")
 	roles("the end of a member of the cluster", b, a)
-	c.start(t, c.members[0])
+	c.Start(c.Members[0])
 	a.control(t, "edit-config", "--force", "--set", "postgresql.parameters.work_mem=8MB")
 
 	b.kill(t)

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/wait"
 )
 
 // postgres is a PostgreSQL server under Patroni.
@@ -22,7 +24,7 @@ type postgres struct {
 	name, dir     string
 	api, database string // host:port
 	config        string
-	patroni       *process
+	patroni       *processes.Process
 }
 
 // newPostgres writes Patroni's configuration. PostgreSQL refuses to run as root; root
@@ -91,13 +93,13 @@ func (p *postgres) start(t *testing.T) {
 	// Patroni stops PostgreSQL at this signal.
 	command.SysProcAttr = &syscall.SysProcAttr{Credential: p.owner(t), Pdeathsig: syscall.SIGTERM}
 	t.Cleanup(p.stopDatabase) // runs after the end of Patroni, which would start it again
-	p.patroni = startProcess(t, filepath.Join(p.dir, "patroni.log"), command)
+	p.patroni = processes.Start(t, filepath.Join(p.dir, "patroni.log"), command)
 }
 
 // kill ends Patroni and the database at once.
 func (p *postgres) kill(t *testing.T) {
 	t.Helper()
-	p.patroni.kill()
+	p.patroni.Kill()
 	p.stopDatabase()
 }
 
@@ -128,7 +130,7 @@ func (p *postgres) query(t *testing.T, statement string) (string, error) {
 // write repeats a statement until it succeeds: a new primary refuses changes at first.
 func (p *postgres) write(t *testing.T, statement string) {
 	t.Helper()
-	eventually(t, p.name+" accepts "+statement, func() bool {
+	wait.Eventually(t, p.name+" accepts "+statement, func() bool {
 		_, err := p.query(t, statement)
 		return err == nil
 	})
@@ -136,7 +138,7 @@ func (p *postgres) write(t *testing.T, statement string) {
 
 func (p *postgres) awaitAnswer(t *testing.T, statement, want string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s answers %s with %s", p.name, statement, want), func() bool {
+	wait.Eventually(t, fmt.Sprintf("%s answers %s with %s", p.name, statement, want), func() bool {
 		answer, err := p.query(t, statement)
 		return err == nil && answer == want
 	})

@@ -15,12 +15,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/tier"
+	"muster/kvserver/test/support/wait"
 )
 
 // Traefik reads its routes from etcd with a password and follows changes with a watch.
 func TestTraefik(t *testing.T) {
 	if _, err := exec.LookPath(traefikProgram()); err != nil {
-		t.Skipf("%v; make test-clients installs Traefik with micromamba", err)
+		tier.Missing(t, "%v; make test-clients installs Traefik with micromamba", err)
 	}
 	compare(t, func(t *testing.T, c *cluster) string {
 		root := c.protect(t, "traefik")
@@ -41,12 +44,12 @@ func TestTraefik(t *testing.T) {
 		next()
 		change(key("routers/r/middlewares/0", "m"), key("middlewares/m/addprefix/prefix", "/prefix"))
 		next()
-		c.members[0].process.kill()
-		c.await(t, c.members[1])
+		c.Members[0].Kill()
+		c.await(t, c.Members[1])
 		change(server("third"))
 		next()
-		c.start(t, c.members[0])
-		c.await(t, c.members[0])
+		c.Start(c.Members[0])
+		c.await(t, c.Members[0])
 		change(server("fourth"))
 		next()
 		change(clientv3.OpDelete("traefik/http/routers/r/", clientv3.WithPrefix()), key("routers/other/rule", "Host(`b.test`)"), key("routers/other/service", "noop@internal"))
@@ -73,7 +76,7 @@ type traefik map[string]string
 func startTraefik(t *testing.T, c *cluster) traefik {
 	t.Helper()
 	points := traefik{"web": loopback.Address(t), "traefik": loopback.Address(t)}
-	startProcess(t, filepath.Join(t.TempDir(), "traefik.log"), exec.Command(traefikProgram(),
+	processes.Start(t, filepath.Join(t.TempDir(), "traefik.log"), exec.Command(traefikProgram(),
 		"--global.checknewversion=false", "--global.sendanonymoususage=false",
 		"--entrypoints.web.address="+points["web"], "--entrypoints.traefik.address="+points["traefik"], "--api.insecure",
 		"--providers.providersthrottleduration=100ms",
@@ -101,7 +104,7 @@ func (p traefik) get(t *testing.T, point, path string) string {
 // awaitChange returns the first answer that differs from before.
 func (p traefik) awaitChange(t *testing.T, before string) (answer string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the answer is no longer %q", before), func() bool {
+	wait.Eventually(t, fmt.Sprintf("the answer is no longer %q", before), func() bool {
 		answer = p.get(t, "web", "/path")
 		return answer != "" && answer != before
 	})

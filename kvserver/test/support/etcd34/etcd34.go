@@ -15,12 +15,13 @@ import (
 	"time"
 
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/tier"
 )
 
-// Program returns where the program is. The test is skipped when there is none,
-// or another version; it fails in CI, which installs it, when there is none.
+// Program returns the path of a program of etcd 3.4; see tier.Missing.
 func Program(t testing.TB, name string) string {
 	t.Helper()
+	tier.Slow(t)
 	at := filepath.Join("/usr/bin", name)
 	asking := exec.Command(at, "--version")            //nolint:gosec // one of two names
 	asking.Env = append(os.Environ(), "ETCDCTL_API=2") // the client understands it there only
@@ -28,10 +29,7 @@ func Program(t testing.TB, name string) string {
 	if err == nil && strings.Contains(string(version), "ersion: 3.4.") {
 		return at
 	}
-	if err != nil && os.Getenv("CI") != "" {
-		t.Fatalf("%s: %v; make setup installs it", at, err)
-	}
-	t.Skipf("%s is not there, or not version 3.4; make setup installs it on Debian 12", at)
+	tier.Missing(t, "%s is missing or not of version 3.4; make setup installs it on Debian 12 and Ubuntu 24.04", at)
 	return ""
 }
 
