@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -179,4 +180,26 @@ func TestLeaderThatJoinedLaterIsAdmitted(t *testing.T) {
 		c.start(1)
 		c.awaitReady(1)
 	})
+}
+
+// A member follows a new leader from its first heartbeat, but has the leader in its member list
+// only after the snapshot, which arrives on a new connection.
+func TestReportedLeaderStaysKnown(t *testing.T) {
+	empty, err := machine.Open(filepath.Join(t.TempDir(), "kv"), machine.Options{CacheBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer empty.Close()
+	g := &guard{local: &local{machine: empty, leadership: newLeadership(1)}, servers: func() ([]raft.Server, error) { return nil, nil }}
+	g.told.Store(&[]machine.Member{{ID: 2}, {ID: 3}})
+	for leader, want := range map[uint64][]uint64{0: {2, 3}, 3: {3}, 4: nil} {
+		g.leadership.set(leader)
+		var known []uint64
+		for _, member := range g.knownMembers() {
+			known = append(known, member.ID)
+		}
+		if !slices.Equal(known, want) {
+			t.Errorf("with leader %d the members %v may connect, want %v", leader, known, want)
+		}
+	}
 }

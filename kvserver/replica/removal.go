@@ -121,7 +121,8 @@ func (g *guard) queryMembers(ctx context.Context) {
 // member list, these are the members from the flags. After a start the state machine
 // may be behind the log, and the log behind the cluster, so the members of raft's
 // latest configuration count too, and without a leader also those that other members
-// report: the leader may be a member that this one does not know yet.
+// report: the leader may be a member that this one does not know yet. Such a leader
+// stays known while it leads, because it opens a new connection to send its snapshot.
 func (g *guard) knownMembers() []machine.Member {
 	known := slices.Clone(g.machine.Members())
 	if len(known) == 0 {
@@ -134,8 +135,13 @@ func (g *guard) knownMembers() []machine.Member {
 			known = append(known, members...)
 		}
 	}
-	if told := g.told.Load(); told != nil && g.leadership.current() == 0 {
-		known = append(known, *told...)
+	if told := g.told.Load(); told != nil {
+		leader := g.leadership.current()
+		for _, member := range *told {
+			if leader == 0 || member.ID == leader {
+				known = append(known, member)
+			}
+		}
 	}
 	return known
 }
