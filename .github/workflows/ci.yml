@@ -9,7 +9,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0
+          fetch-depth: 0 # make lint compares the Go API with a released commit
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

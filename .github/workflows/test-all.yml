@@ -1,0 +1,42 @@
+# The parts of `make test-all`, each on a machine of its own: together they take longer than a job may.
+name: test-all
+on:
+  schedule:
+    - cron: "17 2 * * 0"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  targets:
+    runs-on: ubuntu-latest
+    outputs:
+      list: ${{ steps.list.outputs.list }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "list=$(make list-test-all | jq -Rc 'split(" ")')" >>"$GITHUB_OUTPUT"
+  test:
+    needs: targets
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON(needs.targets.outputs.list) }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # test-upgrade builds the last release
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - if: matrix.target == 'test-clients'
+        uses: mamba-org/setup-micromamba@v2
+      - run: make setup ${{ matrix.target }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.target }}
+          path: .cache/drill
+          include-hidden-files: true
+          if-no-files-found: ignore
