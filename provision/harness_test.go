@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 }
 
 // writePause is the time between two writes of a client. Without it the client takes a whole processor.
-const writePause = 10 * time.Millisecond
+const writePause = 20 * time.Millisecond
 
 // lab is an inventory, the practice hosts in it, and a workstation.
 type lab struct {

@@ -45,7 +45,7 @@ func practiceClusterOf(t *testing.T, opts simulated.ClusterOptions) *simulated.C
 }
 
 // writePause is the time between two writes. Without it the load takes a whole processor.
-const writePause = 10 * time.Millisecond
+const writePause = 20 * time.Millisecond
 
 // load writes numbered keys through random members of a cluster until it is
 // stopped.

@@ -34,7 +34,7 @@ func Slow(t testing.TB) {
 }
 
 // testsPerProcessor is more than one because tests of clusters mostly wait, for elections and restarts.
-const testsPerProcessor = 4
+const testsPerProcessor = 3
 
 // RaiseParallel raises the default of -parallel. Call it in TestMain.
 func RaiseParallel() {
