@@ -22,17 +22,23 @@ PROGRAMS := muster musterd musterctl
 # Tools are no part of the product: they stay out of go.mod.
 LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
-# The modules beside the product's own.
-MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance examples/kubernetes
+# The modules beside the product's own. examples/kubernetes downloads Kubernetes, so only lint
+# and its own targets compile it.
+TESTED_MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance
+MODULES := $(TESTED_MODULES) examples/kubernetes
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
-# The newest commit that counts as released.
-RELEASED := 191a323
 NFPM_VERSION := v2.45.2
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/test/otherclients/install
+
+# The tests of these packages run many clusters at once, so the packages run one after the other.
+CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
+# What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
+LONG_TESTS := test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
+  test-clients test-packages test-lifecycle test-recovery test-kubernetes fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -57,7 +63,7 @@ DRILL_SEED ?= 0
 DRILL_SEEDS ?=
 DRILL_PROGRAMS ?=
 DRILL_LOGS ?= .cache/drill
-# The last release, which test-upgrade starts from.
+# The last release. lint compares the Go API with it, and test-upgrade starts from it.
 RELEASED := 191a3233d65c1e6df498e79de38fc4be43c74638
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
 
@@ -80,32 +86,50 @@ install: build man ## install the programs, manual pages and completions into DE
 	  GOOS=linux $(GO) build -ldflags '$(LDFLAGS)' -o $(DESTDIR)$(PREFIX)/lib/muster/$$program-linux-$$($(GO) env GOARCH) ./cmd/$$program; \
 	done
 
-test: setup test-unit test-crashes test-chaos test-lab ## run every test; installs what they need (root or sudo, Debian)
+check: ## vet and short tests of all packages; needs only Go (3 minutes)
+	$(GO) vet -tags lab,clients,grpcnotrace ./...
+	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
+	CI= $(GO) test -short $(TESTFLAGS) ./...
+	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
+
+test: setup test-unit ## what CI runs: test-unit, a minute of chaos, test-lab; installs what they need (root or sudo, Debian; 20 minutes)
+	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1
+	$(MAKE) test-lab
+
+test-all: test $(LONG_TESTS) ## run make test and the long tests (root or sudo, Debian; many hours)
+
+# The scheduled workflow makes a job of each.
+list-test-all:
+	@echo test $(LONG_TESTS)
 
 setup: ## install what the tests need, Docker's engine included
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ssh:openssh-client \
 	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client docker:docker.io dockerd:docker.io \
-	  debootstrap:debootstrap iptables:iptables
+	  debootstrap:debootstrap iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
+	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip
 	examples/lab/judge
 
 test-unit: ## run the tests that need neither root nor Docker
 	$(GO) vet ./...
-	$(GO) test -timeout 40m $(TESTFLAGS) ./...
+	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
+	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
 	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
-	cd kvserver/test/conformance && $(GO) vet . && $(GO) test $(TESTFLAGS) .
-	cd kvserver/test/chaos && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
-	cd kvserver/test/benchmark && $(GO) vet ./... && $(GO) test $(TESTFLAGS) ./...
+	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; $(GO) -C $$module test $(TESTFLAGS) ./...; done
+
+test-repeated: ## run the tests of the installer with more kills, more members and every installer of etcd
+	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
+	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnPracticeHosts ./cmd/muster -kills 30
 
 test-crashes: ## simulate a crash after every file operation of a member, and start it again
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash
 
-test-race: ## run the same tests under the race detector
+test-race: ## run the tests of test-unit under the race detector
 	examples/lab/require gcc:build-essential
-	CGO_ENABLED=1 $(GO) test -race -timeout 40m $(TESTFLAGS) ./...
+	CGO_ENABLED=1 $(GO) test -race -p 1 -timeout 90m $(TESTFLAGS) ./...
 
 test-faults: ## kill and stop leaders ROUNDS (20) times under load; TAGS=plant_... must fail
-	$(GO) test -count=1 -v -timeout 60m -tags '$(TAGS)' $(TESTFLAGS) ./kvserver/test/faults -rounds $(ROUNDS)
-	$(GO) test -count=1 -timeout 20m -tags '$(TAGS)' $(TESTFLAGS) ./kvserver/replica
+	$(GO) test -count=1 -v -timeout 60m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/test/faults -rounds $(ROUNDS)
+	$(GO) test -count=1 -timeout 20m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/replica
 
 test-chaos: ## cause faults in clusters under load for three minutes
 	$(MAKE) chaos CHAOS_TIME=3m CHAOS_SEED=1
@@ -153,10 +177,10 @@ test-packages: ## build the Debian package for this machine, and use it in a new
 test-lifecycle: build ## run all operations on a cluster of five hosts under load
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 30m -v $(TESTFLAGS) -run TestLifecycle ./examples/lab
 
-test-recovery: build ## restore a cluster under load after the loss of machines and data (10 minutes)
+test-recovery: build ## restore a cluster under load after the loss of machines and data (15 minutes)
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 30m -v $(TESTFLAGS) -run TestRecovery ./examples/lab -outage 5m
 
-test-kubernetes: ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (25 minutes and the builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
+test-kubernetes: ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (25 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
 	examples/lab/require docker:docker.io dockerd:docker.io debootstrap:debootstrap iptables:iptables \
 	  ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
 	cd examples/kubernetes && $(GO) vet . && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
@@ -222,4 +246,4 @@ clean: ## remove what build, dist and lint created
 	rm -rf bin dist .cache
 
 .NOTPARALLEL:
-.PHONY: help build install test setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean
+.PHONY: help build install check test test-all list-test-all test-repeated setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean

@@ -11,14 +11,14 @@ import (
 )
 
 // Need returns the path of a reference program. Without the program the test is skipped. In CI,
-// which installs the program, the test fails, except with -short.
+// which installs the program, the test fails.
 func Need(t testing.TB, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err == nil {
 		return path
 	}
-	if os.Getenv("CI") != "" && !testing.Short() {
+	if os.Getenv("CI") != "" {
 		t.Fatalf("%v; make setup installs it", err)
 	}
 	t.Skipf("%v; make setup installs it", err)
