@@ -187,7 +187,7 @@ func (c *checkup) listMembers() {
 	}
 	for _, h := range c.Observation.Hosts { // the ledger may be older than the last member
 		known := slices.ContainsFunc(c.Voters, func(v diagnosis.Voter) bool { return v.Name == h.Name })
-		if !known && (h.ClusterID != "" || h.Unreachable != "" || !recorded) {
+		if !known && !h.WasRemoved() && (h.ClusterID != "" || h.Unreachable != "" || !recorded) {
 			c.Voters = append(c.Voters, diagnosis.Voter{Name: h.Name})
 		}
 	}

@@ -38,6 +38,12 @@ type memberFile struct {
 	Diverged              *fork
 }
 
+// WasRemoved reports whether the data of a host is that of a member that was removed from the cluster.
+func (h Host) WasRemoved() bool {
+	var file memberFile
+	return json.Unmarshal([]byte(h.MemberFile), &file) == nil && file.Removed
+}
+
 // fork is where the history of a member and that of the cluster have parted.
 type fork struct {
 	Own            struct{ Revision int64 }
