@@ -26,12 +26,10 @@ type single struct {
 }
 
 func newSingle(t *testing.T) *single {
-	t.Parallel()
 	s := &single{T: t, place: archive.Place{URL: t.TempDir()}, dir: filepath.Join(t.TempDir(), "data"), peer: "http://" + loopback.Address(t)}
 	var err error
 	s.store, err = s.place.Open()
 	check(t, err)
-	t.Cleanup(func() { _ = s.server.Close() })
 	return s
 }
 

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/machine"
+	"muster/kvserver/test/support/tier"
 )
 
 var largeKeys = flag.Int("etcdsnap.keys", 60_000, "keys of the large snapshot")
@@ -51,6 +52,7 @@ func peakHeap(fn func()) uint64 {
 // TestLarge saves and restores many keys in a heap that does not depend on
 // their number. -etcdsnap.keys=1000000 is the long run.
 func TestLarge(t *testing.T) {
+	tier.Slow(t)
 	const valueSize, bound = 1024, 64 << 20
 	m := openMachine(t)
 	entries := &log{m: m}

@@ -6,6 +6,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // FuzzDecodeWrite compares decodeWrite with the protobuf library, which has to accept everything that
@@ -75,6 +77,7 @@ func compareDecoded(t *testing.T, encoded []byte) {
 
 // TestDecodeChangedWrites changes single bytes of puts and transactions.
 func TestDecodeChangedWrites(t *testing.T) {
+	tier.Slow(t)
 	g := rand.New(rand.NewPCG(1, 2))
 	decoded := 0
 	for i := range 200_000 {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // copyOf loads what the compaction leaves of a store into a new one.
@@ -57,6 +59,7 @@ func contents(t testing.TB, s *Store) []string {
 // history, and compares the copy: where it stands, its hash, what it answers,
 // and, when the original is purged, every byte.
 func TestLoad(t *testing.T) {
+	tier.Slow(t)
 	g := newGenerator(t)
 	judge := newEtcd(t)
 	store := openStore(t, vfs.NewMem())

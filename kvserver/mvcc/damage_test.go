@@ -14,6 +14,7 @@ import (
 
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
+	"muster/kvserver/test/support/tier"
 )
 
 // TestDamagedFiles flips one bit of every file of a store, at many places. The
@@ -21,6 +22,7 @@ import (
 // was before the last flush, like after a crash: what a manifest ends with may be a
 // write that was cut off. Its owner knows how far it must have come.
 func TestDamagedFiles(t *testing.T) {
+	tier.Slow(t)
 	fs := vfs.NewMem()
 	s := openStore(t, fs)
 	fill(t, s, "k", 100)

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 // eventsOf reads events in lines such as "4 put a=2 (1)", with the previous
@@ -187,6 +188,7 @@ func TestRecordedEvents(t *testing.T) {
 // TestEventsLikeEtcd compares what a watcher of etcd's store receives with the
 // events of the same history here, from random revisions.
 func TestEventsLikeEtcd(t *testing.T) {
+	tier.Slow(t)
 	g := newGenerator(t)
 	cfg := backend.DefaultBackendConfig(zap.NewNop())
 	cfg.Path = filepath.Join(t.TempDir(), "db")

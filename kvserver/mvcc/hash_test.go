@@ -12,12 +12,14 @@ import (
 	etcdmvcc "go.etcd.io/etcd/server/v3/storage/mvcc"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 // TestHashLikeEtcd makes the same random changes and compactions in etcd's
 // store and in ours and compares the hashes at random revisions, with
 // purging at any point. -mvcc.ops=100000 is the long run.
 func TestHashLikeEtcd(t *testing.T) {
+	tier.Slow(t)
 	g := newGenerator(t)
 	judge := newEtcd(t)
 	store := openStore(t, vfs.NewMem())

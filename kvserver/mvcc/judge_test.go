@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/pkg/v3/traceutil"
 	"go.etcd.io/etcd/server/v3/etcdserver/txn"
 	"go.etcd.io/etcd/server/v3/lease"
 	"go.etcd.io/etcd/server/v3/storage/backend"
@@ -21,9 +22,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"go.etcd.io/etcd/pkg/v3/traceutil"
-
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 var (
@@ -131,6 +131,7 @@ func (g generator) rangeRequest(head Head) *pb.RangeRequest {
 // compares what random reads of the two return, field by field. Compaction,
 // purging and reopening happen in between.
 func TestLikeEtcd(t *testing.T) {
+	tier.Slow(t)
 	g := newGenerator(t)
 	judge := newEtcd(t)
 	fs := vfs.NewMem()

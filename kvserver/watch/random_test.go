@@ -17,6 +17,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
+	"muster/kvserver/test/support/tier"
 )
 
 var (
@@ -29,6 +30,7 @@ var (
 // the history is written and compacted. Another machine, which nobody watches
 // and nothing is compacted on, says what each had to see.
 func TestRandom(t *testing.T) {
+	tier.Slow(t)
 	seed := *randomSeed
 	if seed == 0 {
 		seed = rand.Uint64()
