@@ -91,6 +91,18 @@ func TestNewAddressesAfterAnInterruptedRun(t *testing.T) {
 	}
 }
 
+// A member that is down cannot announce its new address, as when the host has lost the old one.
+func TestNewAddressOfAStoppedMember(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	l.sh(2, "systemctl stop musterd")
+	ports := []int{l.hosts[0].Ports().Client, l.hosts[1].Ports().Client, l.hosts[2].Ports().Client}
+	l.loadAddresses(func(i int) string { return []string{"127.0.0.1", "127.0.0.1", "127.0.0.103"}[i] }, ports)
+	l.mustApply()
+	l.mustBeDone()
+}
+
 // Links in the place of a directory or a program are corrected once, or not at all.
 func TestLinksAreNoChange(t *testing.T) {
 	t.Parallel()

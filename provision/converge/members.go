@@ -42,6 +42,33 @@ func (s *State) checkPruned(members plan.Members) error {
 // ChangeMembers makes the changes of the members that the plan lists.
 func (s *State) ChangeMembers(ctx context.Context) error { return s.changer().Complete(ctx) }
 
+// announceMoved changes the peer URLs of members that do not serve at their old addresses. They
+// cannot become ready at the new ones until the leader connects to them there.
+func (s *State) announceMoved(ctx context.Context) error {
+	moved := s.Only(func(h *engine.Host) bool {
+		l, listed := s.Roster.Members.Find(h.Want.Member)
+		return h.Role == engine.Stays && listed && !slices.Contains(l.PeerURLs, h.Want.Member.PeerURL)
+	})
+	if len(moved) == 0 {
+		return nil
+	}
+	c, err := s.Members.Converse()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	now := c.AskAll(ctx)
+	for _, h := range moved {
+		if now.Leader == 0 || now.Views[h.Name].Leader != 0 {
+			continue
+		}
+		if err := c.Announce(ctx, h, now); err != nil {
+			return engine.OnHost(h.Name, err)
+		}
+	}
+	return nil
+}
+
 // allow refuses a change of the members that the plan does not list.
 func (s *State) allow(move plan.Move) error {
 	if s.Plan == nil || s.Plan.Lists(move) {

@@ -52,6 +52,9 @@ func (s *State) StartStopped(ctx context.Context) error {
 // Members that are not ready cannot be disturbed and have everything already: they are restarted
 // first.
 func (s *State) Roll(ctx context.Context) error {
+	if err := s.announceMoved(ctx); err != nil {
+		return err
+	}
 	if err := s.restartUnhealthy(ctx); err != nil {
 		return err
 	}
