@@ -2,6 +2,7 @@ package checkup
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,34 @@ func (c *checkup) readBackups(ctx context.Context, h *engine.Host, seen *diagnos
 	})
 	if value := strings.TrimPrefix(strings.TrimSpace(result.Stdout), "Result="); err == nil && value != "" && value != "success" {
 		seen.SnapshotLog = "journalctl -u " + unit
+	}
+}
+
+// firstBackupLimit is how long a checkup waits at most for the first backup of a leader.
+const firstBackupLimit = 15 * time.Second
+
+// awaitFirstBackup waits until a new leader has compared the continuous backup with its data. Until
+// then nothing shows that the backup has writes which the cluster has lost.
+func (c *checkup) awaitFirstBackup(ctx context.Context) {
+	const complete, failures = "muster_backup_complete_timestamp_seconds", "muster_backup_failures_total"
+	at := slices.IndexFunc(c.Answers, func(a Answer) bool { return a.View.Leader != 0 && a.View.Leader == a.View.MemberID })
+	if at < 0 {
+		return
+	}
+	pending := func(metrics map[string]float64) bool {
+		last, writes := metrics[complete]
+		return writes && last == 0 && metrics[failures] == 0
+	}
+	limit := time.After(firstBackupLimit)
+	for leader := &c.Answers[at]; pending(leader.metrics); {
+		select {
+		case <-time.After(200 * time.Millisecond):
+			leader.metrics = metricsOf(ctx, c.hosts[at])
+		case <-limit:
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

@@ -23,7 +23,8 @@ type Options struct {
 	Unreachable []error
 	// Looked says that the facts of the connected hosts are known.
 	Looked bool
-	// Compare has the members hash their keys, which reads all of their data.
+	// Compare has the members hash their keys, which reads all of their data. It also waits until
+	// a new leader has read the continuous backup.
 	Compare bool
 }
 
@@ -81,6 +82,9 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 		c.ask(ctx, h, seen, &c.Answers[i])
 	})
 	c.listMembers()
+	if o.Compare {
+		c.awaitFirstBackup(ctx)
+	}
 	c.backup()
 	var more sync.WaitGroup
 	more.Go(func() { c.findClosedPorts(ctx) })
