@@ -118,6 +118,7 @@ test-unit: ## run the tests that need neither root nor Docker
 
 test-repeated: ## run the tests of the installer with more kills, more members and every installer of etcd
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
+	$(GO) test -count=1 $(TESTFLAGS) -run TestSameAsSSH ./provision/remote -configurations 50
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnPracticeHosts ./cmd/muster -kills 30
 
 test-crashes: ## simulate a crash after every file operation of a member, and start it again

@@ -218,7 +218,9 @@ func TestTwoClustersStayTwo(t *testing.T) {
 	l.loadHosts("", l.hosts[1])
 	l.mustApply()
 	l.loadHosts("", l.hosts[0])
+	l.opts.NewCluster = true
 	l.mustApply()
+	l.opts.NewCluster = false
 	l.load("")
 	l.mustFail("controller-1: this host is in cluster ", "two clusters cannot be merged")
 	path := l.hosts[1].Path("/etc/muster/cluster.json")

@@ -34,7 +34,7 @@ import (
 )
 
 var (
-	configurations = flag.Int("configurations", 50, "number of random SSH configurations that muster and ssh are compared on")
+	configurations = flag.Int("configurations", 15, "number of random SSH configurations that muster and ssh are compared on")
 	compareSeed    = flag.Uint64("compare-seed", 0, "seed of the first configuration; 0 for a random one")
 )
 
@@ -112,6 +112,7 @@ type sshd struct {
 
 func newSSHLab(t *testing.T) *sshLab {
 	t.Helper()
+	testenv.Slow(t)
 	program := "/usr/sbin/sshd" // not in the PATH of most users
 	if _, err := os.Stat(program); err != nil {
 		program = testenv.Need(t, "sshd")

@@ -16,6 +16,7 @@ import (
 // Scripts, arguments and files arrive unchanged whatever the login shell is and
 // whatever its startup files print.
 func TestLoginShells(t *testing.T) {
+	testenv.Slow(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
