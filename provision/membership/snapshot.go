@@ -13,6 +13,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/backupdir"
 	"muster/provision/snapshot"
 )
 
@@ -25,7 +26,7 @@ var ErrNoMember = hint.Add(errors.New("there is no healthy member to save a snap
 // BackupDir returns a directory for snapshots of the cluster, beside the directory of its
 // certificates.
 func (c *Cluster) BackupDir(name string) string {
-	return filepath.Join(filepath.Dir(filepath.Clean(c.Run.Cluster.PKI.Dir)), c.Run.Cluster.Name+"-backups", name)
+	return filepath.Join(backupdir.BesidePKI(c.Run.Cluster), name)
 }
 
 // SaveBefore saves a snapshot that precedes the changes of the operation.
@@ -79,7 +80,7 @@ func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Sav
 // snapshot has every secret of the cluster.
 func (c *Cluster) keepOutOfGit(snapshot string) error {
 	for dir := filepath.Dir(snapshot); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if filepath.Base(dir) == c.Run.Cluster.Name+"-backups" {
+		if filepath.Base(dir) == backupdir.Name(c.Run.Cluster) {
 			return pki.KeepOutOfGit(dir)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/hint"
+	"muster/provision/internal/backupdir"
 	"muster/provision/inventory"
 )
 
@@ -29,7 +30,7 @@ var errDamaged = errors.New("it is damaged")
 
 // Dir returns the directory of the cluster's backups beside its inventory.
 func Dir(cluster *inventory.Cluster) string {
-	return filepath.Join(cluster.Dir(), cluster.Name+"-backups")
+	return backupdir.BesideInventory(cluster)
 }
 
 // Path returns the file of the cluster's ledger.

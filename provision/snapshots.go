@@ -1,0 +1,78 @@
+package provision
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/provision/internal/backupdir"
+	"muster/provision/inventory"
+	"muster/provision/snapshot"
+)
+
+// BackupDir returns the default directory for the snapshots of Backup. It is beside the inventory,
+// and is a relative path if the name of the inventory is one.
+func BackupDir(cluster *inventory.Cluster) string {
+	return filepath.Join(filepath.Dir(cluster.File()), backupdir.Name(cluster))
+}
+
+// AutomaticSnapshot is a snapshot that an operation has saved before it changed the cluster.
+type AutomaticSnapshot struct {
+	Path string    `json:"path"`
+	Time time.Time `json:"time"`
+	Size int64     `json:"size"`
+	// Revision is 0 for the data of a stopped member, which is saved without a manifest.
+	Revision int64 `json:"revision,omitempty"`
+}
+
+// namedByChecksum matches the complete snapshots that have no manifest.
+var namedByChecksum = regexp.MustCompile(`^[0-9a-f]{64}\.db$`)
+
+// AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
+// saved on the workstation, the newest first.
+func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error) {
+	root := backupdir.BesidePKI(cluster)
+	entries, err := os.ReadDir(root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("list the snapshots: %w", err)
+	}
+	all := []AutomaticSnapshot{}
+	for _, e := range entries {
+		if !e.IsDir() || !strings.HasPrefix(e.Name(), "before-") && e.Name() != "recover" {
+			continue
+		}
+		found, err := snapshotsIn(filepath.Join(root, e.Name()), cluster.Name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	slices.SortStableFunc(all, func(a, b AutomaticSnapshot) int { return b.Time.Compare(a.Time) })
+	return all, nil
+}
+
+func snapshotsIn(dir, cluster string) (found []AutomaticSnapshot, err error) {
+	manifests, err := snapshot.List(dir, cluster)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range manifests {
+		found = append(found, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision})
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("list the snapshots: %w", err)
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && namedByChecksum.MatchString(e.Name()) {
+			found = append(found, AutomaticSnapshot{Path: filepath.Join(dir, e.Name()), Time: info.ModTime().UTC(), Size: info.Size()})
+		}
+	}
+	return found, nil
+}
