@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"debug/elf"
+	"debug/macho"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -37,7 +38,26 @@ type programs struct {
 	images map[wanted]func() (builtImage, error)
 }
 
-type wanted struct{ program, source, arch string }
+type wanted struct {
+	program, source string
+	platform
+}
+
+// platform is an operating system and an architecture, by Go's names.
+type platform struct{ os, arch string }
+
+func (p platform) String() string { return p.os + "/" + p.arch }
+
+// platformOf reads OS/ARCH, or ARCH for Linux.
+func platformOf(text string) platform {
+	if system, arch, ok := strings.Cut(text, "/"); ok {
+		return platform{system, arch}
+	}
+	return platform{"linux", text}
+}
+
+// file is the name of the program among those for several platforms.
+func (w wanted) file() string { return w.program + "-" + w.os + "-" + w.arch }
 
 func newPrograms(o Options) *programs {
 	p := &programs{binaryDir: o.BinaryDir, reporter: o.Reporter, found: map[wanted]func() (*remote.Payload, error){}, images: map[wanted]func() (builtImage, error){}}
@@ -49,7 +69,7 @@ func newPrograms(o Options) *programs {
 
 // Find implements install.Source. Hosts of one architecture share the payload.
 func (p *programs) Find(ctx context.Context, program, source, arch string) (*remote.Payload, error) {
-	w := wanted{program, source, arch}
+	w := wanted{program, source, platformOf(arch)}
 	p.mu.Lock()
 	find := p.found[w]
 	if find == nil {
@@ -68,7 +88,7 @@ type builtImage struct {
 
 // Image implements install.Source.
 func (p *programs) Image(ctx context.Context, source, arch string) (string, *remote.Payload, error) {
-	w := wanted{source: source, arch: arch}
+	w := wanted{source: source, platform: platformOf(arch)}
 	p.mu.Lock()
 	build := p.images[w]
 	if build == nil {
@@ -111,11 +131,11 @@ var ErrNoProgram = errors.New("no program to install")
 
 func (p *programs) find(ctx context.Context, w wanted) (*remote.Payload, error) {
 	if w.source != "" {
-		return load(w.source, w.arch)
+		return load(w.source, w.platform)
 	}
 	for _, dir := range p.directories() {
-		for _, name := range []string{w.program + "-linux-" + w.arch, w.program} {
-			payload, err := load(filepath.Join(dir, name), w.arch)
+		for _, name := range []string{w.file(), w.program} {
+			payload, err := load(filepath.Join(dir, name), w.platform)
 			if err == nil {
 				return payload, nil
 			}
@@ -125,12 +145,12 @@ func (p *programs) find(ctx context.Context, w wanted) (*remote.Payload, error) 
 			}
 		}
 		if dir == p.binaryDir {
-			return nil, fmt.Errorf("%w: %s has neither %s-linux-%s nor a %[3]s for linux/%[4]s", ErrNoProgram, dir, w.program, w.arch)
+			return nil, fmt.Errorf("%w: %s has neither %s nor a %s for %s", ErrNoProgram, dir, w.file(), w.program, w.platform)
 		}
 	}
 	root, ok := checkout()
 	if !ok {
-		return nil, hint.Add(fmt.Errorf("%w: %s for linux/%s is not in the directory of muster, %s", ErrNoProgram, w.program, w.arch, p.beside), fmt.Sprintf("put %s-linux-%s there, or pass its directory with --binary-dir", w.program, w.arch))
+		return nil, hint.Add(fmt.Errorf("%w: %s for %s is not in the directory of muster, %s", ErrNoProgram, w.program, w.platform, p.beside), fmt.Sprintf("put %s there, or pass its directory with --binary-dir", w.file()))
 	}
 	return p.build(ctx, root, w)
 }
@@ -147,25 +167,38 @@ func (p *programs) directories() (found []string) {
 }
 
 // archError is a program for other machines than the one it is wanted for.
-type archError struct{ path, is, want string }
-
-func (e *archError) Error() string {
-	return fmt.Sprintf("%s is built for %s, but linux/%s is needed", e.path, e.is, e.want)
+type archError struct {
+	path, is string
+	want     platform
 }
 
-// load reads a program and makes sure that the host can run it.
-func load(path, arch string) (*remote.Payload, error) {
+func (e *archError) Error() string {
+	return fmt.Sprintf("%s is built for %s, but %s is needed", e.path, e.is, e.want)
+}
+
+// load reads a program and makes sure that the platform can run it.
+func load(path string, want platform) (*remote.Payload, error) {
 	p, err := remote.ReadPayload(path)
 	if err != nil {
 		return nil, err
 	}
+	if want.os == "darwin" {
+		file, err := macho.NewFile(bytes.NewReader(p.Content()))
+		if err != nil {
+			return nil, &archError{path, "an operating system other than macOS", want}
+		}
+		if (map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"})[file.Cpu] != want.arch {
+			return nil, &archError{path, file.Cpu.String(), want}
+		}
+		return p, nil
+	}
 	file, err := elf.NewFile(bytes.NewReader(p.Content()))
 	if err != nil {
-		return nil, &archError{path, "an operating system other than Linux", arch}
+		return nil, &archError{path, "an operating system other than Linux", want}
 	}
 	machine := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[file.Machine]
-	if machine != arch {
-		return nil, &archError{path, file.Machine.String(), arch}
+	if machine != want.arch {
+		return nil, &archError{path, file.Machine.String(), want}
 	}
 	return p, nil
 }
@@ -181,7 +214,7 @@ func (p *programs) build(ctx context.Context, root string, w wanted) (*remote.Pa
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("find a cache directory for %s: %w", w.program, err), "set XDG_CACHE_HOME, or pass a directory that has the programs with --binary-dir")
 	}
-	dir := filepath.Join(cache, "muster", "linux-"+w.arch)
+	dir := filepath.Join(cache, "muster", w.os+"-"+w.arch)
 	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // programs are no secret
 		return nil, fmt.Errorf("create a directory for %s: %w", w.program, err)
 	}
@@ -193,13 +226,13 @@ func (p *programs) build(ctx context.Context, root string, w wanted) (*remote.Pa
 	}
 	defer lock.Close() //nolint:errcheck // the lock goes either way
 	slow := time.AfterFunc(noticeable, func() {
-		p.reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Note, Step: "programs", Text: fmt.Sprintf("compiling %s for linux/%s; the first time takes a minute or two", w.program, w.arch)})
+		p.reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Note, Step: "programs", Text: fmt.Sprintf("compiling %s for %s; the first time takes a minute or two", w.program, w.platform)})
 	})
 	defer slow.Stop()
 	output := filepath.Join(dir, w.program)
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", output, "./cmd/"+w.program)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+w.arch)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+w.os, "GOARCH="+w.arch)
 	cmd.ExtraFiles = []*os.File{lock.File}
 	if text, err := cmd.CombinedOutput(); err != nil {
 		if ctx.Err() != nil { // the compiler was killed for it
@@ -207,7 +240,7 @@ func (p *programs) build(ctx context.Context, root string, w wanted) (*remote.Pa
 		}
 		return nil, fmt.Errorf("compile %s in %s: %w: %s", w.program, root, err, strings.TrimSpace(string(text)))
 	}
-	return load(output, w.arch)
+	return load(output, w.platform)
 }
 
 // module is the first line of go.mod that makes a directory a checkout.

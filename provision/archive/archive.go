@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"runtime"
 	"strings"
 	"time"
 
@@ -105,7 +104,7 @@ func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string
 }
 
 // ErrPlatform is returned on a workstation that cannot run musterd.
-var ErrPlatform = hint.Add(errors.New("a continuous backup can be read only on Linux"),
+var ErrPlatform = hint.Add(errors.New("a continuous backup can be read only on Linux and macOS"),
 	"run muster on a Linux machine, or run musterd archive on a controller")
 
 func (r Reader) run(ctx context.Context, result any, flags []string, command, file string) error {
@@ -117,9 +116,6 @@ func (r Reader) run(ctx context.Context, result any, flags []string, command, fi
 	}
 	host := r.Host
 	if host == nil {
-		if runtime.GOOS != "linux" {
-			return ErrPlatform
-		}
 		host = workstation{}
 	}
 	stdout, stderr, err := host.Run(ctx, append(args, command, r.Place.URL), file)

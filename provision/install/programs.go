@@ -20,6 +20,7 @@ import (
 type Source interface {
 	// Find returns a program for linux on an architecture, by Go's name of it.
 	// The source is the path that the inventory gives, usually empty.
+	// For a program that runs on a macOS workstation, arch is "darwin/ARCH".
 	Find(ctx context.Context, program, source, arch string) (*remote.Payload, error)
 	// Image returns the container image of the server, as a tar archive, and its
 	// name. The source is the path of the server that the inventory gives.

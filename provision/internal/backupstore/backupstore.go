@@ -48,10 +48,11 @@ func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
 
 // Here calls do with a reader that runs on the workstation.
 func Here(ctx context.Context, programs install.Source, place archive.Place, do func(archive.Reader) error) error {
-	if runtime.GOOS != "linux" {
-		return archive.ErrPlatform
+	platform, err := platformOf(runtime.GOOS, runtime.GOARCH)
+	if err != nil {
+		return err
 	}
-	musterd, err := programs.Find(ctx, converge.ServerProgram, "", runtime.GOARCH)
+	musterd, err := programs.Find(ctx, converge.ServerProgram, "", platform)
 	if err != nil {
 		return err
 	}
@@ -65,6 +66,17 @@ func Here(ctx context.Context, programs install.Source, place archive.Place, do 
 		return err
 	}
 	return do(archive.Reader{Program: program, Place: place})
+}
+
+// platformOf returns the platform of a workstation as install.Source takes it.
+func platformOf(goos, goarch string) (string, error) {
+	switch goos {
+	case "linux":
+		return goarch, nil
+	case "darwin":
+		return goos + "/" + goarch, nil
+	}
+	return "", archive.ErrPlatform
 }
 
 // ErrEmpty is returned when no host has a backup in the directory.
