@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,14 +15,15 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
-	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/adoption"
 	"muster/provision/inventory"
 	"muster/provision/pemfile"
 	"muster/provision/shellword"
-	"muster/templates"
 )
 
 // adoptFlags are the flags of adopt.
@@ -77,7 +77,7 @@ to the old members. Writes are refused until all data is verified on them.`,
 				return err
 			}
 			if t := inventory.Topology(flags.topology); t != "" && t != inventory.External && t != inventory.Stacked {
-				return &usageError{fmt.Errorf("invalid --topology %q", flags.topology), "use external or stacked"}
+				return usage.Error(fmt.Errorf("invalid --topology %q", flags.topology), "use external or stacked")
 			}
 			if len(args) > 0 {
 				return a.inspectEtcd(cmd.Context(), flags, args)
@@ -101,20 +101,20 @@ to the old members. Writes are refused until all data is verified on them.`,
 // inspectEtcd finds the etcd on the given hosts and writes its inventory.
 func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) error {
 	if flags.undo || flags.caKey != "" {
-		return &usageError{errors.New("--undo and --ca-key cannot be used with hosts"), "omit the hosts; muster adopt then uses the inventory"}
+		return usage.Error(errors.New("--undo and --ca-key cannot be used with hosts"), "omit the hosts; muster adopt then uses the inventory")
 	}
 	file, err := a.oneFile()
 	if err != nil {
 		return err
 	}
 	if _, err := os.Lstat(file); err == nil && file != standardInput {
-		return &usageError{fmt.Errorf("%s already exists", file), "omit the hosts to take over the cluster in this inventory, or choose another file with --file"}
+		return usage.Error(fmt.Errorf("%s already exists", file), "omit the hosts to take over the cluster in this inventory, or choose another file with --file")
 	}
 	name := "prod"
 	if len(a.selected) > 0 {
 		name = a.selected[0]
 	}
-	hosts, err := hostsFrom(name, flags.identityFile, args)
+	hosts, err := inventories.OfHosts(name, flags.identityFile, args)
 	if err != nil {
 		return err
 	}
@@ -126,10 +126,9 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 	var quiet reporter = &plainReporter{out: io.Discard}
 	etcd, err := provision.FindEtcd(ctx, hosts, a.options(ctx, flags.operationFlags, quiet), flags.keepEtcd, inventory.Topology(flags.topology))
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	text, err := adoptedInventory(etcd)
+	text, err := inventories.Adopted(etcd)
 	if err != nil {
 		return err
 	}
@@ -137,26 +136,20 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 	if err != nil {
 		return fmt.Errorf("create an inventory of the etcd that was found: %w", err)
 	}
-	for _, w := range warnings {
-		fmt.Fprintf(a.err, "warning: %s\n", w)
-	}
+	printWarnings(a.err, warnings)
 	found, err := provision.CheckAdoption(ctx, cluster, a.options(ctx, flags.operationFlags, quiet))
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		if err := json.NewEncoder(a.out).Encode(foundEvent{Time: time.Now(), Kind: "found", Found: *found, Left: etcd.Left}); err != nil {
-			return err
-		}
-	} else {
-		fmt.Fprint(a.err, takeoverText(*found), leftText(etcd.Left))
+	event := foundEvent{Time: time.Now(), Kind: "found", Found: *found, Left: etcd.Left}
+	if err := a.print.Notice(event, output.Textf("%s%s", takeoverText(*found), leftText(etcd.Left))); err != nil {
+		return err
 	}
 	if file == standardInput {
 		_, err := a.out.Write(text)
 		return err
 	}
-	if err := writeNew(file, text); err != nil {
+	if err := inventories.WriteNew(file, text); err != nil {
 		return err
 	}
 	fmt.Fprintf(a.err, "wrote %s; no host was changed\nnext: muster adopt -f %s\n", file, shellword.Quote(file))
@@ -169,54 +162,6 @@ type foundEvent struct {
 	Kind  string            `json:"kind"`
 	Found adoption.Takeover `json:"found"`
 	Left  map[string]string `json:"left,omitempty"`
-}
-
-// hostsFrom returns a cluster of the given hosts, which are written as for init.
-func hostsFrom(name, identityFile string, args []string) (*inventory.Cluster, error) {
-	starter := templates.Inventory{Cluster: name, IdentityFile: identityFile}
-	for _, arg := range args {
-		c, err := parseMachine(arg)
-		if err != nil {
-			return nil, &usageError{fmt.Errorf("invalid host %q: %w", arg, err), hostSyntax}
-		}
-		starter.Controllers = append(starter.Controllers, c)
-	}
-	text, err := starter.Render()
-	if err != nil {
-		return nil, err
-	}
-	if err := checkStarter(text); err != nil {
-		return nil, err
-	}
-	cluster, _, err := inventory.Load(defaultInventory, bytes.NewReader(text), inventory.CanPrompt())
-	return cluster, err
-}
-
-func adoptedInventory(etcd *provision.FoundEtcd) ([]byte, error) {
-	var out bytes.Buffer
-	out.WriteString("# Written by muster adopt from what it found on the hosts.\n")
-	if etcd.Inventory.Server.Binary == "" {
-		out.WriteString("# The cluster moves to musterd. To keep running etcd, set its program and its\n# current data directory: server: {binary: path/to/etcd, dataDir: /var/lib/etcd}\n")
-	}
-	encoder := yaml.NewEncoder(&out)
-	encoder.SetIndent(2)
-	var document yaml.Node
-	if err := document.Encode(etcd.Inventory); err != nil {
-		return nil, fmt.Errorf("encode the inventory: %w", err)
-	}
-	withoutVariables(&document)
-	if err := encoder.Encode(&document); err != nil {
-		return nil, fmt.Errorf("encode the inventory: %w", err)
-	}
-	return out.Bytes(), encoder.Close()
-}
-
-// withoutVariables keeps the inventory from replacing ${NAME} in values from a host.
-func withoutVariables(n *yaml.Node) {
-	n.Value = templates.EscapeVariables(n.Value)
-	for _, inner := range n.Content {
-		withoutVariables(inner)
-	}
 }
 
 // takeoverText describes the members that were found and what will happen.
@@ -258,7 +203,7 @@ func leftText(left map[string]string) string {
 	return b.String()
 }
 
-var errAdoptUnconfirmed = &usageError{errNoTerminal, "run it on a terminal, or pass --yes"}
+var errAdoptUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes")
 
 func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	cluster, err := a.loadInventory()
@@ -268,16 +213,14 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	how := provision.AdoptOptions{Undo: flags.undo}
 	if flags.caKey != "" {
 		if how.CAKey, err = os.ReadFile(flags.caKey); err != nil {
-			return &usageError{fmt.Errorf("read the CA key: %w", err), "pass a readable file with --ca-key"}
+			return usage.Error(fmt.Errorf("read the CA key: %w", err), "pass a readable file with --ca-key")
 		}
 		if cause, fix := pemfile.Fault(flags.caKey, how.CAKey); cause != "" {
-			return &usageError{fmt.Errorf("the CA key %s %s", flags.caKey, cause), fix}
+			return usage.Error(fmt.Errorf("the CA key %s %s", flags.caKey, cause), fix)
 		}
 	}
 	how.Confirm = func(ctx context.Context, t adoption.Takeover) (bool, error) {
-		if !a.wantsJSON() {
-			fmt.Fprint(a.err, takeoverText(t))
-		}
+		_ = a.print.Notice(nil, output.Textf("%s", takeoverText(t)))
 		switch {
 		case flags.yes:
 			return true, nil
@@ -286,32 +229,23 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 		}
 		return a.askYes(ctx, "Continue? [y/N] ")
 	}
-	// Plain lines: a live display would disturb the prompt.
-	var r reporter = &plainReporter{out: a.err}
-	if a.wantsJSON() {
-		r = a.newReporter(nil)
-	}
+	r := a.lineReporter(a.err)
 	report, err := provision.Adopt(ctx, cluster, a.options(ctx, flags.operationFlags, r), how)
 	if errors.Is(err, provision.ErrDeclined) {
 		return errDeclined
 	}
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return json.NewEncoder(a.out).Encode(adoptResult{applyResult{
-			Time: time.Now(), Kind: "result", Changes: report.Changes, Seconds: report.Elapsed.Seconds(), Status: report.Status,
-		}, report.Pause.Seconds()})
-	}
-	if flags.undo {
-		fmt.Fprintf(a.out, "cluster %s is back on its old members: %s in %v%s\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
-		return nil
-	}
-	fmt.Fprintf(a.out, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
-	a.printMembers(report.Status)
-	fmt.Fprintf(a.out, "\nnext: change the cluster with muster apply. Remove the files of the old etcd when you no longer need them.\n")
-	return nil
+	return a.print.Line(adoptResult{newApplyResult(report.Changes, report.Elapsed, report.Status), report.Pause.Seconds()}, func(w io.Writer) {
+		if flags.undo {
+			fmt.Fprintf(w, "cluster %s is back on its old members: %s in %v%s\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
+			return
+		}
+		fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
+		printMembers(w, report.Status)
+		fmt.Fprintf(w, "\nnext: change the cluster with muster apply. Remove the files of the old etcd when you no longer need them.\n")
+	})
 }
 
 func pauseText(pause time.Duration) string {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision/inventory"
 )
 
@@ -23,15 +25,15 @@ const (
 )
 
 const (
-	defaultInventory = "muster.yaml"
-	standardInput    = "-"
+	defaultInventory = inventories.DefaultFile
+	standardInput    = inventories.StandardInput
 
 	outputText = "text"
-	outputJSON = "json"
+	outputJSON = output.JSON
 	// Only for status:
 	outputHTML = "html"
 	outputWide = "wide" // text with more columns
-	outputYAML = "yaml" // the content of outputJSON
+	outputYAML = output.YAML
 )
 
 // app holds what the subcommands share: the streams, the common flags and the
@@ -58,6 +60,7 @@ type app struct {
 	// screen is locked during a prompt and during each write of the live
 	// display.
 	screen  sync.Mutex
+	print   output.Printer // of all results
 	log     *slog.Logger
 	logSink io.Closer
 	events  *events // nil without --events
@@ -71,14 +74,14 @@ func (a *app) start(command string) error {
 		a.output = outputJSON
 	case command == "muster status" && slices.Contains([]string{outputHTML, outputWide, outputYAML}, a.output):
 	case a.output != outputText && a.output != outputJSON:
-		return &usageError{fmt.Errorf("invalid --output %q", a.output), "use text or json"}
+		return usage.Error(fmt.Errorf("invalid --output %q", a.output), "use text or json")
 	}
 	if a.connectTimeout <= 0 {
-		return &usageError{fmt.Errorf("invalid --connect-timeout %v", a.connectTimeout), "use a positive duration, for example 5s"}
+		return usage.Error(fmt.Errorf("invalid --connect-timeout %v", a.connectTimeout), "use a positive duration, for example 5s")
 	}
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(a.logLevel)); err != nil {
-		return &usageError{fmt.Errorf("invalid --log-level %q", a.logLevel), "use debug, info, warn or error"}
+		return usage.Error(fmt.Errorf("invalid --log-level %q", a.logLevel), "use debug, info, warn or error")
 	}
 	console := slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: level})
 	a.log = slog.New(console)
@@ -94,6 +97,7 @@ func (a *app) start(command string) error {
 	if err := a.openEvents(command); err != nil {
 		return err
 	}
+	a.print = output.Printer{Format: a.output, Out: a.out, Err: &quietWriter{mu: &a.screen, out: a.err}}
 	a.started = true
 	return nil
 }
@@ -103,19 +107,6 @@ func (a *app) close() {
 		a.logSink.Close()
 	}
 }
-
-// wantsJSON reports whether standard output must contain only JSON.
-func (a *app) wantsJSON() bool { return a.output == outputJSON }
-
-// usageError is an invalid command line, or an invalid file named in it.
-type usageError struct {
-	err  error
-	hint string
-}
-
-func (e *usageError) Error() string { return e.err.Error() }
-func (e *usageError) Unwrap() error { return e.err }
-func (e *usageError) Hint() string  { return e.hint }
 
 // hinter is an error with a hint on how to fix it.
 type hinter interface {
@@ -147,12 +138,12 @@ func (a *app) report(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	if a.started && a.wantsJSON() && !answered(err) {
-		_ = json.NewEncoder(a.out).Encode(newErrorLine("", err))
+	if a.started && !answered(err) {
+		_ = a.print.Notice(newErrorLine("", err), nil)
 	}
 	var problems inventory.Problems
 	if errors.As(err, &problems) {
-		a.reportProblems(problems)
+		reportProblems(a.err, problems)
 		return exitUsage
 	}
 	var client *clientError
@@ -160,8 +151,7 @@ func (a *app) report(err error) int {
 		return client.status
 	}
 	fmt.Fprintf(a.err, "error: %s\n", errorText(err))
-	var usage *usageError
-	wrongUsage := !a.started || errors.As(err, &usage)
+	wrongUsage := !a.started || usage.Is(err)
 	hint := finalHint(err)
 	switch {
 	case errors.Is(err, context.Canceled):
@@ -179,10 +169,10 @@ func (a *app) report(err error) int {
 
 // reportProblems prints each problem with its hint. The line starts with the
 // position, so that editors and terminals can jump to it.
-func (a *app) reportProblems(problems inventory.Problems) {
-	fmt.Fprintf(a.err, "error: the inventory is invalid: %s\n", problems.Count())
+func reportProblems(w io.Writer, problems inventory.Problems) {
+	fmt.Fprintf(w, "error: the inventory is invalid: %s\n", problems.Count())
 	for _, p := range problems {
-		fmt.Fprintln(a.err, p)
+		fmt.Fprintln(w, p)
 	}
-	fmt.Fprintln(a.err, "hint: correct the lines above and run the command again; no host was contacted")
+	fmt.Fprintln(w, "hint: correct the lines above and run the command again; no host was contacted")
 }

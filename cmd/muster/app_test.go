@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"muster/cmd/muster/internal/usage"
 )
 
 func TestReport(t *testing.T) {
@@ -18,7 +20,7 @@ func TestReport(t *testing.T) {
 		"failure":      {true, errors.New("reach controller-0: timeout"), exitFailed, "error: reach controller-0: timeout\n"},
 		"with a hint":  {true, fmt.Errorf("apply: %w", hinting{"is sshd running?"}), exitFailed, "error: apply: failed\nhint: is sshd running?\n"},
 		"empty hint":   {true, hinting{}, exitFailed, "error: failed\n"},
-		"usage":        {true, &usageError{errors.New("no such file"), "name one"}, exitUsage, "error: no such file\nhint: name one\n"},
+		"usage":        {true, usage.Error(errors.New("no such file"), "name one"), exitUsage, "error: no such file\nhint: name one\n"},
 		"command line": {false, errors.New("unknown flag"), exitUsage, "error: unknown flag\nhint: run muster --help for the commands and their flags\n"},
 		"interrupt": {true, fmt.Errorf("upload to controller-1: %w", context.Canceled), exitFailed,
 			"error: upload to controller-1: context canceled\nhint: the command was interrupted; run it again to resume\n"},

@@ -2,14 +2,15 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/desired"
 	"muster/provision/inventory"
@@ -98,7 +99,9 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	r, resume := a.newLateReporter(hostNames(cluster))
 	o := a.options(ctx, flags, r)
 	o.Approved, o.Show = flags.approved, func(p *plan.Plan) {
-		a.showPlan(p, flags.asks())
+		if !flags.asks() && !p.Empty() && !a.live() { // a prompt has shown the plan, and a live display replaces it
+			_ = a.print.Notice(newPlanEvent(p), func(w io.Writer) { _ = p.WriteText(w, false) })
+		}
 		resume()
 	}
 	if flags.asks() {
@@ -110,16 +113,13 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 		return errDeclined
 	}
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return a.writeResult(report.Changes, report.Elapsed, report.Status)
-	}
-	fmt.Fprintf(a.out, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-	a.printMembers(report.Status)
-	fmt.Fprintf(a.out, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", a.fromHere(cluster), onController(cluster))
-	return nil
+	return a.print.Line(newApplyResult(report.Changes, report.Elapsed, report.Status), func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		printMembers(w, report.Status)
+		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
+	})
 }
 
 // errDeclined is returned when the operator does not confirm.
@@ -129,18 +129,7 @@ var errDeclined = errors.New("not confirmed; nothing was changed")
 // for it.
 var errNoTerminal = errors.New("muster asks for confirmation, but standard input is not a terminal")
 
-var errApplyUnconfirmed = &usageError{errNoTerminal, "run it on a terminal, or pass --yes; muster plan shows the changes"}
-
-// showPlan prints the plan, unless the confirmation prompt has shown it.
-func (a *app) showPlan(p *plan.Plan, asked bool) {
-	switch {
-	case asked || p.Empty():
-	case a.wantsJSON():
-		_ = json.NewEncoder(a.out).Encode(planEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()})
-	case !a.terminal(): // a terminal shows live progress instead
-		_ = p.WriteText(a.err, false)
-	}
-}
+var errApplyUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes; muster plan shows the changes")
 
 // planEvent is the line of apply's JSON output with the plan.
 type planEvent struct {
@@ -150,12 +139,16 @@ type planEvent struct {
 	Fingerprint string     `json:"fingerprint"`
 }
 
+func newPlanEvent(p *plan.Plan) planEvent {
+	return planEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()}
+}
+
 // confirmPlan shows the plan and asks for confirmation.
 func (a *app) confirmPlan(ctx context.Context, p *plan.Plan) (bool, error) {
 	if !a.canPrompt() {
 		return false, errApplyUnconfirmed
 	}
-	if err := p.WriteText(a.err, a.colors()); err != nil {
+	if err := p.WriteText(a.err, a.colorsOn(a.err)); err != nil {
 		return false, err
 	}
 	return a.askYes(ctx, fmt.Sprintf("cluster %s: %s. Continue? [y/N] ", p.Cluster, p.Summary()))
@@ -170,9 +163,8 @@ type applyResult struct {
 	Status  provision.Status `json:"status"`
 }
 
-// writeResult writes the last line of the JSON output of an operation.
-func (a *app) writeResult(changes int, took time.Duration, status provision.Status) error {
-	return json.NewEncoder(a.out).Encode(applyResult{Time: time.Now(), Kind: "result", Changes: changes, Seconds: took.Seconds(), Status: status})
+func newApplyResult(changes int, took time.Duration, status provision.Status) applyResult {
+	return applyResult{Time: time.Now(), Kind: "result", Changes: changes, Seconds: took.Seconds(), Status: status}
 }
 
 func count(n int, what string) string {
@@ -183,8 +175,8 @@ func count(n int, what string) string {
 }
 
 // fromHere returns a command that lists the members from the workstation.
-func (a *app) fromHere(cluster *inventory.Cluster) string {
-	return invocation("muster") + " ctl " + inventoryFlags(cluster, len(a.selected) > 0) + " -- member list -w table"
+func fromHere(flags string) string {
+	return invocation("muster") + " ctl " + flags + " -- member list -w table"
 }
 
 // onController returns the same for a controller, with the files installed there.

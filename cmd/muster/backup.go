@@ -2,17 +2,16 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"io"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
 
@@ -44,25 +43,20 @@ the cluster and is not encrypted: store it where only you can read it.`,
 	return cmd
 }
 
-// backupDir is the default directory for snapshots.
-func backupDir(cluster *inventory.Cluster) string {
-	return filepath.Join(filepath.Dir(cluster.File()), cluster.Name+"-backups")
-}
-
 func (a *app) backup(ctx context.Context, args []string, keep int) error {
 	if keep < 0 {
-		return &usageError{fmt.Errorf("invalid --keep %d", keep), "use a number of snapshots, or 0 to keep all"}
+		return usage.Error(fmt.Errorf("invalid --keep %d", keep), "use a number of snapshots, or 0 to keep all")
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
 		return err
 	}
-	place := snapshot.Place{Dir: backupDir(cluster), Keep: keep}
+	place := snapshot.Place{Dir: provision.BackupDir(cluster), Keep: keep}
 	if len(args) > 0 {
 		place = snapshot.PlaceFor(args[0], keep)
 	}
 	if place.File != "" && keep > 0 {
-		return &usageError{errors.New("--keep needs a directory"), "pass a directory instead of a file, or omit --keep"}
+		return usage.Error(errors.New("--keep needs a directory"), "pass a directory instead of a file, or omit --keep")
 	}
 	begun := time.Now()
 	r := a.newReporter(nil)
@@ -72,22 +66,19 @@ func (a *app) backup(ctx context.Context, args []string, keep int) error {
 		if missing := a.notInstalled(ctx, cluster); missing != nil {
 			return missing
 		}
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return json.NewEncoder(a.out).Encode(backupResult{
-			Time: time.Now(), Kind: "result", Seconds: time.Since(begun).Seconds(), Path: saved.Path, Snapshot: saved.Manifest, Removed: saved.Removed,
-		})
-	}
-	fmt.Fprintf(a.out, "%s\n", saved.Path)
-	fmt.Fprintf(a.out, "  cluster %s (%s), from member %s\n", saved.Cluster, saved.ClusterID, saved.Member)
-	fmt.Fprintf(a.out, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash) //nolint:gosec // not negative
-	fmt.Fprintf(a.out, "  sha256 %s, verified\n", saved.SHA256)
-	for _, path := range saved.Removed {
-		fmt.Fprintf(a.out, "removed %s\n", path)
-	}
-	return nil
+	return a.print.Line(backupResult{
+		Time: time.Now(), Kind: "result", Seconds: time.Since(begun).Seconds(), Path: saved.Path, Snapshot: saved.Manifest, Removed: saved.Removed,
+	}, func(w io.Writer) {
+		fmt.Fprintf(w, "%s\n", saved.Path)
+		fmt.Fprintf(w, "  cluster %s (%s), from member %s\n", saved.Cluster, saved.ClusterID, saved.Member)
+		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash) //nolint:gosec // not negative
+		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
+		for _, path := range saved.Removed {
+			fmt.Fprintf(w, "removed %s\n", path)
+		}
+	})
 }
 
 // backupResult is the last line of backup's JSON output.

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"text/tabwriter"
@@ -13,23 +13,25 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/backups"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/snapshot"
 )
 
 func newBackupListCommand(a *app) *cobra.Command {
-	var source restoreSource
+	var source backups.Source
 	cmd := &cobra.Command{
 		Use:   "list [PLACE]",
 		Short: "list the snapshots on this workstation, and the times in the continuous backup",
-		Long: `list prints the snapshots that muster backup has saved beside the inventory, and the
-times for which the continuous backup has every state. muster restore --at restores one
-of them.`,
+		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times
+for which the continuous backup has every state, and the snapshots that apply, restore,
+recover and other commands have saved before they changed the cluster. muster restore
+restores a snapshot by its path, and a time with --at.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				source.file = args[0]
+				source.File = args[0]
 			}
 			return a.listBackups(cmd.Context(), source)
 		},
@@ -39,34 +41,39 @@ of them.`,
 
 // backupList is the JSON output of backup list.
 type backupList struct {
-	Snapshots  []snapshot.Manifest `json:"snapshots"`
-	Continuous []archive.Span      `json:"continuous"`
+	Snapshots  []snapshot.Manifest           `json:"snapshots"`
+	Continuous []archive.Span                `json:"continuous"`
+	Automatic  []provision.AutomaticSnapshot `json:"automatic"`
 }
 
-func (a *app) listBackups(ctx context.Context, source restoreSource) error {
+func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 	cluster, err := a.loadInventory()
 	if err != nil {
 		return err
 	}
 	list := backupList{Snapshots: []snapshot.Manifest{}, Continuous: []archive.Span{}}
-	if saved, err := snapshot.List(backupDir(cluster), cluster.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if saved, err := snapshot.List(provision.BackupDir(cluster), cluster.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if len(saved) > 0 {
 		list.Snapshots = saved
 	}
-	if place, err := source.place(cluster); err == nil {
+	if list.Automatic, err = provision.AutomaticSnapshots(cluster); err != nil {
+		return err
+	}
+	if place, err := source.Place(cluster); err == nil {
 		if list.Continuous, err = provision.ListArchive(ctx, cluster, a.options(ctx, operationFlags{}, nil), place); err != nil {
 			return err
 		}
 	}
-	if a.wantsJSON() {
-		return json.NewEncoder(a.out).Encode(list)
+	return a.print.Line(list, list.print)
+}
+
+func (list backupList) print(w io.Writer) {
+	if len(list.Snapshots)+len(list.Continuous)+len(list.Automatic) == 0 {
+		fmt.Fprintln(w, "there are no backups")
+		return
 	}
-	if len(list.Snapshots)+len(list.Continuous) == 0 {
-		fmt.Fprintln(a.out, "there are no backups")
-		return nil
-	}
-	out := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
+	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, s := range list.Snapshots {
 		fmt.Fprintf(out, "%s\trevision %d\t%s\t%s\n", s.Time.Local().Format(timeFormat), s.Revision, humanize.IBytes(uint64(s.Size)), s.File) //nolint:gosec // not negative
 	}
@@ -85,5 +92,13 @@ func (a *app) listBackups(ctx context.Context, source restoreSource) error {
 		}
 		fmt.Fprintln(out)
 	}
-	return out.Flush()
+	_ = out.Flush() // the long paths below must not widen these columns
+	for _, s := range list.Automatic {
+		revision := "-"
+		if s.Revision > 0 {
+			revision = fmt.Sprint(s.Revision)
+		}
+		fmt.Fprintf(out, "%s\trevision %s\t%s\t%s\n", s.Time.Local().Format(timeFormat), revision, humanize.IBytes(uint64(s.Size)), s.Path) //nolint:gosec // not negative
+	}
+	_ = out.Flush()
 }

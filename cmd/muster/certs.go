@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +13,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
 	"muster/provision/desired"
@@ -69,14 +72,8 @@ func (c certs) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.wantsJSON() {
-		enc := json.NewEncoder(c.out)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(check); err != nil {
-			return err
-		}
-	} else {
-		c.print(check)
+	if err := c.print.Document(check, func(w io.Writer) { printCertificates(w, check) }); err != nil {
+		return err
 	}
 	if !check.OK {
 		return errCertificates
@@ -84,15 +81,13 @@ func (c certs) check(ctx context.Context) error {
 	return nil
 }
 
-// print prints a line for each certificate with its locations, and the problems
+// printCertificates prints a line for each certificate with its locations, and the problems
 // below.
-func (c certs) print(check *provision.CertificateCheck) {
-	fmt.Fprintf(c.out, "cluster %s, the CA key is %s\n\n", check.Cluster, caKeyText(check.CAKey))
-	t := table.NewWriter()
-	t.SetStyle(table.Style{Box: table.BoxStyle{PaddingRight: "  "}, Format: table.FormatOptions{Header: 0}})
+func printCertificates(w io.Writer, check *provision.CertificateCheck) {
+	fmt.Fprintf(w, "cluster %s, the CA key is %s\n\n", check.Cluster, caKeyText(check.CAKey))
+	t := newTable("ROLE", "HOST", "SERIAL", "SUBJECT", "ISSUER", "EXPIRES", "DAYS", "WHERE", "STATE", "NAMES")
 	t.SetColumnConfigs([]table.ColumnConfig{{Name: "DAYS", Align: text.AlignRight, AlignHeader: text.AlignRight}})
-	t.AppendHeader(table.Row{"ROLE", "HOST", "SERIAL", "SUBJECT", "ISSUER", "EXPIRES", "DAYS", "WHERE", "STATE", "NAMES"})
-	for _, group := range grouped(check.Certificates) {
+	for _, group := range certificates.Grouped(check.Certificates) {
 		first := group[0]
 		expires, days := "-", "-"
 		if !first.NotAfter.IsZero() {
@@ -104,16 +99,14 @@ func (c certs) print(check *provision.CertificateCheck) {
 		}
 		t.AppendRow(table.Row{string(first.Role), orDash(first.Host), orDash(fmt.Sprintf("%.8s", first.Serial)), orDash(first.Subject), orDash(first.Issuer), expires, days, places(group), state, orDash(strings.Join(first.SANs, " "))})
 	}
-	for _, line := range strings.Split(t.Render(), "\n") {
-		fmt.Fprintln(c.out, strings.TrimRight(line, " "))
-	}
+	printTable(w, t)
 	for _, one := range check.Certificates {
 		for _, p := range one.Problems {
-			fmt.Fprintf(c.out, "%s: %s\n", where(one), p)
+			fmt.Fprintf(w, "%s: %s\n", where(one), p)
 		}
 	}
 	for _, p := range check.Problems {
-		fmt.Fprintln(c.out, p)
+		fmt.Fprintln(w, p)
 	}
 }
 
@@ -127,28 +120,6 @@ func caKeyText(state string) string {
 		return "not managed by muster"
 	}
 	return state
-}
-
-// grouped collects the copies of each certificate, in the order of their first
-// appearance.
-func grouped(all []provision.FoundCertificate) [][]provision.FoundCertificate {
-	type identity struct{ role, owner, serial, path string }
-	index := map[identity]int{}
-	var groups [][]provision.FoundCertificate
-	for _, c := range all {
-		id := identity{role: string(c.Role), owner: c.Host, serial: c.Serial}
-		if c.Serial == "" {
-			id.path = c.On + c.Path // a missing certificate has no copies
-		}
-		at, known := index[id]
-		if !known {
-			at = len(groups)
-			index[id] = at
-			groups = append(groups, nil)
-		}
-		groups[at] = append(groups[at], c)
-	}
-	return groups
 }
 
 // places summarizes the locations of one certificate.
@@ -202,34 +173,28 @@ func (c certs) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var r reporter = &plainReporter{out: c.err}
-	if c.wantsJSON() {
-		r = c.newReporter(nil)
-	}
+	r := c.lineReporter(c.err)
 	recovery, err := provision.RecoverCertificates(ctx, cluster, c.options(ctx, operationFlags{}, r))
 	if err != nil {
-		c.explain(err)
-		return err
+		return c.explain(err)
 	}
-	if c.wantsJSON() {
-		return json.NewEncoder(c.out).Encode(map[string]any{"time": time.Now(), "kind": "result", "changes": len(recovery.Changes), "missing": recovery.Missing})
-	}
-	for _, change := range recovery.Changes {
-		fmt.Fprintf(c.out, "recovered %s\n", change.Path)
-	}
-	if len(recovery.Changes) == 0 {
-		fmt.Fprintln(c.out, "nothing to recover")
-	}
-	for _, m := range recovery.Missing {
-		fmt.Fprintf(c.out, "still missing: %s\n", m)
-	}
-	switch {
-	case slices.Contains(recovery.Missing, "ca.key"):
-		fmt.Fprintln(c.out, "next: restore ca.key from a copy; if there is none, replace the CA with muster certs rotate-ca, without downtime")
-	case len(recovery.Missing) > 0:
-		fmt.Fprintln(c.out, "next: run muster apply to create the missing files")
-	}
-	return nil
+	return c.print.Line(map[string]any{"time": time.Now(), "kind": "result", "changes": len(recovery.Changes), "missing": recovery.Missing}, func(w io.Writer) {
+		for _, change := range recovery.Changes {
+			fmt.Fprintf(w, "recovered %s\n", change.Path)
+		}
+		if len(recovery.Changes) == 0 {
+			fmt.Fprintln(w, "nothing to recover")
+		}
+		for _, m := range recovery.Missing {
+			fmt.Fprintf(w, "still missing: %s\n", m)
+		}
+		switch {
+		case slices.Contains(recovery.Missing, "ca.key"):
+			fmt.Fprintln(w, "next: restore ca.key from a copy; if there is none, replace the CA with muster certs rotate-ca, without downtime")
+		case len(recovery.Missing) > 0:
+			fmt.Fprintln(w, "next: run muster apply to create the missing files")
+		}
+	})
 }
 
 func newCertsCSRCommand(c certs) *cobra.Command {
@@ -262,7 +227,7 @@ func (c certs) csr(ctx context.Context, all bool, within time.Duration) error {
 		return err
 	}
 	if !cluster.PKI.External {
-		return &usageError{errors.New("muster manages the CA of this cluster and needs no requests"), "run muster certs renew for new certificates; for your own CA, set external: true under pki: in the inventory"}
+		return usage.Error(errors.New("muster manages the CA of this cluster and needs no requests"), "run muster certs renew for new certificates; for your own CA, set external: true under pki: in the inventory")
 	}
 	paths, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Requests(ctx, desired.Certificates(cluster), func(_ string, expires time.Time) bool {
 		return all || time.Until(expires) < within
@@ -270,16 +235,14 @@ func (c certs) csr(ctx context.Context, all bool, within time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if c.wantsJSON() {
-		return json.NewEncoder(c.out).Encode(map[string]any{"requests": append([]string{}, paths...)})
-	}
-	if len(paths) == 0 {
-		fmt.Fprintln(c.out, "all certificates are valid; no requests are needed")
-	}
-	for _, path := range paths {
-		fmt.Fprintln(c.out, path)
-	}
-	return nil
+	return c.print.Line(map[string]any{"requests": append([]string{}, paths...)}, func(w io.Writer) {
+		if len(paths) == 0 {
+			fmt.Fprintln(w, "all certificates are valid; no requests are needed")
+		}
+		for _, path := range paths {
+			fmt.Fprintln(w, path)
+		}
+	})
 }
 
 func newCertsEncryptCommand(c certs) *cobra.Command {
@@ -296,7 +259,7 @@ rotate-ca creates is encrypted in the same way.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if passphrase == (len(recipients) > 0) {
-				return &usageError{errors.New("encrypt-key needs either a passphrase or recipients"), "pass either --passphrase or --recipient age1..."}
+				return usage.Error(errors.New("encrypt-key needs either a passphrase or recipients"), "pass either --passphrase or --recipient age1...")
 			}
 			return c.key(cmd.Context(), func(ctx context.Context, s *pki.Store) error {
 				return s.EncryptKey(ctx, recipients, c.newPassphrase(ctx))
@@ -331,11 +294,7 @@ func (c certs) key(ctx context.Context, do func(context.Context, *pki.Store) err
 	if err := do(ctx, pki.Open(cluster.PKI.Dir, c.caKeys(ctx))); err != nil {
 		return err
 	}
-	if c.wantsJSON() {
-		return json.NewEncoder(c.out).Encode(map[string]any{"time": time.Now(), "kind": "result", "text": done.json})
-	}
-	fmt.Fprintln(c.out, done.text)
-	return nil
+	return c.print.Line(map[string]any{"time": time.Now(), "kind": "result", "text": done.json}, output.Textf("%s\n", done.text))
 }
 
 // lifetimeVar defines a flag with the duration format of the inventory.

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"archive/tar"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,9 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
-	"muster/provision/desired"
 	"muster/provision/inventory"
 )
 
@@ -55,7 +55,7 @@ func (c certs) newPassphrase(ctx context.Context) func(string) ([]byte, error) {
 	}
 	if !c.canPrompt() {
 		return func(string) ([]byte, error) {
-			return nil, &usageError{errors.New("muster asks for the new passphrase, but standard input is not a terminal"), "run it on a terminal, or set " + newPassphraseVariable}
+			return nil, usage.Error(errors.New("muster asks for the new passphrase, but standard input is not a terminal"), "run it on a terminal, or set "+newPassphraseVariable)
 		}
 	}
 	return func(question string) ([]byte, error) {
@@ -65,7 +65,7 @@ func (c certs) newPassphrase(ctx context.Context) func(string) ([]byte, error) {
 		}
 		second, err := c.askSecret(ctx, "repeat the passphrase")
 		if err == nil && !bytes.Equal(first, second) {
-			err = &usageError{errors.New("the two passphrases differ"), "run the command again; nothing was changed"}
+			err = usage.Error(errors.New("the two passphrases differ"), "run the command again; nothing was changed")
 		}
 		return first, err
 	}
@@ -111,7 +111,7 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	}
 	names := hostNames(cluster)
 	if which.Host != "" && !slices.Contains(names, which.Host) {
-		return &usageError{fmt.Errorf("the inventory has no host %q", which.Host), "choose one of: " + strings.Join(names, ", ")}
+		return usage.Error(fmt.Errorf("the inventory has no host %q", which.Host), "choose one of: "+strings.Join(names, ", "))
 	}
 	if which.Host != "" && which.Within == 0 {
 		which.All = true
@@ -125,17 +125,14 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 // done prints the result of an operation on certificates.
 func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateReport, err error) error {
 	if err != nil {
-		c.explain(err)
-		return err
+		return c.explain(err)
 	}
-	if c.wantsJSON() {
-		return json.NewEncoder(c.out).Encode(map[string]any{
-			"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
-		})
-	}
-	fmt.Fprintf(c.out, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-	c.printMembers(report.Status)
-	return nil
+	return c.print.Line(map[string]any{
+		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
+	}, func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		printMembers(w, report.Status)
+	})
 }
 
 // phaseNames are the values of --until.
@@ -188,16 +185,16 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string) e
 	}
 	last, known := phaseNames()[until]
 	if until != "" && !known {
-		return &usageError{fmt.Errorf("invalid --until %q", until), "use trust, issue or drop"}
+		return usage.Error(fmt.Errorf("invalid --until %q", until), "use trust, issue or drop")
 	}
 	if until == "" && !flags.yes && !c.canPrompt() {
-		return &usageError{errNoTerminal, "run it on a terminal, or pass --yes, or --until trust to end before other clients are affected"}
+		return usage.Error(errNoTerminal, "run it on a terminal, or pass --yes, or --until trust to end before other clients are affected")
 	}
 	clusters, err := c.loadInventories()
 	if err != nil {
 		return err
 	}
-	if err := checkSharedCA(clusters); err != nil {
+	if err := certificates.CheckSharedCA(clusters); err != nil {
 		return err
 	}
 	stops := []pki.Phase{last}
@@ -206,12 +203,12 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string) e
 	}
 	options := c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
 	for _, stop := range stops {
-		phase, err := c.rotateUntil(ctx, options, clusters, stop)
+		phase, err := c.showRotation(ctx, options, clusters, stop)
 		if err != nil {
 			return err
 		}
 		advice := afterPhase(clusters, phase)
-		if advice == "" || c.wantsJSON() || stop != "" && phase != stop { // an earlier run has printed it
+		if advice == "" || c.output == outputJSON || stop != "" && phase != stop { // an earlier run has printed it
 			continue
 		}
 		fmt.Fprintf(c.out, "\n%s\n", advice)
@@ -224,58 +221,29 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string) e
 	return nil
 }
 
-// checkSharedCA returns an error unless the clusters are exactly those that share
-// one CA.
-func checkSharedCA(clusters []*inventory.Cluster) error {
-	first := clusters[0]
-	all := append([]*inventory.Cluster{first}, first.Siblings()...)
-	for _, sibling := range first.Siblings() {
-		if !slices.Contains(clusters, sibling) {
-			return &usageError{
-				fmt.Errorf("the clusters %s share one CA, which is replaced in all of them together", strings.Join(clusterNames(all), ", ")),
-				"select all of them, or omit --cluster",
-			}
-		}
-	}
-	if len(clusters) > len(all) {
-		return &usageError{
-			fmt.Errorf("rotate-ca works on clusters that share one CA, but these do not: %s", strings.Join(clusterNames(clusters), ", ")),
-			"choose the clusters of one CA, for example --cluster " + strings.Join(clusterNames(all), ","),
-		}
-	}
-	return nil
-}
-
-// rotateUntil continues to the end of a phase and prints the result.
-func (c certs) rotateUntil(ctx context.Context, o provision.Options, clusters []*inventory.Cluster, stop pki.Phase) (pki.Phase, error) {
+// showRotation shows the progress and the results of a rotation up to the end of a phase.
+func (c certs) showRotation(ctx context.Context, o provision.Options, clusters []*inventory.Cluster, stop pki.Phase) (pki.Phase, error) {
+	r := c.lineReporter(c.err)
 	if len(clusters) == 1 {
-		r := c.newReporter(hostNames(clusters[0]))
+		r = c.newReporter(hostNames(clusters[0]))
+	}
+	reports, err := certificates.RotateUntil(ctx, clusters, stop, func(cluster *inventory.Cluster) provision.Options {
 		o.Reporter = c.reporter(r)
-		report, err := provision.RotateCA(ctx, clusters[0], o, stop)
-		r.stop(err == nil)
-		if err := c.done(clusters[0], report, err); err != nil {
-			return "", err
+		if len(clusters) > 1 {
+			o.Reporter = inCluster{cluster.Name, o.Reporter}
 		}
-		return report.Phase, nil
-	}
-	var r reporter = &plainReporter{out: c.err}
-	if c.wantsJSON() {
-		r = c.newReporter(nil)
-	}
-	reports, err := provision.RotateSharedCA(ctx, clusters, func(cluster *inventory.Cluster) provision.Options {
-		o.Reporter = inCluster{cluster.Name, c.reporter(r)}
 		return o
-	}, stop)
+	})
+	r.stop(err == nil)
 	if err != nil {
-		c.explain(err)
-		return "", err
+		return "", c.explain(err)
 	}
 	for i, cluster := range clusters {
+		if i > 0 {
+			_ = c.print.Line(nil, output.Textf("\n"))
+		}
 		if err := c.done(cluster, reports[i], nil); err != nil {
 			return "", err
-		}
-		if !c.wantsJSON() && i < len(clusters)-1 {
-			fmt.Fprintln(c.out)
 		}
 	}
 	return reports[len(reports)-1].Phase, nil
@@ -326,7 +294,7 @@ It is kept on this workstation in clients/, and renewed and replaced with all
 others. export never overwrites a ca.crt of another CA.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return &usageError{errors.New("export needs one directory"), "pass a directory, or - for a tar archive on standard output"}
+				return usage.Error(errors.New("export needs one directory"), "pass a directory, or - for a tar archive on standard output")
 			}
 			return nil
 		},
@@ -342,83 +310,33 @@ others. export never overwrites a ca.crt of another CA.`,
 func (c certs) export(ctx context.Context, purpose, client, to string) error {
 	switch {
 	case (purpose == "") == (client == ""):
-		return &usageError{errors.New("export needs either --for or --client"), "pass either --for " + kubeAPIServer + " or --client NAME"}
+		return usage.Error(errors.New("export needs either --for or --client"), "pass either --for "+kubeAPIServer+" or --client NAME")
 	case purpose != "" && purpose != kubeAPIServer:
-		return &usageError{fmt.Errorf("invalid --for %q", purpose), "use --for " + kubeAPIServer + ", or --client NAME for another client"}
+		return usage.Error(fmt.Errorf("invalid --for %q", purpose), "use --for "+kubeAPIServer+", or --client NAME for another client")
 	}
 	if to == standardInput && isTerminal(c.out) {
-		return &usageError{errors.New("refusing to write a tar archive with a private key to a terminal"), "pass a directory, or redirect the output"}
+		return usage.Error(errors.New("refusing to write a tar archive with a private key to a terminal"), "pass a directory, or redirect the output")
 	}
 	cluster, err := c.loadInventory()
 	if err != nil {
 		return err
 	}
-	store, files, err := c.clientFiles(ctx, cluster, client)
+	store, files, err := certificates.ClientFiles(ctx, cluster, c.caKeys(ctx), client)
 	if err != nil {
 		return err
 	}
 	if to == standardInput {
-		return writeTar(raw(c.out), files)
+		return certificates.WriteTar(raw(c.out), files)
 	}
 	changed, err := store.Export(to, files)
 	if err != nil {
 		return fmt.Errorf("export to %s: %w", to, err)
 	}
-	if c.wantsJSON() {
-		return json.NewEncoder(c.out).Encode(map[string]any{"directory": to, "changed": append([]string{}, changed...)})
-	}
-	if len(changed) == 0 {
-		fmt.Fprintf(c.out, "%s is up to date\n", to)
-		return nil
-	}
-	fmt.Fprintf(c.out, "wrote %s to %s\n", strings.Join(changed, ", "), to)
-	return nil
-}
-
-// clientFiles are what a client of the cluster with this name needs, a kube-apiserver
-// when there is none. They are created when they are missing.
-func (a *app) clientFiles(ctx context.Context, cluster *inventory.Cluster, client string) (*pki.Store, []pki.File, error) {
-	store, err := a.existingStore(ctx, cluster)
-	if err != nil {
-		return nil, nil, err
-	}
-	spec := desired.Certificates(cluster)
-	if client != "" {
-		if _, _, err := store.Client(ctx, spec, client); err != nil {
-			return nil, nil, err
+	return c.print.Line(map[string]any{"directory": to, "changed": append([]string{}, changed...)}, func(w io.Writer) {
+		if len(changed) == 0 {
+			fmt.Fprintf(w, "%s is up to date\n", to)
+			return
 		}
-	}
-	bundle, _, err := store.Ensure(ctx, spec)
-	if err != nil {
-		return nil, nil, err
-	}
-	if client == "" {
-		return store, pki.ExportOf(bundle.CA, pki.APIServerName, bundle.APIServerEtcdClient), nil
-	}
-	return store, pki.ExportOf(bundle.CA, client, bundle.Clients[client]), nil
-}
-
-// existingStore opens the certificates of a cluster that has a CA.
-func (a *app) existingStore(ctx context.Context, cluster *inventory.Cluster) (*pki.Store, error) {
-	store := pki.Open(cluster.PKI.Dir, a.caKeys(ctx))
-	if in, err := store.Inspect(desired.Certificates(cluster)); err != nil {
-		return nil, err
-	} else if len(in.Bundle.CA) == 0 {
-		return nil, &usageError{fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts"}
-	}
-	return store, nil
-}
-
-func writeTar(out io.Writer, files []pki.File) error {
-	w := tar.NewWriter(out)
-	for _, f := range files {
-		header := &tar.Header{Name: f.Name, Mode: int64(f.Mode), Size: int64(len(f.Content)), ModTime: time.Now().Truncate(time.Second), Uname: "root", Gname: "root"}
-		if err := w.WriteHeader(header); err != nil {
-			return err
-		}
-		if _, err := w.Write(f.Content); err != nil {
-			return err
-		}
-	}
-	return w.Close()
+		fmt.Fprintf(w, "wrote %s to %s\n", strings.Join(changed, ", "), to)
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision/inventory"
 )
@@ -32,7 +33,7 @@ client on a controller: muster exec controller-0 -- etcdctl member list. The exi
 code is that of the client.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return &usageError{errors.New("ctl needs a command of the client"), "put it after --: muster ctl -- member list"}
+				return usage.Error(errors.New("ctl needs a command of the client"), "put it after --: muster ctl -- member list")
 			}
 			return nil
 		},
@@ -62,7 +63,7 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	case errors.As(err, &failed) && failed.Exited():
 		return &clientError{failed.ExitCode()}
 	case err != nil:
-		return &usageError{fmt.Errorf("run the client: %w", err), "install musterctl in the directory of muster, or etcdctl"}
+		return usage.Error(fmt.Errorf("run the client: %w", err), "install musterctl in the directory of muster, or etcdctl")
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -50,20 +51,18 @@ type demo struct {
 }
 
 func (d *demo) run(ctx context.Context) (err error) {
-	if d.wantsJSON() {
-		return &usageError{
-			err:  errors.New("demo has no JSON output"),
-			hint: "omit --output json; muster apply and muster status support it",
-		}
+	if d.output == outputJSON {
+		return usage.Error(
+			errors.New("demo has no JSON output"),
+			"omit --output json; muster apply and muster status support it")
 	}
 	if d.count < 1 {
-		return &usageError{err: fmt.Errorf("invalid --hosts %d", d.count), hint: "use a number of hosts, 1 or more"}
+		return usage.Error(fmt.Errorf("invalid --hosts %d", d.count), "use a number of hosts, 1 or more")
 	}
 	if runtime.GOOS != "linux" {
-		return &usageError{
-			err:  fmt.Errorf("demo needs Linux, but this machine runs %s", runtime.GOOS),
-			hint: "run it on a Linux machine; muster apply also works from this one",
-		}
+		return usage.Error(
+			fmt.Errorf("demo needs Linux, but this machine runs %s", runtime.GOOS),
+			"run it on a Linux machine; muster apply also works from this one")
 	}
 	dir, err := os.MkdirTemp("", "muster-demo-")
 	if err != nil {
@@ -112,11 +111,10 @@ func (d *demo) install(ctx context.Context, hosts *simulated.Cluster) (*inventor
 	report, err := provision.Apply(ctx, cluster, opts)
 	r.stop(err == nil)
 	if err != nil {
-		d.app.explain(err)
-		return nil, err
+		return nil, d.app.explain(err)
 	}
 	d.say("cluster %s is verified: %s in %v\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-	d.printMembers(report.Status)
+	printMembers(d.out, report.Status)
 	d.say("")
 	return cluster, nil
 }

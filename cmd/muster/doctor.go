@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -55,14 +55,8 @@ func (a *app) doctor(ctx context.Context, flags operationFlags) error {
 	if err != nil {
 		return err
 	}
-	if a.wantsJSON() {
-		enc := json.NewEncoder(a.out)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(checkup); err != nil {
-			return err
-		}
-	} else {
-		a.printCheckup(checkup)
+	if err := a.print.Document(checkup, func(w io.Writer) { printCheckup(w, checkup) }); err != nil {
+		return err
 	}
 	if n := len(checkup.Findings); n > 0 {
 		return fmt.Errorf("%w: %d", errFindings, n)
@@ -73,7 +67,7 @@ func (a *app) doctor(ctx context.Context, flags operationFlags) error {
 // findingWidth is the maximum width of a table column, in characters.
 const findingWidth = 56
 
-func (a *app) printCheckup(c *provision.Checkup) {
+func printCheckup(w io.Writer, c *provision.Checkup) {
 	hosts := newTable("HOST", "MACHINE", "SYSTEMD", "CLOCK", "FREE", "FSYNC", "FSYNC P99")
 	for _, h := range c.Hosts {
 		if !h.Reached {
@@ -82,7 +76,7 @@ func (a *app) printCheckup(c *provision.Checkup) {
 		}
 		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, h.ClockOffset.Round(time.Millisecond), humanize.IBytes(uint64(max(0, h.Free))), short(h.Sync.Median), short(h.Sync.P99)}) //nolint:gosec // not negative
 	}
-	a.printTable(hosts)
+	printTable(w, hosts)
 	var slowest provision.PairCheck
 	reached := 0
 	for _, p := range c.Pairs {
@@ -94,13 +88,13 @@ func (a *app) printCheckup(c *provision.Checkup) {
 		}
 	}
 	if reached > 0 {
-		fmt.Fprintf(a.out, "\n%d of %d member ports reachable from other hosts; slowest round trip %s, %s -> %s\n", reached, len(c.Pairs), short(slowest.Trip.Median), slowest.From, slowest.To)
+		fmt.Fprintf(w, "\n%d of %d member ports reachable from other hosts; slowest round trip %s, %s -> %s\n", reached, len(c.Pairs), short(slowest.Trip.Median), slowest.From, slowest.To)
 	}
 	t := c.Timeouts
-	fmt.Fprintf(a.out, "\ntimeouts: heartbeat %d ms, election %d ms; proposed %d and %d\n\n", t.Heartbeat, t.Election, t.ProposedHeartbeat, t.ProposedElection)
-	a.printAside(c.Aside)
+	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; proposed %d and %d\n\n", t.Heartbeat, t.Election, t.ProposedHeartbeat, t.ProposedElection)
+	printAside(w, c.Aside)
 	if len(c.Findings) == 0 {
-		fmt.Fprintln(a.out, "no problems found")
+		fmt.Fprintln(w, "no problems found")
 		return
 	}
 	findings := newTable("WHERE", "PROBLEM", "FIX")
@@ -111,7 +105,7 @@ func (a *app) printCheckup(c *provision.Checkup) {
 	for _, f := range c.Findings {
 		findings.AppendRow(table.Row{f.Where, f.What, orDash(f.Remedy)})
 	}
-	a.printTable(findings)
+	printTable(w, findings)
 }
 
 // short formats a duration in milliseconds.
@@ -129,8 +123,8 @@ func newTable(header ...any) table.Writer {
 	return t
 }
 
-func (a *app) printTable(t table.Writer) {
+func printTable(w io.Writer, t table.Writer) {
 	for _, line := range strings.Split(t.Render(), "\n") {
-		fmt.Fprintln(a.out, strings.TrimRight(line, " "))
+		fmt.Fprintln(w, strings.TrimRight(line, " "))
 	}
 }

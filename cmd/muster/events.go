@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision/engine"
 )
 
@@ -46,8 +47,8 @@ func (a *app) openEvents(command string) error {
 	a.events = &events{command: command}
 	out := a.out
 	switch {
-	case a.eventsFile == standardOutput && a.wantsJSON():
-		return &usageError{errors.New("--events - and --output json cannot both write to standard output"), "write the events to a file: --events FILE"}
+	case a.eventsFile == standardOutput && a.output == outputJSON:
+		return usage.Error(errors.New("--events - and --output json cannot both write to standard output"), "write the events to a file: --events FILE")
 	case a.eventsFile == standardOutput:
 		a.out = a.err
 	default:

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/remote"
 )
@@ -35,7 +35,7 @@ the shell:
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
 			if dash < 0 || dash == len(args) {
-				return &usageError{errors.New("exec needs a command"), "put the command after --: muster exec [HOST...] -- COMMAND"}
+				return usage.Error(errors.New("exec needs a command"), "put the command after --: muster exec [HOST...] -- COMMAND")
 			}
 			exec.Command = args[dash:]
 			return a.exec(cmd.Context(), flags, exec, args[:dash])
@@ -59,26 +59,21 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec provision.Exe
 		return err
 	}
 	if cluster, err = provision.Select(cluster, hosts); err != nil {
-		return &usageError{err, listHosts}
+		return usage.Error(err, listHosts)
 	}
 	names := hostNames(cluster)
 	width := len(slices.MaxFunc(names, func(a, b string) int { return len(a) - len(b) }))
 	results := make([]provision.ExecResult, len(names))
 	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec, func(r provision.ExecResult) {
 		results[slices.Index(names, r.Host)] = r
-		if !a.wantsJSON() {
-			a.printExec(r, width)
-		}
+		_ = a.print.Line(nil, func(w io.Writer) { printPrefixed(w, r.Host, width, r.Stdout) })
+		_ = a.print.Notice(nil, func(w io.Writer) { printExecErrors(w, r, width) })
 	})
 	if err != nil {
 		return err
 	}
-	if a.wantsJSON() {
-		enc := json.NewEncoder(a.out)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(results); err != nil {
-			return err
-		}
+	if err := a.print.Document(results, nil); err != nil {
+		return err
 	}
 	var failed []string
 	for _, r := range results {
@@ -92,25 +87,27 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec provision.Exe
 	return nil
 }
 
-func (a *app) printExec(r provision.ExecResult, width int) {
-	prefixed := func(w io.Writer, text string) {
-		for line := range strings.Lines(text) {
-			fmt.Fprintf(w, "%-*s  %s\n", width, r.Host, strings.TrimRight(line, "\r\n"))
-		}
+// printPrefixed prints each line of a text behind the name of the host.
+func printPrefixed(w io.Writer, host string, width int, text string) {
+	for line := range strings.Lines(text) {
+		fmt.Fprintf(w, "%-*s  %s\n", width, host, strings.TrimRight(line, "\r\n"))
 	}
-	prefixed(a.out, r.Stdout)
-	prefixed(a.err, r.Stderr)
+}
+
+func printExecErrors(w io.Writer, r provision.ExecResult, width int) {
+	prefixed := func(text string) { printPrefixed(w, r.Host, width, text) }
+	prefixed(r.Stderr)
 	if r.Lost > 0 {
-		prefixed(a.err, fmt.Sprintf("warning: the output is truncated after %s, %s are missing\nhint: write it to a file on the host",
+		prefixed(fmt.Sprintf("warning: the output is truncated after %s, %s are missing\nhint: write it to a file on the host",
 			humanize.IBytes(remote.OutputLimit), humanize.IBytes(uint64(r.Lost)))) //nolint:gosec // not negative
 	}
 	switch {
 	case r.Error != "":
-		prefixed(a.err, "error: "+r.Error)
+		prefixed("error: " + r.Error)
 		if r.Hint != "" {
-			prefixed(a.err, "hint: "+r.Hint)
+			prefixed("hint: " + r.Hint)
 		}
 	case r.ExitStatus != 0:
-		prefixed(a.err, fmt.Sprintf("exit status %d", r.ExitStatus))
+		prefixed(fmt.Sprintf("exit status %d", r.ExitStatus))
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -20,29 +21,29 @@ func unhealthy(s *provision.Status) error {
 }
 
 // printProblems prints the causes with their fixes, or without a diagnosis what the members say.
-func (a *app) printProblems(s provision.Status) {
+func printProblems(w io.Writer, s provision.Status) {
 	for _, f := range s.Findings {
 		kind := "problem"
 		if f.Warning {
 			kind = "warning"
 		}
-		fmt.Fprintf(a.out, "\n%s: %s: %s\n  fix: %s\n", kind, f.Where, f.What, f.Remedy)
+		fmt.Fprintf(w, "\n%s: %s: %s\n  fix: %s\n", kind, f.Where, f.What, f.Remedy)
 	}
 	if slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return !f.Warning }) {
 		return
 	}
 	for _, m := range s.Members {
 		if m.Problem != "" {
-			fmt.Fprintf(a.out, "%s: %s\n", m.Name, m.Problem)
+			fmt.Fprintf(w, "%s: %s\n", m.Name, m.Problem)
 		}
 	}
 	if s.Problem != "" {
-		fmt.Fprintln(a.out, s.Problem)
+		fmt.Fprintln(w, s.Problem)
 	}
 }
 
 // printUsage prints how full the database and the disk of each host are.
-func (a *app) printUsage(s provision.Status) {
+func printUsage(w io.Writer, s provision.Status) {
 	if !slices.ContainsFunc(s.Members, func(m provision.MemberStatus) bool { return m.DiskSize > 0 }) {
 		return
 	}
@@ -50,8 +51,8 @@ func (a *app) printUsage(s provision.Status) {
 	for _, m := range s.Members {
 		t.AppendRow(table.Row{m.Name, share(m.DBInUse, m.Quota), share(m.DiskSize-m.DiskFree, m.DiskSize), orDash(m.Release)})
 	}
-	fmt.Fprintln(a.out)
-	a.printTable(t)
+	fmt.Fprintln(w)
+	printTable(w, t)
 }
 
 func share(used, of int64) string {
@@ -62,13 +63,13 @@ func share(used, of int64) string {
 }
 
 // printAside lists data that was moved aside.
-func (a *app) printAside(all []provision.Aside) {
+func printAside(w io.Writer, all []provision.Aside) {
 	if len(all) == 0 {
 		return
 	}
-	fmt.Fprintln(a.out, "data that was moved aside; delete it when you no longer need it:")
+	fmt.Fprintln(w, "data that was moved aside; delete it when you no longer need it:")
 	for _, aside := range all {
-		fmt.Fprintf(a.out, "  %9s  %s\n", humanize.IBytes(uint64(max(0, aside.Bytes))), aside.Delete) //nolint:gosec // not negative
+		fmt.Fprintf(w, "  %9s  %s\n", humanize.IBytes(uint64(max(0, aside.Bytes))), aside.Delete) //nolint:gosec // not negative
 	}
-	fmt.Fprintln(a.out)
+	fmt.Fprintln(w)
 }

@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/engine"
 	"muster/provision/inventory"
@@ -25,8 +27,7 @@ type fleet struct {
 	flags    operationFlags
 	clusters []*inventory.Cluster
 	reporter reporter
-	lines    *jsonReporter // nil without JSON output
-	say      io.Writer     // text output; safe for concurrent use
+	say      io.Writer // text output; safe for concurrent use
 
 	printing sync.Mutex
 	ended    int
@@ -35,13 +36,8 @@ type fleet struct {
 func (a *app) newFleet(ctx context.Context, flags operationFlags, clusters []*inventory.Cluster) (*fleet, error) {
 	f := &fleet{app: a, flags: flags, clusters: clusters, say: &quietWriter{mu: &a.screen, out: a.err}}
 	f.reporter = &quietReporter{plainReporter{out: f.say}}
-	var common reporter = &plainReporter{out: f.say}
-	if a.wantsJSON() {
-		f.lines = &jsonReporter{enc: json.NewEncoder(a.out)}
-		common = f.lines
-	}
 	var err error
-	f.Fleet, err = provision.NewFleet(a.options(ctx, flags, common))
+	f.Fleet, err = provision.NewFleet(a.options(ctx, flags, a.lineReporter(f.say)))
 	return f, err
 }
 
@@ -78,10 +74,9 @@ func (r inCluster) Report(e engine.Event) {
 func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*inventory.Cluster) error {
 	switch {
 	case flags.approved != "":
-		return &usageError{
+		return usage.Error(
 			fmt.Errorf("--plan is for one cluster, but the inventory has %d", len(clusters)),
-			"choose one with --cluster, or omit --plan",
-		}
+			"choose one with --cluster, or omit --plan")
 	case flags.asks() && !a.canPrompt():
 		return errApplyUnconfirmed
 	}
@@ -98,10 +93,7 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 			return err
 		}
 	}
-	f.reporter = &plainReporter{out: f.say}
-	if f.lines != nil {
-		f.reporter = f.lines
-	}
+	f.reporter = a.lineReporter(f.say)
 	changes := make([]int, len(clusters))
 	for i, err := range f.Each(ctx, clusters, func(ctx context.Context, c *inventory.Cluster) error {
 		i := slices.Index(clusters, c)
@@ -129,13 +121,10 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 	for _, n := range changes {
 		total += n
 	}
-	elapsed := time.Since(begun)
-	if f.lines != nil {
-		f.lines.line(fleetResult{time.Now(), "fleet", len(clusters), total, elapsed.Seconds(), f.named(failed)})
-	} else {
-		fmt.Fprintf(a.out, "%d of %d clusters are verified: %s in %v\n", len(clusters)-len(f.named(failed)), len(clusters), count(total, "change"), elapsed.Round(10*time.Millisecond))
-	}
-	return f.failure(ctx, failed)
+	elapsed, names := time.Since(begun), f.named(failed)
+	err = a.print.Line(fleetResult{time.Now(), "fleet", len(clusters), total, elapsed.Seconds(), names},
+		output.Textf("%d of %d clusters are verified: %s in %v\n", len(clusters)-len(names), len(clusters), count(total, "change"), elapsed.Round(10*time.Millisecond)))
+	return cmp.Or(f.failure(ctx, failed), err)
 }
 
 // fleetResult is the last line of apply's JSON output when there are several
@@ -164,7 +153,7 @@ func (f *fleet) confirm(ctx context.Context) ([]*plan.Plan, []error, error) {
 			changing++
 			all += len(p.Changes)
 			fmt.Fprintf(f.err, "cluster %s: %s\n", p.Cluster, p.Summary())
-			if err := p.WriteText(f.err, f.colors()); err != nil {
+			if err := p.WriteText(f.err, f.colorsOn(f.err)); err != nil {
 				return nil, nil, err
 			}
 			fmt.Fprintln(f.err)
@@ -218,40 +207,33 @@ type fleetPlan struct {
 	Error  string `json:"error,omitempty"`
 }
 
+// printPlans prints the text of each plan, or one list of all plans.
 func (f *fleet) printPlans(plans []*plan.Plan, failed []error) error {
-	if f.wantsJSON() {
-		list := make([]fleetPlan, len(plans))
-		for i, p := range plans {
-			if failed[i] != nil {
-				list[i] = fleetPlan{Failed: f.clusters[i].Name, Error: failed[i].Error()}
-			} else {
-				list[i] = fleetPlan{planJSON: &planJSON{p, p.Fingerprint()}}
-			}
-		}
-		enc := json.NewEncoder(f.out)
-		enc.SetIndent("", "  ")
-		return enc.Encode(list)
-	}
+	list := make([]fleetPlan, len(plans))
 	for i, p := range plans {
+		c := f.clusters[i]
 		if failed[i] != nil {
-			f.printFailure(f.clusters[i], failed[i])
+			list[i] = fleetPlan{Failed: c.Name, Error: failed[i].Error()}
+			_ = f.print.Notice(nil, failureText(c, failed[i]))
 			continue
 		}
-		fmt.Fprintf(f.out, "cluster %s: %s\n", p.Cluster, p.Summary())
-		if p.Empty() {
-			continue
-		}
-		if err := p.WriteText(f.out, f.colorsOn(f.out)); err != nil {
+		list[i] = fleetPlan{planJSON: &planJSON{p, p.Fingerprint()}}
+		if err := f.print.Line(nil, func(w io.Writer) {
+			fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
+			if !p.Empty() {
+				_ = p.WriteText(w, f.colorsOn(f.out))
+				fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(c, true), p.Fingerprint())
+			}
+		}); err != nil {
 			return err
 		}
-		fmt.Fprintf(f.out, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(f.clusters[i], true), p.Fingerprint())
 	}
-	return nil
+	return f.print.Document(list, nil)
 }
 
 func (a *app) statusFleet(ctx context.Context, clusters []*inventory.Cluster) error {
 	if a.output == outputHTML {
-		return &usageError{fmt.Errorf("--output html shows one cluster, but the inventory has %d", len(clusters)), "choose one with --cluster"}
+		return usage.Error(fmt.Errorf("--output html shows one cluster, but the inventory has %d", len(clusters)), "choose one with --cluster")
 	}
 	f, err := a.newFleet(ctx, operationFlags{}, clusters)
 	if err != nil {
@@ -270,15 +252,13 @@ func (a *app) statusFleet(ctx context.Context, clusters []*inventory.Cluster) er
 		}
 		return err
 	})
-	if a.output == outputJSON || a.output == outputYAML {
-		if err := a.writeData(all); err != nil {
-			return err
-		}
-	} else {
+	if err := a.print.Document(all, func(w io.Writer) {
 		for _, s := range all {
-			a.printStatus(s)
-			fmt.Fprintln(a.out)
+			printStatus(w, s, a.output == outputWide)
+			fmt.Fprintln(w)
 		}
+	}); err != nil {
+		return err
 	}
 	if names := f.named(failed); len(names) > 0 {
 		return &fleetError{ctx.Err(), "not healthy", names, len(clusters)}
@@ -288,12 +268,8 @@ func (a *app) statusFleet(ctx context.Context, clusters []*inventory.Cluster) er
 
 // showPlan prints the plan before it is applied.
 func (f *fleet) showPlan(c *inventory.Cluster, p *plan.Plan) {
-	switch {
-	case p.Empty():
-	case f.lines != nil:
-		f.lines.line(planEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()})
-	default:
-		fmt.Fprintf(f.say, "%s: %s\n", c.Name, p.Summary())
+	if !p.Empty() {
+		_ = f.print.Notice(newPlanEvent(p), output.Textf("%s: %s\n", c.Name, p.Summary()))
 	}
 }
 
@@ -301,34 +277,28 @@ func (f *fleet) printVerified(c *inventory.Cluster, report *provision.Report) {
 	f.printing.Lock()
 	defer f.printing.Unlock()
 	f.ended++
-	if f.lines != nil {
-		f.lines.line(applyResult{
-			Time: time.Now(), Kind: "result", Changes: report.Changes, Seconds: report.Elapsed.Seconds(), Status: report.Status,
-		})
-		return
-	}
-	fmt.Fprintf(f.out, "cluster %s is verified: %s in %v (%d of %d)\n", c.Name, count(report.Changes, "change"),
-		report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters))
+	_ = f.print.Line(newApplyResult(report.Changes, report.Elapsed, report.Status),
+		output.Textf("cluster %s is verified: %s in %v (%d of %d)\n", c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters)))
 }
 
 func (f *fleet) printFailure(c *inventory.Cluster, err error) {
 	f.printing.Lock()
 	defer f.printing.Unlock()
 	f.ended++
-	if f.lines != nil {
-		f.lines.line(newErrorLine(c.Name, err))
-		return
+	_ = f.print.Notice(newErrorLine(c.Name, err), failureText(c, err))
+}
+
+func failureText(c *inventory.Cluster, err error) output.Text {
+	return func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s: %s\n", c.Name, errorText(err))
+		var failure *provision.Failure
+		if errors.As(err, &failure) {
+			fmt.Fprint(w, detailsText(failure))
+		}
+		if hint := finalHint(err); hint != "" {
+			fmt.Fprintf(w, "hint: %s\n", hint)
+		}
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "cluster %s: %s\n", c.Name, errorText(err))
-	var failure *provision.Failure
-	if errors.As(err, &failure) {
-		b.WriteString(detailsText(failure))
-	}
-	if hint := finalHint(err); hint != "" {
-		fmt.Fprintf(&b, "hint: %s\n", hint)
-	}
-	_, _ = io.WriteString(f.say, b.String())
 }
 
 // named returns the names of the clusters that failed.

@@ -2,15 +2,16 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 )
@@ -38,7 +39,7 @@ healthy in the end.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every != 0 && every < time.Minute {
-				return &usageError{fmt.Errorf("invalid --every %v", every), "use 1m or more"}
+				return usage.Error(fmt.Errorf("invalid --every %v", every), "use 1m or more")
 			}
 			return a.healEvery(cmd.Context(), flags, every)
 		},
@@ -110,28 +111,23 @@ func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory
 	healing, err := provision.Heal(ctx, cluster, a.options(ctx, flags, r))
 	r.stop(err == nil)
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		err = json.NewEncoder(a.out).Encode(struct {
-			Time time.Time `json:"time"`
-			Kind string    `json:"kind"`
-			*provision.Healing
-		}{time.Now(), "result", healing})
-	} else {
-		fmt.Fprintf(a.out, "cluster %s: %s\n", cluster.Name, healingText(healing))
-	}
-	switch {
-	case err != nil:
-		return err
-	case !healing.Status.Healthy:
-		if !a.wantsJSON() {
-			a.printMembers(healing.Status)
+	result := struct {
+		Time time.Time `json:"time"`
+		Kind string    `json:"kind"`
+		*provision.Healing
+	}{time.Now(), "result", healing}
+	err = a.print.Line(result, func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s: %s\n", cluster.Name, healingText(healing))
+		if !healing.Status.Healthy {
+			printMembers(w, healing.Status)
 		}
+	})
+	if err == nil && !healing.Status.Healthy {
 		return unhealthy(&healing.Status)
 	}
-	return nil
+	return err
 }
 
 func healingText(h *provision.Healing) string {

@@ -2,16 +2,15 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/atomicfile"
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
 
@@ -42,41 +41,16 @@ No registry is needed; import the file into the container runtime of a host:
 func (a *app) image(ctx context.Context, path string, o provision.Options, architectures []string) error {
 	for _, architecture := range architectures {
 		if !slices.Contains(provision.ImageArchitectures(), architecture) {
-			return &usageError{fmt.Errorf("invalid --arch %q", architecture), "use amd64, arm64 or amd64,arm64"}
+			return usage.Error(fmt.Errorf("invalid --arch %q", architecture), "use amd64, arm64 or amd64,arm64")
 		}
 	}
 	var name, digest string
-	err := writeAtomic(path, 0o644, func(w io.Writer) (err error) {
+	err := atomicfile.Write(path, 0o644, func(w io.Writer) (err error) {
 		name, digest, err = provision.Image(ctx, o, w, architectures)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if a.wantsJSON() {
-		return json.NewEncoder(a.out).Encode(map[string]string{"path": path, "name": name, "digest": digest})
-	}
-	_, err = fmt.Fprintf(a.out, "%s\n  name    %s\n  digest  %s\n", path, name, digest)
-	return err
-}
-
-// writeAtomic creates a file, which appears under its name only when it is
-// complete.
-func writeAtomic(path string, mode os.FileMode, write func(io.Writer) error) (err error) {
-	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(file.Name())
-		}
-	}()
-	if err := write(file); err != nil {
-		return errors.Join(err, file.Close())
-	}
-	if err := errors.Join(file.Chmod(mode), file.Sync(), file.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return os.Rename(file.Name(), path)
+	return a.print.Line(map[string]string{"path": path, "name": name, "digest": digest}, output.Textf("%s\n  name    %s\n  digest  %s\n", path, name, digest))
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/templates"
@@ -69,13 +71,13 @@ depends on the programs, and therefore on the architecture of the hosts.`,
 
 func (a *app) kubeadmConfig(ctx context.Context, version, architecture, binaryDir string) error {
 	if !slices.Contains(kubeadmVersions(), version) {
-		return &usageError{fmt.Errorf("invalid --api-version %q", version), "use " + strings.Join(kubeadmVersions(), " or ")}
+		return usage.Error(fmt.Errorf("invalid --api-version %q", version), "use "+strings.Join(kubeadmVersions(), " or "))
 	}
 	clusters, err := a.loadInventories()
 	if err != nil {
 		return err
 	}
-	cluster, err := mainStore(clusters)
+	cluster, err := inventories.MainStore(clusters)
 	if err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (a *app) kubeadmConfig(ctx context.Context, version, architecture, binaryDi
 
 func (a *app) localEtcd(ctx context.Context, cluster *inventory.Cluster, architecture, binaryDir string) (*templates.KubeadmLocalEtcd, error) {
 	if !slices.Contains(provision.ImageArchitectures(), architecture) {
-		return nil, &usageError{fmt.Errorf("invalid --arch %q", architecture), "use " + strings.Join(provision.ImageArchitectures(), " or ")}
+		return nil, usage.Error(fmt.Errorf("invalid --arch %q", architecture), "use "+strings.Join(provision.ImageArchitectures(), " or "))
 	}
 	name, err := provision.ImageName(ctx, provision.Options{BinaryDir: binaryDir, Reporter: a.newReporter(nil)}, cluster.Server.Binary, architecture)
 	if err != nil {
@@ -114,39 +116,6 @@ func (a *app) localEtcd(ctx context.Context, cluster *inventory.Cluster, archite
 		local.Args = append(local.Args, templates.Argument{Flag: flag, Value: cluster.Server.Flags[flag]})
 	}
 	return local, nil
-}
-
-// mainStore returns the cluster for all resources without a cluster of their own.
-func mainStore(clusters []*inventory.Cluster) (*inventory.Cluster, error) {
-	var rest []*inventory.Cluster
-	for _, c := range clusters {
-		if len(c.Resources()) == 0 {
-			rest = append(rest, c)
-		}
-	}
-	for _, c := range clusters {
-		others := strings.Join(c.Resources(), ", ")
-		switch {
-		case others == "":
-		case len(c.Siblings()) == 0:
-			return nil, &usageError{
-				fmt.Errorf("cluster %s, for %s, has its own CA, but a kube-apiserver uses one client certificate for all its clusters", c.Name, others),
-				"move it to the inventory file of the main cluster, with the same pki.dir",
-			}
-		case len(rest) == 0:
-			return nil, &usageError{
-				fmt.Errorf("cluster %s is only for %s, but kubeadm needs the main cluster", c.Name, others),
-				"omit --cluster, or choose the main cluster; its configuration includes both",
-			}
-		}
-	}
-	if len(rest) > 1 {
-		return nil, &usageError{
-			fmt.Errorf("this command works on one cluster, but the inventory has %d: %s", len(rest), strings.Join(clusterNames(rest), ", ")),
-			"choose one, for example --cluster " + rest[0].Name,
-		}
-	}
-	return rest[0], nil
 }
 
 func clientURLs(c *inventory.Cluster) []string {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/journal"
 )
@@ -45,26 +45,23 @@ the name of the host. With -o json, messages are as the server wrote them.
 func (a *app) logs(ctx context.Context, logs provision.LogOptions, since string, hosts []string) error {
 	var err error
 	if logs.Since, err = parseSince(since, time.Now()); err != nil {
-		return &usageError{err, "use a duration such as 1h or 2d, or a time such as \"2026-01-31 15:04\""}
+		return usage.Error(err, "use a duration such as 1h or 2d, or a time such as \"2026-01-31 15:04\"")
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
 		return err
 	}
 	if cluster, err = provision.Select(cluster, hosts); err != nil {
-		return &usageError{err, listHosts}
+		return usage.Error(err, listHosts)
 	}
 	width := 0
 	for _, name := range hostNames(cluster) {
 		width = max(width, len(name))
 	}
-	enc, entries := json.NewEncoder(a.out), 0
+	entries := 0
 	err = provision.Logs(ctx, cluster, a.options(ctx, operationFlags{}, &plainReporter{out: a.err}), logs, func(e journal.Entry) error {
 		entries++
-		if a.wantsJSON() {
-			return enc.Encode(e)
-		}
-		return printEntry(a.out, e, width)
+		return a.print.Line(e, func(w io.Writer) { printEntry(w, e, width) })
 	})
 	if logs.Follow && errors.Is(ctx.Err(), context.Canceled) {
 		return nil // --follow ends with an interrupt
@@ -75,9 +72,8 @@ func (a *app) logs(ctx context.Context, logs provision.LogOptions, since string,
 	return err
 }
 
-func printEntry(w io.Writer, e journal.Entry, width int) error {
-	_, err := fmt.Fprintf(w, "%-*s  %s  %s\n", width, e.Host, e.Time.Format("2006-01-02 15:04:05.000"), readableLine(e.Message))
-	return err
+func printEntry(w io.Writer, e journal.Entry, width int) {
+	fmt.Fprintf(w, "%-*s  %s  %s\n", width, e.Host, e.Time.Format("2006-01-02 15:04:05.000"), readableLine(e.Message))
 }
 
 // parseSince parses a duration before now, or a time.

@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/inventory"
@@ -46,7 +48,7 @@ Keys that older releases of this command wrote have full access. To retire them,
 muster certs rotate-ca, and then this command again.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return &usageError{errors.New("monitoring needs one directory"), "pass a directory to write to"}
+				return usage.Error(errors.New("monitoring needs one directory"), "pass a directory to write to")
 			}
 			return nil
 		},
@@ -93,9 +95,9 @@ func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (
 	if i := slices.IndexFunc(cluster.Hosts, runsAnotherServer); i >= 0 {
 		fmt.Fprintf(a.err, "warning: the key of Prometheus can read and delete all data of cluster %s, because %s cannot restrict it\nhint: protect the key, or scrape %s/metrics on each host instead\n",
 			cluster.Name, cluster.Hosts[i].Server.Binary, cluster.Hosts[i].MetricsURL())
-		return a.clientFiles(ctx, cluster, monitoringClient)
+		return certificates.ClientFiles(ctx, cluster, a.caKeys(ctx), monitoringClient)
 	}
-	store, err := a.existingStore(ctx, cluster)
+	store, err := certificates.OpenExisting(cluster, a.caKeys(ctx))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/remote"
@@ -34,10 +35,10 @@ func (f operationFlags) asks() bool { return !f.yes && f.approved == "" }
 // check rejects invalid numbers instead of silently replacing them.
 func (f operationFlags) check() error {
 	if f.concurrency < 1 {
-		return &usageError{fmt.Errorf("invalid --concurrency %d", f.concurrency), "use a number of hosts, 1 or more"}
+		return usage.Error(fmt.Errorf("invalid --concurrency %d", f.concurrency), "use a number of hosts, 1 or more")
 	}
 	if f.timeout.given && f.timeout.Duration <= 0 {
-		return &usageError{fmt.Errorf("invalid --timeout %v", f.timeout.Duration), "use a positive duration, for example 90s or 5m"}
+		return usage.Error(fmt.Errorf("invalid --timeout %v", f.timeout.Duration), "use a positive duration, for example 90s or 5m")
 	}
 	return nil
 }
@@ -114,17 +115,10 @@ func (a *app) askSecret(ctx context.Context, question string) ([]byte, error) {
 	return secret, err
 }
 
-// askYes asks a question on standard error and reads the answer from standard
-// input. Every answer other than y or yes is a no.
+// askYes asks a question. Every answer other than y or yes is a no.
 func (a *app) askYes(ctx context.Context, question string) (bool, error) {
-	fmt.Fprint(a.err, question)
-	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
-	if err != nil {
-		fmt.Fprintln(a.err)
-		return false, fmt.Errorf("read the answer: %w", err)
-	}
-	text = strings.ToLower(strings.TrimSpace(text))
-	return text == "y" || text == "yes", nil
+	text, err := a.readLine(ctx, question)
+	return strings.EqualFold(text, "y") || strings.EqualFold(text, "yes"), err
 }
 
 // answer returns what ask returns, or an error when the context ends first. A
@@ -156,17 +150,25 @@ func hostNames(cluster *inventory.Cluster) []string {
 	return names
 }
 
-// explain prints the details of a failure. The error itself is printed after
-// them.
-func (a *app) explain(err error) {
+// explain prints the details of a failure as text, and returns the error, which is printed after
+// them. In JSON the details are a part of the error.
+func (a *app) explain(err error) error {
 	var f *provision.Failure
-	if !errors.As(err, &f) {
-		return
+	if errors.As(err, &f) {
+		_ = a.print.Notice(nil, func(w io.Writer) { fmt.Fprint(w, detailsText(f)) })
 	}
-	if a.wantsJSON() { // report prints them as JSON
-		return
+	return err
+}
+
+// readLine asks a question on standard error and reads the answer from standard input.
+func (a *app) readLine(ctx context.Context, question string) (string, error) {
+	fmt.Fprint(a.err, question)
+	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
+	if err != nil {
+		fmt.Fprintln(a.err)
+		return "", fmt.Errorf("read the answer: %w", err)
 	}
-	_, _ = io.WriteString(a.err, detailsText(f))
+	return strings.TrimSpace(text), nil
 }
 
 // errorLine is the last line of the JSON output of an operation that failed.

@@ -2,12 +2,13 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -63,23 +64,19 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 	cluster := clusters[0]
 	p, err := provision.Plan(ctx, cluster, a.options(ctx, flags, &quietReporter{plainReporter{out: a.err}}))
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		enc := json.NewEncoder(a.out)
-		enc.SetIndent("", "  ")
-		err = enc.Encode(planJSON{p, p.Fingerprint()})
-	} else if err = p.WriteText(a.out, a.colorsOn(a.out)); err == nil {
-		_, err = fmt.Fprintf(a.out, "cluster %s: %s\n", p.Cluster, p.Summary())
+	err = a.print.Document(planJSON{p, p.Fingerprint()}, func(w io.Writer) {
+		_ = p.WriteText(w, a.colorsOn(a.out))
+		fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
 		if !p.Empty() {
 			same := inventoryFlags(cluster, len(a.selected) > 0)
 			if flags.newCluster {
 				same += " --new-cluster"
 			}
-			_, err = fmt.Fprintf(a.out, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
+			fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
 		}
-	}
+	})
 	if err == nil && !p.Empty() {
 		return errDrift
 	}
@@ -90,7 +87,7 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 // are several.
 func inventoryFlags(c *inventory.Cluster, several bool) string {
 	file := c.File()
-	if file == stdinName {
+	if file == inventories.StdinName {
 		file = standardInput
 	}
 	if several {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision/simulated"
 )
 
@@ -39,7 +40,7 @@ them.`,
 
 func (a *app) practice(ctx context.Context, opts simulated.ClusterOptions) error {
 	if opts.Dir == "" {
-		return &usageError{err: errors.New("--dir is missing"), hint: "pass a directory for the hosts with --dir; it is created if necessary"}
+		return usage.Error(errors.New("--dir is missing"), "pass a directory for the hosts with --dir; it is created if necessary")
 	}
 	hosts, err := simulated.StartCluster(opts)
 	if err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/progress"
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"muster/cmd/muster/internal/output"
 	"muster/provision/engine"
 )
 
@@ -20,23 +20,28 @@ type reporter interface {
 	stop(ok bool)
 }
 
-// newReporter returns a reporter for the output format: JSON lines on standard
-// output, a live line per host on a terminal, or plain lines.
+// newReporter returns a live line per host on a terminal, and otherwise a lineReporter.
 func (a *app) newReporter(hosts []string) reporter {
-	switch {
-	case a.wantsJSON():
-		return &jsonReporter{enc: json.NewEncoder(a.out)}
-	case a.terminal():
-		return newLiveReporter(&quietWriter{mu: &a.screen, out: raw(a.err)}, hosts, a.colors())
+	if a.live() {
+		return newLiveReporter(&quietWriter{mu: &a.screen, out: raw(a.err)}, hosts, a.colorsOn(a.err))
 	}
-	return &plainReporter{out: a.err}
+	return a.lineReporter(a.err)
+}
+
+// live reports whether progress is shown as a live display.
+func (a *app) live() bool { return a.output != outputJSON && isTerminal(a.err) }
+
+// lineReporter returns a reporter that does not disturb a prompt: JSON lines on standard output,
+// or plain lines on w.
+func (a *app) lineReporter(w io.Writer) reporter {
+	if a.output == outputJSON {
+		return jsonReporter{&a.print}
+	}
+	return &plainReporter{out: w}
 }
 
 // jsonReporter writes one JSON object per line for every event.
-type jsonReporter struct {
-	mu  sync.Mutex
-	enc *json.Encoder
-}
+type jsonReporter struct{ print *output.Printer }
 
 // jsonEvent is the form of one line. The last line of an operation has kind
 // "result" or "error".
@@ -49,15 +54,9 @@ type jsonEvent struct {
 	Text    string      `json:"text,omitempty"`
 }
 
-func (r *jsonReporter) Report(e engine.Event) { r.line(jsonEvent(e)) }
+func (r jsonReporter) Report(e engine.Event) { _ = r.print.Notice(jsonEvent(e), nil) }
 
-func (r *jsonReporter) line(v any) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_ = r.enc.Encode(v)
-}
-
-func (*jsonReporter) stop(bool) {}
+func (jsonReporter) stop(bool) {}
 
 // plainReporter writes a line for every change, note, warning and failure. Above
 // them it writes a heading for each step of the whole cluster.
@@ -115,7 +114,7 @@ type lateReporter struct {
 // newLateReporter is newReporter for an operation that asks for confirmation: a
 // live display starts only with resume.
 func (a *app) newLateReporter(hosts []string) (r reporter, resume func()) {
-	if a.wantsJSON() || !a.terminal() {
+	if !a.live() {
 		return a.newReporter(hosts), func() {}
 	}
 	late := &lateReporter{quietReporter: quietReporter{plainReporter{out: a.err}}, begin: func() reporter { return a.newReporter(hosts) }}

@@ -2,15 +2,17 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/recovery"
 )
@@ -64,41 +66,27 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 		return err
 	}
 	if lose != "" && lose != cluster.Name {
-		return &usageError{fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file"}
+		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
-	// Plain lines: a live display would disturb the prompt.
-	var r reporter = &plainReporter{out: a.err}
-	if a.wantsJSON() {
-		r = a.newReporter(nil)
+	r := a.lineReporter(a.err)
+	how.Confirm = func(find recovery.Find) (bool, error) {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, output.Textf("%s", findText(find))); err != nil {
+			return false, err
+		}
+		return a.askName(ctx, find.Cluster, lose != "")
 	}
-	how.Confirm = func(find recovery.Find) (bool, error) { return a.confirmCopy(ctx, find, lose != "") }
 	report, err := provision.Recover(ctx, cluster, a.options(ctx, flags, r), how)
 	if errors.Is(err, provision.ErrDeclined) {
 		return errNameNotTyped
 	}
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return a.writeRestoreResult(report)
-	}
-	fmt.Fprintf(a.out, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"), count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-	a.printMembers(report.Status)
-	a.printAftermath(cluster, report)
-	return nil
-}
-
-// confirmCopy shows the copies and asks for the name of the cluster.
-func (a *app) confirmCopy(ctx context.Context, find recovery.Find, agreed bool) (bool, error) {
-	if a.wantsJSON() {
-		if err := json.NewEncoder(a.out).Encode(map[string]any{"time": time.Now(), "kind": "found", "found": find}); err != nil {
-			return false, err
-		}
-	} else {
-		fmt.Fprint(a.err, findText(find))
-	}
-	return a.askName(ctx, find.Cluster, agreed)
+	return a.print.Line(newRestoreResult(report), func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"), count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		printMembers(w, report.Status)
+		printAftermath(w, cluster, report, len(a.selected) > 0)
+	})
 }
 
 func findText(f recovery.Find) string {

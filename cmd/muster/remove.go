@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
 
@@ -27,7 +27,7 @@ The data stays on the host unless --data is given. Remove the host from the inve
 afterwards; otherwise the next apply refuses to continue.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return &usageError{errors.New("remove needs the name of one host"), listHosts}
+				return usage.Error(errors.New("remove needs the name of one host"), listHosts)
 			}
 			return nil
 		},
@@ -49,13 +49,9 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 		return err
 	}
 	if _, err := provision.Select(cluster, []string{host}); err != nil {
-		return &usageError{err, listHosts}
+		return usage.Error(err, listHosts)
 	}
-	// Plain lines: a live display would disturb the prompt.
-	var r reporter = &plainReporter{out: a.err}
-	if a.wantsJSON() {
-		r = a.newReporter(nil)
-	}
+	r := a.lineReporter(a.err)
 	changes, err := provision.Remove(ctx, cluster, a.options(ctx, flags, r), host, provision.ResetOptions{
 		Data: data,
 		Confirm: func(removal map[string][]string) (bool, error) {
@@ -63,12 +59,7 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 		},
 	})
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return json.NewEncoder(a.out).Encode(map[string]any{"time": time.Now(), "kind": "result", "changes": changes})
-	}
-	fmt.Fprintf(a.out, "%s is no longer a member of cluster %s\nnext: remove %[1]s from the inventory\n", host, cluster.Name)
-	return nil
+	return a.print.Line(map[string]any{"time": time.Now(), "kind": "result", "changes": changes}, output.Textf("%s is no longer a member of cluster %s\nnext: remove %[1]s from the inventory\n", host, cluster.Name))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 )
@@ -34,7 +35,7 @@ member is not replaced.
 You can run replace again at any time; it resumes where it stopped.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return &usageError{errors.New("replace needs the name of a host"), listHosts}
+				return usage.Error(errors.New("replace needs the name of a host"), listHosts)
 			}
 			return nil
 		},
@@ -48,7 +49,7 @@ You can run replace again at any time; it resumes where it stopped.`,
 			}
 			return a.apply(cmd.Context(), flags, cluster, func(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (*provision.Report, error) {
 				if _, err := provision.Select(cluster, args); err != nil {
-					return nil, &usageError{err, listHosts}
+					return nil, usage.Error(err, listHosts)
 				}
 				report, err := provision.ReplaceHosts(ctx, cluster, o, args)
 				if err != nil {

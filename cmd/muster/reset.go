@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
 
@@ -44,11 +45,7 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	if err != nil {
 		return err
 	}
-	// Plain lines: a live display would disturb the prompt.
-	var r reporter = &plainReporter{out: a.err}
-	if a.wantsJSON() {
-		r = a.newReporter(nil)
-	}
+	r := a.lineReporter(a.err)
 	hosts := hostNames(cluster)
 	changes, err := provision.Reset(ctx, cluster, a.options(ctx, flags, r), provision.ResetOptions{
 		Data: data,
@@ -57,25 +54,22 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		},
 	})
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return json.NewEncoder(a.out).Encode(map[string]any{"time": time.Now(), "kind": "result", "changes": changes})
-	}
-	if changes == 0 {
-		fmt.Fprintf(a.out, "cluster %s: nothing to remove\n", cluster.Name)
-		return nil
-	}
-	kept := "its data stays on the hosts and its certificates stay in %s; to start it again, run muster apply"
-	if data {
-		kept = "its data is deleted, its certificates stay in %s"
-	}
-	fmt.Fprintf(a.out, "cluster %s is removed from %s; "+kept+"\n", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir)
-	return nil
+	return a.print.Line(map[string]any{"time": time.Now(), "kind": "result", "changes": changes}, func(w io.Writer) {
+		if changes == 0 {
+			fmt.Fprintf(w, "cluster %s: nothing to remove\n", cluster.Name)
+			return
+		}
+		kept := "its data stays on the hosts and its certificates stay in %s; to start it again, run muster apply"
+		if data {
+			kept = "its data is deleted, its certificates stay in %s"
+		}
+		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir)
+	})
 }
 
-var errResetUnconfirmed = &usageError{errNoTerminal, "run it on a terminal, or pass --yes"}
+var errResetUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes")
 
 func (a *app) confirmRemoval(ctx context.Context, command string, hosts []string, removal map[string][]string, yes bool) (bool, error) {
 	if yes {

@@ -1,16 +1,18 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/restore"
@@ -28,7 +30,7 @@ func newRestoreCommand(a *app) *cobra.Command {
 	var lose string
 	var bump int64
 	var newCA bool
-	var source restoreSource
+	var source backups.Source
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|PLACE]",
 		Short: "create the cluster again from a snapshot; writes since then are lost",
@@ -64,15 +66,15 @@ the revisions after the snapshot are used again for other writes.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				source.file = args[0]
+				source.File = args[0]
 			}
 			return a.restore(cmd.Context(), flags, source, lose, provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA})
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&source.at, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 (default the newest)")
-	f.StringVar(&source.history, "history", "", historyUsage)
-	f.StringVar(&source.identity, "identity", "", "age identity file that decrypts the continuous backup")
+	f.StringVar(&source.At, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 (default the newest)")
+	f.StringVar(&source.History, "history", "", historyUsage)
+	f.StringVar(&source.Identity, "identity", "", "age identity file that decrypts the continuous backup")
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose writes since the snapshot may be lost")
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
@@ -82,48 +84,50 @@ the revisions after the snapshot are used again for other writes.`,
 	return cmd
 }
 
-func (a *app) restore(ctx context.Context, flags operationFlags, source restoreSource, lose string, how provision.RestoreOptions) error {
+func (a *app) restore(ctx context.Context, flags operationFlags, source backups.Source, lose string, how provision.RestoreOptions) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
 	if how.BumpRevision < 0 {
-		return &usageError{fmt.Errorf("invalid --bump-revision %d: revisions cannot decrease", how.BumpRevision), "omit the flag, or use 0 to continue at the revision of the snapshot"}
+		return usage.Error(fmt.Errorf("invalid --bump-revision %d: revisions cannot decrease", how.BumpRevision), "omit the flag, or use 0 to continue at the revision of the snapshot")
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
 		return err
 	}
 	if lose != "" && lose != cluster.Name {
-		return &usageError{fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file"}
+		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
-	if err := a.whatToRestore(ctx, cluster, flags, source, &how); err != nil {
+	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, nil), &how, func(states []provision.ArchivedState) (int, error) {
+		return a.chooseHistory(ctx, states)
+	})
+	if err != nil {
 		return err
 	}
-	// Plain lines: a live display would disturb the prompt.
-	var r reporter = &plainReporter{out: a.err}
-	if a.wantsJSON() {
-		r = a.newReporter(nil)
+	printLastWrite(a.err, state)
+	r := a.lineReporter(a.err)
+	how.Confirm = func(loss restore.Loss) (bool, error) {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s", lossText(loss))); err != nil {
+			return false, err
+		}
+		return a.askName(ctx, loss.Cluster, lose != "")
 	}
-	how.Confirm = func(loss restore.Loss) (bool, error) { return a.confirmLoss(ctx, loss, lose != "") }
 	report, err := provision.Restore(ctx, cluster, a.options(ctx, flags, r), how)
 	if errors.Is(err, provision.ErrDeclined) {
 		return errNameNotTyped
 	}
 	if err != nil {
-		a.explain(err)
-		return err
+		return a.explain(err)
 	}
-	if a.wantsJSON() {
-		return a.writeRestoreResult(report)
-	}
-	fmt.Fprintf(a.out, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-	if report.Revision != report.Snapshot.Revision {
-		fmt.Fprintf(a.out, "new writes continue at revision %d\n", report.Revision)
-	}
-	fmt.Fprintln(a.out)
-	a.printMembers(report.Status)
-	a.printAftermath(cluster, report)
-	return nil
+	return a.print.Line(newRestoreResult(report), func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		if report.Revision != report.Snapshot.Revision {
+			fmt.Fprintf(w, "new writes continue at revision %d\n", report.Revision)
+		}
+		fmt.Fprintln(w)
+		printMembers(w, report.Status)
+		printAftermath(w, cluster, report, len(a.selected) > 0)
+	})
 }
 
 // restoreResult is the last line of the JSON output of restore and recover.
@@ -135,24 +139,21 @@ type restoreResult struct {
 	restore.Moves
 }
 
-func (a *app) writeRestoreResult(r *provision.RestoreReport) error {
-	return json.NewEncoder(a.out).Encode(restoreResult{
-		applyResult: applyResult{Time: time.Now(), Kind: "result", Changes: r.Changes, Seconds: r.Elapsed.Seconds(), Status: r.Status},
-		Revision:    r.Revision, Before: r.Before, NewCA: r.NewCA, Moves: r.Moves,
-	})
+func newRestoreResult(r *provision.RestoreReport) restoreResult {
+	return restoreResult{applyResult: newApplyResult(r.Changes, r.Elapsed, r.Status), Revision: r.Revision, Before: r.Before, NewCA: r.NewCA, Moves: r.Moves}
 }
 
 // printAftermath prints what is left for the operator to do after a restore or a recovery.
-func (a *app) printAftermath(cluster *inventory.Cluster, r *provision.RestoreReport) {
+func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport, several bool) {
 	text := movesText(r.Moves)
 	if r.NewCA {
 		text += "the CA is new: every client needs new certificate files from " + cluster.PKI.Dir + "\n"
 	}
 	if r.Before != "" {
-		text += fmt.Sprintf("to return to the state before:\n  %s restore %s %s\n", invocation("muster"), shellword.Quote(r.Before), inventoryFlags(cluster, len(a.selected) > 0))
+		text += fmt.Sprintf("to return to the state before:\n  %s restore %s %s\n", invocation("muster"), shellword.Quote(r.Before), inventoryFlags(cluster, several))
 	}
 	if text != "" {
-		fmt.Fprint(a.out, "\n"+text)
+		fmt.Fprint(w, "\n"+text)
 	}
 }
 
@@ -172,18 +173,8 @@ func movesText(m restore.Moves) string {
 
 var (
 	errNameNotTyped       = errors.New("the name of the cluster was not typed; nothing was changed")
-	errRestoreUnconfirmed = &usageError{errNoTerminal, "run it on a terminal, or pass --yes-lose-writes CLUSTER"}
+	errRestoreUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes-lose-writes CLUSTER")
 )
-
-// confirmLoss shows what will be lost and asks for the name of the cluster.
-func (a *app) confirmLoss(ctx context.Context, loss restore.Loss, agreed bool) (bool, error) {
-	if !a.wantsJSON() {
-		fmt.Fprint(a.err, lossText(loss))
-	} else if err := json.NewEncoder(a.out).Encode(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}); err != nil {
-		return false, err
-	}
-	return a.askName(ctx, loss.Cluster, agreed)
-}
 
 // askName asks for the name of the cluster, unless the operator has agreed before.
 func (a *app) askName(ctx context.Context, cluster string, agreed bool) (bool, error) {
@@ -193,13 +184,8 @@ func (a *app) askName(ctx context.Context, cluster string, agreed bool) (bool, e
 	if !a.canPrompt() {
 		return false, errRestoreUnconfirmed
 	}
-	fmt.Fprintf(a.err, "Type the name of the cluster to continue: ")
-	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
-	if err != nil {
-		fmt.Fprintln(a.err)
-		return false, fmt.Errorf("read the answer: %w", err)
-	}
-	return strings.TrimSpace(text) == cluster, nil
+	text, err := a.readLine(ctx, "Type the name of the cluster to continue: ")
+	return err == nil && text == cluster, err
 }
 
 func lossText(l restore.Loss) string {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision/remote"
 )
 
@@ -50,7 +51,7 @@ func suggest(root *cobra.Command, err error) error {
 		return err
 	}
 	if similar := root.SuggestionsFor(name); len(similar) > 0 {
-		return &usageError{err, "did you mean muster " + strings.Join(similar, " or muster ") + "?"}
+		return usage.Error(err, "did you mean muster "+strings.Join(similar, " or muster ")+"?")
 	}
 	return err
 }

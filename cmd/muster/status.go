@@ -1,11 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -13,8 +12,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
-	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
 
@@ -70,16 +69,14 @@ func (a *app) status(ctx context.Context) error {
 	if slices.ContainsFunc(status.Findings, func(f provision.Finding) bool { return f.Code == "not-installed" }) {
 		missing = errNotInstalled(cluster)
 	}
-	switch a.output {
-	case outputText, outputWide:
-		if missing != nil {
-			return missing
-		}
-		a.printStatus(*status)
-	case outputHTML:
+	if a.output == outputHTML {
 		err = a.writePage(ctx, cluster, status)
-	case outputJSON, outputYAML:
-		err = a.writeData(status)
+	} else {
+		err = a.print.Document(status, func(w io.Writer) {
+			if missing == nil {
+				printStatus(w, *status, a.output == outputWide)
+			}
+		})
 	}
 	switch {
 	case err != nil:
@@ -93,45 +90,16 @@ func (a *app) status(ctx context.Context) error {
 	return nil
 }
 
-// writeData writes a value as JSON, or as YAML with the same keys.
-func (a *app) writeData(value any) error {
-	text, err := json.MarshalIndent(value, "", "  ")
-	if err != nil {
-		return err
-	}
-	if a.output == outputYAML {
-		var document yaml.Node // keeps the order
-		if err := yaml.Unmarshal(text, &document); err != nil {
-			return err
-		}
-		blockStyle(&document)
-		if text, err = yaml.Marshal(&document); err != nil {
-			return err
-		}
-		text = bytes.TrimSuffix(text, []byte("\n"))
-	}
-	_, err = fmt.Fprintf(a.out, "%s\n", text)
-	return err
-}
-
-// blockStyle removes the braces and quotes of JSON.
-func blockStyle(n *yaml.Node) {
-	n.Style = 0
-	for _, inner := range n.Content {
-		blockStyle(inner)
-	}
-}
-
-func (a *app) printStatus(s provision.Status) {
-	fmt.Fprintf(a.out, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
-	a.printMemberTable(s)
-	a.printUsage(s)
+func printStatus(w io.Writer, s provision.Status, wide bool) {
+	fmt.Fprintf(w, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
+	printMemberTable(w, s, wide)
+	printUsage(w, s)
 	if s.Backups != nil {
 		if text := backupText(*s.Backups); text != "" {
-			fmt.Fprintln(a.out, text)
+			fmt.Fprintln(w, text)
 		}
 	}
-	a.printProblems(s)
+	printProblems(w, s)
 }
 
 // backupText describes the continuous backup; empty if there is none.
@@ -154,9 +122,9 @@ const clearScreen = "\x1b[H\x1b[J"
 func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 	switch {
 	case a.output == outputHTML:
-		return &usageError{errors.New("--output html cannot be used with --watch"), "omit one of them"}
+		return usage.Error(errors.New("--output html cannot be used with --watch"), "omit one of them")
 	case interval < minInterval:
-		return &usageError{fmt.Errorf("invalid --interval %v", interval), fmt.Sprintf("use %v or more", minInterval)}
+		return usage.Error(fmt.Errorf("invalid --interval %v", interval), fmt.Sprintf("use %v or more", minInterval))
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
@@ -169,20 +137,15 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 			Time time.Time `json:"time"`
 			provision.Status
 		}{now, *s}
-		switch a.output {
-		case outputJSON:
-			return json.NewEncoder(a.out).Encode(timed)
-		case outputYAML:
-			fmt.Fprintln(a.out, "---")
-			return a.writeData(timed)
-		}
-		if inPlace {
-			fmt.Fprint(raw(a.out), clearScreen)
-		}
-		_, err := fmt.Fprintf(a.out, "cluster %s (%s) at %s\n\n", s.Cluster, orDash(s.ClusterID), now.Format(time.TimeOnly))
-		a.printMembers(*s)
-		fmt.Fprintln(a.out)
-		return err
+		return a.print.Line(timed, func(w io.Writer) {
+			if inPlace {
+				fmt.Fprint(raw(a.out), clearScreen)
+			}
+			fmt.Fprintf(w, "cluster %s (%s) at %s\n\n", s.Cluster, orDash(s.ClusterID), now.Format(time.TimeOnly))
+			printMemberTable(w, *s, a.output == outputWide)
+			printProblems(w, *s)
+			fmt.Fprintln(w)
+		})
 	})
 }
 
@@ -190,18 +153,18 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 const minInterval = 100 * time.Millisecond
 
 // printMembers prints one line per member, and the problems below.
-func (a *app) printMembers(s provision.Status) {
-	a.printMemberTable(s)
-	a.printProblems(s)
+func printMembers(w io.Writer, s provision.Status) {
+	printMemberTable(w, s, false)
+	printProblems(w, s)
 }
 
-func (a *app) printMemberTable(s provision.Status) {
+func printMemberTable(w io.Writer, s provision.Status, wide bool) {
 	t := newTable("NAME", "ID", "ENDPOINT", "VERSION", "ROLE", "DB", "TERM", "INDEX", "HEALTH", "CERTIFICATE")
 	var columns []table.ColumnConfig
 	for _, name := range []string{"DB", "TERM", "INDEX"} { // also when a value is missing
 		columns = append(columns, table.ColumnConfig{Name: name, Align: text.AlignRight, AlignHeader: text.AlignRight})
 	}
-	if a.output != outputWide {
+	if !wide {
 		for i, c := range columns {
 			columns[i].Hidden = c.Name != "DB"
 		}
@@ -211,7 +174,7 @@ func (a *app) printMemberTable(s provision.Status) {
 	for _, m := range s.Members {
 		t.AppendRow(memberRow(m))
 	}
-	a.printTable(t)
+	printTable(w, t)
 }
 
 func memberRow(m provision.MemberStatus) table.Row {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"muster/cmd/muster/internal/certificates"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
@@ -23,7 +24,7 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	now := time.Now()
 	page := templates.StatusPage{
 		Cluster: status.Cluster, ClusterID: orDash(status.ClusterID), Healthy: status.Healthy, Summary: summary(status),
-		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), BackupDir: backupDir(cluster), Version: thisBuild().Version,
+		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), BackupDir: provision.BackupDir(cluster), Version: thisBuild().Version,
 	}
 	for _, f := range status.Findings {
 		page.Problems = append(page.Problems, fmt.Sprintf("%s: %s; %s", f.Where, f.What, f.Remedy))
@@ -38,7 +39,7 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	if err != nil {
 		page.Problems = append(page.Problems, err.Error())
 	} else {
-		for _, group := range grouped(check.Certificates) {
+		for _, group := range certificates.Grouped(check.Certificates) {
 			page.Certificates = append(page.Certificates, pageCertificate(group, now))
 		}
 	}

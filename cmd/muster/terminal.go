@@ -72,13 +72,6 @@ func isTerminal(stream io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd())) //nolint:gosec // a descriptor fits an int
 }
 
-// terminal reports whether standard error is a terminal, which can show live
-// progress.
-func (a *app) terminal() bool { return isTerminal(a.err) }
-
-// colors reports whether to color standard error.
-func (a *app) colors() bool { return a.colorsOn(a.err) }
-
 // colorsOn reports whether to color a stream. It follows the convention of no-color.org.
 func (a *app) colorsOn(stream io.Writer) bool {
 	return isTerminal(stream) && !a.noColor && os.Getenv("NO_COLOR") == ""

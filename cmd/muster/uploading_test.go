@@ -15,6 +15,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
+	"muster/cmd/muster/internal/backups"
 	"muster/provision/simulated"
 )
 
@@ -115,7 +116,7 @@ func (w *workstation) killedUploading(t *testing.T) {
 	l.mustHaveAll(t)
 	want := l.acknowledged.Load()
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Second) {
-		var found verification
+		var found backups.Verification
 		out, err := w.command("backup", "verify", "-f", c.Inventory, "--binary-dir", w.programs, "-o", "json").Output() // fails until there is a backup
 		if err == nil {
 			err = json.Unmarshal(out, &found)

@@ -1,9 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,52 +33,43 @@ type validation struct {
 }
 
 func (a *app) validate() error {
-	if a.wantsJSON() {
-		return a.validateJSON()
-	}
-	clusters, err := a.loadInventories()
-	if err != nil {
-		return err
-	}
-	for _, cluster := range clusters {
-		purpose := ""
-		if resources := cluster.Resources(); len(resources) > 0 {
-			purpose = ", for " + strings.Join(resources, ", ")
-		}
-		fmt.Fprintf(a.out, "%s: cluster %s, %s%s\n", cluster.File(), cluster.Name, count(len(cluster.Hosts), "controller"), purpose)
-		for _, h := range cluster.Hosts {
-			fmt.Fprintf(a.out, "  %s  %s  clients at %s\n", h.Name, h.Address, h.ClientURL())
-		}
-		for _, s := range cluster.APIServers() {
-			fmt.Fprintf(a.out, "  %s  %s  kube-apiserver\n", s.Name, s.Address)
-		}
-	}
-	return nil
-}
-
-func (a *app) validateJSON() error {
 	clusters, warnings, err := a.readInventories()
+	_ = a.print.Notice(nil, func(w io.Writer) { printWarnings(w, warnings) })
 	var problems inventory.Problems
 	if err != nil && !errors.As(err, &problems) {
 		return err
 	}
-	answer := validation{
+	result := validation{
 		Valid:    err == nil,
 		Problems: append([]inventory.Problem{}, problems...),
 		Warnings: append([]inventory.Warning{}, warnings...),
 	}
 	if len(clusters) == 1 {
-		answer.Cluster = clusters[0]
+		result.Cluster = clusters[0]
 	} else {
-		answer.Clusters = clusters
+		result.Clusters = clusters
 	}
-	enc := json.NewEncoder(a.out)
-	enc.SetIndent("", "  ")
-	if encErr := enc.Encode(answer); encErr != nil {
-		return fmt.Errorf("print the result: %w", encErr)
+	if err := a.print.Document(result, func(w io.Writer) { printClusters(w, clusters) }); err != nil {
+		return err
 	}
 	if err != nil {
 		return answeredError{err}
 	}
 	return nil
+}
+
+func printClusters(w io.Writer, clusters []*inventory.Cluster) {
+	for _, cluster := range clusters {
+		purpose := ""
+		if resources := cluster.Resources(); len(resources) > 0 {
+			purpose = ", for " + strings.Join(resources, ", ")
+		}
+		fmt.Fprintf(w, "%s: cluster %s, %s%s\n", cluster.File(), cluster.Name, count(len(cluster.Hosts), "controller"), purpose)
+		for _, h := range cluster.Hosts {
+			fmt.Fprintf(w, "  %s  %s  clients at %s\n", h.Name, h.Address, h.ClientURL())
+		}
+		for _, s := range cluster.APIServers() {
+			fmt.Fprintf(w, "  %s  %s  kube-apiserver\n", s.Name, s.Address)
+		}
+	}
 }

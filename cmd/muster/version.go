@@ -1,12 +1,13 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/output"
 )
 
 // build describes the program that is running.
@@ -28,11 +29,7 @@ func newVersionCommand(a *app) *cobra.Command {
 		Args:  noArguments,
 		RunE: func(*cobra.Command, []string) error {
 			b := thisBuild()
-			if a.wantsJSON() {
-				return json.NewEncoder(a.out).Encode(b)
-			}
-			_, err := fmt.Fprintln(a.out, b)
-			return err
+			return a.print.Line(b, output.Textf("%s\n", b))
 		},
 	}
 }

@@ -1,0 +1,57 @@
+package backups
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"muster/provision/snapshot"
+)
+
+// Diff returns the keys that differ between two snapshots, sorted.
+func Diff(from, to string) ([]snapshot.Difference, error) {
+	all := []snapshot.Difference{}
+	err := snapshot.Diff(from, to, func(d snapshot.Difference) { all = append(all, d) })
+	slices.SortFunc(all, func(a, b snapshot.Difference) int { return cmp.Compare(a.Key, b.Key) })
+	return all, err
+}
+
+// CountByGroup counts differences by their group of keys, and then by the kind of change.
+func CountByGroup(all []snapshot.Difference) map[string]map[string]int {
+	counts := map[string]map[string]int{}
+	for _, d := range all {
+		group := groupOf(d.Key)
+		if counts[group] == nil {
+			counts[group] = map[string]int{}
+		}
+		counts[group][d.Change]++
+	}
+	return counts
+}
+
+// registry is the prefix of the keys of a kube-apiserver.
+const registry = "/registry/"
+
+// groupOf returns the resource and the namespace of a key of Kubernetes, and otherwise the first
+// part of the key: /registry/pods/default/web-0 belongs to "pods in default".
+func groupOf(key string) string {
+	rest, ok := strings.CutPrefix(key, registry)
+	if !ok {
+		first, _, more := strings.Cut(strings.TrimPrefix(key, "/"), "/")
+		if !more {
+			return "other keys"
+		}
+		return first + "/"
+	}
+	parts := strings.Split(rest, "/")
+	if len(parts) > 3 && parts[0] == "services" { // specs or endpoints
+		parts = append([]string{parts[0] + "/" + parts[1]}, parts[2:]...)
+	}
+	if len(parts) > 2 && strings.Contains(parts[0], ".") { // a group comes first: apps.example.com/widgets
+		parts = append([]string{parts[1] + "." + parts[0]}, parts[2:]...)
+	}
+	if len(parts) > 2 {
+		return parts[0] + " in " + parts[1]
+	}
+	return parts[0]
+}

@@ -1,0 +1,139 @@
+// Package backups finds the backup that a command line names, and verifies or compares it.
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"muster/cmd/muster/internal/usage"
+	"muster/provision"
+	"muster/provision/archive"
+	"muster/provision/inventory"
+	"muster/provision/restore"
+	"muster/provision/snapshot"
+)
+
+// Source says what is restored: a snapshot, or a state of a continuous backup.
+type Source struct {
+	File     string // or the place of a continuous backup; empty for that of the inventory
+	At       string
+	History  string
+	Identity string
+}
+
+// inArchive reports whether the source is a continuous backup.
+func (s Source) inArchive() bool {
+	if s.File == "" || s.At != "" || s.History != "" || strings.HasPrefix(s.File, "s3://") {
+		return true
+	}
+	info, err := os.Stat(s.File)
+	return err == nil && info.IsDir()
+}
+
+var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"), "pass a snapshot, or the place of a continuous backup")
+
+// Place returns where the continuous backup is.
+func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
+	place := provision.ArchivePlace(cluster)
+	if s.File != "" {
+		place.URL = s.File
+	}
+	if s.File != "" && !strings.Contains(s.File, "://") {
+		var err error
+		if place.URL, err = filepath.Abs(s.File); err != nil {
+			return place, err
+		}
+	}
+	if !strings.HasPrefix(place.URL, "s3://") {
+		place.Endpoint, place.Credentials = "", ""
+	}
+	place.Identity = s.Identity
+	if place.URL == "" {
+		return place, errNoArchive
+	}
+	return place, nil
+}
+
+// request returns what is wanted of the continuous backup.
+func (s Source) request(cluster *inventory.Cluster) (want provision.ArchiveRequest, err error) {
+	if want.Place, err = s.Place(cluster); err != nil {
+		return want, err
+	}
+	want.History = s.History
+	want.At, err = ParseTime(s.At)
+	return want, err
+}
+
+// Snapshot returns the file of the backup. A state of a continuous backup is saved beside the
+// other backups first, and is returned too.
+func (s Source) Snapshot(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (string, *provision.ArchivedState, error) {
+	if !s.inArchive() {
+		return s.File, nil, nil
+	}
+	want, err := s.request(cluster)
+	if err != nil {
+		return "", nil, err
+	}
+	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
+	if err != nil {
+		return "", nil, err
+	}
+	return state.File, state, nil
+}
+
+// OrNewest returns the newest snapshot of muster backup if the source names no backup and the
+// inventory has no continuous backup.
+func (s Source) OrNewest(cluster *inventory.Cluster) (Source, error) {
+	if s.File != "" || provision.ArchivePlace(cluster).URL != "" {
+		return s, nil
+	}
+	saved, err := snapshot.List(provision.BackupDir(cluster), cluster.Name)
+	if err != nil || len(saved) == 0 {
+		return s, usage.Error(errors.New("there is no backup to verify"), "save one with muster backup, or pass a file")
+	}
+	s.File = saved[0].Path
+	return s, nil
+}
+
+// Prepare sets the file and the source of a restore. A restore that was interrupted goes on
+// with its own state, unless another one is asked for. If a state of a continuous backup was
+// saved, Prepare returns it; choose is as in provision.ArchiveRequest.
+func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provision.Options, how *provision.RestoreOptions, choose func([]provision.ArchivedState) (int, error)) (*provision.ArchivedState, error) {
+	if !s.inArchive() {
+		how.File = s.File
+		return nil, nil
+	}
+	want, unusable := s.request(cluster)
+	request := ""
+	if s.File+s.At+s.History != "" {
+		request = fmt.Sprintf("%s %s %s", want.Place.URL, want.History, want.At.UTC().Format(time.RFC3339Nano))
+	}
+	if unusable != nil && request != "" {
+		return nil, unusable
+	}
+	begun, err := provision.InterruptedRestore(ctx, cluster, o, request)
+	var unreachable *provision.Failure
+	switch {
+	case unusable != nil && begun == nil && (err == nil || errors.As(err, &unreachable)):
+		return nil, unusable
+	case err != nil:
+		return nil, err
+	case begun != nil:
+		how.File, how.Source.Request = begun.File, begun.Request
+		how.BumpRevision, how.AboveKnown = begun.Bump, false
+		return nil, nil
+	}
+	want.Choose = choose
+	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
+	if err != nil {
+		return nil, err
+	}
+	how.File = state.File
+	how.Source = restore.Source{Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request}
+	return state, nil
+}

@@ -1,0 +1,104 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"muster/provision"
+	"muster/provision/hint"
+	"muster/provision/inventory"
+	"muster/provision/restore"
+	"muster/provision/simulated"
+	"muster/provision/snapshot"
+)
+
+// Verification is the result of Verify. Its JSON form is stable.
+type Verification struct {
+	File     string  `json:"file"`
+	Revision int64   `json:"revision"`
+	Keys     int     `json:"keys"`
+	Seconds  float64 `json:"seconds"`
+	// Compared reports whether the cluster still has the history up to the revision. If it
+	// has, its keys are equal.
+	Compared bool `json:"compared"`
+}
+
+// loaded is a snapshot with the hash of its keys.
+type loaded struct {
+	snapshot.Contents
+	hash            uint32
+	compactRevision int64
+}
+
+// Verify loads a snapshot on this machine, whose operating system is goos, and compares the hash of
+// its keys with that of the cluster at the same revision. It is an error if the hashes differ, or
+// if no member answers.
+func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options, file, goos string) (*Verification, error) {
+	begun := time.Now()
+	backup, err := load(ctx, o, file, goos)
+	if err != nil {
+		return nil, err
+	}
+	result := &Verification{File: file, Revision: backup.Revision, Keys: backup.Keys, Seconds: time.Since(begun).Seconds()}
+	current, err := provision.KeyHash(ctx, cluster, o, backup.Revision)
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case errors.Is(err, rpctypes.ErrCompacted), errors.Is(err, rpctypes.ErrFutureRev):
+		return result, nil
+	case err != nil:
+		cause := strings.ReplaceAll(err.Error(), "\n", "; ") // it has a line for each host
+		return nil, hint.Add(fmt.Errorf("%s can be restored, but its keys cannot be compared with cluster %s: %s", file, cluster.Name, cause), "run muster status to see why no member answers")
+	}
+	result.Compared = current.CompactRevision == backup.compactRevision
+	if result.Compared && current.Hash != backup.hash {
+		return nil, fmt.Errorf("%s differs from cluster %s at revision %d: the hash of its keys is %x, that of the cluster is %x", file, cluster.Name, backup.Revision, backup.hash, current.Hash)
+	}
+	return result, nil
+}
+
+func load(ctx context.Context, o provision.Options, file, goos string) (_ loaded, err error) {
+	dir, err := os.MkdirTemp("", "muster-verify-")
+	if err != nil {
+		return loaded{}, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if goos != "linux" { // practice hosts need Linux
+		return loadInProcess(ctx, file, dir)
+	}
+	return restoreToPracticeHost(ctx, o, file, dir)
+}
+
+func restoreToPracticeHost(ctx context.Context, o provision.Options, file, dir string) (_ loaded, err error) {
+	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: 1, Name: "verify", Log: o.Log})
+	if err != nil {
+		return loaded{}, fmt.Errorf("start a practice host: %w", err)
+	}
+	defer func() { err = errors.Join(err, hosts.Close()) }()
+	text, err := os.Open(hosts.Inventory)
+	if err != nil {
+		return loaded{}, err
+	}
+	defer text.Close()
+	cluster, _, err := inventory.Load(hosts.Inventory, text)
+	if err != nil {
+		return loaded{}, err
+	}
+	o.SSH.SSHDir, o.SSH.ConfigFiles, o.SSH.AgentSocket = filepath.Dir(hosts.Inventory), []string{}, "none"
+	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(restore.Loss) (bool, error) { return true, nil }})
+	if err != nil {
+		return loaded{}, fmt.Errorf("restore %s to a practice host: %w", file, err)
+	}
+	hash, err := provision.KeyHash(ctx, cluster, o, report.Snapshot.Revision)
+	if err != nil {
+		return loaded{}, err
+	}
+	return loaded{report.Snapshot, hash.Hash, hash.CompactRevision}, nil
+}

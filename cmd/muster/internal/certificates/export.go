@@ -1,0 +1,63 @@
+package certificates
+
+import (
+	"archive/tar"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"muster/cmd/muster/internal/usage"
+	"muster/pki"
+	"muster/provision/desired"
+	"muster/provision/inventory"
+)
+
+// ClientFiles are what a client of the cluster with this name needs, a kube-apiserver
+// when there is none. They are created when they are missing.
+func ClientFiles(ctx context.Context, cluster *inventory.Cluster, keys pki.Keys, client string) (*pki.Store, []pki.File, error) {
+	store, err := OpenExisting(cluster, keys)
+	if err != nil {
+		return nil, nil, err
+	}
+	spec := desired.Certificates(cluster)
+	if client != "" {
+		if _, _, err := store.Client(ctx, spec, client); err != nil {
+			return nil, nil, err
+		}
+	}
+	bundle, _, err := store.Ensure(ctx, spec)
+	if err != nil {
+		return nil, nil, err
+	}
+	if client == "" {
+		return store, pki.ExportOf(bundle.CA, pki.APIServerName, bundle.APIServerEtcdClient), nil
+	}
+	return store, pki.ExportOf(bundle.CA, client, bundle.Clients[client]), nil
+}
+
+// OpenExisting opens the certificates of a cluster that has a CA.
+func OpenExisting(cluster *inventory.Cluster, keys pki.Keys) (*pki.Store, error) {
+	store := pki.Open(cluster.PKI.Dir, keys)
+	if in, err := store.Inspect(desired.Certificates(cluster)); err != nil {
+		return nil, err
+	} else if len(in.Bundle.CA) == 0 {
+		return nil, usage.Error(fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts")
+	}
+	return store, nil
+}
+
+// WriteTar writes files as a tar archive.
+func WriteTar(out io.Writer, files []pki.File) error {
+	w := tar.NewWriter(out)
+	for _, f := range files {
+		header := &tar.Header{Name: f.Name, Mode: int64(f.Mode), Size: int64(len(f.Content)), ModTime: time.Now().Truncate(time.Second), Uname: "root", Gname: "root"}
+		if err := w.WriteHeader(header); err != nil {
+			return err
+		}
+		if _, err := w.Write(f.Content); err != nil {
+			return err
+		}
+	}
+	return w.Close()
+}

@@ -1,0 +1,142 @@
+package inventories
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+
+	"muster/cmd/muster/internal/usage"
+	"muster/provision/inventory"
+	"muster/templates"
+)
+
+// Starter returns a valid inventory of at least one host, each written as [user@]address[:port].
+func Starter(name, identityFile string, hosts []string) ([]byte, error) {
+	starter, err := parseHosts(name, identityFile, hosts)
+	if err != nil {
+		return nil, err
+	}
+	shareLogin(&starter)
+	return render(starter)
+}
+
+// OfHosts returns a cluster of hosts that are written as for Starter.
+func OfHosts(name, identityFile string, hosts []string) (*inventory.Cluster, error) {
+	starter, err := parseHosts(name, identityFile, hosts)
+	if err != nil {
+		return nil, err
+	}
+	text, err := render(starter)
+	if err != nil {
+		return nil, err
+	}
+	cluster, _, err := inventory.Load(DefaultFile, bytes.NewReader(text), inventory.CanPrompt())
+	return cluster, err
+}
+
+func parseHosts(name, identityFile string, hosts []string) (templates.Inventory, error) {
+	starter := templates.Inventory{Cluster: name, IdentityFile: identityFile}
+	for _, host := range hosts {
+		c, err := parseMachine(host)
+		if err != nil {
+			return starter, usage.Error(fmt.Errorf("invalid host %q: %w", host, err), hostSyntax)
+		}
+		starter.Controllers = append(starter.Controllers, c)
+	}
+	return starter, nil
+}
+
+func render(starter templates.Inventory) ([]byte, error) {
+	text, err := starter.Render()
+	if err != nil {
+		return nil, err
+	}
+	return text, checkStarter(text)
+}
+
+const hostSyntax = "use [user@]address[:port]; put an IPv6 address in brackets if a port follows"
+
+// checkStarter returns an error if the other commands would reject the inventory.
+func checkStarter(text []byte) error {
+	_, _, err := inventory.Load(DefaultFile, bytes.NewReader(text), inventory.CanPrompt())
+	var problems inventory.Problems
+	if !errors.As(err, &problems) {
+		return err
+	}
+	// Omit the position: the file is not written.
+	first := problems[0]
+	return usage.Error(fmt.Errorf("these arguments result in an invalid inventory: %s: %s", first.Field, first.Text), first.Hint)
+}
+
+// parseMachine reads [user@]address[:port].
+func parseMachine(s string) (templates.Controller, error) {
+	var c templates.Controller
+	if at := strings.LastIndexByte(s, '@'); at >= 0 {
+		c.User, s = s[:at], s[at+1:]
+		if c.User == "" {
+			return c, errors.New("the user before @ is empty")
+		}
+	}
+	c.Address = strings.TrimSuffix(strings.TrimPrefix(s, "["), "]")
+	if _, err := netip.ParseAddr(c.Address); err == nil {
+		return c, nil
+	}
+	host, port, err := net.SplitHostPort(s)
+	if hasPort := err == nil && !strings.HasPrefix(port, "/"); !hasPort {
+		c.Address = s // checkStarter validates it
+		return c, nil
+	}
+	c.Address = host
+	c.Port, err = strconv.Atoi(port)
+	if err != nil || c.Port < 1 || c.Port > 65535 {
+		return c, fmt.Errorf("the port %q is not a number from 1 to 65535", port)
+	}
+	return c, nil
+}
+
+// shareLogin moves a user or port that all hosts share to the cluster's settings.
+func shareLogin(i *templates.Inventory) {
+	user, port := i.Controllers[0].User, i.Controllers[0].Port
+	for _, c := range i.Controllers {
+		if c.User != user {
+			user = ""
+		}
+		if c.Port != port {
+			port = 0
+		}
+	}
+	i.User, i.Port = user, port
+	for n := range i.Controllers {
+		if user != "" {
+			i.Controllers[n].User = ""
+		}
+		if port != 0 {
+			i.Controllers[n].Port = 0
+		}
+	}
+}
+
+// WriteNew creates the file. It fails if the file exists.
+func WriteNew(path string, text []byte) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return usage.Error(fmt.Errorf("%s already exists", path), "choose another file with --file, or delete this one")
+	}
+	if err != nil {
+		return usage.Error(fmt.Errorf("create the inventory: %w", err), "choose a writable file with --file")
+	}
+	_, err = f.Write(text)
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	if err != nil {
+		return fmt.Errorf("write the inventory %s: %w", path, err)
+	}
+	return nil
+}
