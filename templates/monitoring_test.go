@@ -11,11 +11,8 @@ import (
 
 // TestAlerts has promtool judge the alert rules.
 func TestAlerts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short; make test runs it")
-	}
 	need(t, "promtool")
-	for _, args := range [][]string{{"check", "rules", "alerts.yml"}, {"test", "rules", "testdata/alerts.test.yml"}} {
+	for _, args := range [][]string{{"check", "rules", "alerts.yml"}, {"test", "rules", "testdata/alerts.test.yml", "testdata/alerts-days.test.yml"}} {
 		if output, err := exec.Command("promtool", args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, output)
 		}
