@@ -44,6 +44,7 @@ func contents(ctx context.Context, t *testing.T, client *clientv3.Client, prefix
 // etcdctl make-mirror brings what is in one cluster into another, and goes on
 // with what changes, from musterd to etcd and back.
 func TestMakeMirror(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	etcd, musterd := startEtcd(t, 1)[0], startMusterd(t, 1)[0]
 	for name, way := range map[string]struct {

@@ -37,12 +37,14 @@ var etcdctl = flag.String("musterctl.etcdctl", "", "an etcdctl to run instead of
 // TestTranscript runs the commands of testdata/transcript.txt against etcd and
 // against musterd, which must make etcdctl say the same.
 func TestTranscript(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	compareTranscripts(t, "testdata/transcript.txt", startEtcd(t, 1), startMusterd(t, 1))
 }
 
 // TestTranscriptOfMembers does so with three members each.
 func TestTranscriptOfMembers(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	compareTranscripts(t, "testdata/members.txt", startEtcd(t, 3), startMusterd(t, 3))
 }
