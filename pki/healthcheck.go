@@ -24,7 +24,7 @@ func OpenClient(dir string) (ca []byte, client Pair, err error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, Pair{}, &Error{
 				err:  fmt.Errorf("read the certificates in %s: %w", dir, err),
-				hint: "run muster apply to create them; if the cluster exists, set pki.dir to the directory that it was created with",
+				hint: "run muster apply to create them; if the cluster exists, set pki.dir to the directory that it was created with, or run muster certs recover",
 			}
 		}
 		if err != nil {

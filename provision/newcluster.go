@@ -77,7 +77,7 @@ func lastBackup(ctx context.Context, s *converge.State) string {
 func forgetEnded(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
 		if known, _ := ledger.Read(s.Cluster); bare(s) && known.ClusterID != "" {
-			ledger.Note(s.Cluster, s.Log, (*ledger.Entry).End)
+			ledger.Note(s.Cluster, s.Log, (*ledger.Entry).Delete)
 		}
 		return nil
 	}

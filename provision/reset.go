@@ -74,7 +74,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		return r.Changes(), diagnose(ctx, r.Run, err)
 	}
 	if known, _ := ledger.Read(cluster); reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
-		ledger.Note(cluster, o.Log, (*ledger.Entry).End)
+		ledger.Note(cluster, o.Log, (*ledger.Entry).Delete)
 	}
 	return r.Changes(), nil
 }

@@ -185,6 +185,8 @@ func (s *Status) judge(expected []member.Expected, views []member.View) {
 	}
 	err := member.Agree(expected, answers)
 	switch {
+	case len(answers) == 0 && s.ClusterID != "":
+		s.Problem = "no member is healthy"
 	case len(answers) == 0:
 		s.Problem = "no member answers"
 	case err != nil:

@@ -202,7 +202,7 @@ func lossText(l restore.Loss) string {
 		// Without the origin, or after the cluster has lost writes, the revisions cannot be compared.
 		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: EVERYTHING THAT IS NOT IN THE SNAPSHOT WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
 	case l.Origin.ClusterID != c.ClusterID:
-		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: THE SNAPSHOT IS FROM ANOTHER CLUSTER, and ALL THIS DATA WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
+		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: the snapshot is from another cluster, or from before a restore; ALL THIS DATA WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
 	case c.Revision > l.Snapshot.Revision:
 		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: %s since the snapshot WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"), count(int(c.Revision-l.Snapshot.Revision), "revision"))
 	default:

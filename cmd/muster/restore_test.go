@@ -82,12 +82,12 @@ func TestLossText(t *testing.T) {
 		"nothing since": {ours, &restore.Current{ClusterID: "a1", Revision: 40, Keys: 2}, 140,
 			begins + " (from cluster prod, a1)\ncluster prod (a1) is at revision 40 and has 2 keys\n" + ends},
 		"another cluster": {ours, &restore.Current{ClusterID: "b2", Revision: 41, Keys: 1}, 140,
-			begins + " (from cluster prod, a1)\ncluster prod (b2) is at revision 41 and has 1 key: THE SNAPSHOT IS FROM ANOTHER CLUSTER, and ALL THIS DATA WILL BE LOST\n" + ends},
+			begins + " (from cluster prod, a1)\ncluster prod (b2) is at revision 41 and has 1 key: the snapshot is from another cluster, or from before a restore; ALL THIS DATA WILL BE LOST\n" + ends},
 		// The cluster may have been restored from this snapshot, at a higher revision.
 		"of unknown origin": {snapshot.Origin{}, &restore.Current{ClusterID: "b2", Revision: 1000000041, Keys: 1}, 40,
 			begins + "\ncluster prod (b2) is at revision 1000000041 and has 1 key: EVERYTHING THAT IS NOT IN THE SNAPSHOT WILL BE LOST\n" + ends},
 		"a revision that was seen": {ours, &restore.Current{ClusterID: "b2", Revision: 143, Keys: 1}, 140,
-			begins + " (from cluster prod, a1)\ncluster prod (b2) is at revision 143 and has 1 key: THE SNAPSHOT IS FROM ANOTHER CLUSTER, and ALL THIS DATA WILL BE LOST\n" +
+			begins + " (from cluster prod, a1)\ncluster prod (b2) is at revision 143 and has 1 key: the snapshot is from another cluster, or from before a restore; ALL THIS DATA WILL BE LOST\n" +
 				"the new cluster would start at revision 140, which clients have already seen: pass --bump-revision 1000000103, or restart all clients\n" + ends},
 	} {
 		got := lossText(restore.Loss{

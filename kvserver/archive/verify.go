@@ -35,7 +35,7 @@ func (v *verifier) run(ctx context.Context) {
 	if err := os.RemoveAll(v.Dir); err != nil { // the member was killed during a verification
 		v.Logger.Warn("cannot delete the data of an interrupted verification", "error", err)
 	}
-	for wait := v.Every; ; {
+	for wait, retry := v.Every, v.Every; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -49,10 +49,13 @@ func (v *verifier) run(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			wait = time.Hour
+			// Soon at first: the leader writes again what has vanished from the store.
+			retry = min(2*retry, time.Hour)
+			wait = retry
 			v.Metrics.damaged.Set(1)
 			v.Logger.Error("the continuous backup cannot be restored", "from", v.Place.URL, "error", err)
 		case !at.IsZero():
+			retry = v.Every
 			v.Metrics.damaged.Set(0)
 			v.Metrics.verified.Set(float64(at.Unix()))
 		}

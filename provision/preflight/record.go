@@ -31,7 +31,7 @@ func Record(e *Exam) error {
 	case len(e.trusted) > 0 && slices.Contains(formerCAs(cluster.PKI.Dir), record.CA): // the host has missed a rotation
 	case len(e.trusted) == 0:
 		e.Problem(fmt.Sprintf("the CA that this host trusts (SHA-256 %.16s...) is not in %s, which is empty", record.CA, cluster.PKI.Dir),
-			"restore that directory, or set pki.dir to the directory that has the CA")
+			"restore that directory, set pki.dir to the directory that has the CA, or run muster certs recover")
 	default:
 		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s (%.16s...)", record.CA, cluster.PKI.Dir, e.trusted[0]),
 			"set pki.dir to the directory that this cluster was created with")

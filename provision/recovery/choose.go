@@ -103,7 +103,11 @@ func (r *Recovery) doubt(ctx context.Context, find *Find) error {
 			find.Doubts = append(find.Doubts, fmt.Sprintf("this workstation has seen revision %d, and the copy is only known to have revision %d", known.Reached, has))
 		}
 	}
-	find.Backup = further(backupstore.Spans(ctx, r.State, &r.tools, "whether it has newer writes than the members"), used, find.revision(), known.ClusterID)
+	spans := backupstore.Spans(ctx, r.State, &r.tools, "whether it has newer writes than the members")
+	find.Backup = further(spans, used, find.revision(), known.ClusterID)
+	if names := branches(spans, used); len(names) > 1 && find.Backup == nil {
+		find.Doubts = append(find.Doubts, fmt.Sprintf("THE CLUSTER WAS SET BACK: the continuous backup has its histories %s, and the copy has the writes of only one; muster restore lets you choose", strings.Join(names, " and ")))
+	}
 	find.Complete = find.Complete && len(find.Doubts) == 0 && find.Backup == nil
 	return ctx.Err()
 }
@@ -117,6 +121,17 @@ func (f *Find) revision() (most int64) {
 		}
 	}
 	return most
+}
+
+// branches returns the histories in the continuous backup that have the origin of a copy. Index and
+// revision do not show that a copy lacks their writes, once it has enough writes of its own.
+func branches(spans []archive.Span, c Copy) (names []string) {
+	for _, s := range spans {
+		if s.Cluster == c.Cluster && s.Origin == c.History && s.Revision != 0 && !slices.Contains(names, s.Name()) {
+			names = append(names, s.Name())
+		}
+	}
+	return names
 }
 
 // further returns the span of the continuous backup that has writes which a copy lacks. present is

@@ -11,7 +11,7 @@ import (
 
 var (
 	hintLine  = regexp.MustCompile(`(?m)^ *hint: .*$`)
-	addedFlag = regexp.MustCompile(`the same command with (--[a-z-]+)`)
+	addedFlag = regexp.MustCompile(`(?:the same command with|hint: pass) (--at \S+|--new-[a-z-]+)`)
 	// repairCommand matches the commands that change something, with their hosts, files and flags.
 	repairCommand = regexp.MustCompile(`muster ((?:apply|replace|restore|recover|heal|certs (?:renew|recover|rotate-ca)|ctl -- alarm disarm)` +
 		`(?: (?:--[a-z-]+|controller-\d|[0-9a-f]{8,}(?:\.\w+)*|\S+\.db|FILE|HOST|ID\b))*)`)

@@ -158,7 +158,7 @@ func (r *repair) follow(args []string) {
 		if history := r.chooseHistory(hints(outcome.text)); history != "" {
 			next = slices.Concat(args, []string{"--history", history})
 		} else if flag := addedFlag.FindStringSubmatch(hints(outcome.text)); flag != nil {
-			next = slices.Concat(args, flag[1:])
+			next = slices.Concat(args, strings.Fields(flag[1]))
 		}
 		if outcome.code == 0 || slices.Equal(next, args) {
 			return

@@ -24,7 +24,8 @@ type Entry struct {
 
 	// Revision is the highest one of this cluster and of all that it has replaced.
 	Revision int64 `json:"revision,omitempty"`
-	// Replaced are the IDs of the clusters that restores have replaced, oldest first.
+	// Replaced are the IDs of the clusters that were replaced or deleted, oldest first. A cluster
+	// that was created again can have one of them.
 	Replaced []string `json:"replaced,omitempty"`
 	// LeftBehind are members of those clusters whose machines were not in the inventory then.
 	LeftBehind []Member `json:"leftBehind,omitempty"`
@@ -50,6 +51,13 @@ func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 // highest revision stays: clients may remember it.
 func (e *Entry) End() {
 	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind}
+}
+
+// Delete is End for a cluster whose data an operator has given up. A later restore replaces it, so
+// that its continuous backup does not compete with that of the restored cluster.
+func (e *Entry) Delete() {
+	e.Replace([]string{e.ClusterID}, nil)
+	e.End()
 }
 
 // Replace notes that a restore replaces clusters and leaves members behind.
