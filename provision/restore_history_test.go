@@ -252,8 +252,11 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 
 	// The disk is set back: a recovery would lose what the backup has.
 	l.sh(0, "systemctl stop musterd; rm -rf /var/lib/muster; mv /var/lib/old /var/lib/muster")
+	if _, err := l.recover(RecoverOptions{}); err == nil || !strings.Contains(hint.Of(err), "run muster restore --history ") {
+		t.Errorf("a recovery without a choice: %v (%s)", err, hint.Of(err))
+	}
 	var found recovery.Find
-	if _, err := l.recover(RecoverOptions{Confirm: func(f recovery.Find) (bool, error) { found = f; return false, nil }}); !errors.Is(err, ErrDeclined) {
+	if _, err := l.recover(RecoverOptions{From: "controller-0", Confirm: func(f recovery.Find) (bool, error) { found = f; return false, nil }}); !errors.Is(err, ErrDeclined) {
 		t.Fatal(err)
 	}
 	if found.Complete || found.Backup == nil || found.Backup.History != state.History || len(found.Doubts) != 1 {

@@ -105,8 +105,18 @@ func (r *Recovery) doubt(ctx context.Context, find *Find) error {
 	}
 	spans := backupstore.Spans(ctx, r.State, &r.tools, "whether it has newer writes than the members")
 	find.Backup = further(spans, used, find.revision(), known.ClusterID)
-	if names := branches(spans, used); len(names) > 1 && find.Backup == nil {
-		find.Doubts = append(find.Doubts, fmt.Sprintf("THE CLUSTER WAS SET BACK: the continuous backup has its histories %s, and the copy has the writes of only one; muster restore lets you choose", strings.Join(names, " and ")))
+	// A recovery must not drop what a restore would keep, unless the operator has chosen the copy.
+	keep := fmt.Sprintf("or muster recover --from %s to drop them", used.Host)
+	switch names := branches(spans, used); {
+	case find.Backup != nil && r.From == "":
+		return hint.Add(fmt.Errorf("the continuous backup has newer writes than the data on %s", used.Host),
+			fmt.Sprintf("run muster restore --history %s to keep them, %s", find.Backup.Name(), keep))
+	case find.Backup == nil && len(names) > 1:
+		lacks := fmt.Sprintf("the continuous backup has the histories %s, and the data on %s lacks the writes of one", strings.Join(names, " and "), used.Host)
+		if r.From == "" {
+			return hint.Add(errors.New("the cluster was set back: "+lacks), "run muster restore to choose among them, "+keep)
+		}
+		find.Doubts = append(find.Doubts, "THE CLUSTER WAS SET BACK: "+lacks+"; muster restore lets you choose")
 	}
 	find.Complete = find.Complete && len(find.Doubts) == 0 && find.Backup == nil
 	return ctx.Err()

@@ -81,7 +81,7 @@ const lowSpace = 512 << 20
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
 
 func (d *diagnosis) fullDisks() {
-	for _, h := range d.only(func(h host) bool { return h.HasData && h.DiskBytes > 0 && h.Free < lowSpace }) {
+	for _, h := range d.only(func(h host) bool { return h.MissingMount == "" && h.DiskBytes > 0 && h.Free < lowSpace }) {
 		d.add(Finding{
 			Where: h.Name, Code: DiskFull, Needs: DiskSpace, Next: status, Warning: h.Member.Serves && len(d.alarmed("NOSPACE")) == 0,
 			What:   fmt.Sprintf("only %d MiB are free for %s", h.Free>>20, h.DataDir),

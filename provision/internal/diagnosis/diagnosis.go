@@ -24,7 +24,7 @@ func Of(o Observation) Findings {
 		return d.found
 	}
 	for _, check := range []func(){
-		d.clocks, d.unreachable, d.workstation, d.interrupted, d.unmounted, d.fullDisks, d.leftBehind,
+		d.clocks, d.unreachable, d.workstation, d.unmounted, d.fullDisks, d.interrupted, d.leftBehind,
 	} {
 		check()
 	}

@@ -153,7 +153,11 @@ func TestFindings(t *testing.T) {
 		"quota full":       {3, []accident{alarm("NOSPACE", "b"), on("abc", func(h *Host) { h.Member.InUse = h.Member.Quota })}, "b no-space: ctl -- alarm disarm (quota)"},
 		"space again":      {3, []accident{alarm("NOSPACE", "b")}, "b no-space: ctl -- alarm disarm"},
 		"disk almost full": {3, []accident{on("b", func(h *Host) { h.Free = 1 << 20 })}, "b disk-full: status (disk-space) warning"},
-		"disk full":        {3, []accident{on("b", exits("error: no space left on device")), on("b", func(h *Host) { h.Free = 0 })}, "b disk-full: status (disk-space)"},
+		"disk full and emptied": {1, []accident{on("a", empties), on("a", func(h *Host) { h.Free = 0 })},
+			"a disk-full: status (disk-space); cluster data-lost: restore FILE (snapshot) blocks"},
+		"unmounted during a restore": {1, []accident{on("a", empties), on("a", func(h *Host) { h.MissingMount, h.Interrupted = "/data", "muster restore" })},
+			"a disk-unmounted: status (disk); cluster interrupted: restore"},
+		"disk full": {3, []accident{on("b", exits("error: no space left on device")), on("b", func(h *Host) { h.Free = 0 })}, "b disk-full: status (disk-space)"},
 
 		"expired":                    {3, []accident{on("abc", expire)}, "cluster certificates-expired: certs renew"},
 		"expired on the workstation": {3, []accident{workstation(func(w *Workstation) { w.ClientExpires = yesterday })}, "cluster certificates-expired: certs renew"},
