@@ -66,7 +66,7 @@ func (e *episode) expireIn(dir string, ca tls.Certificate, expired map[string][]
 		cert, err := x509.ParseCertificate(block.Bytes)
 		e.must(err)
 		if cert.IsCA || cert.CheckSignatureFrom(ca.Leaf) != nil {
-			return nil
+			return nil //nolint:nilerr // a certificate of another CA stays as it is
 		}
 		if expired[string(text)] == nil {
 			cert.NotBefore, cert.NotAfter = time.Now().Add(-48*time.Hour), time.Now().Add(-2*time.Hour)
