@@ -65,7 +65,7 @@ func (d Divergence) String() string {
 }
 
 func (d Divergence) error(dir string) error {
-	return hint.Add(fmt.Errorf("%w: %s; the data in %s is kept", ErrDiverged, d, dir),
+	return hint.Add(fmt.Errorf("%w: %s (the data in %s is kept)", ErrDiverged, d, dir),
 		"run muster status: muster recover --from %[1]s keeps this data, and muster replace %[1]s keeps that of the others (without muster: stop the others and pass --force-new-cluster, or remove this member and add it again)", d.Own.Name)
 }
 
