@@ -42,6 +42,8 @@ func (e *engine) shutDown() error {
 	e.stop()
 	if e.diskFailed() {
 		e.currentRaft().Shutdown()
+		// raft may wait for the disk forever, and its heartbeats would keep the others from electing.
+		e.transport.CloseAll()
 		return errDiskFailed
 	}
 	e.swapping.Lock()

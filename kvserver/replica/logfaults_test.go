@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/wait"
@@ -113,6 +115,10 @@ func TestFailedLogWriteStopsTheMember(t *testing.T) {
 	}
 	if err := broken.Close(); !errors.Is(err, errDiskFailed) {
 		t.Errorf("close after a failed write: %v, want errDiskFailed", err)
+	}
+	id, address := c.members[c.followers(leader)[0]].target()
+	if broken.transport.AppendEntries(id, address, &raft.AppendEntriesRequest{RPCHeader: commitMessage(commit{leader: broken.Member()}).RPCHeader}, &raft.AppendEntriesResponse{}) == nil {
+		t.Error("the closed member can still send heartbeats")
 	}
 	broken.Replica = nil
 	other := c.follower()
