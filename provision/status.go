@@ -82,8 +82,23 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	if _, _, err := pki.OpenClient(cluster.PKI.Dir); err != nil && !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" {
 		return nil, err
 	}
+	checkLastResort(ctx, cluster, o, found)
 	found.Remember(s)
 	return statusOf(s, found), nil
+}
+
+// checkLastResort reads the continuous backup before it is named as the fix. Reading it is slow, so
+// that happens only when no host has data. A store that does not answer may still have a state.
+func checkLastResort(ctx context.Context, cluster *inventory.Cluster, o Options, found *checkup.Result) {
+	if found.Backup == nil || len(found.Findings.With(diagnosis.DataLost)) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 4*lookTimeout)
+	defer cancel()
+	if spans, err := ListArchive(ctx, cluster, o, ArchivePlace(cluster)); err == nil && len(spans) == 0 {
+		found.Backup.Empty = true
+		found.Findings = diagnosis.Of(found.Observation)
+	}
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }

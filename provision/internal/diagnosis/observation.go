@@ -126,6 +126,8 @@ type Backup struct {
 	Complete, Verified, Started time.Time
 	// Failed reports that an attempt to write it has failed since then.
 	Failed, Damaged bool
+	// Empty reports that it is known to have no state that can be restored.
+	Empty bool
 	// Missing is the number of revisions that the backup has and the cluster has lost.
 	Missing int64
 }

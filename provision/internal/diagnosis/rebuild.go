@@ -56,6 +56,9 @@ func (d *diagnosis) majority() {
 		})
 	case len(away) == 0:
 		f := Finding{Where: Cluster, Code: DataLost, Blocks: certain, What: "no host has usable data of the cluster" + d.losses()}
+		if d.Backup != nil && d.Backup.Empty {
+			f.What += "; the continuous backup has no state that can be restored"
+		}
 		f.Next, f.Needs = d.restoreCommand()
 		f.Remedy = "run " + f.Next + " with the last backup"
 		d.add(f)
@@ -82,7 +85,7 @@ func (d *diagnosis) losses() (text string) {
 
 func (d *diagnosis) restoreCommand() (string, Need) {
 	switch {
-	case d.Backup != nil:
+	case d.Backup != nil && !d.Backup.Empty:
 		return "muster restore", ""
 	case d.Workstation.Snapshot != "":
 		return "muster restore " + shellword.Quote(d.Workstation.Snapshot), ""
