@@ -54,7 +54,7 @@ type Store struct {
 	dir     string
 	machine *machine.Machine
 	logger  *slog.Logger
-	// OnReceive, unless nil, is told how long receiving a snapshot took.
+	// OnReceive, unless nil, is called with the time that receiving a snapshot took.
 	OnReceive func(took time.Duration)
 
 	mu      sync.Mutex
