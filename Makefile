@@ -33,6 +33,7 @@ NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/test/otherclients/install
+SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh)
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster

@@ -1,0 +1,157 @@
+package realhost
+
+import (
+	_ "embed" // for boot.sh
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+//go:embed boot.sh
+var bootScript string
+
+// Host is a machine. It is removed when the test ends.
+type Host struct {
+	Name, Address string
+
+	w      *Workstation
+	dir    string
+	link   string // names the interface and the network namespace
+	cgroup string
+	init   *exec.Cmd // nil while the power is off
+}
+
+// createScript gives a host its disk, its interface and its identity. The default route has no
+// gateway: kubeadm and the kubelet choose their address by it.
+const createScript = `rootfs=$1 dir=$2 name=$3 address=$4 link=$5
+mkdir "$dir"/{root,changes,work}
+mount -t overlay -o "lowerdir=$rootfs,upperdir=$dir/changes,workdir=$dir/work" overlay "$dir/root"
+
+ip netns add "$link"
+ip link add "$link" up master hosts type veth peer name eth0 netns "$link"
+ip -n "$link" -batch - <<END
+link set lo up
+link set eth0 up
+address add $address/24 dev eth0
+route add default dev eth0
+END
+ip neighbour flush dev hosts
+
+cd "$dir/root"
+rm -f etc/{machine-id,resolv.conf} etc/ssh/ssh_host_*
+echo "$name" >etc/hostname
+md5sum <<<"$dir" | cut -c1-32 >etc/machine-id
+printf '%s\n' '127.0.0.1 localhost' "$address $name" >etc/hosts
+: >etc/resolv.conf
+ssh-keygen -q -t ed25519 -N '' -f etc/ssh/ssh_host_ed25519_key
+echo "$address $(<etc/ssh/ssh_host_ed25519_key.pub)" >>~/.ssh/known_hosts
+for home in root home/admin; do install -D -m 0644 ~/.ssh/id_ed25519.pub $home/.ssh/authorized_keys; done
+for unit in getty.target {apt-daily,apt-daily-upgrade,fstrim,e2scrub_all}.timer \
+	{console-getty,e2scrub_reap,modprobe@}.service systemd-{binfmt,modules-load,pstore,sysctl,timesyncd,udevd}.service; do
+	ln -sf /dev/null "etc/systemd/system/$unit"
+done`
+
+// NewHost creates a host with the files of rootfs, which stay unchanged. Its address is
+// 10.240.0.number; hosts that exist at the same time need different numbers from 2 to 254. The
+// power is off, so that the test can change files first.
+func (w *Workstation) NewHost(rootfs, name string, number int) *Host {
+	w.t.Helper()
+	h := &Host{Name: name, Address: subnet + strconv.Itoa(number), w: w, dir: w.t.TempDir(), link: "host" + strconv.Itoa(number)}
+	w.t.Cleanup(func() {
+		h.PowerOff()
+		w.Must(`umount --recursive --lazy "$1"; ip link delete "$2"; ip netns delete "$2"`, h.Path("/"), h.link)
+	})
+	w.Must(createScript, rootfs, h.dir, name, h.Address, h.link)
+	return h
+}
+
+// Path returns where the test finds a file of the host.
+func (h *Host) Path(name string) string { return filepath.Join(h.dir, "root", name) }
+
+// Write creates a file of the host. A file that begins with #! is executable.
+func (h *Host) Write(name, content string) {
+	h.w.t.Helper()
+	write(h.w.t, h.Path(name), content)
+}
+
+// Mount mounts a directory of the test on the host, with options such as "rw" or "ro,noexec".
+// Call it while the power is off.
+func (h *Host) Mount(dir, point, options string) {
+	h.w.t.Helper()
+	h.w.Must(`mkdir -p "$1" "$2"; mount --bind -o "$3" "$1" "$2"`, dir, h.Path(point), options)
+}
+
+// AddDisk is Mount for a new, empty directory.
+func (h *Host) AddDisk(point string) {
+	h.w.t.Helper()
+	h.Mount(filepath.Join(h.dir, "disks", point), point, "rw")
+}
+
+// Boot starts systemd, and waits for sshd.
+func (h *Host) Boot() {
+	t := h.w.t
+	t.Helper()
+	h.cgroup = strings.TrimSpace(h.w.Must(`dir=$(mktemp -d -p "$(findmnt -fn -t cgroup2 -o TARGET)" muster-test-XXXXXX); chmod 0755 "$dir"; echo "$dir"`))
+	console, err := os.Create(filepath.Join(h.dir, "console"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer console.Close()
+	cmd := exec.Command("sh", "-ec", `echo 0 >"$0/cgroup.procs"; exec "$@"`, h.cgroup,
+		"nsenter", "--net=/run/netns/"+h.link, "unshare", "--cgroup", "--ipc", "--mount", "--uts", "sh", "-c", bootScript, "boot", h.Path("/"))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Setsid: true}
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + systemPath}, console, console
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	h.init = cmd
+	for deadline := time.Now().Add(3 * time.Minute); ; <-time.After(300 * time.Millisecond) {
+		if _, err = h.Run("systemctl is-active ssh"); err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("%s does not boot: %v\n%s", h.Name, err, h.w.Must(`cat "$1"`, console.Name()))
+		}
+	}
+}
+
+// PowerOff kills all processes of the host.
+func (h *Host) PowerOff() {
+	h.w.t.Helper()
+	if h.init == nil {
+		return
+	}
+	_ = h.init.Process.Kill() // it may have ended
+	_ = h.init.Wait()         // reports the signal
+	h.init = nil
+	h.w.Must(`find "$1" -type d -delete`, h.cgroup)
+}
+
+// Run runs a bash script as root without SSH, and returns both its outputs. The error contains
+// them, too.
+func (h *Host) Run(script string) (string, error) {
+	if h.init == nil {
+		return "", fmt.Errorf("the power of %s is off", h.Name)
+	}
+	pid := strconv.Itoa(h.init.Process.Pid)
+	// Until systemd runs, the process may still see the files of the test's machine.
+	if name, _ := os.ReadFile("/proc/" + pid + "/comm"); string(name) != "systemd\n" {
+		return "", fmt.Errorf("systemd does not run on %s", h.Name)
+	}
+	return output([]string{"HOME=/root", "PATH=" + systemPath}, "", "nsenter", "--all", "--target", pid, "bash", "-euo", "pipefail", "-c", "cd\n"+script)
+}
+
+// Must is Run for a script whose failure ends the test.
+func (h *Host) Must(script string) string {
+	h.w.t.Helper()
+	out, err := h.Run(script)
+	if err != nil {
+		h.w.t.Fatalf("%s: %s: %v", h.Name, script, err)
+	}
+	return out
+}

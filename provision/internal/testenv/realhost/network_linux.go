@@ -1,0 +1,118 @@
+package realhost
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const (
+	subnet = "10.240.0."
+	// WorkstationAddress is where the hosts reach a server of the test.
+	WorkstationAddress = subnet + "1"
+
+	isolatedVariable = "MUSTER_TEST_ISOLATED"
+	commandLimit     = 20 * time.Minute
+)
+
+// Isolated reports whether Isolate has started this process.
+func Isolated() bool { return os.Getenv(isolatedVariable) != "" }
+
+// Isolate starts the test program again in namespaces of its own, and returns in that process.
+// When it ends, the kernel removes all processes, mounts and interfaces of the hosts.
+func Isolate() error {
+	if Isolated() {
+		_, err := output(nil, "", "sh", "-ec", `mkdir -p /run/netns
+mount -t tmpfs tmpfs /run/netns
+ip link set lo up
+ip link add hosts address 02:00:00:00:00:01 up type bridge
+ip address add `+WorkstationAddress+`/24 dev hosts`)
+		return err
+	}
+	if os.Geteuid() != 0 {
+		return fmt.Errorf("hosts in namespaces need root, but the user has ID %d", os.Geteuid())
+	}
+	unshare, err := exec.LookPath("unshare")
+	if err != nil {
+		return err
+	}
+	args := append([]string{"unshare", "--net", "--pid", "--mount-proc", "--kill-child"}, os.Args...)
+	return syscall.Exec(unshare, args, append(os.Environ(), isolatedVariable+"=1"))
+}
+
+// Workstation is the machine of an administrator, whose SSH key logs in to its hosts as root and
+// as admin.
+type Workstation struct {
+	// Dir is the home directory and the working directory. Its bin is first in PATH.
+	Dir string
+	t   testing.TB
+}
+
+// NewWorkstation returns a workstation with copies of the programs.
+func NewWorkstation(t testing.TB, programs ...string) *Workstation {
+	t.Helper()
+	if !Isolated() {
+		t.Fatal("TestMain must call realhost.Isolate")
+	}
+	w := &Workstation{Dir: t.TempDir(), t: t}
+	w.Must(`mkdir bin .ssh
+ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
+for program; do cp "$program" bin; done`, programs...)
+	return w
+}
+
+// Run runs a bash script, and returns both its outputs. The error contains them, too.
+func (w *Workstation) Run(script string, args ...string) (string, error) {
+	env := []string{"HOME=" + w.Dir, "PATH=" + filepath.Join(w.Dir, "bin") + ":" + systemPath}
+	return output(env, w.Dir, append([]string{"bash", "-euo", "pipefail", "-c", script, "bash"}, args...)...)
+}
+
+// Must is Run for a script whose failure ends the test.
+func (w *Workstation) Must(script string, args ...string) string {
+	w.t.Helper()
+	out, err := w.Run(script, args...)
+	if err != nil {
+		w.t.Fatalf("%s: %v", script, err)
+	}
+	return out
+}
+
+// Write creates a file below Dir.
+func (w *Workstation) Write(name, content string) {
+	w.t.Helper()
+	write(w.t, filepath.Join(w.Dir, name), content)
+}
+
+const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+func output(env []string, dir string, words ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd.Env, cmd.Dir, cmd.WaitDelay = env, dir, 10*time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%w\n%s", err, out)
+	}
+	return string(out), err
+}
+
+func write(t testing.TB, path, content string) {
+	t.Helper()
+	mode := os.FileMode(0o644)
+	if strings.HasPrefix(content, "#!") {
+		mode = 0o755
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), mode); err != nil {
+		t.Fatal(err)
+	}
+}
