@@ -203,7 +203,8 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
-            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/cmd/musterd$, desc: it is in a higher layer}
@@ -219,7 +220,8 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
-            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/kvserver$, desc: it is in a higher layer}
@@ -235,7 +237,8 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
-            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/kvserver/etcdapi$, desc: it is in a higher layer}
@@ -251,7 +254,8 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
-            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/kvserver/archive$, desc: it is in a higher layer}
@@ -268,7 +272,8 @@ linters:
             "**/kvserver/machine/*.go", "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go",
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
-            "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/kvserver/replica$, desc: it is in a higher layer}
@@ -284,7 +289,8 @@ linters:
           files: [
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
-            "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/kvserver/machine$, desc: it is in a higher layer}
@@ -294,7 +300,8 @@ linters:
         below-server-stores:
           files: [
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
-            "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go"
+            "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
+            "**/kvserver/internal/budget/*.go"
           ]
           deny:
             - {pkg: muster/kvserver/mvcc$, desc: it is in a higher layer}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package budget
+
+import "math"
+
+func machineMemory() int64 { return math.MaxInt64 }
