@@ -8,15 +8,15 @@ import (
 // withBody runs a handler that reads the request's body while it arrives, beginning with what has
 // been received.
 func (s *stream) withBody(handle func()) {
+	c := s.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	s.body = &body{stream: s}
 	s.body.more.L = &s.body.mu
 	if len(s.message) > 0 {
 		s.body.add(s.message, len(s.message))
 		s.message = nil
 	}
-	c := s.conn
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	s.written = sync.NewCond(&c.mu)
 	if s.handled = !s.ended; s.handled {
 		go handle()

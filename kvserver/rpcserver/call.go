@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"golang.org/x/net/http2"
 )
 
 // tick is how often the server looks for requests that take too long.
@@ -92,10 +94,10 @@ func (c *call) end(err error) {
 	c.after = nil
 }
 
-// expire ends the context if its time is over.
+// expire ends the context if the time of Limit is over.
 func (c *call) expire(now time.Time) {
 	c.mu.Lock()
-	over := !c.limit.IsZero() && now.After(c.limit) || !c.deadline.IsZero() && now.After(c.deadline)
+	over := !c.limit.IsZero() && now.After(c.limit)
 	c.mu.Unlock()
 	if over {
 		c.end(context.DeadlineExceeded)
@@ -152,6 +154,10 @@ func (c *conn) expire(now time.Time) {
 	defer c.mu.Unlock()
 	for _, s := range c.streams {
 		s.call.expire(now)
+		if !s.done && !s.deadline.IsZero() && now.After(s.deadline) {
+			s.end(context.DeadlineExceeded)
+			c.output.reset(s.id, http2.ErrCodeCancel) // as grpc-go does
+		}
 	}
 	c.flushLater() // see flushSoon
 }

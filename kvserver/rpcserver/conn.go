@@ -25,14 +25,8 @@ const (
 	requestWindow = 1 << 20
 	// defaultWindow is the window of a connection before the first update.
 	defaultWindow = 1<<16 - 1
-	// maxAbandoned is how many canceled requests may still be handled for one connection. A client
-	// that opens and cancels more of them is disconnected (CVE-2023-44487).
-	maxAbandoned = 1000
-	// maxUntaken is about how many bytes of responses may wait for the client. Its next requests are
-	// handled when it has taken them.
+	// maxUntaken is how many bytes of small responses may wait for a client; see Congested.
 	maxUntaken = 32 << 20
-	// firstUsual is how large responses are expected to be before there were any.
-	firstUsual = 1 << 20
 )
 
 // conn is one HTTP/2 connection. One goroutine reads its frames. The goroutines that handle requests
@@ -50,19 +44,19 @@ type conn struct {
 	block  []byte // header fields of an incomplete block
 
 	pings  pingRule
-	opened uint32        // highest stream that the client has opened
+	opened uint32        // highest stream that the client has opened; written under the lock
 	frames atomic.Uint64 // that were read
+
+	untaken        atomic.Int64 // bytes of unary responses outside the budget that wait for the client
+	fewerAbandoned chan struct{}
 
 	mu      sync.Mutex
 	output  output
 	streams map[uint32]*stream // that have not ended on both sides
-	// abandoned is how many canceled requests are still handled or held.
+	// abandoned is how many canceled requests are still handled.
 	abandoned int
-	running   int       // requests that are handled here
-	usual     int       // size of a response that is expected
-	untaken   int       // bytes of responses that wait for the client
-	held      []*stream // requests that wait until it has taken them
-	left      int       // of the window for requests
+	running   int // requests that are handled here
+	left      int // of the window for requests
 	// window is how many bytes of messages the client accepts, and newWindow that of a new stream.
 	window, newWindow int64
 	draining          bool
@@ -70,7 +64,7 @@ type conn struct {
 
 func newConn(s *Server, raw net.Conn) *conn {
 	c := &conn{
-		server: s, raw: raw, streams: map[uint32]*stream{}, left: requestWindow, usual: firstUsual,
+		server: s, raw: raw, streams: map[uint32]*stream{}, left: requestWindow, fewerAbandoned: make(chan struct{}, 1),
 		window: defaultWindow, newWindow: defaultWindow, pings: pingRule{shortest: s.config.MinPing},
 	}
 	from := &peer.Peer{Addr: raw.RemoteAddr(), LocalAddr: raw.LocalAddr()}
@@ -117,9 +111,8 @@ func (c *conn) shut(reason error) {
 	}
 	c.output.fail(net.ErrClosed)
 	for _, s := range c.streams {
-		s.end(io.ErrUnexpectedEOF)
+		s.end(context.Canceled)
 	}
-	clear(c.streams)
 	c.mu.Unlock()
 	c.cancel()
 	_ = c.raw.Close()
@@ -229,16 +222,32 @@ func (c *conn) headers(id uint32, fragment []byte, complete, ended bool) error {
 	if id%2 == 0 {
 		return http2.ConnectionError(http2.ErrCodeProtocol)
 	}
+	c.mu.Lock()
 	c.opened = id
+	err := c.awaitAbandoned()
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
 	return c.open(id, ended)
+}
+
+// find returns an open stream. late is true if the server may have reset the stream, so that frames
+// that were on their way must be ignored: a second reset makes nginx discard the response. The lock
+// is held.
+func (c *conn) find(id uint32) (s *stream, late bool) {
+	s = c.streams[id]
+	return s, s == nil && id <= c.output.highestReset
 }
 
 // trailer handles the fields after the body of a request.
 func (c *conn) trailer(id uint32, ended bool) error {
 	c.mu.Lock()
-	s := c.streams[id]
+	s, late := c.find(id)
 	c.mu.Unlock()
 	switch {
+	case late:
+		return nil
 	case s == nil:
 		return http2.ConnectionError(http2.ErrCodeStreamClosed)
 	case s.complete:
@@ -268,10 +277,6 @@ func (c *conn) open(id uint32, ended bool) error {
 		c.mu.Unlock()
 		return http2.StreamError{StreamID: id, Code: http2.ErrCodeRefusedStream}
 	}
-	if c.abandoned > maxAbandoned {
-		c.mu.Unlock()
-		return http2.ConnectionError(http2.ErrCodeEnhanceYourCalm)
-	}
 	s.window = c.newWindow
 	c.streams[id] = s
 	c.mu.Unlock()
@@ -294,13 +299,16 @@ func (c *conn) data(f *http2.DataFrame) error {
 		return http2.ConnectionError(http2.ErrCodeProtocol)
 	}
 	c.mu.Lock()
-	s := c.streams[f.StreamID]
+	s, late := c.find(f.StreamID)
 	c.left -= size
 	exceeded := c.left < 0
 	c.credit()
 	c.mu.Unlock()
 	if exceeded {
 		return http2.ConnectionError(http2.ErrCodeFlowControl)
+	}
+	if late {
+		return nil
 	}
 	if s == nil || s.complete {
 		return http2.StreamError{StreamID: f.StreamID, Code: http2.ErrCodeStreamClosed}
@@ -334,69 +342,20 @@ func (c *conn) completed(s *stream) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !s.ended {
-		s.held = true
-		c.held = append(c.held, s)
-		c.release()
-	}
-	return nil
-}
-
-// credit lets the client send more, unless its requests have to wait. The lock is held.
-func (c *conn) credit() {
-	if c.left >= 0 && c.left < requestWindow/2 && len(c.held) == 0 {
-		c.output.windowUpdate(0, uint32(requestWindow-c.left)) //nolint:gosec // at most the window
-		c.left = requestWindow
-		c.flushSoon()
-	}
-}
-
-// release handles the requests that wait, unless the client has to take responses first. It is called
-// whenever a request or a response ends. The lock is held.
-func (c *conn) release() {
-	for len(c.held) > 0 && (c.running == 0 || c.untaken+c.running*c.usual <= maxUntaken) && c.untaken <= maxUntaken {
-		s := c.held[0]
-		c.held[0] = nil
-		if c.held = c.held[1:]; len(c.held) == 0 {
-			c.held = nil
-		}
-		if s.held = false; s.ended {
-			c.abandoned--
-			continue
-		}
 		s.handled = true
 		c.running++
 		c.server.workers.run(s)
 	}
-	c.credit()
-}
-
-// canceled handles the client's RST_STREAM.
-func (c *conn) canceled(id uint32) error {
-	if id > c.opened {
-		return http2.ConnectionError(http2.ErrCodeProtocol)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.cancelStream(id)
 	return nil
 }
 
-// cancelStream ends a request that nobody waits for any more. The lock is held.
-func (c *conn) cancelStream(id uint32) {
-	if s := c.streams[id]; s != nil {
-		s.end(context.Canceled)
-		delete(c.streams, id)
-		c.release()
+// credit lets the client send more. The lock is held.
+func (c *conn) credit() {
+	if c.left >= 0 && c.left < requestWindow/2 {
+		c.output.windowUpdate(0, uint32(requestWindow-c.left)) //nolint:gosec // at most the window
+		c.left = requestWindow
+		c.flushLater()
 	}
-}
-
-// reset ends a request that breaks the protocol.
-func (c *conn) reset(id uint32, code http2.ErrCode) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.cancelStream(id)
-	c.output.reset(id, code)
-	c.flushLater()
 }
 
 func (c *conn) applySettings(f *http2.SettingsFrame) error {

@@ -40,17 +40,22 @@ func (e *Encoded) Reset() {
 
 // Add adds a field.
 func (e *Encoded) Add(field protowire.Number, value []byte) {
-	size := protowire.SizeTag(field) + protowire.SizeBytes(len(value))
-	last := e.last()
-	if len(*last)+size > partSize {
-		if size > partSize {
-			e.rest = append(e.rest, make([]byte, 0, size))
-		} else {
-			e.rest = append(e.rest, parts.Get().(*[partSize]byte)[:0])
+	var head [2 * binary.MaxVarintLen64]byte
+	e.write(protowire.AppendVarint(protowire.AppendTag(head[:0], field, protowire.BytesType), uint64(len(value))))
+	e.write(value)
+}
+
+// write fills every part, so that a response takes no more memory than its size.
+func (e *Encoded) write(data []byte) {
+	for {
+		last := e.last()
+		fits := min(len(data), max(partSize-len(*last), 0))
+		*last = append(*last, data[:fits]...)
+		if data = data[fits:]; len(data) == 0 {
+			return
 		}
-		last = e.last()
+		e.rest = append(e.rest, parts.Get().(*[partSize]byte)[:0])
 	}
-	*last = protowire.AppendBytes(protowire.AppendTag(*last, field, protowire.BytesType), value)
 }
 
 // Merge adds the fields of a message.

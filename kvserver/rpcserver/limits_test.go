@@ -84,6 +84,7 @@ func (c *rawClient) send(message []byte) error {
 
 // A client that opens and cancels requests all the time is disconnected before too many of them run.
 func TestRapidResets(t *testing.T) {
+	t.Parallel()
 	const allowed = 1100
 	release := make(chan struct{})
 	var running atomic.Int32
@@ -120,6 +121,7 @@ func TestRapidResets(t *testing.T) {
 
 // The server reads nothing more from a client that does not read the answers to its pings.
 func TestPingsWithoutReading(t *testing.T) {
+	t.Parallel()
 	const most = 64 << 20
 	c := start(t, nil).raw(t)
 	c.must(c.SetWriteDeadline(time.Now().Add(3 * time.Second)))
@@ -140,54 +142,53 @@ func TestPingsWithoutReading(t *testing.T) {
 	t.Errorf("the server has read %d bytes of pings", sent)
 }
 
-// A client that does not take its responses gets no more of them until it does.
+// Methods learn that a client does not take its responses, until it does.
 func TestResponsesThatNobodyTakes(t *testing.T) {
-	const size, requests, most = 1 << 20, 200, 100
-	var handled atomic.Int32
+	const size, most = 1 << 20, 100
+	congested := make(chan bool, 1)
 	s := start(t, func(config *rpcserver.Config) {
-		config.Methods["/etcdserverpb.KV/Put"] = func(context.Context, func(any) error) (any, error) {
-			handled.Add(1)
+		config.Methods["/etcdserverpb.KV/Put"] = func(ctx context.Context, _ func(any) error) (any, error) {
+			congested <- rpcserver.Congested(ctx)
 			return &pb.PutResponse{PrevKv: kv("k", string(make([]byte, size)))}, nil
 		}
 	})
 	c := s.raw(t)
-	taken, ended, opened := 0, 0, false
-	for range requests {
+	taken, requests := 0, 0
+	awaitHeaders := func() {
+		for {
+			frame, err := c.ReadFrame()
+			c.must(err)
+			switch f := frame.(type) {
+			case *http2.DataFrame:
+				taken += len(f.Data())
+			case *http2.HeadersFrame:
+				return
+			}
+		}
+	}
+	for full := false; !full; full = <-congested {
+		if requests++; requests > most {
+			t.Fatalf("the connection is not congested by %d unread responses", most)
+		}
 		c.must(c.put("k"))
+		awaitHeaders()
 	}
-	take := func() {
-		opened = true
-		c.must(c.WriteWindowUpdate(0, 1<<30))
-		for id := uint32(1); id < c.next; id += 2 {
-			c.must(c.WriteWindowUpdate(id, 1<<30))
-		}
-	}
-	for ended < requests {
-		frame, err := c.ReadFrame()
-		c.must(err)
-		switch f := frame.(type) {
-		case *http2.DataFrame:
-			if taken += len(f.Data()); taken == 1<<16-1 && !opened {
-				if got := handled.Load(); got > most {
-					t.Errorf("%d requests are handled although the client takes no responses", got)
-				}
-				take()
-			}
-		case *http2.HeadersFrame:
-			if f.StreamEnded() {
-				ended++
-			}
-		}
+	c.must(c.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
+	c.must(c.WriteWindowUpdate(0, 1<<30))
+	for range requests {
+		awaitHeaders()
 	}
 	if taken < requests*size {
 		t.Errorf("%d requests have %d bytes of responses", requests, taken)
 	}
+	if c.must(c.put("k")); <-congested {
+		t.Error("the connection is congested after the client has read everything")
+	}
 }
 
-// While requests have to wait, the server takes no more data. When they are handled, the client may
-// send again, also if it has canceled all others.
+// The client may send more while its requests wait for their methods, also if it has canceled some.
 func TestWindowAfterRequestsThatWait(t *testing.T) {
-	const running = 33 // so many responses of the expected size may wait for the client
+	const running = 33
 	gate := make(chan struct{})
 	s := start(t, func(config *rpcserver.Config) {
 		config.Methods["/etcdserverpb.KV/Put"] = func(context.Context, func(any) error) (any, error) {
@@ -203,19 +204,12 @@ func TestWindowAfterRequestsThatWait(t *testing.T) {
 	for id := uint32(1); id < 2*running; id += 2 {
 		c.must(c.WriteRSTStream(id, http2.ErrCodeCancel))
 	}
-	c.must(c.WritePing(false, [8]byte{1}))
-	c.must(c.SetReadDeadline(time.Now().Add(10 * time.Second)))
-	for opened := false; ; {
+	defer close(gate)
+	for updates := 0; updates < 2; { // the first one is part of the greeting
 		frame, err := c.ReadFrame()
 		c.must(err)
-		switch f := frame.(type) {
-		case *http2.PingFrame: // the server has read everything
-			opened = true
-			close(gate)
-		case *http2.WindowUpdateFrame:
-			if opened && f.StreamID == 0 {
-				return
-			}
+		if f, ok := frame.(*http2.WindowUpdateFrame); ok && f.StreamID == 0 {
+			updates++
 		}
 	}
 }

@@ -48,10 +48,14 @@ func (s *stream) request(ctx context.Context) (*http.Request, error) {
 	}
 	var err error
 	r.URL, err = url.ParseRequestURI(s.head.path)
-	if err != nil && strings.HasPrefix(r.Header.Get("Content-Type"), grpcType) {
-		r.URL, err = &url.URL{Path: s.head.path}, nil // gRPC has an answer for unknown methods
+	if !strings.HasPrefix(r.Header.Get("Content-Type"), grpcType) {
+		return r.WithContext(ctx), err
 	}
-	return r.WithContext(ctx), err
+	if err != nil {
+		r.URL = &url.URL{Path: s.head.path} // gRPC has an answer for unknown methods
+	}
+	r.Body = newPacedBody(s.body, s.conn.server.config.MaxMessage)
+	return r.WithContext(context.WithValue(ctx, pacedBodyKey{}, r.Body)), nil
 }
 
 // responseWriter is an http.ResponseWriter for one request.
@@ -119,7 +123,6 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 		return 0, errEnded
 	}
 	s.data = append(s.data, p...)
-	c.untaken += len(p)
 	return len(p), nil
 }
 
@@ -141,7 +144,7 @@ func (w *responseWriter) finish() {
 	c := s.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.abandoned() {
+	if !s.returned() {
 		return
 	}
 	s.finish(w.trailer)

@@ -2,6 +2,7 @@ package rpcserver
 
 import (
 	"encoding/binary"
+	"math"
 	"runtime"
 	"sync"
 
@@ -14,6 +15,9 @@ const (
 	// maxUnsent is how much may wait for a client that does not read, in bytes, before the server
 	// reads nothing more from it. Messages count only as far as the client's window allows them.
 	maxUnsent = 1 << 20
+	// ownWrites is how often a handler writes for the whole connection. A stream must not pause for as
+	// long as the large response of another request takes.
+	ownWrites = 4
 )
 
 // output has the frames that are to be written. One goroutine at a time writes them, and others add
@@ -29,6 +33,8 @@ type output struct {
 	waiting []*stream // have data and a window, in turn
 	// responses counts the frames of responses.
 	responses uint64
+	// highestReset is the highest stream that the server has reset.
+	highestReset uint32
 }
 
 func (o *output) pending() bool { return o.err == nil && (o.writing || len(o.buffer) > 0) }
@@ -75,6 +81,7 @@ func (o *output) windowUpdate(id, added uint32) {
 }
 
 func (o *output) reset(id uint32, code http2.ErrCode) {
+	o.highestReset = max(o.highestReset, id)
 	o.frame(4, http2.FrameRSTStream, 0, id)
 	o.buffer = binary.BigEndian.AppendUint32(o.buffer, uint32(code))
 }
@@ -127,10 +134,25 @@ func (c *conn) flush() {
 	c.mu.Unlock()
 	runtime.Gosched() // requests that were committed together can add their responses
 	c.mu.Lock()
-	for o.err == nil {
+	c.write(ownWrites)
+}
+
+// write writes until the output is empty. After the given number of writes a new goroutine takes
+// over. The lock is held, as in flush.
+func (c *conn) write(writes int) {
+	o := &c.output
+	for ; o.err == nil; writes-- {
 		c.fill()
 		if len(o.buffer) == 0 {
 			break
+		}
+		if writes == 0 {
+			go func() {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				c.write(math.MaxInt)
+			}()
+			return
 		}
 		frames := o.buffer
 		o.buffer, o.spare = o.spare[:0], nil
@@ -181,7 +203,6 @@ func (c *conn) resume(s *stream) {
 // fill adds data of the streams in turn, as far as the windows of the client allow it.
 func (c *conn) fill() {
 	o := &c.output
-	defer c.release()
 	for len(o.waiting) > 0 && c.window > 0 && len(o.buffer) < writeSize {
 		s := o.waiting[0]
 		o.waiting = o.waiting[1:]
@@ -193,7 +214,9 @@ func (c *conn) fill() {
 		o.frame(size, http2.FrameData, 0, s.id)
 		o.buffer = append(o.buffer, s.data[:size]...)
 		s.data = s.data[size:]
-		c.untaken -= size
+		if s.hold != nil {
+			s.hold.Progress()
+		}
 		s.window -= int64(size)
 		c.window -= int64(size)
 		if len(s.data) == 0 && !s.nextPart() {
@@ -210,7 +233,8 @@ func (s *stream) nextPart() bool {
 	if len(s.rest) == 0 {
 		return false
 	}
-	s.part, s.rest = s.rest[0], s.rest[1:]
+	s.part, s.rest[0] = s.rest[0], nil
+	s.rest = s.rest[1:]
 	s.data = s.part
 	return true
 }
@@ -238,6 +262,5 @@ func (c *conn) close(s *stream) {
 	if !s.complete {
 		o.reset(s.id, http2.ErrCodeNo) // the rest of the request is not needed
 	}
-	s.ended = true
-	delete(c.streams, s.id)
+	s.remove()
 }

@@ -1,6 +1,7 @@
 package rpcserver
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -34,9 +35,8 @@ func (c *conn) ping(f *http2.PingFrame) error {
 		c.output.goAway(c.opened, http2.ErrCodeEnhanceYourCalm, []byte("too_many_pings")...)
 		c.draining = true
 		for _, s := range c.streams {
-			s.end(errEnded)
+			s.end(context.Canceled)
 		}
-		clear(c.streams)
 	}
 	c.flushSoon()
 	return nil

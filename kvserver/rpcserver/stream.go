@@ -3,6 +3,7 @@ package rpcserver
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -10,14 +11,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/internal/budget"
 )
 
 // prefixSize is the size of what comes before each gRPC message: whether it is compressed, and its
 // length.
 const prefixSize = 5
-
-// usualShare is by which part the expected size of responses decreases with each smaller one.
-const usualShare = 8
 
 // stream is one request.
 type stream struct {
@@ -34,9 +34,12 @@ type stream struct {
 	left     atomic.Int64 // of the request's window
 
 	// The lock of the connection protects these.
-	ended   bool // nothing more is sent
-	handled bool // by a goroutine
-	held    bool // in conn.held
+	ended     bool // nothing more is sent
+	handled   bool // by a goroutine
+	abandoned bool // counted in conn.abandoned
+
+	hold    *budget.Hold // of a large response
+	untaken int64        // counted in conn.untaken
 
 	window  int64                      // what the client accepts
 	data    []byte                     // waits for the window
@@ -91,7 +94,12 @@ func (s *stream) receive(data []byte, size int) error {
 	}
 	s.message = append(s.message, data...)
 	if len(s.message) >= prefixSize {
-		if length, plain := s.message.size(); !plain || length > s.conn.server.config.MaxMessage {
+		length, plain := s.message.size()
+		if err := s.conn.checkSize(length); err != nil {
+			s.refuse(err)
+			return nil
+		}
+		if !plain || len(s.message) > prefixSize+length {
 			s.withBody(s.passOn)
 			return nil
 		}
@@ -114,67 +122,90 @@ func (s *stream) credit(bytes int) {
 	}
 }
 
-// end stops a request that the client does not wait for any more. The lock is held.
-func (s *stream) end(reason error) {
-	if s.ended {
-		return
+// checkSize returns grpc-go's error for a message of a client that is too large.
+func (c *conn) checkSize(size int) error {
+	if most := c.server.config.MaxMessage; size > most || size < 0 {
+		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", size, most)
 	}
-	s.conn.untaken -= len(s.data) + sizeOf(s.rest)
-	s.ended, s.data, s.part, s.rest = true, nil, nil, nil
-	if s.handled || s.held {
-		s.conn.abandoned++
+	return nil
+}
+
+// refuse answers a request that has no handler yet.
+func (s *stream) refuse(err error) {
+	c := s.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !s.ended {
+		s.last = failure(err, true)
+		c.close(s)
+		c.flushLater()
 	}
-	s.call.end(context.Canceled)
-	if s.body != nil {
-		s.body.finish(reason)
-	}
-	if s.written != nil {
-		s.written.Broadcast()
-	}
+}
+
+// Congested reports whether the client of a unary request leaves many small responses unread. The
+// server does not delay requests for that, because only the method knows the size of its response.
+func Congested(ctx context.Context) bool {
+	s, ok := ctx.(*stream)
+	return ok && s.conn.untaken.Load() > maxUntaken
 }
 
 // handle runs the method and sends its response.
 func (s *stream) handle() {
+	c := s.conn
 	response, err := s.head.method(s, s.decode)
 	s.call.end(context.Canceled)
+	var hold *budget.Hold
+	if large, ok := response.(*budget.Response); ok {
+		response, hold = large.Message, large.Hold
+	}
 	var data message
 	var rest [][]byte
-	if encoded, ok := response.(*Encoded); ok && err == nil {
-		data, rest = encoded.finish()
-	} else if err == nil {
-		data, err = encode(response.(proto.Message))
+	if err == nil {
+		data, rest, err = c.encodeResponse(response)
 	}
-	c := s.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running--
-	c.usual = max(len(data)+sizeOf(rest), c.usual-c.usual/usualShare)
+	s.hold, s.rest = hold, rest
 	switch {
-	case s.abandoned():
+	case !s.returned():
+		s.discard()
 	case err != nil:
 		s.fail(err)
 	default:
-		s.answer(data, rest)
+		s.answer(data)
 	}
-	c.release()
 }
 
-// abandoned reports whether the client has canceled the request. The lock is held.
-func (s *stream) abandoned() bool {
-	s.handled = false
-	if s.ended {
-		s.conn.abandoned--
+// encodeResponse returns the parts of a unary response, and counts its bytes.
+func (c *conn) encodeResponse(response any) (first message, rest [][]byte, err error) {
+	if encoded, ok := response.(*Encoded); ok {
+		first, rest = encoded.finish()
+	} else if first, err = encode(response.(proto.Message)); err != nil {
+		return nil, nil, err
 	}
-	return s.ended
+	size := len(first) - prefixSize + sizeOf(rest)
+	if count := c.server.config.Sent; count != nil {
+		count(size)
+	}
+	if size > math.MaxInt32 {
+		return nil, nil, status.Errorf(codes.ResourceExhausted, "trying to send message larger than max (%d vs. %d)", size, math.MaxInt32)
+	}
+	return first, rest, nil
 }
 
 func (s *stream) decode(into any) error {
 	defer func() { recycle(s.message); s.message = nil }()
-	if count := s.conn.server.config.Received; count != nil {
-		count(len(s.message) - prefixSize)
+	return s.conn.decode(s.message[prefixSize:], into)
+}
+
+// decode reads a message of the client, and counts its bytes.
+func (c *conn) decode(data []byte, into any) error {
+	if count := c.server.config.Received; count != nil {
+		count(len(data))
 	}
-	if err := proto.Unmarshal(s.message[prefixSize:], into.(proto.Message)); err != nil {
-		return status.Errorf(codes.Internal, "grpc: error unmarshalling request: %v", err)
+	if err := proto.Unmarshal(data, into.(proto.Message)); err != nil {
+		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
 	}
 	return nil
 }
@@ -191,19 +222,19 @@ func encode(response proto.Message) (message, error) {
 }
 
 // answer sends a successful response. The lock is held.
-func (s *stream) answer(data message, rest [][]byte) {
+func (s *stream) answer(data message) {
 	c, o := s.conn, &s.conn.output
-	size := sizeOf(rest)
-	if count := c.server.config.Sent; count != nil {
-		count(len(data) + size - prefixSize)
-	}
-	s.rest = rest
-	c.untaken += size
 	var scratch [32]byte
 	o.fields(s.id, o.encoder.response(scratch[:0]), false)
 	s.done = true
-	if s.send(data) {
+	switch {
+	case s.send(data):
 		c.close(s)
+	case s.hold != nil:
+		s.hold.OnStall(func() { c.reset(s.id, http2.ErrCodeEnhanceYourCalm) })
+	default:
+		s.untaken = int64(len(data) + sizeOf(s.rest))
+		c.untaken.Add(s.untaken)
 	}
 	c.flush()
 }
@@ -220,7 +251,6 @@ func (s *stream) send(data message) bool {
 			s.data = append(s.data, data...)
 			recycle(data)
 		}
-		c.untaken += len(data)
 		c.resume(s)
 		return false
 	}

@@ -31,11 +31,11 @@ func (s *stream) handleStream() {
 	defer stop()
 	call := &serverStream{stream: s}
 	err := s.head.stream(call)
-	_ = s.body.Close()
 	c := s.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.abandoned() {
+	s.body.finish(context.Canceled) // under the lock, so that a waiting RecvMsg cannot set the status
+	if !s.returned() {
 		return
 	}
 	if err == nil {
@@ -90,7 +90,7 @@ func (s *serverStream) SendMsg(m any) error {
 	switch {
 	case s.Err() != nil:
 		return status.FromContextError(s.Err()).Err()
-	case s.ended:
+	case s.ended || s.done:
 		return status.Error(codes.Unavailable, errEnded.Error())
 	}
 	s.start()
@@ -99,34 +99,45 @@ func (s *serverStream) SendMsg(m any) error {
 	return nil
 }
 
-// RecvMsg implements grpc.ServerStream. It returns io.EOF after the last message.
+// RecvMsg implements grpc.ServerStream. It returns io.EOF after the last message. As in grpc-go,
+// another error ends the stream with that status, whatever the method returns.
 func (s *serverStream) RecvMsg(m any) error {
+	err := s.read(m)
+	if err == nil || errors.Is(err, io.EOF) {
+		return err
+	}
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	if s.handled && !s.ended && !s.done {
+		s.call.end(context.Canceled)
+		s.finish(failure(err, !s.started))
+	}
+	return err
+}
+
+func (s *serverStream) read(m any) error {
 	var prefix [prefixSize]byte
 	if _, err := io.ReadFull(s.body, prefix[:]); err != nil {
 		return ended(err)
 	}
 	size, plain := message(prefix[:]).size()
-	if !plain {
-		return status.Error(codes.Internal, "grpc: compressed flag set with identity or empty encoding")
-	}
-	if most := s.conn.server.config.MaxMessage; size > most {
-		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", size, most)
+	if err := s.conn.checkSize(size); err != nil {
+		return err
 	}
 	data := newBuffer()
 	if cap(data) < size {
 		data = make([]byte, 0, size)
 	}
 	defer recycle(data)
-	if _, err := io.ReadFull(s.body, data[:size]); err != nil {
+	switch _, err := io.ReadFull(s.body, data[:size]); {
+	case errors.Is(err, io.EOF):
+		return ended(io.ErrUnexpectedEOF)
+	case err != nil:
 		return ended(err)
+	case !plain:
+		return status.Error(codes.Internal, "grpc: compressed flag set with identity or empty encoding")
 	}
-	if count := s.conn.server.config.Received; count != nil {
-		count(size)
-	}
-	if err := proto.Unmarshal(data[:size], m.(proto.Message)); err != nil {
-		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
-	}
-	return nil
+	return s.conn.decode(data[:size], m)
 }
 
 // ended returns the error for the end of the body.
@@ -134,8 +145,8 @@ func ended(err error) error {
 	switch {
 	case errors.Is(err, io.EOF):
 		return io.EOF
-	case errors.Is(err, context.Canceled):
-		return status.Error(codes.Canceled, err.Error())
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return status.FromContextError(err).Err()
 	}
 	return status.Error(codes.Internal, err.Error())
 }

@@ -15,10 +15,8 @@ func TestIdleGoroutinesEnd(t *testing.T) {
 	const requests, few = 200, 20
 	s := start(t, nil)
 	client := pb.NewKVClient(s.dial(t))
-	for range requests { // until the server knows that responses are small, it handles few at a time
-		if _, err := client.Put(t.Context(), &pb.PutRequest{}); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := client.Put(t.Context(), &pb.PutRequest{}); err != nil { // connects
+		t.Fatal(err)
 	}
 	before := runtime.NumGoroutine()
 	ctx, cancel := context.WithCancel(t.Context())
