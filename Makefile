@@ -164,6 +164,9 @@ test-differential: ## send the same REQUESTS (1000000) with SEEDS (50) to etcd a
 	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
 	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
+test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and a flood of large writes, beside etcd (root, 16 GB)
+	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
+
 test-clients: ## compare other clients on etcd and on musterd: Patroni, CoreDNS, Traefik, libraries for Python and Node.js
 	examples/lab/judge
 	kvserver/test/otherclients/install

@@ -55,7 +55,7 @@ require (
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
 	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords
 	golang.org/x/net v0.61.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
-	golang.org/x/sync v0.24.0 // hosts in parallel
+	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
 	golang.org/x/sys v0.49.0 // disk space of practice hosts
 	golang.org/x/term v0.47.0 // passphrases without echo; is this a terminal
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API

@@ -110,6 +110,12 @@ type Config struct {
 	// QuotaBackendBytes is the maximum number of bytes in use; 0 is 2 GiB, a
 	// negative value means no limit.
 	QuotaBackendBytes int64
+	// AutoDisarmNoSpace lets kube-apiserver compact under the alarm NOSPACE, and disarms
+	// the alarm when there is space again. Members may differ in it.
+	AutoDisarmNoSpace bool
+	// ResponseBudgetBytes is the memory for large responses, above which large reads wait;
+	// 0 is a quarter of MemoryLimit and at most 512 MiB, a negative value means no limit.
+	ResponseBudgetBytes int64
 	// AutoCompactionMode is periodic or revision. AutoCompactionRetention is the
 	// history to keep: hours or a duration, or a number of revisions; 0 disables
 	// automatic compaction.

@@ -183,3 +183,13 @@ func TestLogOnADiskOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestMarginOfTheQuota(t *testing.T) {
+	for quota, want := range map[int64]int64{1000 << 20: 900 << 20, 4 << 20: 5 << 19, 1 << 20: 1 << 19, -1: 1<<63 - 1} {
+		config := Default()
+		config.QuotaBackendBytes = quota
+		if got := config.disarmBelow(); got != want {
+			t.Errorf("with a quota of %d the alarm ends at %d, want %d", quota, got, want)
+		}
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/lease"
 	"muster/kvserver/metrics"
 	"muster/kvserver/peerport"
@@ -158,11 +159,13 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		return err
 	}
 	s.watches = watch.Start(store, watch.Options{})
+	responses := budget.New(s.config.responseBudget())
+	metrics.RegisterBudget(s.metrics.registry, responses)
 	var frequent etcdapi.Frequent
 	s.grpc, frequent = etcdapi.NewServer(ctx, etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
-		Exporter: s.exporter,
-		Limits:   s.config.limits(), Access: access, Credentials: clientport.Credentials(),
+		Exporter: s.exporter, Responses: responses, Compactor: s.recoverFromNoSpace(ctx),
+		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration,
 	})
 	s.registerState(clientTLS)

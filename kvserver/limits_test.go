@@ -108,3 +108,23 @@ func TestLimitOfStreams(t *testing.T) {
 		}
 	}
 }
+
+// A target without an order asks for sorted keys, which a stream cannot deliver.
+func TestStreamWithSortTarget(t *testing.T) {
+	t.Parallel()
+	kv := pb.NewKVClient(connect(t, running(t, single(t)).clients[0].Addr().String()).conn)
+	for _, key := range []string{"b", "a"} {
+		if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte(key)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for limit := range int64(3) {
+		stream, err := kv.RangeStream(t.Context(), &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("c"), SortTarget: pb.RangeRequest_MOD, Limit: limit})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response, err := stream.Recv(); status.Code(err) != codes.Unimplemented {
+			t.Errorf("limit %d: %v, %v", limit, response, err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -11,6 +12,7 @@ import (
 
 	"muster/kvserver/compaction"
 	"muster/kvserver/corruption"
+	"muster/kvserver/etcdapi"
 	"muster/kvserver/v2tree"
 	"muster/kvserver/v2tree/v2pb"
 )
@@ -36,6 +38,26 @@ func (s *Server) compactAutomatically(ctx context.Context) error {
 
 func (c *Config) retention() (compaction.Retention, error) {
 	return compaction.ParseRetention(c.AutoCompactionMode, c.AutoCompactionRetention)
+}
+
+// recoverFromNoSpace starts to disarm NOSPACE automatically, and returns the proposer that lets
+// kube-apiserver compact under the alarm. Without AutoDisarmNoSpace it only returns nil.
+func (s *Server) recoverFromNoSpace(ctx context.Context) etcdapi.NoSpaceProposer {
+	if !s.config.AutoDisarmNoSpace {
+		return nil
+	}
+	s.serve("disarming NOSPACE", func() error { s.replica.DisarmNoSpace(ctx, s.config.disarmBelow()); return nil })
+	return s.replica
+}
+
+// disarmBelow returns the bytes in use at which NOSPACE ends: 90 % of the quota. A small quota needs
+// a larger share, or the next request would raise the alarm again.
+func (c *Config) disarmBelow() int64 {
+	quota := c.quota()
+	if quota < 0 {
+		return math.MaxInt64
+	}
+	return quota - max(quota/10, min(int64(c.MaxRequestBytes), quota/2))
 }
 
 // compareMembers runs the data corruption checks: it answers the checks of the other

@@ -4,7 +4,11 @@ import (
 	"context"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
+	"strings"
 	"time"
+
+	"muster/kvserver"
 )
 
 const (
@@ -17,6 +21,21 @@ const (
 
 	heapInterval = time.Second
 )
+
+// tuneCollector configures the garbage collector, except for the settings of the environment.
+func tuneCollector(ctx context.Context, environment []string) {
+	isSet := func(name string) bool {
+		return slices.ContainsFunc(environment, func(variable string) bool { return strings.HasPrefix(variable, name+"=") })
+	}
+	if !isSet("GOGC") {
+		go limitHeap(ctx)
+	}
+	if !isSet("GOMEMLIMIT") {
+		// The garbage of large responses must not get the member killed. The last quarter is for the
+		// program, socket buffers and unwritten pages.
+		debug.SetMemoryLimit(kvserver.MemoryLimit() / 4 * 3)
+	}
+}
 
 // limitHeap adapts GOGC to the size of the heap until ctx ends.
 func limitHeap(ctx context.Context) {

@@ -12,7 +12,6 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -97,9 +96,7 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(environment, func(variable string) bool { return strings.HasPrefix(variable, "GOGC=") }) {
-		go limitHeap(ctx)
-	}
+	tuneCollector(ctx, environment)
 	go func() {
 		select {
 		case <-server.Ready():

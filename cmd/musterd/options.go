@@ -35,6 +35,7 @@ func newOptions() *options {
 // configuration file, as in etcd, replaces both.
 func parse(args, environment []string) (*options, error) {
 	o := newOptions()
+	o.config.AutoDisarmNoSpace = slices.Contains(environment, autoDisarmDefault)
 	flags := o.flags()
 	if err := flags.Parse(args); err != nil {
 		return nil, o.explain(err, flags)

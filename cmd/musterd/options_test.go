@@ -283,3 +283,19 @@ func TestHelp(t *testing.T) {
 		t.Errorf("--help differs (-want +got):\n%s", diff)
 	}
 }
+
+func TestDefaultOfAutoDisarm(t *testing.T) {
+	for _, c := range []struct {
+		args, environment []string
+		want              bool
+	}{
+		{nil, nil, false},
+		{[]string{"--auto-disarm-nospace"}, nil, true},
+		{nil, []string{autoDisarmDefault}, true},
+		{[]string{"--auto-disarm-nospace=false"}, []string{autoDisarmDefault}, false},
+	} {
+		if o, err := parse(c.args, c.environment); err != nil || o.config.AutoDisarmNoSpace != c.want {
+			t.Errorf("%v in the environment %v: want %v, error %v", c.args, c.environment, c.want, err)
+		}
+	}
+}

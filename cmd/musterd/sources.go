@@ -19,6 +19,11 @@ import (
 
 const variablePrefix = "ETCD_"
 
+// autoDisarmDefault in the environment turns the default of --auto-disarm-nospace on. muster sets it
+// in its unit and its image: etcd and earlier releases would refuse the flag, and an ETCD_ variable
+// would conflict with the flag in an inventory.
+const autoDisarmDefault = "MUSTERD_AUTO_DISARM_NOSPACE=true"
+
 // fileNamed returns the configuration file, which a flag or the environment
 // may name.
 func (o *options) fileNamed(environment []string) string {

@@ -43,6 +43,20 @@ func (r Reserve) Short() (bool, error) {
 	return true, r.Files.Remove(r.Path)
 }
 
+// Tight tells whether the disk is less than the size of the reserve away from being Short. A member
+// that was short of space waits for that margin, so that the alarm does not flap.
+func (r Reserve) Tight() (bool, error) {
+	free, size, err := r.space()
+	if err != nil {
+		return false, err
+	}
+	kept, err := r.kept()
+	if kept {
+		free += size
+	}
+	return err == nil && free < 3*size, err
+}
+
 // Keep creates the reserve if it does not exist. Call it only while Short is false.
 func (r Reserve) Keep() error {
 	if kept, err := r.kept(); kept || err != nil {

@@ -40,6 +40,7 @@ func (s *kvService) encodedRange(ctx context.Context, r *pb.RangeRequest) (any, 
 		return err
 	})
 	if err != nil {
+		encoded.Reset()
 		return nil, wireError(err)
 	}
 	s.stamp(response.GetHeader())
@@ -84,8 +85,10 @@ func (s *kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (
 // Txn implements etcdserverpb.KVServer. A transaction that cannot write does
 // not go through the log.
 func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if err := s.checkSpace(ctx, txnCost(r)); err != nil {
-		return nil, wireError(err)
+	if !s.exemptFromQuota(r) {
+		if err := s.checkSpace(ctx, txnCost(r)); err != nil {
+			return nil, wireError(err)
+		}
 	}
 	if err := machine.CheckTxn(r, s.limits.MaxTxnOps); err != nil {
 		return nil, wireError(err)

@@ -17,6 +17,8 @@ import (
 // has; a single larger one still fits.
 const chunkBytes = 1 << 20
 
+var errStreamSorted = status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")
+
 // RangeStream implements etcdserverpb.KVServer. Whatever the range has, this
 // member holds one chunk of it at a time, and nothing of the store while it
 // waits for the client: when the history is compacted meanwhile, the stream
@@ -43,16 +45,14 @@ func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 }
 
 // checkRangeStream is machine.CheckRange, and refuses in etcd's words what
-// needs all of a range at once. Without an order the target does not matter:
-// the keys come in theirs. (etcd sorts each message by the target, and then
-// goes on behind its last key, so that keys are left out or come twice.)
+// needs all of a range at once.
 func checkRangeStream(r *pb.RangeRequest) error {
 	if err := machine.CheckRange(r); err != nil {
 		return err
 	}
 	inKeyOrder := r.GetSortOrder() == pb.RangeRequest_ASCEND && r.GetSortTarget() == pb.RangeRequest_KEY
 	if r.GetSortOrder() != pb.RangeRequest_NONE && !inKeyOrder {
-		return status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")
+		return errStreamSorted
 	}
 	if r.GetMinModRevision() != 0 || r.GetMaxModRevision() != 0 || r.GetMinCreateRevision() != 0 || r.GetMaxCreateRevision() != 0 {
 		return status.Error(codes.Unimplemented, "RangeStream does not support revision filters")
@@ -77,6 +77,11 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, send fu
 		chunk, err := s.store.Chunk(ctx, rest, chunkBytes)
 		if err != nil {
 			return err
+		}
+		// A target without an order sorts, too. etcd accepts that and sorts each message, so that keys
+		// are left out or come twice. Its answer is certain to be right only for a single key.
+		if r.GetSortTarget() != pb.RangeRequest_KEY && (len(chunk.KeyValues) > 1 || chunk.Next != nil) {
+			return errStreamSorted
 		}
 		if header.GetRevision() == 0 {
 			header.Revision = chunk.Revision

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/metrics"
@@ -102,9 +103,12 @@ type api struct {
 	limits  Limits
 	access  Access
 	logger  *slog.Logger
+
+	largeWrites *largeWrites
+	compactor   NoSpaceProposer // may be nil
 }
 
-// Config is what the services serve. All fields are required.
+// Config is what the services serve. All fields but the last two are required.
 type Config struct {
 	Replica  Replica
 	Store    Store
@@ -121,6 +125,10 @@ type Config struct {
 	// Logger receives failed logins, and requests that take longer than SlowRequest.
 	Logger      *slog.Logger
 	SlowRequest time.Duration
+	// Responses bounds the memory of large responses; nil is no bound.
+	Responses *budget.Budget
+	// Compactor replicates the write of kube-apiserver's compactor, which is then exempt from the quota.
+	Compactor NoSpaceProposer
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -141,7 +149,8 @@ type Frequent struct {
 // when the member stops.
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
 	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger}, c.Limits
-	options := c.Metrics.Options()
+	a.largeWrites, a.compactor = newLargeWrites(), c.Compactor
+	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec()}))
 	if limits.KeepAliveMinTime > 0 {
 		options = append(options, grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: limits.KeepAliveMinTime}))
 	}
@@ -151,6 +160,9 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	learner := learnerRule{isLearner: func() bool { return c.Store.Membership().IsLearner(c.Replica.Member()) }}
 	leaders := newLeaderRule(a.hasLeader, limits, c.Replica.Ready())
 	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, logger: c.Logger}).watch, leaders.unary, a.guardUnary}
+	if c.Responses != nil {
+		unary = append(unary, budgetReads(c.Responses))
+	}
 	streams := []grpc.StreamServerInterceptor{learner.stream, leaders.stream, a.guardStream}
 	server = grpc.NewServer(append(options,
 		grpc.Creds(c.Credentials),
@@ -218,6 +230,9 @@ func (a *api) stamp(header *pb.ResponseHeader) *pb.ResponseHeader {
 
 // limit is context.WithTimeout, without its costs if the context has its own way.
 func limit(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if read, ok := ctx.(*meteredRead); ok {
+		ctx = read.Context // a wait collects no keys
+	}
 	if limited, ok := ctx.(rpcserver.Limited); ok {
 		limited.Limit(timeout)
 		return ctx, limited.Unlimit
@@ -258,10 +273,21 @@ func (a *api) propose(ctx context.Context, request *pb.InternalRaftRequest) (any
 		request.Header = &pb.RequestHeader{Username: who.User, AuthRevision: who.Revision}
 	}
 	// As in etcd what counts is what goes into the log.
-	if proto.Size(request)+idSize > a.limits.MaxRequestBytes {
+	size := proto.Size(request) + idSize
+	if size > a.limits.MaxRequestBytes {
 		return nil, rpctypes.ErrGRPCRequestTooLarge
 	}
-	outcome, err := a.replica.Propose(ctx, request)
+	if size >= largeWrite {
+		if err := a.largeWrites.enter(ctx, int64(size)); err != nil {
+			return nil, err
+		}
+		defer a.largeWrites.leave(int64(size))
+	}
+	propose := a.replica.Propose
+	if a.exemptFromQuota(request.GetTxn()) {
+		propose = a.compactor.ProposeDespiteNoSpace
+	}
+	outcome, err := propose(ctx, request)
 	if err == nil {
 		err = outcome.Err
 	}

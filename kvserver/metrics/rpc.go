@@ -68,9 +68,12 @@ func (m *RPC) Options() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(m.Unary()...),
 		grpc.ChainStreamInterceptor(m.Streams()...),
-		grpc.ForceServerCodecV2(countingCodec{encoding.GetCodecV2("proto"), m}),
+		grpc.ForceServerCodecV2(m.Codec()),
 	}
 }
+
+// Codec is the protobuf codec that counts the bytes of messages.
+func (m *RPC) Codec() encoding.CodecV2 { return countingCodec{encoding.GetCodecV2("proto"), m} }
 
 // Unary has the interceptors that count unary requests.
 func (m *RPC) Unary() []grpc.UnaryServerInterceptor {

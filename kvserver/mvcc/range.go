@@ -54,6 +54,7 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 	if encode {
 		encoded.Reset()
 	}
+	meter := meterOf(ctx)
 	take, taken := takeLimit(r), int64(0)
 	err = v.visit(ctx, r.Key, r.RangeEnd, rev, func(raw []byte) (bool, error) {
 		count.count++
@@ -71,6 +72,9 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 		}
 		if encode {
 			if taken++; r.Limit <= 0 || taken <= r.Limit {
+				if err := meter.Collect(len(raw)); err != nil {
+					return false, err
+				}
 				encoded.Add(fieldKvs, raw)
 			}
 			return true, nil
@@ -86,6 +90,9 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 			// etcd 3.7 answers these from its key index, which knows neither
 			// value nor lease.
 			record.Value, record.Lease = nil, 0
+		}
+		if err := meter.Collect(decodedSize(record)); err != nil {
+			return false, err
 		}
 		resp.Kvs = append(resp.Kvs, record.KeyValue())
 		taken++

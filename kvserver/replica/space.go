@@ -43,6 +43,9 @@ func (s *space) look() bool {
 	short := false
 	for _, reserve := range s.reserves() {
 		full, err := reserve.Short()
+		if err == nil && !full && s.short.Load() {
+			full, err = reserve.Tight()
+		}
 		if err != nil {
 			s.logger.Debug("cannot read the free disk space", "error", err)
 		}
@@ -73,33 +76,47 @@ func (s *space) watch(ctx context.Context) {
 // warn raises the alarm if it is needed. If the alarm is disarmed while the disks
 // are still full, it is raised again.
 func (s *space) warn(ctx context.Context) {
-	for _, alarm := range s.machine.Alarms() {
-		if alarm.GetAlarm() == pb.AlarmType_NOSPACE {
-			return
-		}
-	}
-	if s.othersHaveRoom(ctx) {
+	if len(s.alarmed()) > 0 || s.othersHaveRoom(ctx) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*s.config.ElectionTimeout)
 	defer cancel()
-	_, err := s.Propose(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{
-		Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: s.Member(),
-	}})
+	_, err := s.Propose(ctx, noSpaceRequest(pb.AlarmRequest_ACTIVATE, s.Member()))
 	if err == nil {
-		s.logger.Error("raised alarm NOSPACE: the disks of too many members are almost full", "hint", "free disk space, then run etcdctl alarm disarm")
+		s.logger.Error("raised alarm NOSPACE: the disks of too many members are almost full", "hint", "free disk space; without --auto-disarm-nospace, then run etcdctl alarm disarm")
 	}
 }
 
 // othersHaveRoom reports whether the cluster can continue without this member.
 func (s *space) othersHaveRoom(ctx context.Context) bool {
+	room, voters, err := s.askVoters(ctx)
+	delete(room, s.Member())
+	return err != nil || countRoom(room) > voters/2
+}
+
+func countRoom(room map[uint64]bool) (count int) {
+	for _, has := range room {
+		if has {
+			count++
+		}
+	}
+	return count
+}
+
+// askVoters returns for each voter that answers whether its disks have room, and the number of all
+// voters.
+func (s *space) askVoters(ctx context.Context) (map[uint64]bool, int, error) {
 	voters, err := s.voters()
 	if err != nil {
-		return true
+		return nil, 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.ElectionTimeout)
 	defer cancel()
-	var room atomic.Int64
+	room := map[uint64]bool{}
+	if _, votes := voters[s.Member()]; votes {
+		room[s.Member()] = !s.short.Load()
+	}
+	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for id, at := range voters {
 		if id == s.Member() {
@@ -110,11 +127,13 @@ func (s *space) othersHaveRoom(ctx context.Context) bool {
 			if err != nil {
 				return
 			}
-			if answer, err := client.Term(ctx, &peerpb.TermRequest{}); err == nil && !answer.GetShortOfSpace() {
-				room.Add(1)
+			if answer, err := client.Term(ctx, &peerpb.TermRequest{}); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				room[id] = !answer.GetShortOfSpace()
 			}
 		})
 	}
 	asking.Wait()
-	return int(room.Load()) > len(voters)/2
+	return room, len(voters), nil
 }

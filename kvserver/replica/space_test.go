@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"testing"
 
@@ -15,11 +17,14 @@ import (
 // fillingDisk says that it is almost full, when it is told to.
 type fillingDisk struct {
 	vfs.FS
-	full atomic.Bool
+	full, tight atomic.Bool
 }
 
 func (d *fillingDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	free := uint64(1 << 30)
+	if d.tight.Load() {
+		free = 300 << 20 // just enough for the reserve
+	}
 	if d.full.Load() {
 		free = 1 << 20
 	}
@@ -75,4 +80,44 @@ func TestAlarmBeforeTheDisksAreFull(t *testing.T) {
 		}
 		return propose(put) == nil
 	})
+}
+
+// The alarm for full disks ends when a quorum has room with a margin, also if the member that has
+// raised it is gone.
+func TestAlarmOfFullDisksEnds(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	disks := []*fillingDisk{{FS: vfs.Default}, {FS: vfs.Default}, {FS: vfs.Default}}
+	for i, m := range c.members {
+		m.config.disk = disks[i]
+	}
+	c.startAll()
+	for i, m := range c.members {
+		c.awaitReady(i)
+		disks[i].full.Store(true)
+		wait.Eventually(t, "the member notices its full disk", m.space.short.Load)
+	}
+	first := c.members[0]
+	wait.Eventually(t, "the alarm is raised", func() bool { return len(first.space.alarmed()) > 0 })
+	wait.NoError(t, "raise the alarm of a removed member", func() error {
+		_, err := first.Propose(t.Context(), noSpaceRequest(pb.AlarmRequest_ACTIVATE, 7))
+		return err
+	})
+	disks[0].full.Store(false)
+	wait.Eventually(t, "m0 has room", func() bool { return !first.space.short.Load() })
+	disks[1].tight.Store(true)
+	disks[1].full.Store(false)
+	if !c.members[1].space.look() {
+		t.Error("a disk without a margin has room")
+	}
+	if needless := first.space.needlessAlarms(t.Context(), math.MaxInt64); len(needless) > 0 {
+		t.Errorf("one disk with room ends the alarms of %v", needless)
+	}
+	disks[1].tight.Store(false)
+	for _, m := range c.members {
+		ctx, cancel := context.WithCancel(t.Context())
+		done := wait.Background(func() { m.DisarmNoSpace(ctx, math.MaxInt64) })
+		defer func() { cancel(); <-done }()
+	}
+	wait.Eventually(t, "the alarms end", func() bool { return len(first.space.alarmed()) == 0 })
 }

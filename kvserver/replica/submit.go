@@ -21,7 +21,13 @@ type submitter struct {
 
 // submit returns the outcome of a request once it is applied here. onlyTerm is
 // as in proposal.
-func (s *submitter) submit(ctx context.Context, onlyTerm uint64, request *pb.InternalRaftRequest) (_ Outcome, err error) {
+func (s *submitter) submit(ctx context.Context, onlyTerm uint64, request *pb.InternalRaftRequest) (Outcome, error) {
+	return s.submitBetween(ctx, onlyTerm, nil, request, nil)
+}
+
+// submitBetween is submit with requests that are queued directly before and after the request. Their
+// outcomes are not reported.
+func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before []*pb.InternalRaftRequest, request *pb.InternalRaftRequest, after []*pb.InternalRaftRequest) (_ Outcome, err error) {
 	s.config.Metrics.ProposalsPending.Inc()
 	defer func() {
 		s.config.Metrics.ProposalsPending.Dec()
@@ -35,13 +41,19 @@ func (s *submitter) submit(ctx context.Context, onlyTerm uint64, request *pb.Int
 		Username:     request.GetHeader().GetUsername(),
 		AuthRevision: request.GetHeader().GetAuthRevision(),
 	}
-	encoded, err := proto.Marshal(request)
-	if err != nil {
-		return Outcome{}, fmt.Errorf("encode a request: %w", err)
+	items := make([]proposal, 0, 1)
+	for _, requests := range [][]*pb.InternalRaftRequest{before, {request}, after} {
+		for _, each := range requests {
+			encoded, err := proto.Marshal(each)
+			if err != nil {
+				return Outcome{}, fmt.Errorf("encode a request: %w", err)
+			}
+			items = append(items, proposal{abandoned: ctx.Done(), request: encoded, origin: s.Member(), onlyTerm: onlyTerm})
+		}
 	}
 	applied := s.waiters.register(id)
 	defer s.waiters.forget(id)
-	settled := func(_ uint64, err error) {
+	items[len(before)].settled = func(_ uint64, err error) {
 		var unknown unknownOutcome
 		switch {
 		case errors.As(err, &unknown):
@@ -50,9 +62,7 @@ func (s *submitter) submit(ctx context.Context, onlyTerm uint64, request *pb.Int
 			s.waiters.reject(id)
 		}
 	}
-	if err := s.proposer.add(proposal{
-		abandoned: ctx.Done(), request: encoded, origin: s.Member(), onlyTerm: onlyTerm, settled: settled,
-	}); err != nil {
+	if err := s.proposer.add(items...); err != nil {
 		return Outcome{}, err
 	}
 	select {
