@@ -132,7 +132,7 @@ func TestRestoresNeverReuseRevisions(t *testing.T) {
 func TestRestoreLeavesNothingToDo(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
-	l.load("backup: {schedule: daily}\n")
+	l.load("backup: {schedule: daily}\nserver: {flags: {auto-disarm-nospace: false}}\n")
 	l.mustApply()
 	alarm := &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: 7, Alarm: etcdserverpb.AlarmType_NOSPACE}
 	if _, err := etcdserverpb.NewMaintenanceClient(l.client(0).ActiveConnection()).Alarm(l.context(), alarm); err != nil {
@@ -140,7 +140,7 @@ func TestRestoreLeavesNothingToDo(t *testing.T) {
 	}
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
 	l.hosts[0] = l.newMachine("controller-0", "new")
-	l.load("backup: {schedule: daily}\n")
+	l.load("backup: {schedule: daily}\nserver: {flags: {auto-disarm-nospace: false}}\n")
 	if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
 		t.Fatal(err)
 	}

@@ -127,6 +127,8 @@ func build(p Programs) (v1.Image, error) {
 			// Where kubeadm's pod has its certificates: "etcdctl get /" in the pod
 			// needs no flags.
 			"MUSTERCTL_CERTIFICATES=/etc/kubernetes/pki/etcd",
+			// The default of --auto-disarm-nospace. It is not in the manifest, which kubeadm writes again.
+			"MUSTERD_AUTO_DISARM_NOSPACE=true",
 		},
 		Cmd: []string{"/usr/local/bin/etcd"},
 	}

@@ -167,8 +167,20 @@ func (c *call) unpack(name string, index v1.ImageIndex) error {
 	if err := untar(content, root, func(file string) bool { return strings.HasPrefix(file, "usr/") }); err != nil {
 		return err
 	}
+	config, err := image.ConfigFile()
+	if err != nil {
+		return err
+	}
+	// The programs of the image are not at their paths on this machine.
+	variables := slices.DeleteFunc(slices.Clone(config.Config.Env), func(v string) bool { return strings.HasPrefix(v, "PATH=") })
+	if err := c.files.put(imageEnvironment(name), strings.Join(variables, "\n")+"\n"); err != nil {
+		return err
+	}
 	return c.files.put(path.Join(imageDir(name), "name"), name)
 }
+
+// imageEnvironment is the file with the environment variables of an image.
+func imageEnvironment(name string) string { return path.Join(imageDir(name), "environment") }
 
 // untar extracts the wanted directories and files of an archive.
 func untar(r io.Reader, dir string, wanted func(name string) bool) error {

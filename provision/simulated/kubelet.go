@@ -146,6 +146,7 @@ func (k *kubelet) run(ctx context.Context, unit, manifest string) error {
 		}
 	}
 	text := fmt.Sprintf("[Unit]\nDescription=pod %s\nStartLimitIntervalSec=0\n[Service]\nType=simple\nRestart=always\nRestartSec=100ms\nX-PodLogs=%s\nExecStart=%s\n", unit, logs, templates.JoinCommand(words))
+	text += "EnvironmentFile=-" + imageEnvironment(container.Image) + "\n"
 	for _, volume := range pod.Spec.Volumes {
 		if volume.HostPath.Path != "" {
 			text += "X-Volume=" + volume.HostPath.Path + "\n"

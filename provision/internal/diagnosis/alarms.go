@@ -103,11 +103,32 @@ func (d *diagnosis) noSpace() {
 		m := full[0].Member
 		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota))
 		f.Needs = Quota
-		f.Remedy = fmt.Sprintf("delete keys and run muster ctl -- compact %d, or raise quota-backend-bytes under server.flags and run muster apply; then run %s", m.Revision, disarm)
+		f.Remedy = freeQuota(m) + "; if the alarm remains, run " + disarm
 	case d.has(DiskFull):
-		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space, then run "+disarm
+		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space; if the alarm remains, run "+disarm
 	default:
 		f.What, f.Remedy = f.What+", although there is space again", "run "+disarm
 	}
 	d.add(f)
+}
+
+func freeQuota(m Member) string {
+	return fmt.Sprintf("delete keys and run muster ctl -- compact %d, or raise quota-backend-bytes under server.flags and run muster apply", m.Revision)
+}
+
+// quotaWarning is the percentage of the quota from which there is a warning, as in the alert
+// MusterDatabaseAlmostFull.
+const quotaWarning = 80
+
+// quotaAlmostFull warns once, because all members have the same data.
+func (d *diagnosis) quotaAlmostFull() {
+	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.InUse*100/m.Quota >= quotaWarning })
+	if len(full) == 0 || d.has(NoSpace) {
+		return
+	}
+	m := full[0].Member
+	d.add(Finding{
+		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: freeQuota(m),
+		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); at 100%% writes are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)),
+	})
 }

@@ -30,7 +30,7 @@ func Of(o Observation) Findings {
 	}
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
-		for _, check := range []func(){d.certificates, d.closedPorts, d.stopped, d.wrongData, d.lostMembers, d.addresses, d.noSpace, d.memberLists, d.failing} {
+		for _, check := range []func(){d.certificates, d.closedPorts, d.stopped, d.wrongData, d.lostMembers, d.addresses, d.noSpace, d.memberLists, d.failing, d.quotaAlmostFull} {
 			check()
 		}
 	}

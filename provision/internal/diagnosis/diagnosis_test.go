@@ -153,6 +153,8 @@ func TestFindings(t *testing.T) {
 
 		"CORRUPT":          {3, []accident{alarm("CORRUPT", "b")}, "b data-differs: replace b"},
 		"quota full":       {3, []accident{alarm("NOSPACE", "b"), on("abc", func(h *Host) { h.Member.InUse = h.Member.Quota })}, "b no-space: ctl -- alarm disarm (quota)"},
+		"quota at 79 %":    {3, []accident{on("abc", func(h *Host) { h.Member.InUse, h.Member.Quota = 799, 1000 })}, ""},
+		"quota at 80 %":    {3, []accident{on("abc", func(h *Host) { h.Member.InUse, h.Member.Quota = 800, 1000 })}, "cluster quota-almost-full: status (quota) warning"},
 		"space again":      {3, []accident{alarm("NOSPACE", "b")}, "b no-space: ctl -- alarm disarm"},
 		"disk almost full": {3, []accident{on("b", func(h *Host) { h.Free = 1 << 20 })}, "b disk-full: status (disk-space) warning"},
 		"disk full and emptied": {1, []accident{on("a", empties), on("a", func(h *Host) { h.Free = 0 })},

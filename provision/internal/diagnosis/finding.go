@@ -50,6 +50,7 @@ const (
 	PortClosed          Code = "port-closed"
 	MembersDiffer       Code = "members-differ"
 	NoSpace             Code = "no-space"
+	QuotaAlmostFull     Code = "quota-almost-full"
 	LeftRunning         Code = "left-behind"
 	BackupBroken        Code = "backup-broken"
 )
