@@ -3,6 +3,7 @@ package lease
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -18,37 +19,40 @@ const retryInterval = 50 * time.Millisecond
 // leader, it asks the leader. The error is ErrNotFound, or ctx's error if no leader
 // answered in time.
 func (k *Keeper) Renew(ctx context.Context, id int64) (int64, error) {
-	lease, err := k.renewHere(ctx, id)
-	if err == nil || !errors.Is(err, ErrNotLeader) {
-		return lease.TTL, err
-	}
-	response, err := k.askLeader(ctx, func(ctx context.Context, leader leasepb.LeasesClient) (*leasepb.LeaseResponse, error) {
-		return leader.Renew(ctx, &leasepb.LeaseRequest{Id: id})
-	})
+	response, err := k.askLeader(ctx, id, k.renewal, leasepb.LeasesClient.Renew)
 	return response.GetGranted(), err
 }
 
 // TimeToLive returns the granted and the remaining TTL in seconds. If this member is
 // not the leader, it asks the leader. Errors are those of Renew.
 func (k *Keeper) TimeToLive(ctx context.Context, id int64) (granted, left int64, err error) {
-	lease, remaining, err := k.leftHere(ctx, id)
-	if err == nil || !errors.Is(err, ErrNotLeader) {
-		return lease.TTL, int64(remaining.Seconds()), err
-	}
-	response, err := k.askLeader(ctx, func(ctx context.Context, leader leasepb.LeasesClient) (*leasepb.LeaseResponse, error) {
-		return leader.TimeToLive(ctx, &leasepb.LeaseRequest{Id: id})
-	})
+	response, err := k.askLeader(ctx, id, k.leftHere, leasepb.LeasesClient.TimeToLive)
 	return response.GetGranted(), response.GetLeft(), err
 }
 
-// askLeader tries until a leader answers or ctx ends; both questions may be
-// asked twice.
-func (k *Keeper) askLeader(ctx context.Context, ask func(context.Context, leasepb.LeasesClient) (*leasepb.LeaseResponse, error)) (*leasepb.LeaseResponse, error) {
+// A question about a lease is answered by this member or by another one. It may be asked twice.
+type (
+	localQuestion  func(ctx context.Context, id int64) (lease machine.Lease, left time.Duration, err error)
+	remoteQuestion func(leasepb.LeasesClient, context.Context, *leasepb.LeaseRequest, ...grpc.CallOption) (*leasepb.LeaseResponse, error)
+)
+
+func (k *Keeper) renewal(ctx context.Context, id int64) (machine.Lease, time.Duration, error) {
+	lease, err := k.renewHere(ctx, id)
+	return lease, seconds(lease.TTL), err
+}
+
+func responseOf(lease machine.Lease, left time.Duration) *leasepb.LeaseResponse {
+	return &leasepb.LeaseResponse{Granted: lease.TTL, Left: int64(left.Seconds())}
+}
+
+// askLeader tries until a leader answers or ctx ends. This member can become the leader meanwhile.
+func (k *Keeper) askLeader(ctx context.Context, id int64, here localQuestion, there remoteQuestion) (*leasepb.LeaseResponse, error) {
 	for {
-		conn, err := k.config.Replica.LeaderConn(ctx)
-		if err == nil {
-			var response *leasepb.LeaseResponse
-			response, err = ask(ctx, leasepb.NewLeasesClient(conn))
+		if lease, left, err := here(ctx, id); !errors.Is(err, ErrNotLeader) {
+			return responseOf(lease, left), err
+		}
+		if conn, err := k.config.Replica.LeaderConn(ctx); err == nil {
+			response, err := there(leasepb.NewLeasesClient(conn), ctx, &leasepb.LeaseRequest{Id: id})
 			switch {
 			case err == nil && response.GetNotFound():
 				return nil, ErrNotFound
@@ -70,24 +74,23 @@ func (k *Keeper) askLeader(ctx context.Context, ask func(context.Context, leasep
 // until then the service does not answer as the leader.
 type Service struct {
 	leasepb.UnimplementedLeasesServer
-	keeper chan *Keeper
+	keeper atomic.Pointer[Keeper]
 }
 
 // NewService registers the service.
 func NewService(registrar grpc.ServiceRegistrar) *Service {
-	s := &Service{keeper: make(chan *Keeper, 1)}
+	s := &Service{}
 	leasepb.RegisterLeasesServer(registrar, s)
 	return s
 }
 
 // Answer makes the keeper answer; it is called once.
-func (s *Service) Answer(k *Keeper) { s.keeper <- k }
+func (s *Service) Answer(k *Keeper) { s.keeper.Store(k) }
 
 // Renew implements leasepb.LeasesServer.
 func (s *Service) Renew(ctx context.Context, request *leasepb.LeaseRequest) (*leasepb.LeaseResponse, error) {
 	return s.answer(func(k *Keeper) (machine.Lease, time.Duration, error) {
-		lease, err := k.renewHere(ctx, request.GetId())
-		return lease, seconds(lease.TTL), err
+		return k.renewal(ctx, request.GetId())
 	})
 }
 
@@ -99,18 +102,16 @@ func (s *Service) TimeToLive(ctx context.Context, request *leasepb.LeaseRequest)
 }
 
 func (s *Service) answer(ask func(*Keeper) (machine.Lease, time.Duration, error)) (*leasepb.LeaseResponse, error) {
-	select {
-	case k := <-s.keeper:
-		s.keeper <- k
-		lease, left, err := ask(k)
-		switch {
-		case errors.Is(err, ErrNotFound):
-			return &leasepb.LeaseResponse{NotFound: true}, nil
-		case err != nil:
-			return &leasepb.LeaseResponse{NotLeader: true}, nil //nolint:nilerr // the answer says it
-		}
-		return &leasepb.LeaseResponse{Granted: lease.TTL, Left: int64(left.Seconds())}, nil
-	default:
+	k := s.keeper.Load()
+	if k == nil {
 		return &leasepb.LeaseResponse{NotLeader: true}, nil
 	}
+	lease, left, err := ask(k)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return &leasepb.LeaseResponse{NotFound: true}, nil
+	case err != nil:
+		return &leasepb.LeaseResponse{NotLeader: true}, nil //nolint:nilerr // the answer says it
+	}
+	return responseOf(lease, left), nil
 }

@@ -63,7 +63,8 @@ type Replica interface {
 	// ProposeLeading puts a request into the log only while this member leads
 	// the term.
 	ProposeLeading(ctx context.Context, term uint64, request *pb.InternalRaftRequest) (replica.Outcome, error)
-	// LeaderConn is a connection to the leader's peer port.
+	// LeaderConn is a connection to the leader's peer port. Its calls end when
+	// the leader changes.
 	LeaderConn(ctx context.Context) (grpc.ClientConnInterface, error)
 }
 
@@ -87,7 +88,8 @@ type Config struct {
 
 // Keeper tracks the leases of one member. It is safe for concurrent use.
 type Keeper struct {
-	config Config
+	config  Config
+	loading sync.Mutex // held during load
 
 	mu     sync.Mutex
 	term   uint64 // the term for which the expiries are valid; 0 while not leading
@@ -109,14 +111,37 @@ func NewKeeper(config Config) (*Keeper, error) {
 	if config.Metrics == nil {
 		config.Metrics = metrics.NewLeases(nil)
 	}
-	k := &Keeper{config: config, leases: map[int64]*timed{}}
+	k := &Keeper{config: config, leases: map[int64]*timed{}, stale: true}
 	return k, k.load()
 }
 
-// load reads all leases. Observe must not be called with the lock held: the
+// load reads all leases if they are stale. Observe must not be called with mu held: the
 // observer takes it.
 func (k *Keeper) load() error {
-	all, err := k.config.Leases.Observe(k.observe)
+	k.loading.Lock()
+	defer k.loading.Unlock()
+	k.mu.Lock()
+	stale := k.stale
+	k.mu.Unlock()
+	if !stale {
+		return nil
+	}
+	// Changes can arrive before the list that they follow is stored.
+	var early [][]machine.LeaseChange
+	loaded := false
+	all, err := k.config.Leases.Observe(func(changes []machine.LeaseChange) {
+		term, leading := k.config.Replica.Leading()
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if !loaded {
+			early = append(early, slices.Clone(changes))
+			return
+		}
+		if leading {
+			k.beginLocked(term)
+		}
+		k.changeLocked(changes)
+	})
 	if err != nil {
 		return err
 	}
@@ -132,20 +157,16 @@ func (k *Keeper) load() error {
 		}
 		k.startLocked(each, 0)
 	}
-	k.stale = false
+	k.stale, loaded = false, true
+	for _, changes := range early {
+		k.changeLocked(changes)
+	}
 	return nil
 }
 
-func (k *Keeper) observe(changes []machine.LeaseChange) {
-	term, leading := k.config.Replica.Leading()
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (k *Keeper) changeLocked(changes []machine.LeaseChange) {
 	if len(changes) == 0 {
 		k.stale = true
-		return
-	}
-	if leading {
-		k.beginLocked(term)
 	}
 	for _, change := range changes {
 		lease, known := k.leases[change.ID]
@@ -176,13 +197,8 @@ func (k *Keeper) startLocked(lease machine.Lease, more time.Duration) {
 // lead returns the term in which this member is the leader. At the start of a term
 // it restarts the timers of all leases.
 func (k *Keeper) lead() (uint64, error) {
-	k.mu.Lock()
-	stale := k.stale
-	k.mu.Unlock()
-	if stale {
-		if err := k.load(); err != nil {
-			return 0, err
-		}
+	if err := k.load(); err != nil {
+		return 0, err
 	}
 	term, leading := k.config.Replica.Leading()
 	k.mu.Lock()
@@ -314,7 +330,11 @@ func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error)
 	if renewed.Remaining > 0 {
 		// Otherwise the next leader would use the old checkpoint.
 		request := &pb.LeaseCheckpointRequest{Checkpoints: []*pb.LeaseCheckpoint{{ID: id}}}
-		if _, err := k.config.Replica.ProposeLeading(ctx, term, &pb.InternalRaftRequest{LeaseCheckpoint: request}); err != nil {
+		outcome, err := k.config.Replica.ProposeLeading(ctx, term, &pb.InternalRaftRequest{LeaseCheckpoint: request})
+		if errors.Is(err, replica.ErrNotLeading) || errors.Is(outcome.Err, replica.ErrLeaderLost) {
+			err = ErrNotLeader // the next leader repeats the renewal
+		}
+		if err != nil {
 			return machine.Lease{}, err
 		}
 	}

@@ -100,8 +100,9 @@ func (w *world) ProposeLeading(_ context.Context, term uint64, request *pb.Inter
 		return replica.Outcome{}, replica.ErrNotLeading
 	}
 	if revoke := request.GetLeaseRevoke(); revoke != nil {
-		lease := w.leases[revoke.GetID()]
+		var lease machine.Lease
 		w.set(func() {
+			lease = w.leases[revoke.GetID()]
 			delete(w.leases, revoke.GetID())
 			w.revoked = append(w.revoked, revoke.GetID())
 		})
@@ -278,4 +279,40 @@ func TestInstalledStoreIsReadAgain(t *testing.T) {
 	w.pass(time.Hour)
 	beat(t, k)
 	w.wantRevoked(t, 2)
+}
+
+// overtaken changes the leases once, between reading and returning them.
+type overtaken struct {
+	*world
+	change func()
+}
+
+func (o overtaken) Observe(fn func([]machine.LeaseChange)) ([]machine.Lease, error) {
+	defer o.change()
+	return o.world.Observe(fn)
+}
+
+func TestChangesDuringALoadCount(t *testing.T) {
+	for name, test := range map[string]struct {
+		change  func(*world)
+		expired []int64
+	}{
+		"grant":    {func(w *world) { w.grant(2, 5) }, []int64{1, 2}},
+		"revoke":   {func(w *world) { w.observer([]machine.LeaseChange{{Lease: w.leases[1], Gone: true}}) }, nil},
+		"snapshot": {func(w *world) { w.leases = map[int64]machine.Lease{3: {ID: 3, TTL: 5}}; w.observer(nil) }, []int64{3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld()
+			w.term = 1
+			k := w.keeper(t)
+			w.grant(1, 5)
+			k.config.Leases = overtaken{w, sync.OnceFunc(func() { test.change(w) })}
+			w.observer(nil)
+			for range 3 {
+				beat(t, k)
+				w.pass(time.Minute)
+			}
+			w.wantRevoked(t, test.expired...)
+		})
+	}
 }
