@@ -10,7 +10,7 @@ import (
 
 // connectInterval is the time after which another connection attempt starts in
 // parallel. After a lost packet TCP itself waits for 1 s, 2 s, 4 s and so on, long
-// after the network works again.
+// after the network works again. An opening line that a proxy has lost is never sent again.
 const connectInterval = time.Second
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)

@@ -42,11 +42,15 @@ func readIntroduction(r io.Reader, length string) ([]byte, error) {
 
 // accept answers an opening line that has passed all checks.
 func accept(conn io.ReadWriter, line opening, self Acquaintance) error {
+	answer := accepted
+	if line.framed {
+		answer = framedWord + " " + accepted
+	}
 	if !line.introduces || self == nil {
-		_, err := conn.Write([]byte(accepted + "\n"))
+		_, err := conn.Write([]byte(answer + "\n"))
 		return err
 	}
-	if err := sendIntroduction(conn, accepted+" ", self.Introduce()); err != nil {
+	if err := sendIntroduction(conn, answer+" ", self.Introduce()); err != nil {
 		return err
 	}
 	length, err := readLine(conn)

@@ -18,17 +18,25 @@ const (
 )
 
 // opening is the first line of a connection:
-// "protocol cluster from to\n", ids in hexadecimal; see also introducesWord.
+// "protocol cluster from to\n", ids in hexadecimal. introducesWord, framedWord and
+// standbyWord can follow the ids.
 type opening struct {
 	protocol          Protocol
 	cluster, from, to uint64
 	introduces        bool
+	framed, standby   bool
 }
 
 func (o opening) String() string {
 	line := fmt.Sprintf("%s %016x %016x %016x", o.protocol, o.cluster, o.from, o.to)
 	if o.introduces {
 		line += " " + introducesWord
+	}
+	if o.framed {
+		line += " " + framedWord
+	}
+	if o.standby {
+		line += " " + standbyWord
 	}
 	return line + "\n"
 }
@@ -39,7 +47,9 @@ func parseOpening(text string) (opening, error) {
 	if _, err := fmt.Sscanf(text, "%s %x %x %x", &protocol, &o.cluster, &o.from, &o.to); err != nil {
 		return o, errors.New("this is a muster peer port, but the connection does not use the muster protocol")
 	}
-	o.protocol, o.introduces = Protocol(protocol), slices.Contains(strings.Fields(text), introducesWord)
+	words := strings.Fields(text)
+	o.protocol, o.introduces = Protocol(protocol), slices.Contains(words, introducesWord)
+	o.framed, o.standby = slices.Contains(words, framedWord), slices.Contains(words, standbyWord)
 	return o, nil
 }
 

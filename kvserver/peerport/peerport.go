@@ -19,9 +19,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -106,7 +104,11 @@ type Config struct {
 	// OpenTimeout bounds TLS and the opening line together, so that an unknown
 	// client that stalls occupies a slot only for a limited time; 0 is 10 s.
 	OpenTimeout time.Duration
-	Logger      *slog.Logger
+	// Silence is how long the other member may send nothing before its connection is
+	// closed; at least a second. With 0, or with a member of an earlier release, a
+	// connection is checked neither for silence nor for lost data.
+	Silence time.Duration
+	Logger  *slog.Logger
 }
 
 // Port is a listening peer port.
@@ -118,6 +120,7 @@ type Port struct {
 	closed    chan struct{}
 	closeOnce sync.Once
 	serving   sync.WaitGroup
+	standby   sync.Map // *framedConn by member
 
 	mu      sync.Mutex
 	opening map[net.Conn]struct{} // not admitted yet; nil once the port is closed
@@ -188,8 +191,8 @@ func (p *Port) Close() error {
 	return errors.Join(errs...)
 }
 
-// Expel closes the connections that a removed member has opened. New ones are
-// refused because of Removed.
+// Expel closes the connections on which a member is the client. It can open new
+// ones, unless it is Removed.
 func (p *Port) Expel(member uint64) {
 	p.mu.Lock()
 	var gone []net.Conn
@@ -202,101 +205,6 @@ func (p *Port) Expel(member uint64) {
 	for _, conn := range gone {
 		_ = conn.Close()
 	}
-}
-
-// Dial connects to the member with the given id at address. The
-// error can be ErrRefused, ErrRemoved or ErrReplaced.
-func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, member uint64) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.config.OpenTimeout)
-	defer cancel()
-	conn, err := dial(ctx, p.config.ClientTLS, address, opening{protocol: protocol, cluster: p.config.Cluster, from: p.config.Member, to: member}, p.config.Acquaintance)
-	if errors.Is(err, ErrReplaced) && p.config.OnReplaced != nil {
-		p.config.OnReplaced(address)
-	}
-	if errors.Is(err, ErrRemoved) && p.config.OnRemoved != nil {
-		p.config.OnRemoved()
-	}
-	if err != nil {
-		return nil, err
-	}
-	return p.counted(conn, member), nil
-}
-
-// Knock connects to the member that listens at address, whichever it is,
-// with the protocol Join. clientTLS is as in Config. The error can be ErrRefused.
-func Knock(ctx context.Context, clientTLS *tls.Config, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	return dial(ctx, clientTLS, address, opening{protocol: Join}, nil)
-}
-
-func dial(ctx context.Context, clientTLS *tls.Config, address string, line opening, self Acquaintance) (net.Conn, error) {
-	conn, err := connect(ctx, address, (&net.Dialer{}).DialContext)
-	if err != nil {
-		return nil, err
-	}
-	if clientTLS != nil {
-		config := clientTLS.Clone()
-		config.NextProtos = []string{string(line.protocol)}
-		if config.ServerName, err = serverName(address); err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
-		conn = tls.Client(conn, config)
-	}
-	if err := sendOpening(ctx, conn, line, self); err != nil {
-		_ = conn.Close()
-		return nil, fmt.Errorf("open %s to %s: %w", line.protocol, address, err)
-	}
-	return conn, nil
-}
-
-// serverName returns the name for which the certificate at an address must be valid.
-func serverName(address string) (string, error) {
-	network, at := sockets.Split(address)
-	if network == "unix" {
-		return "localhost", nil
-	}
-	host, _, err := net.SplitHostPort(at)
-	return host, err
-}
-
-// sendOpening also handles the answer.
-func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaintance) (err error) {
-	line.introduces = self != nil
-	if deadline, ok := ctx.Deadline(); ok {
-		if err := conn.SetDeadline(deadline); err != nil {
-			return err
-		}
-	}
-	// The process that listens there may never answer.
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	defer func() {
-		if !stop() && (err == nil || errors.Is(err, os.ErrDeadlineExceeded)) {
-			err = ctx.Err()
-		}
-	}()
-	if _, err := conn.Write([]byte(line.String())); err != nil {
-		return err
-	}
-	answer, err := readLine(conn)
-	if err != nil {
-		return err
-	}
-	length, introduced := strings.CutPrefix(answer, accepted+" ")
-	switch {
-	case answer == removedAnswer:
-		return ErrRemoved
-	case answer == replacedAnswer:
-		return ErrReplaced
-	case introduced && self != nil:
-		if err := reciprocate(conn, length, line, self); err != nil {
-			return err
-		}
-	case answer != accepted:
-		return fmt.Errorf("%w: %s", ErrRefused, strings.TrimPrefix(answer, refusedPrefix))
-	}
-	return conn.SetDeadline(time.Time{})
 }
 
 func (p *Port) serve(listener net.Listener) {
@@ -350,7 +258,20 @@ func (p *Port) admit(raw net.Conn) {
 		_ = raw.Close()
 		return
 	}
-	inside := &admitted{Conn: conn, port: p, from: line.from}
+	if line.framed {
+		framed := newFramedConn(conn, p.config.Silence)
+		if line.standby && line.protocol == RPC {
+			p.keepStandby(framed, line.from)
+			return
+		}
+		conn = framed
+	}
+	p.enter(conn, line)
+}
+
+// enter passes a connection to the listener of its protocol.
+func (p *Port) enter(conn net.Conn, line opening) {
+	inside := &admitted{Conn: p.counted(conn, line.from), port: p, from: line.from}
 	p.mu.Lock()
 	p.inside[inside] = struct{}{}
 	p.mu.Unlock()
@@ -362,7 +283,7 @@ func (p *Port) admit(raw net.Conn) {
 	p.accepted[line.protocol].push(inside)
 }
 
-// admitted is a connection that the other side has opened.
+// admitted is a connection on which the other side is the client.
 type admitted struct {
 	net.Conn
 	port *Port
@@ -431,10 +352,11 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		_, _ = conn.Write([]byte(refusedPrefix + hint.Line(err) + "\n"))
 		return nil, line, err
 	}
+	line.framed = line.framed && p.config.Silence > 0
 	if err := accept(conn, line, p.config.Acquaintance); err != nil {
 		return nil, line, err
 	}
-	return p.counted(conn, line.from), line, conn.SetDeadline(time.Time{})
+	return conn, line, conn.SetDeadline(time.Time{})
 }
 
 func (p *Port) isRemoved(line opening) bool {

@@ -1,0 +1,123 @@
+package peerport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"muster/kvserver/sockets"
+)
+
+// Dial connects to the member with the given id at address. The
+// error can be ErrRefused, ErrRemoved or ErrReplaced.
+func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, member uint64) (net.Conn, error) {
+	conn, err := p.open(ctx, address, opening{protocol: protocol, to: member})
+	if err != nil {
+		return nil, err
+	}
+	return p.counted(conn, member), nil
+}
+
+func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.config.OpenTimeout)
+	defer cancel()
+	conn, err := dial(ctx, p.config, address, line)
+	if errors.Is(err, ErrReplaced) && p.config.OnReplaced != nil {
+		p.config.OnReplaced(address)
+	}
+	if errors.Is(err, ErrRemoved) && p.config.OnRemoved != nil {
+		p.config.OnRemoved()
+	}
+	return conn, err
+}
+
+// Knock connects to the member that listens at address, whichever it is,
+// with the protocol Join. clientTLS is as in Config. The error can be ErrRefused.
+func Knock(ctx context.Context, clientTLS *tls.Config, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	return dial(ctx, Config{ClientTLS: clientTLS}, address, opening{protocol: Join})
+}
+
+func dial(ctx context.Context, own Config, address string, line opening) (_ net.Conn, err error) {
+	line.cluster, line.from = own.Cluster, own.Member
+	line.introduces, line.framed = own.Acquaintance != nil, own.Silence > 0
+	secure := own.ClientTLS.Clone()
+	if secure != nil {
+		secure.NextProtos = []string{string(line.protocol)}
+		if secure.ServerName, err = serverName(address); err != nil {
+			return nil, err
+		}
+	}
+	return connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
+		conn, err := (&net.Dialer{}).DialContext(ctx, network, at)
+		if err != nil {
+			return nil, err
+		}
+		if secure != nil {
+			conn = tls.Client(conn, secure)
+		}
+		framed, err := sendOpening(ctx, conn, line, own.Acquaintance)
+		if err != nil {
+			_ = conn.Close()
+			return nil, fmt.Errorf("open %s to %s: %w", line.protocol, address, err)
+		}
+		if framed {
+			conn = newFramedConn(conn, own.Silence)
+		}
+		return conn, nil
+	})
+}
+
+// serverName returns the name for which the certificate at an address must be valid.
+func serverName(address string) (string, error) {
+	network, at := sockets.Split(address)
+	if network == "unix" {
+		return "localhost", nil
+	}
+	host, _, err := net.SplitHostPort(at)
+	return host, err
+}
+
+// sendOpening also handles the answer, and reports whether frames follow.
+func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaintance) (framed bool, err error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		if err := conn.SetDeadline(deadline); err != nil {
+			return false, err
+		}
+	}
+	// The process that listens there may never answer.
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	defer func() {
+		if !stop() && (err == nil || errors.Is(err, os.ErrDeadlineExceeded)) {
+			err = ctx.Err()
+		}
+	}()
+	if _, err := conn.Write([]byte(line.String())); err != nil {
+		return false, err
+	}
+	answer, err := readLine(conn)
+	if err != nil {
+		return false, err
+	}
+	answer, framed = strings.CutPrefix(answer, framedWord+" ")
+	length, introduced := strings.CutPrefix(answer, accepted+" ")
+	switch {
+	case answer == removedAnswer:
+		return false, ErrRemoved
+	case answer == replacedAnswer:
+		return false, ErrReplaced
+	case introduced && self != nil:
+		if err := reciprocate(conn, length, line, self); err != nil {
+			return false, err
+		}
+	case answer != accepted:
+		return false, fmt.Errorf("%w: %s", ErrRefused, strings.TrimPrefix(answer, refusedPrefix))
+	}
+	return framed, conn.SetDeadline(time.Time{})
+}
