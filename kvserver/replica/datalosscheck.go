@@ -87,6 +87,9 @@ func (c *dataLossCheck) ask(ctx context.Context, member uint64) error {
 	if err != nil {
 		return fmt.Errorf("ask member %x whether this member had data before: %w", member, err)
 	}
+	if !c.isOwnCluster(response) {
+		return fmt.Errorf("a member of another cluster, %x, answers at the address of member %x", response.GetCluster(), member)
+	}
 	if err := c.checkMembers(response); err != nil {
 		return err
 	}
@@ -107,6 +110,18 @@ func (c *dataLossCheck) peerURLs(id uint64) []string {
 		return nil
 	}
 	return c.config.Cluster.Peers[at].PeerURLs
+}
+
+// isOwnCluster reports whether an answer comes from the cluster that the flags describe. Its ID
+// differs from the derived one after a restore or a membership change, but the IDs of its initial
+// members still follow from the token.
+func (c *dataLossCheck) isOwnCluster(response *peerpb.MembersResponse) bool {
+	ids := slices.Clone(response.GetRemoved())
+	for _, member := range response.GetMembers() {
+		ids = append(ids, member.GetId())
+	}
+	return response.GetCluster() == c.Cluster() ||
+		slices.ContainsFunc(c.config.Cluster.Peers, func(p membership.Peer) bool { return slices.Contains(ids, p.ID) })
 }
 
 // checkMembers looks for this member in the member list of another one, also by its

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -53,13 +54,30 @@ func (r report) betterThan(other report) bool {
 	switch {
 	case r.canStand != other.canStand:
 		return r.canStand
-	case r.lastTerm != other.lastTerm:
-		return r.lastTerm > other.lastTerm
-	case r.lastIndex != other.lastIndex:
-		return r.lastIndex > other.lastIndex
+	case r.compareLog(other) != 0:
+		return r.compareLog(other) > 0
 	default:
 		return r.member < other.member
 	}
+}
+
+func (r report) compareLog(other report) int {
+	return cmp.Or(cmp.Compare(r.lastTerm, other.lastTerm), cmp.Compare(r.lastIndex, other.lastIndex))
+}
+
+// shouldStand reports whether r is the best candidate among the members without a leader, and
+// can win: a member with a newer log does not vote for it.
+func (r report) shouldStand(others []report, quorum int) bool {
+	votes := 1
+	for _, other := range others {
+		if other.betterThan(r) {
+			return false
+		}
+		if r.compareLog(other) >= 0 {
+			votes++
+		}
+	}
+	return r.canStand && votes >= quorum
 }
 
 // run works until ctx ends.
@@ -84,7 +102,7 @@ func (e *elector) run(ctx context.Context) {
 			pause, longer = max(check, e.untilTimeout()), 0
 			continue
 		}
-		if e.isBestCandidate(ctx) && e.leaderless() {
+		if term, _ := e.view(); e.isBestCandidate(ctx) && e.leaderless() && e.becomeFollower(ctx, term) {
 			e.startElection(ctx)
 		}
 		longer += check / 5
@@ -164,11 +182,11 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 			go func() { answers <- e.ask(ctx, member, at) }()
 		}
 	}
-	own := e.report()
-	agreed, best := 1, own
+	own, quorum := e.report(), raftconfig.Quorum(len(voters))
+	var leaderless []report
 	var enough <-chan time.Time
 	for ; due > 0; due-- {
-		if agreed >= raftconfig.Quorum(len(voters)) && enough == nil {
+		if 1+len(leaderless) >= quorum && enough == nil {
 			enough = time.After(lateAnswers)
 		}
 		select {
@@ -177,16 +195,13 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 			case peerpb.SuccessionResponse_LED:
 				return false
 			case peerpb.SuccessionResponse_LEADERLESS:
-				agreed++
-				if other.betterThan(best) {
-					best = other
-				}
+				leaderless = append(leaderless, other)
 			}
 		case <-enough:
 			due = 1
 		}
 	}
-	return agreed >= raftconfig.Quorum(len(voters)) && best == own && own.canStand
+	return own.shouldStand(leaderless, quorum)
 }
 
 // ask returns the report of another member, an empty one if it does not answer.
@@ -208,9 +223,10 @@ func (e *elector) report() report {
 	if instance == nil {
 		return report{}
 	}
-	own := report{member: e.Member(), canStand: instance.State() == raft.Follower && !e.stalled()}
+	state := instance.State()
+	own := report{member: e.Member(), canStand: (state == raft.Follower || state == raft.Candidate) && !e.stalled()}
 	switch {
-	case instance.State() == raft.Leader && !e.stalled():
+	case state == raft.Leader && !e.stalled():
 		own.view = peerpb.SuccessionResponse_LED
 	case e.leaderless():
 		own.view = peerpb.SuccessionResponse_LEADERLESS
@@ -250,6 +266,28 @@ func (e *elector) announceElection(ctx context.Context) {
 			_, _ = client.Succession(sending, &peerpb.SuccessionRequest{Origin: e.Member(), Stands: true}) // raft asks them as well
 		}()
 	}
+}
+
+// becomeFollower reports whether raft is a follower in the term. A member that has long been without
+// a quorum is a candidate that waits for pre-votes, and ignores TimeoutNow. A heartbeat of its own
+// term that names no leader ends that wait, and changes neither the term nor the vote.
+func (e *elector) becomeFollower(ctx context.Context, term uint64) bool {
+	instance := e.currentRaft()
+	if instance.State() == raft.Candidate {
+		answered := make(chan raft.RPCResponse, 1)
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
+		select {
+		case e.transport.Inbox() <- raft.RPC{Command: heartbeat, RespChan: answered}:
+		case <-time.After(checkInterval): // raft is busy, possibly with an election
+			return false
+		}
+		select {
+		case <-answered:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return instance.State() == raft.Follower && instance.CurrentTerm() == term
 }
 
 // startElection makes the raft of this member start an election at once.

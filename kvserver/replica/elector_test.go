@@ -96,3 +96,23 @@ func TestCandidatesAreOrdered(t *testing.T) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
+
+func TestOnlyAPossibleWinnerStands(t *testing.T) {
+	member := func(id, index uint64, canStand bool) report {
+		return report{member: id, canStand: canStand, lastTerm: 2, lastIndex: index}
+	}
+	for name, test := range map[string]struct {
+		others []report
+		want   bool
+	}{
+		"alone":                             {nil, false},
+		"the other log is older":            {[]report{member(2, 4, true)}, true},
+		"a newer log can stand":             {[]report{member(2, 6, true), member(3, 4, true)}, false},
+		"the vote of a newer log is needed": {[]report{member(2, 6, false)}, false},
+		"a quorum without the newer log":    {[]report{member(2, 6, false), member(3, 5, true)}, true},
+	} {
+		if got := member(1, 5, true).shouldStand(test.others, 2); got != test.want {
+			t.Errorf("%s: stands is %v", name, got)
+		}
+	}
+}

@@ -28,6 +28,7 @@ type engine struct {
 	*local
 	raft      atomic.Pointer[raft.Raft]
 	replace   chan struct{} // asks for a new raft instance
+	installed chan struct{} // holds one element after a snapshot was installed
 	swapping  sync.Mutex    // held while raft is replaced, and while it is stopped for good
 	reloading sync.Mutex    // held from reading raft's settings to writing them
 	// knownVoters has the result of voters for the current configuration.
@@ -97,7 +98,7 @@ func (e *engine) startRaft() error {
 	e.log.AllowLateSync(e.replicatesFirst)
 	machineAdapter := &fsm{
 		machine: e.machine, snapshots: e.snapshots, log: e.log,
-		progress: e.progress, waiters: e.waiters, led: e.leadership.applied,
+		progress: e.progress, waiters: e.waiters, led: e.leadership.applied, installed: e.installed,
 		replace: e.askForReplacement, fail: e.fail, membersChanged: e.membersChanged, metrics: e.config.Metrics, slow: e.config.SlowApply, logger: e.logger,
 	}
 	instance, err := newRaft(e.raftConfig(), machineAdapter, e.log, e.snapshots, e.transport)
@@ -245,6 +246,8 @@ func (e *engine) isCurrent(term uint64, id raft.ServerID, address raft.ServerAdd
 }
 
 func (e *engine) currentRaft() *raft.Raft { return e.raft.Load() }
+
+func (e *engine) committed() uint64 { return e.currentRaft().CommitIndex() }
 
 // view is raft's term and the leader that it knows, 0 for none.
 func (e *engine) view() (term, leader uint64) {

@@ -24,6 +24,7 @@ type fsm struct {
 	progress  *progress
 	waiters   *waiters
 	led       func(proposer, index, term uint64)
+	installed chan<- struct{}
 	// replace asks for a new raft instance; see Replica.replaceRaft.
 	replace func()
 	metrics *metrics.Replica
@@ -123,6 +124,10 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	applied, _ := f.machine.Applied()
 	f.progress.advance(applied)
 	f.membersChanged()
+	select {
+	case f.installed <- struct{}{}:
+	default:
+	}
 	last, err := f.log.LastIndex()
 	if err != nil {
 		return err

@@ -34,6 +34,10 @@ const peerWindow = 4 << 20
 // peerPing is how often an idle connection between members is probed.
 const peerPing = 10 * time.Second
 
+// peerSilence is after how many election timeouts, of at least a second, a silent connection
+// is closed.
+const peerSilence = 3
+
 // peers holds one connection of the members' own protocol to each other
 // member, made when it is first needed.
 type peers struct {
@@ -106,8 +110,10 @@ func (p *peers) conn(member uint64, peerURLs []string) (*peerConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+strconv.FormatUint(member, 16),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the peer port has done TLS
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return transport.DialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
-				return p.port.Dial(ctx, peerport.RPC, address, member)
+			return p.port.DialOrStandby(ctx, member, func(ctx context.Context) (net.Conn, error) {
+				return transport.DialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
+					return p.port.Dial(ctx, peerport.RPC, address, member)
+				})
 			})
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{

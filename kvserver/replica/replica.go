@@ -190,13 +190,20 @@ func (r *Replica) Leading() (term uint64, ok bool) {
 }
 
 // LeaderConn returns a connection to the leader's peer port, for the services
-// of Config.PeerServices. The error can be ErrNoOtherLeader.
+// of Config.PeerServices. The wait for it, and its unary calls, fail when the leader
+// changes. The error can be ErrNoOtherLeader.
 func (r *Replica) LeaderConn(ctx context.Context) (grpc.ClientConnInterface, error) {
 	leader := r.leadership.current()
 	if leader == 0 || leader == r.Member() {
 		return nil, ErrNoOtherLeader
 	}
-	return r.MemberConn(ctx, leader)
+	ctx, cancel := r.leadership.while(ctx, leader)
+	defer cancel()
+	conn, err := r.MemberConn(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	return leaderConn{conn, r.leadership, leader}, nil
 }
 
 // MemberConn returns a connection to the peer port of another member, for the

@@ -52,7 +52,7 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 	guard := &guard{local: own}
 	r := &Replica{
 		local:  own,
-		engine: &engine{local: own, replace: make(chan struct{}, 1), membersChanged: guard.membersChanged},
+		engine: &engine{local: own, replace: make(chan struct{}, 1), installed: make(chan struct{}, 1), membersChanged: guard.membersChanged},
 		guard:  guard,
 		ready:  make(chan struct{}),
 	}
@@ -152,15 +152,15 @@ func (r *Replica) open() error {
 	if r.port, err = peerport.Listen(r.config.PeerListen, peerport.Config{
 		Cluster: uint64(r.identity.Cluster), Member: r.Member(),
 		ServerTLS: r.config.ServerTLS, ClientTLS: r.config.ClientTLS, CheckAddress: r.config.CheckAddress,
-		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history,
+		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history, Silence: peerSilence * max(time.Second, r.config.ElectionTimeout),
 		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.ConnectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
 	}); err != nil {
 		return err
 	}
 	r.transport = transport.New(transport.Config{
-		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger),
+		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger), Events: r.logger,
 		Detector: r.detector, Stopped: r.ctx.Done(), Election: r.config.ElectionTimeout, Patience: r.config.ElectionTimeout / 8,
-		Stalled: r.stalled, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view,
+		Stalled: r.stalled, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view, Committed: r.committed,
 		Screen: r.history.screen, Adapt: redundant{r.log, r.snapshots}.adapt,
 	})
 	r.peers = newPeers(r.port)
@@ -212,7 +212,7 @@ func (r *Replica) wire() {
 		ctx: r.ctx, pending: map[uint64]uint64{}, known: map[uint64]uint64{},
 	}
 	r.transport.OnCommitSent = r.commitNotifier.markKnown
-	r.commitReceiver = newCommitReceiver(func() uint64 { return r.currentRaft().CommitIndex() }, r.transport.Inbox())
+	r.commitReceiver = newCommitReceiver(r.committed, r.transport.Inbox())
 	proposer := newProposer(&proposer{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
 		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.commitReceiver.receive},
@@ -254,7 +254,7 @@ func (r *Replica) launch() {
 	for _, task := range []func(context.Context){
 		r.proposer.run, r.reader.run, r.commitReceiver.run, r.members.promoteVoters, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
 		upkeep.keepSnapshots, upkeep.removeHistory, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
-		r.history.run, historyKeeper{r.local}.run,
+		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run,
 	} {
 		r.do(task)
 	}

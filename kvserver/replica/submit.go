@@ -97,6 +97,13 @@ func (r *announcer) run(ctx context.Context) {
 	r.check.end()
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, 5*r.config.ElectionTimeout)
+		go func() {
+			select {
+			case <-r.installed: // a request that arrives in a snapshot has no outcome
+				cancel()
+			case <-attempt.Done():
+			}
+		}()
 		outcome, err := r.Propose(attempt, &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
 			Member_ID:        r.Member(),
 			MemberAttributes: &membershippb.Attributes{Name: r.config.Self.Name, ClientUrls: r.config.ClientURLs},
@@ -112,7 +119,7 @@ func (r *announcer) run(ctx context.Context) {
 			close(r.ready)
 			return
 		}
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !errors.Is(err, context.Canceled) {
 			r.logger.Info("waiting for a quorum", "error", err)
 		}
 	}

@@ -36,6 +36,12 @@ func (o *outgoing) CloseAll() {
 	}
 }
 
+func (o *outgoing) isOff() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.off
+}
+
 // Reopen allows new connections again.
 func (o *outgoing) Reopen() {
 	o.mu.Lock()

@@ -6,12 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heldPipeline is raft's pipeline to a follower. It sends nothing while the
-// local log write hangs, and shows an answer when the entries it is for are
+// heldPipeline is raft's pipeline to a follower. It sends only messages that admit
+// accepts, and shows an answer when the entries it is for are
 // synced here, too.
 type heldPipeline struct {
 	raft.AppendPipeline
-	stalled func() bool
+	admit   func(*raft.AppendEntriesRequest) error
 	durable func(index uint64) error
 	sent    func(*raft.AppendEntriesRequest)
 	ready   chan raft.AppendFuture
@@ -19,9 +19,9 @@ type heldPipeline struct {
 	closing sync.Once
 }
 
-func holdPipeline(pipeline raft.AppendPipeline, stalled func() bool, durable func(uint64) error, sent func(*raft.AppendEntriesRequest)) *heldPipeline {
+func holdPipeline(pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, durable func(uint64) error, sent func(*raft.AppendEntriesRequest)) *heldPipeline {
 	p := &heldPipeline{
-		AppendPipeline: pipeline, stalled: stalled, durable: durable, sent: sent,
+		AppendPipeline: pipeline, admit: admit, durable: durable, sent: sent,
 		ready: make(chan raft.AppendFuture), closed: make(chan struct{}),
 	}
 	go p.pass()
@@ -39,6 +39,10 @@ func (p *heldPipeline) pass() {
 			case p.ready <- answered:
 			case <-p.closed:
 				return
+			}
+			// raft reads no answers after a rejection, but may send more and then wait forever.
+			if !answered.Response().Success {
+				_ = p.Close()
 			}
 		case <-p.closed:
 			return
@@ -58,8 +62,8 @@ func (p *heldPipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *heldPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.stalled() {
-		return nil, errStalled
+	if err := p.admit(args); err != nil {
+		return nil, err
 	}
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err == nil {

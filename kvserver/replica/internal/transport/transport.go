@@ -4,7 +4,9 @@ package transport
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,6 +44,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 //     synced here, too; see raftlog.Log.AwaitDurable.
 //   - This member can send messages to its own raft; see Inbox.
 //   - A snapshot or entries that arrive late or twice do no harm; see Config.Adapt.
+//   - A snapshot that holds raft up is interrupted; see arrival.
 //   - A leader cannot overwrite applied entries; see Config.Screen.
 //   - A leader's heartbeat is answered here when raft cannot answer it because it
 //     waits for the disk. The leader only wants to know whether this member runs and
@@ -54,6 +57,7 @@ type Transport struct {
 	// before raft starts.
 	OnCommitSent func(member, index uint64)
 
+	arrivals  []*arrival // belongs to receive
 	incoming  chan raft.RPC
 	consuming sync.Once
 	closed    chan struct{}
@@ -65,7 +69,8 @@ type Config struct {
 	Port     *peerport.Port
 	Self     uint64
 	Metrics  *metrics.Replica
-	Logger   hclog.Logger
+	Logger   hclog.Logger // for raft
+	Events   *slog.Logger
 	Detector *FailureDetector
 	// Stopped is closed when the member stops.
 	Stopped <-chan struct{}
@@ -80,6 +85,8 @@ type Config struct {
 	Current func(term uint64, id raft.ServerID, address raft.ServerAddress) bool
 	// View returns this member's term and the leader that it follows, 0 for none.
 	View func() (term, leader uint64)
+	// Committed returns this member's commit index.
+	Committed func() uint64
 	// Screen returns an error for a message that raft must not get.
 	Screen func(command any) error
 	// Adapt returns what raft gets for a message of another member. Shut closes closed.
@@ -141,7 +148,7 @@ func (t *Transport) receive() {
 			}
 			term, _ := t.View()
 			t.Detector.observe(rpc.Command, term)
-			rpc = t.Adapt(rpc, t.closed)
+			rpc = t.Adapt(t.trackSnapshots(rpc, term), t.closed)
 			select {
 			case t.incoming <- rpc:
 			default: // raft is busy
@@ -218,16 +225,23 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	for {
 		err := t.appendOnce(id, target, args, resp)
 		// raft itself repeats heartbeats often enough.
-		if err == nil || isHeartbeat(args) || !t.Current(args.Term, id, target) {
+		if err == nil || isHeartbeat(args) || !t.awaitResend(args.Term, id, target) {
 			return err
 		}
-		timer := time.NewTimer(resendInterval)
-		select {
-		case <-timer.C:
-		case <-t.Stopped:
-			timer.Stop()
-			return err
-		}
+	}
+}
+
+// awaitResend waits until a message of the term can be sent again. It returns false if the
+// message is outdated.
+func (t *Transport) awaitResend(term uint64, id raft.ServerID, target raft.ServerAddress) bool {
+	if !t.Current(term, id, target) {
+		return false
+	}
+	select {
+	case <-time.After(resendInterval):
+		return true
+	case <-t.Stopped:
+		return false
 	}
 }
 
@@ -238,8 +252,11 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 		}
 		return errStalled
 	}
-	t.Metrics.Appends.Sent.Add(1)
 	bound(args, maxAppendBytes)
+	if err := t.holdRemoval(id, args); err != nil {
+		return err
+	}
+	t.Metrics.Appends.Sent.Add(1)
 	err := retryClosed(func() error { return t.NetworkTransport.AppendEntries(id, raftconfig.Route(id, target), args, resp) })
 	if member, unnamed := raftconfig.MemberID(id); err != nil && unnamed == nil {
 		t.Metrics.Peers.Failed(member)
@@ -251,6 +268,33 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 		t.noteCommitSent(id, args)
 	}
 	return awaitEntries(args, t.Durable)
+}
+
+// removalCheck is how often holdRemoval reads the commit index.
+const removalCheck = 5 * time.Millisecond
+
+// holdRemoval waits until an entry that removes the receiver is committed, which does not need the
+// receiver. If it alone had the entry, it would neither stand for election nor vote for the shorter
+// logs of the others, whose quorum still counts it.
+func (t *Transport) holdRemoval(id raft.ServerID, args *raft.AppendEntriesRequest) error {
+	isReceiver := func(server raft.Server) bool { return server.ID == id }
+	for _, entry := range args.Entries {
+		// An entry of an earlier term can precede the receiver's addition, and need it for a commit.
+		if entry.Type != raft.LogConfiguration || entry.Term != args.Term || slices.ContainsFunc(raft.DecodeConfiguration(entry.Data).Servers, isReceiver) {
+			continue
+		}
+		for t.Committed() < entry.Index {
+			if term, leader := t.View(); term != args.Term || leader != t.Self {
+				return raft.ErrLeadershipLost
+			}
+			select {
+			case <-time.After(removalCheck):
+			case <-t.Stopped:
+				return errStopping
+			}
+		}
+	}
+	return nil
 }
 
 // noteCommitSent records which commit index was sent to a member.
@@ -274,7 +318,13 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
-	return holdPipeline(boundedPipeline{pipeline}, t.Stalled, t.Durable, func(args *raft.AppendEntriesRequest) {
+	admit := func(args *raft.AppendEntriesRequest) error {
+		if t.Stalled() {
+			return errStalled
+		}
+		return t.holdRemoval(id, args)
+	}
+	return holdPipeline(boundedPipeline{pipeline}, admit, t.Durable, func(args *raft.AppendEntriesRequest) {
 		t.Metrics.Appends.Sent.Add(1)
 		t.noteCommitSent(id, args)
 	}), nil
@@ -292,8 +342,8 @@ const (
 // bound limits the size of a message. raft continues after the last entry that is in
 // it.
 //
-// It also limits the commit index to that entry: the follower would otherwise treat
-// the entries of its own log above it as committed.
+// It also limits the commit index to that entry, or to the previous one if there is none: the
+// follower would otherwise treat the entries of its own log above it as committed.
 func bound(args *raft.AppendEntriesRequest, most int) {
 	size := 0
 	for i, entry := range args.Entries {
@@ -302,25 +352,7 @@ func bound(args *raft.AppendEntriesRequest, most int) {
 			break
 		}
 	}
-	if n := len(args.Entries); n > 0 {
-		args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.Entries[n-1].Index)
-	}
-}
-
-// InstallSnapshot implements raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if t.Stalled() {
-		return errStalled
-	}
-	member, err := raftconfig.MemberID(id)
-	if err != nil {
-		return err
-	}
-	t.CloseStreams() // on a new connection the members compare their histories first
-	done := t.Metrics.Peers.SendingSnapshot(member)
-	err = t.NetworkTransport.InstallSnapshot(id, raftconfig.Route(id, target), args, resp, data)
-	done(err)
-	return err
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
 // RequestVote implements raft.Transport.

@@ -19,7 +19,7 @@ import (
 func newTransport(port *peerport.Port, member uint64) *Transport {
 	return New(Config{
 		Port: port, Self: member, Metrics: metrics.NewReplica(nil), Logger: hclog.NewNullLogger(),
-		Detector: NewFailureDetector(), Patience: time.Second,
+		Detector: NewFailureDetector(), Patience: time.Second, Events: slog.New(slog.DiscardHandler),
 		Stalled: func() bool { return false },
 		Durable: func(uint64) error { return nil },
 		Current: func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
@@ -170,7 +170,7 @@ func TestMessagesAreBounded(t *testing.T) {
 			t.Errorf("%s: %d entries, want %d", name, len(args.Entries), test.want)
 		}
 		// What is committed above is not told: the follower may have other entries there.
-		if want := uint64(10 + test.want); test.want > 0 && args.LeaderCommitIndex != want { //nolint:gosec // small
+		if want := uint64(10 + test.want); args.LeaderCommitIndex != want { //nolint:gosec // small
 			t.Errorf("%s: entry %d is said to be committed, want %d", name, args.LeaderCommitIndex, want)
 		}
 	}
