@@ -40,6 +40,7 @@ require (
 	github.com/spf13/pflag v1.0.10 // its flags, also for the practice hosts' tools
 	github.com/tmc/grpc-websocket-proxy v0.0.0-20220101234140-673ab2c3ae75 // websockets on the JSON API, as etcd has them
 	github.com/urfave/cli v1.22.17 // the command line of etcdctl of version 2, whose parsing and help scripts know
+	github.com/xhit/go-str2duration/v2 v2.1.0 // the durations of Go, with days and weeks
 	go.etcd.io/bbolt v1.5.0 // the file format of etcd's snapshots
 	go.etcd.io/etcd/api/v3 v3.7.3 // etcd's API, from etcd
 	go.etcd.io/etcd/client/pkg/v3 v3.7.3 // file locks as etcd takes them

@@ -47,7 +47,7 @@ healthy in the end.`,
 	set := cmd.Flags()
 	set.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	certsFlags(cmd, &flags)
-	set.DurationVar(&every, "every", 0, "repeat after this time until interrupted, for example 1h")
+	set.Var(newDuration(&every, 0), "every", "repeat after this time until interrupted, for example 1h")
 	return cmd
 }
 

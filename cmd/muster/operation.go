@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/xhit/go-str2duration/v2"
 	"golang.org/x/term"
 
 	"muster/cmd/muster/internal/usage"
@@ -57,7 +58,7 @@ func (p *readyTimeout) addTo(set *pflag.FlagSet) {
 // Set implements pflag.Value, as Type does.
 func (p *readyTimeout) Set(text string) (err error) {
 	p.given = true
-	p.Duration, err = time.ParseDuration(text)
+	p.Duration, err = str2duration.ParseDuration(text)
 	return err
 }
 

@@ -48,7 +48,7 @@ otherwise the inventory can have several.`,
 		},
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "repeat the query until interrupted")
-	cmd.Flags().DurationVar(&interval, "interval", 2*time.Second, "with --watch, time between two queries")
+	cmd.Flags().Var(newDuration(&interval, 2*time.Second), "interval", "with --watch, time between two queries")
 	return cmd
 }
 

@@ -264,6 +264,20 @@ func TestConfigFile(t *testing.T) {
 	}
 }
 
+func TestReachOfTheBackupNeedsAUnit(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	for value, want := range map[string]time.Duration{"7": 0, "7.0": 0, `"7"`: 0, "604800": 0, "7d": week, "1w": week, "168h": week, "6d24h": week} {
+		file := filepath.Join(t.TempDir(), "config.yaml")
+		if err := os.WriteFile(file, []byte("backup-keep: "+value), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := parse([]string{"--config-file", file}, nil)
+		if (err != nil) != (want == 0) || err == nil && got.config.Archive.Keep != want {
+			t.Errorf("%s is not read as %v: %v", value, want, err)
+		}
+	}
+}
+
 func TestHelp(t *testing.T) {
 	var out bytes.Buffer
 	if err := run(context.Background(), []string{"--help"}, nil, &out, io.Discard); err != nil {

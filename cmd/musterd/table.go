@@ -245,8 +245,8 @@ func (o *options) backupRows() []row {
 		{name: "backup-to", value: text{&c.Place.URL}, usage: "Where the leader writes a continuous backup: s3://BUCKET/PREFIX, or the absolute path of a directory that all members share."},
 		{name: "backup-endpoint", value: text{&c.Place.Endpoint}, usage: "URL of an S3-compatible store. Default: AWS."},
 		{name: "backup-credentials", value: text{&c.Place.Credentials}, usage: "File with the keys for the store, in the format of ~/.aws/credentials. Default: the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the role of the machine."},
-		{name: "backup-every", value: span{&c.Every}, usage: "How often new writes are added to the backup."},
-		{name: "backup-keep", value: span{&c.Keep}, usage: "How long the backup reaches back."},
+		{name: "backup-every", value: ownSpan{span{&c.Every}}, usage: "How often new writes are added to the backup."},
+		{name: "backup-keep", value: ownSpan{span{&c.Keep}}, usage: "How long the backup reaches back, such as 7d."},
 		{name: "backup-recipient", value: text{&c.Recipient}, usage: "age public key that encrypts the backup. Default: no encryption."},
 	}
 }

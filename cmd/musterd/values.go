@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/xhit/go-str2duration/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/pkg/v3/featuregate"
 	"go.etcd.io/etcd/server/v3/features"
@@ -79,13 +80,17 @@ type span struct{ to *time.Duration }
 
 func (v span) String() string { return v.to.String() }
 func (v span) Set(given string) error {
-	parsed, err := time.ParseDuration(given)
+	parsed, err := str2duration.ParseDuration(given)
 	if err != nil {
 		return errors.New("must be a duration with a unit, such as 300ms, 5s or 10m")
 	}
 	*v.to = parsed
 	return nil
 }
+
+// ownSpan is a span of a flag that etcd does not have. It needs its unit in the configuration
+// file too, where etcd reads a number as nanoseconds.
+type ownSpan struct{ span }
 
 // count is a duration written as a whole number of units.
 type count struct {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
+	"github.com/xhit/go-str2duration/v2"
 
 	"muster/kvserver/machine"
 )
@@ -40,7 +41,7 @@ func ParseRetention(mode, retention string) (Retention, error) {
 	unit := int64(time.Hour)
 	if err != nil || number < 0 {
 		var duration time.Duration
-		if duration, err = time.ParseDuration(retention); err != nil || duration < 0 {
+		if duration, err = str2duration.ParseDuration(retention); err != nil || duration < 0 {
 			return Retention{}, fmt.Errorf("--auto-compaction-retention %q must be a whole number or a duration such as 30m", retention)
 		}
 		number, unit = int64(duration), 1

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+	"github.com/xhit/go-str2duration/v2"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
@@ -52,7 +53,7 @@ func newJWT(options map[string]string, now func() time.Time) (*webTokens, error)
 		return nil, hint.Add(fmt.Errorf("jwt tokens: unknown sign-method %q", options["sign-method"]), "use RS256 or another standard JWT algorithm")
 	}
 	if text := options["ttl"]; text != "" {
-		ttl, err := time.ParseDuration(text)
+		ttl, err := str2duration.ParseDuration(text)
 		if err != nil {
 			return nil, fmt.Errorf("jwt tokens: invalid ttl: %w", err)
 		}

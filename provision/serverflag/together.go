@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/xhit/go-str2duration/v2"
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"golang.org/x/crypto/bcrypt"
 	"gopkg.in/natefinch/lumberjack.v2"
@@ -64,7 +65,7 @@ func (c *checker) number(flag string, value int64) int64 {
 // span returns the duration of a flag or its old name.
 func (c *checker) span(flag string, value time.Duration) (time.Duration, string) {
 	for _, name := range []string{flag, "experimental-" + flag} {
-		if d, err := time.ParseDuration(c.flags[name]); err == nil {
+		if d, err := str2duration.ParseDuration(c.flags[name]); err == nil {
 			return d, name
 		}
 	}
@@ -106,7 +107,7 @@ func (c *checker) retention() {
 	number, err := strconv.ParseInt(given, 10, 64)
 	unit := int64(time.Hour)
 	if err != nil || number < 0 {
-		d, err := time.ParseDuration(given)
+		d, err := str2duration.ParseDuration(given)
 		if err != nil || d < 0 {
 			c.problem(fmt.Sprintf("%q is not a retention", given), "write a whole number, or a duration such as 30m", flag)
 			return

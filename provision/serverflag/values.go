@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/xhit/go-str2duration/v2"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/pkg/v3/featuregate"
 	"go.etcd.io/etcd/server/v3/features"
@@ -52,7 +52,7 @@ func count(unit string) func(string) string {
 }
 
 func duration(value string) string {
-	if _, err := time.ParseDuration(value); err != nil {
+	if _, err := str2duration.ParseDuration(value); err != nil {
 		return "write a duration with a unit, such as 300ms, 5s or 10m"
 	}
 	return ""
