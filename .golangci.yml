@@ -202,6 +202,7 @@ linters:
             "**/kvserver/replica/internal/jsonrecord/*.go", "**/kvserver/replica/internal/plant/*.go", "**/kvserver/machine/*.go",
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -219,6 +220,7 @@ linters:
             "**/kvserver/replica/internal/jsonrecord/*.go", "**/kvserver/replica/internal/plant/*.go", "**/kvserver/machine/*.go",
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -236,6 +238,7 @@ linters:
             "**/kvserver/replica/internal/jsonrecord/*.go", "**/kvserver/replica/internal/plant/*.go", "**/kvserver/machine/*.go",
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -253,6 +256,7 @@ linters:
             "**/kvserver/replica/internal/jsonrecord/*.go", "**/kvserver/replica/internal/plant/*.go", "**/kvserver/machine/*.go",
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -271,6 +275,7 @@ linters:
           files: [
             "**/kvserver/machine/*.go", "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go",
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -288,6 +293,7 @@ linters:
         below-server-state:
           files: [
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -299,6 +305,7 @@ linters:
             - {pkg: muster/kvserver/metrics$, desc: it is in a higher layer}
         below-server-stores:
           files: [
+            "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"

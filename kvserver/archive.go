@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 
 	"filippo.io/age"
 	"github.com/jonboulle/clockwork"
 
 	"muster/kvserver/archive"
+	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
-	"muster/kvserver/machine"
 )
 
 func (a Archive) check() error {
@@ -52,14 +51,8 @@ func (s *Server) archive(ctx context.Context) error {
 	}
 	config := archive.Config{
 		Place: c.Place, Source: s.replica, Linearize: s.replica.Linearize, Every: c.Every, Keep: c.Keep, Recipient: recipient,
-		Dir: filepath.Join(s.config.DataDir, "verify"),
-		Export: func(ctx context.Context, image *machine.Image, to io.Writer) error {
-			database, err := s.exporter.Export(ctx, image)
-			if err != nil {
-				return err
-			}
-			return errors.Join(database.WriteSnapshot(to), database.Close())
-		},
+		Dir:     filepath.Join(s.config.DataDir, "verify"),
+		Export:  etcdsnap.Write,
 		Metrics: archive.NewMetrics(s.metrics.registry), Clock: clockwork.NewRealClock(), Logger: s.config.Logger,
 	}
 	s.serve("continuous backup", func() error { return archive.Run(ctx, config) })

@@ -17,7 +17,6 @@ import (
 	"muster/kvserver/clientport"
 	"muster/kvserver/corruption"
 	"muster/kvserver/etcdapi"
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
 	"muster/kvserver/internal/budget"
@@ -55,11 +54,9 @@ type Server struct {
 	metrics *memberMetrics
 	peerTLS *tls.Config // nil without TLS
 	sockets *sockets.Sockets
-	// exporter makes the snapshots for clients and for the continuous backup.
-	exporter *etcdsnap.Exporter
-	failed   chan error
-	serving  sync.WaitGroup
-	stop     context.CancelFunc // ends what Close does not end otherwise
+	failed  chan error
+	serving sync.WaitGroup
+	stop    context.CancelFunc // ends what Close does not end otherwise
 }
 
 // Start is StartContext for a start that nobody interrupts.
@@ -125,7 +122,6 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := s.compactAutomatically(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	s.exporter = etcdsnap.NewExporter(config.DataDir)
 	if err := s.archive(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -164,7 +160,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	var frequent etcdapi.Frequent
 	s.grpc, frequent = etcdapi.NewServer(ctx, etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
-		Exporter: s.exporter, Responses: responses, Compactor: s.recoverFromNoSpace(ctx),
+		Responses: responses, Compactor: s.recoverFromNoSpace(ctx),
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration,
 	})

@@ -150,16 +150,12 @@ func (p Point) Save(ctx context.Context, store Store, file string, identities []
 		if err != nil {
 			return err
 		}
-		database, err := etcdsnap.NewExporter(work).Export(ctx, image)
-		if err = errors.Join(err, image.Close()); err != nil {
-			return err
-		}
 		part := filepath.Join(work, "snapshot.db")
 		out, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 		if err != nil {
-			return errors.Join(err, database.Close())
+			return errors.Join(err, image.Close())
 		}
-		if err := errors.Join(database.WriteSnapshot(out), database.Close(), out.Sync(), out.Close()); err != nil {
+		if err := errors.Join(etcdsnap.Write(ctx, image, out), image.Close(), out.Sync(), out.Close()); err != nil {
 			return fmt.Errorf("save the snapshot: %w", err)
 		}
 		return os.Rename(part, file)

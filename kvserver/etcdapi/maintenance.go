@@ -19,7 +19,6 @@ import (
 type maintenanceService struct {
 	pb.UnsafeMaintenanceServer
 	*api
-	exporter *etcdsnap.Exporter
 }
 
 var _ pb.MaintenanceServer = (*maintenanceService)(nil)

@@ -110,10 +110,11 @@ type api struct {
 
 // Config is what the services serve. All fields but the last two are required.
 type Config struct {
-	Replica  Replica
-	Store    Store
-	Leases   LeaseKeeper
-	Watches  *watch.Registry
+	Replica Replica
+	Store   Store
+	Leases  LeaseKeeper
+	Watches *watch.Registry
+	// Deprecated: Exporter is not used. Snapshots are sent without a file.
 	Exporter *etcdsnap.Exporter
 	Limits   Limits
 	Access   Access
@@ -176,7 +177,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	kv, leases, watches := &kvService{api: a}, &leaseService{api: a, keeper: c.Leases}, &watchService{api: a, watches: c.Watches}
 	pb.RegisterKVServer(server, kv)
 	pb.RegisterClusterServer(server, &clusterService{api: a})
-	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a, exporter: c.Exporter})
+	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a})
 	pb.RegisterWatchServer(server, watches)
 	pb.RegisterLeaseServer(server, leases)
 	pb.RegisterAuthServer(server, &authService{api: a})

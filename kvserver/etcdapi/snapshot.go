@@ -5,8 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"hash"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/etcdsnap"
 )
 
 // Snapshot implements etcdserverpb.MaintenanceServer. It does not ask for a
@@ -23,14 +26,14 @@ func (s *maintenanceService) sendSnapshot(stream pb.Maintenance_SnapshotServer) 
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, image.Close()) }()
 	storage := image.Version()
-	database, err := s.exporter.Export(stream.Context(), image)
-	if err := errors.Join(err, image.Close()); err != nil {
+	database, err := etcdsnap.NewStream(stream.Context(), image)
+	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, database.Close()) }()
 	w := &snapshotWriter{stream: stream, left: database.Size(), sum: sha256.New(), version: storage}
-	if _, err := database.WriteTo(w); err != nil {
+	if err := database.Write(w); err != nil {
 		return err
 	}
 	// The checksum is not in the bytes that remain, as in etcd.
@@ -45,13 +48,22 @@ type snapshotWriter struct {
 	version string
 }
 
+// snapshotChunk is the largest part of a snapshot in one message, as in etcd.
+const snapshotChunk = 32 << 10
+
 func (w *snapshotWriter) Write(p []byte) (int, error) {
+	for chunk := range slices.Chunk(p, snapshotChunk) {
+		if err := w.send(chunk); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+func (w *snapshotWriter) send(p []byte) error {
 	w.left -= int64(len(p))
 	w.sum.Write(p)
 	// gRPC may look at a message after Send has returned.
 	response := &pb.SnapshotResponse{RemainingBytes: uint64(max(w.left, 0)), Blob: bytes.Clone(p), Version: w.version}
-	if err := w.stream.Send(response); err != nil {
-		return 0, err
-	}
-	return len(p), nil
+	return w.stream.Send(response)
 }

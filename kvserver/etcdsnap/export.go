@@ -2,34 +2,21 @@ package etcdsnap
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 
-	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/server/v3/storage/backend"
-	"go.etcd.io/etcd/server/v3/storage/schema"
 	"golang.org/x/sys/unix"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 )
 
-const (
-	// commitBytes is about how much is kept in memory between two commits of
-	// the database; it takes a multiple of it.
-	commitBytes = 4 << 20
-	// keptFree is how much disk space an export leaves free: the member needs it to
-	// continue.
-	keptFree = 128 << 20
-	// fillPercent packs the pages of a bucket that is written in order and never
-	// changed again.
-	fillPercent = 0.95
-)
+// keptFree is how much disk space an export leaves free: the member needs it to continue.
+const keptFree = 128 << 20
 
-// Exporter makes snapshots, one at a time.
+// Exporter makes snapshots that outlive their image, one at a time. See also Stream.
 type Exporter struct {
 	dir  string
 	busy chan struct{}
@@ -61,24 +48,28 @@ func (e *Exporter) Export(ctx context.Context, image *machine.Image) (_ *Databas
 	d := &Database{release: func() { <-e.busy }}
 	defer func() {
 		if err != nil {
-			err = errors.Join(fmt.Errorf("create a snapshot: %w", err), d.Close())
+			err = errors.Join(err, d.Close())
 		}
 	}()
-	if err := d.create(e.dir); err != nil {
+	stream, err := NewStream(ctx, image)
+	if err != nil {
 		return nil, err
 	}
-	w := &writer{ctx: ctx, db: d.db, room: func() error {
-		free, err := e.free(e.dir)
-		if err == nil && free < keptFree {
-			err = hint.Add(fmt.Errorf("%w: %d MiB are free in %s, %d MiB must stay free", ErrNoRoom, free>>20, e.dir, keptFree>>20), "free disk space, or save the snapshot from another member")
-		}
-		return err
-	}}
-	if err := w.write(image); err != nil {
+	d.size = stream.Size()
+	free, err := e.free(e.dir)
+	if err != nil {
 		return nil, err
 	}
-	d.tx, err = d.db.Begin(false)
-	return d, err
+	if need := uint64(d.size) + keptFree; free < need {
+		return nil, hint.Add(fmt.Errorf("%w: %d MiB are free in %s, %d MiB are needed", ErrNoRoom, free>>20, e.dir, need>>20), "free disk space, or save the snapshot from another member")
+	}
+	if d.file, err = os.CreateTemp(e.dir, "etcd-snapshot-*"); err != nil {
+		return nil, err
+	}
+	if err := os.Remove(d.file.Name()); err != nil {
+		return nil, err
+	}
+	return d, stream.Write(d.file)
 }
 
 func (e *Exporter) take(ctx context.Context) error {
@@ -95,127 +86,32 @@ func (e *Exporter) take(ctx context.Context) error {
 
 // Database is a finished snapshot without its checksum.
 type Database struct {
-	db      *bbolt.DB
-	tx      *bbolt.Tx
+	file    *os.File
+	size    int64
 	release func()
 }
 
-func (d *Database) create(dir string) error {
-	file, err := os.CreateTemp(dir, "etcd-snapshot-*")
-	if err != nil {
-		return err
-	}
-	path := file.Name()
-	if err := file.Close(); err != nil {
-		return errors.Join(err, os.Remove(path))
-	}
-	d.db, err = bbolt.Open(path, 0o600, &bbolt.Options{
-		// The file is gone after a crash, so nothing has to be durable.
-		NoSync: true, NoGrowSync: true, NoFreelistSync: true,
-		FreelistType: bbolt.FreelistMapType,
-	})
-	return errors.Join(err, os.Remove(path))
-}
-
 // Size is how many bytes WriteTo writes.
-func (d *Database) Size() int64 { return d.tx.Size() }
+func (d *Database) Size() int64 { return d.size }
 
 // WriteTo writes the database.
-func (d *Database) WriteTo(w io.Writer) (int64, error) { return d.tx.WriteTo(w) }
+func (d *Database) WriteTo(w io.Writer) (int64, error) {
+	return io.Copy(w, io.NewSectionReader(d.file, 0, d.size))
+}
 
 // WriteSnapshot writes the database and its checksum, as "etcdctl snapshot save" does.
 func (d *Database) WriteSnapshot(w io.Writer) error {
-	sum := sha256.New()
-	if _, err := d.WriteTo(io.MultiWriter(w, sum)); err != nil {
+	return withChecksum(w, func(w io.Writer) error {
+		_, err := d.WriteTo(w)
 		return err
-	}
-	_, err := w.Write(sum.Sum(nil))
-	return err
+	})
 }
 
 // Close releases the database and its space on disk.
 func (d *Database) Close() error {
 	defer d.release()
-	var errs []error
-	if d.tx != nil {
-		errs = append(errs, d.tx.Rollback())
-	}
-	if d.db != nil {
-		errs = append(errs, d.db.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// writer is a sink into a database.
-type writer struct {
-	ctx     context.Context
-	db      *bbolt.DB
-	room    func() error
-	name    []byte // of the present bucket
-	ordered bool   // it is large and written in order
-	tx      *bbolt.Tx
-	into    *bbolt.Bucket
-	pending int // bytes since the last commit
-}
-
-func (w *writer) write(image *machine.Image) error {
-	if err := w.begin(); err != nil {
-		return err
-	}
-	err := contents(w.ctx, image, w)
-	if err == nil {
-		err = v2(image, w)
-	}
-	if err == nil {
-		err = w.tx.Commit()
-	} else if w.tx != nil {
-		err = errors.Join(err, w.tx.Rollback())
-	}
-	return err
-}
-
-func (w *writer) begin() (err error) {
-	if err := w.room(); err != nil {
-		return err
-	}
-	w.tx, err = w.db.Begin(true)
-	return err
-}
-
-func (w *writer) bucket(b backend.Bucket) error {
-	w.name, w.ordered = b.Name(), b.ID() == schema.Key.ID()
-	into, err := w.tx.CreateBucket(w.name)
-	w.open(into)
-	return err
-}
-
-func (w *writer) open(into *bbolt.Bucket) {
-	w.into = into
-	if w.ordered && into != nil {
-		into.FillPercent = fillPercent
-	}
-}
-
-func (w *writer) put(key, value []byte) error {
-	if err := w.into.Put(key, value); err != nil {
-		return err
-	}
-	w.pending += len(key) + len(value)
-	if w.pending < commitBytes {
+	if d.file == nil {
 		return nil
 	}
-	w.pending = 0
-	tx := w.tx
-	w.tx = nil
-	if err := tx.Commit(); err != nil {
-		return err
-	}
-	if err := w.ctx.Err(); err != nil {
-		return err
-	}
-	if err := w.begin(); err != nil {
-		return err
-	}
-	w.open(w.tx.Bucket(w.name))
-	return nil
+	return d.file.Close()
 }
