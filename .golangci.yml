@@ -203,6 +203,7 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -221,6 +222,7 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -239,6 +241,7 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -257,6 +260,7 @@ linters:
             "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go", "**/kvserver/mvcc/*.go",
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -276,6 +280,7 @@ linters:
             "**/kvserver/machine/*.go", "**/kvserver/machine/auth/*.go", "**/kvserver/watch/*.go", "**/kvserver/metrics/*.go",
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -294,6 +299,7 @@ linters:
           files: [
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -306,6 +312,7 @@ linters:
         below-server-stores:
           files: [
             "**/kvserver/internal/boltfile/*.go",
+            "**/kvserver/internal/objectstore/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"

@@ -55,12 +55,14 @@ require (
 	go.uber.org/zap v1.27.1 // the logger that etcd's client wants, silenced
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
 	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords
+	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
 	golang.org/x/net v0.61.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
 	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
 	golang.org/x/sys v0.49.0 // disk space of practice hosts
 	golang.org/x/term v0.47.0 // passphrases without echo; is this a terminal
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
+	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // a practice host's journal, bounded
 	gopkg.in/yaml.v3 v3.0.1 // YAML with the line and column of every node
 	mvdan.cc/sh/v3 v3.14.1 // the shell of practice hosts and of the container image
@@ -166,7 +168,6 @@ require (
 	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
-	gopkg.in/ini.v1 v1.67.3 // indirect
 	k8s.io/klog/v2 v2.100.1 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect

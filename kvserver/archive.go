@@ -34,9 +34,16 @@ func (a Archive) recipient() (age.Recipient, error) {
 	}
 	recipient, err := age.ParseX25519Recipient(a.Recipient)
 	if err != nil {
-		return nil, hint.Add(fmt.Errorf("--backup-recipient: %w", err), "use a public key that age-keygen prints: age1...")
+		return nil, hint.Add(errors.New("--backup-recipient is not an age public key"), "use a public key that age-keygen prints: age1...") // err would show a secret key
 	}
 	return recipient, nil
+}
+
+func (a Archive) backlogBytes() uint64 {
+	if a.Place.URL == "" {
+		return 0
+	}
+	return a.BacklogBytes
 }
 
 // archive starts the continuous backup.
@@ -51,10 +58,15 @@ func (s *Server) archive(ctx context.Context) error {
 	}
 	config := archive.Config{
 		Place: c.Place, Source: s.replica, Linearize: s.replica.Linearize, Every: c.Every, Keep: c.Keep, Recipient: recipient,
-		Dir:     filepath.Join(s.config.DataDir, "verify"),
+		Dir: filepath.Join(s.config.DataDir, "verify"), DiskRecord: filepath.Join(s.config.DataDir, "backup-disk"), Archived: s.replica.Archived,
 		Export:  etcdsnap.Write,
 		Metrics: archive.NewMetrics(s.metrics.registry), Clock: clockwork.NewRealClock(), Logger: s.config.Logger,
 	}
-	s.serve("continuous backup", func() error { return archive.Run(ctx, config) })
+	writer, err := archive.NewWriter(config)
+	if err != nil {
+		return err
+	}
+	s.backupProbe = writer
+	s.serve("continuous backup", func() error { writer.Run(ctx); return nil })
 	return nil
 }

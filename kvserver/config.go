@@ -167,6 +167,8 @@ type Archive struct {
 	Keep  time.Duration
 	// Recipient is the age public key that encrypts it; empty for no encryption.
 	Recipient string
+	// BacklogBytes is how large the raft log may grow to keep changes that are not in the backup.
+	BacklogBytes uint64
 }
 
 const defaultProgressInterval = 10 * time.Minute
@@ -216,6 +218,6 @@ func Default() Config {
 		CORS:          []string{"*"},
 		HostWhitelist: []string{"*"},
 
-		Archive: Archive{Every: 10 * time.Second, Keep: 7 * 24 * time.Hour},
+		Archive: Archive{Every: 10 * time.Second, Keep: 7 * 24 * time.Hour, BacklogBytes: 2 << 30},
 	}
 }

@@ -69,9 +69,10 @@ func (c *Config) replica() (replica.Config, error) {
 		ElectionTimeout: c.ElectionTimeout, HastenElection: c.InitialElectionTickAdvance,
 		ForceNewCluster: c.ForceNewCluster, StrictReconfig: c.StrictReconfigCheck, MaxLearners: c.MaxLearners,
 		SnapshotEntries: c.SnapshotCount, SnapshotBytes: snapshotBytes, TrailingEntries: c.SnapshotCatchUpEntries,
-		LogDir:    c.WALDir,
-		SlowApply: c.WarningApplyDuration,
-		Logger:    c.Logger,
+		BacklogBytes: c.Archive.backlogBytes(),
+		LogDir:       c.WALDir,
+		SlowApply:    c.WarningApplyDuration,
+		Logger:       c.Logger,
 	}
 	for _, raw := range c.ListenPeerURLs {
 		config.PeerListen = append(config.PeerListen, sockets.Address(raw))

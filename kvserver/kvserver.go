@@ -54,9 +54,11 @@ type Server struct {
 	metrics *memberMetrics
 	peerTLS *tls.Config // nil without TLS
 	sockets *sockets.Sockets
-	failed  chan error
-	serving sync.WaitGroup
-	stop    context.CancelFunc // ends what Close does not end otherwise
+	// backupProbe is nil without a continuous backup.
+	backupProbe http.Handler
+	failed      chan error
+	serving     sync.WaitGroup
+	stop        context.CancelFunc // ends what Close does not end otherwise
 }
 
 // Start is StartContext for a start that nobody interrupts.
@@ -180,7 +182,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		Version:  store.Membership().Version,
 		Timeout:  s.config.requestTimeout(),
 		Gatherer: s.metrics.registry, Health: s.metrics.health, Logger: s.config.Logger,
-		Profiles: s.config.EnablePprof, Admission: s.admission(),
+		Profiles: s.config.EnablePprof, Admission: s.admission(), BackupProbe: s.backupProbe,
 	}
 	if s.config.EnableGRPCGateway {
 		if s.gateway, err = gateway.New(s.config.Logger); err != nil {

@@ -20,14 +20,20 @@ const archiveCommand = "archive"
 
 const archiveHelp = `usage: musterd archive [flags] list URL
        musterd archive [flags] save URL FILE
+       musterd archive [flags] probe URL
 
 list prints the times for which the continuous backup at URL has every state. save writes
-the state at one of these times as a snapshot.
+the state at one of these times as a snapshot. probe writes, reads, lists and deletes a
+small object.
 
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
   --history ID        the history, as list prints it, if several clusters have written here
   --endpoint URL      S3-compatible store (default AWS)
   --credentials FILE  keys for the store, in the format of ~/.aws/credentials
+  --ca FILE           certificate of the store's CA
+  --region NAME       region of the bucket
+  --addressing STYLE  path or virtual (default auto)
+  --proxy URL         proxy for the store
   --identity FILE     age identity file that decrypts the backup
 `
 
@@ -40,15 +46,19 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.StringVar(&history, "history", "", "")
 	flags.StringVar(&place.Endpoint, "endpoint", "", "")
 	flags.StringVar(&place.Credentials, "credentials", "", "")
+	flags.StringVar(&place.CA, "ca", "", "")
+	flags.StringVar(&place.Region, "region", "", "")
+	flags.StringVar(&place.Addressing, "addressing", "", "")
+	flags.StringVar(&place.Proxy, "proxy", "", "")
 	flags.StringVar(&identity, "identity", "", "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, archiveHelp)
 		return err
 	}
-	wanted := map[string]int{"list": 2, "save": 3}[flags.Arg(0)]
+	wanted := map[string]int{"list": 2, "probe": 2, "save": 3}[flags.Arg(0)]
 	if err == nil && (wanted == 0 || flags.NArg() != wanted) {
-		err = errors.New("archive needs list URL or save URL FILE")
+		err = errors.New("archive needs list URL, save URL FILE or probe URL")
 	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd archive --help")}
@@ -69,9 +79,15 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		return usageError{err}
 	}
 	var result any
-	if flags.Arg(0) == "list" {
+	switch flags.Arg(0) {
+	case "list":
 		result, err = archive.History(ctx, store)
-	} else {
+	case "probe":
+		probe := place.Probe(ctx)
+		if result = probe; probe.Error != "" {
+			err = hint.Add(errors.New(probe.Error), "%s", probe.Hint)
+		}
+	default:
 		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"github.com/jonboulle/clockwork"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -214,57 +215,52 @@ func TestStoreIsAway(t *testing.T) {
 	}
 }
 
-// One member restores the archive every day. A damaged object is reported.
+// One member verifies the archive every day. A damaged object is reported, and replaced.
 func TestArchiveIsVerified(t *testing.T) {
 	t.Parallel()
-	place := archive.Place{URL: t.TempDir()}
-	store, err := place.Open()
+	key, err := age.GenerateX25519Identity()
 	check(t, err)
-	run := func(dir string) (*kvserver.Server, *clientv3.Client) {
+	t.Run("in clear", func(t *testing.T) { testVerification(t, "", key) })
+	t.Run("encrypted", func(t *testing.T) { testVerification(t, key.Recipient().String(), key) })
+}
+
+func testVerification(t *testing.T, recipient string, key age.Identity) {
+	s3, dir := newFaultyStore(t, clockwork.NewRealClock()), filepath.Join(t.TempDir(), "data")
+	store, err := s3.place.Open()
+	check(t, err)
+	run := func() (*kvserver.Server, *clientv3.Client) {
 		servers, client := start(t, func(c *kvserver.Config) {
-			c.Archive = kvserver.Archive{Place: place, Every: 20 * time.Millisecond, Keep: time.Hour}
+			c.Archive = kvserver.Archive{Place: s3.place, Every: 20 * time.Millisecond, Keep: time.Hour, Recipient: recipient}
 		}, dir)
 		return servers[0], client
 	}
-	dir := filepath.Join(t.TempDir(), "data")
-	server, client := run(dir)
+	server, client := run()
 	for i := range 100 {
 		_, err := client.Put(context.Background(), fmt.Sprint(i%10), fmt.Sprint(i))
 		check(t, err)
 	}
 	_, err = client.Compact(context.Background(), 50)
 	check(t, err)
-	verified := func() string {
-		names, err := store.List(context.Background())
-		check(t, err)
-		for _, name := range names {
-			if strings.Contains(name, "/verified-") {
-				return name
-			}
-		}
-		return ""
-	}
-	wait.Eventually(t, "a verification", func() bool { return verified() != "" })
-	awaitArchived(t, store, []*kvserver.Server{server})
+	verified := func() bool { return len(s3.find("/verified-")) > 0 }
+	wait.Eventually(t, "a verification", verified)
+	written := float64(time.Now().Unix())
+	wait.Eventually(t, "a complete backup", func() bool { return metric(t, server, "muster_backup_complete_timestamp_seconds") > written })
 	if got := metric(t, server, "muster_backup_damaged"); got != 0 {
 		t.Errorf("muster_backup_damaged is %v", got)
 	}
 	check(t, server.Close())
-	check(t, store.Delete(context.Background(), verified()))
-	names, err := store.List(context.Background())
-	check(t, err)
-	for _, name := range names {
-		path := filepath.Join(place.URL, name)
-		text, err := os.ReadFile(path)
-		check(t, err)
-		text[len(text)/2] ^= 1
-		check(t, os.WriteFile(path, text, 0o600))
-	}
-	server, _ = run(dir)
-	defer server.Close() //nolint:errcheck // the archive is damaged
+	s3.remove(s3.find("/verified-")[0].Key)
+	s3.change(s3.find("/snapshot-")[0].Key, flipBit)
+	s3.fault.Store(refusesSnapshot)
+	server, client = run()
 	wait.Eventually(t, "the damage to be reported", func() bool { return metric(t, server, "muster_backup_damaged") == 1 })
-	if name := verified(); name != "" {
-		t.Errorf("a damaged archive is marked as %s", name)
+	if verified() {
+		t.Error("a damaged archive is marked as verified")
+	}
+	s3.fault.Store(healthy)
+	wait.Eventually(t, "the repair", func() bool { return verified() && metric(t, server, "muster_backup_damaged") == 0 })
+	if again, _ := restored(t, store, time.Time{}, key); contents(t, again) != contents(t, client) {
+		t.Error("the repaired archive has another state")
 	}
 }
 

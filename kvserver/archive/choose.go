@@ -45,14 +45,14 @@ func (p Point) resolve(all []Span) (Span, time.Time, error) {
 	}
 	last := fitting[len(fitting)-1]
 	for _, h := range fitting[:len(fitting)-1] {
-		if !h[len(h)-1].To.Before(last[0].From) {
+		if !h[len(h)-1].To.Before(last[0].From) || h[0].series.succeeds(last[0].series) {
 			return Span{}, at, hint.Add(fmt.Errorf("the clusters %s and %s both write their backup to this place", h[0].History, last[0].History),
 				"choose one with --history: %s", describe(fitting))
 		}
 	}
 	i := len(last) - 1
-	for !begun(last[i]) {
-		i--
+	if !at.IsZero() {
+		i = nearestBefore(last, func(s Span) time.Time { return s.anchor(at).time }, at)
 	}
 	if span := last[i]; !span.Broken || !at.IsZero() && !at.After(span.To) {
 		return span, at, nil
@@ -118,13 +118,23 @@ func describe(histories [][]Span) string {
 	return strings.Join(all, ", ")
 }
 
+// anchor returns the last object that belongs to the state at a time as a whole; the first object
+// for a time before the span.
+func (s Span) anchor(at time.Time) object {
+	if len(s.objects) == 0 {
+		return object{}
+	}
+	return s.objects[max(0, nearestBefore(s.objects, object.when, at))]
+}
+
 // leadingTo returns the objects that lead to the state at a time in the span, a snapshot first.
 // A zero time is the newest state.
 func (s Span) leadingTo(at time.Time) []object {
 	var chosen []object
+	anchor := s.anchor(at)
 	for _, o := range s.objects {
 		switch {
-		case o.snapshot && (at.IsZero() || !o.time.After(at)):
+		case o.snapshot && (at.IsZero() || chosen == nil || o.last < anchor.last || o.last == anchor.last && !o.time.After(at)):
 			chosen = []object{o}
 		case !o.snapshot && o.last > chosen[0].last:
 			chosen = append(chosen, o)

@@ -2,7 +2,9 @@ package archive
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -48,7 +50,7 @@ func packInto(to io.Writer, recipient age.Recipient, write func(io.Writer) error
 		}
 		to = sealed
 	}
-	compressed, err := zstd.NewWriter(to, zstd.WithEncoderConcurrency(1))
+	compressed, err := zstd.NewWriter(to, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
 	if err != nil {
 		return err
 	}
@@ -63,11 +65,11 @@ func packInto(to io.Writer, recipient age.Recipient, write func(io.Writer) error
 func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadCloser, error) {
 	if o.encrypted() {
 		if len(identities) == 0 {
-			return nil, hint.Add(fmt.Errorf("%s is encrypted", o.name), "pass the age identity file that decrypts it")
+			return nil, hint.Add(fmt.Errorf("%s is encrypted", o.name), "pass the age identity file that decrypts it with --identity")
 		}
 		var err error
 		if content, err = age.Decrypt(content, identities...); err != nil {
-			return nil, fmt.Errorf("decrypt %s: %w", o.name, err)
+			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "pass an identity file with the key of the recipient of that time; it may have several keys")
 		}
 	}
 	decoder, err := zstd.NewReader(content, zstd.WithDecoderConcurrency(1))
@@ -75,6 +77,32 @@ func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadClos
 		return nil, err
 	}
 	return decoder.IOReadCloser(), nil
+}
+
+// largestJSON is more than any head or page has.
+const largestJSON = 4 << 20
+
+func readJSON(ctx context.Context, store Store, name string, value any) error {
+	ctx, cancel := context.WithTimeout(ctx, stuckList)
+	defer cancel()
+	return read(ctx, store, object{name: name}, nil, func(r io.Reader) error {
+		text, err := io.ReadAll(io.LimitReader(r, largestJSON))
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(text, value)
+	})
+}
+
+func writeJSON(ctx context.Context, store Store, name string, value any) error {
+	ctx, cancel := context.WithTimeout(ctx, stuckList)
+	defer cancel()
+	content := pack(nil, func(w io.Writer) error { return json.NewEncoder(w).Encode(value) })
+	defer content.Close() //nolint:errcheck // it ends the writer
+	if err := store.Put(ctx, name, content); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return nil
 }
 
 // logHeader begins the content of a log object and has its format version.

@@ -8,9 +8,13 @@
 //	SERIES/snapshot-INDEX-TERM-TIME.db.zst       the state after the entry INDEX
 //	SERIES/log-FIRST-LAST-TERM-TIME.zst          entries, the last of which was written at TIME
 //	SERIES/head.json.zst                         the identity of the data, and how far it goes
+//	SERIES/sums-LAST.json.zst                    sizes and checksums; the newest are in the head
+//	SERIES/unusable-NAME                         marks an object whose checksum is wrong
+//	SERIES/verified-TIME                         records the last verification
 //
 // TERM is the term of the last entry, TIME is in nanoseconds since 1970. Encrypted objects end
-// in .age. Only the head is ever written again. It is not encrypted, and has no keys or values.
+// in .age. Only the head is ever written again. Only snapshots and logs have keys and values,
+// and only they are encrypted.
 //
 // SERIES is the cluster ID, a dot and a number that is higher for each new series. A leader
 // continues a series only if its own data has everything that is in it. A cluster that was

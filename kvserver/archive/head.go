@@ -2,18 +2,15 @@ package archive
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
+	"errors"
 
 	"muster/kvserver/internal/lineage"
+	"muster/kvserver/internal/objectstore"
 )
 
 const (
 	headFormat = 1
 	headFile   = "head.json.zst"
-	// largestHead is more than any head has.
-	largestHead = 1 << 20
 )
 
 // head says whose data a series has. It can be behind the series: the leader was killed before
@@ -27,38 +24,25 @@ type head struct {
 	Revision int64 `json:"revision"`
 	// Replaces are the IDs of the clusters that a restore has replaced by this one.
 	Replaces []string `json:"replaces,omitempty"`
+	// Keys is their number at Revision; nil if it is unknown.
+	Keys *int64 `json:"keys,omitempty"`
+	// Checksums are those of the objects since the last page.
+	Checksums []checksum `json:"checksums,omitempty"`
 }
 
 func headName(series string) string { return series + "/" + headFile }
 
-// readHead returns nil for a head that cannot be read. A series is usable without its head, and
-// the keys of a store may allow no reading.
-func readHead(ctx context.Context, store Store, series string) *head {
-	ctx, cancel := context.WithTimeout(ctx, stuckList)
-	defer cancel()
+// readHead returns nil for a head that is missing, damaged or forbidden: a series is usable
+// without it. Only a store that is unavailable is an error.
+func readHead(ctx context.Context, store Store, series string) (*head, error) {
 	h := &head{}
-	err := read(ctx, store, object{name: headName(series)}, nil, func(r io.Reader) error {
-		text, err := io.ReadAll(io.LimitReader(r, largestHead))
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(text, h)
-	})
-	if err != nil || h.Format != headFormat {
-		return nil
+	switch err := readJSON(ctx, store, headName(series), h); {
+	case errors.Is(err, objectstore.ErrUnavailable):
+		return nil, err
+	case err == nil && h.Format == headFormat:
+		return h, nil
 	}
-	return h
-}
-
-func (h *head) write(ctx context.Context, store Store, series string) error {
-	ctx, cancel := context.WithTimeout(ctx, stuckList)
-	defer cancel()
-	content := pack(nil, func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
-	defer content.Close() //nolint:errcheck // it ends the writer
-	if err := store.Put(ctx, headName(series), content); err != nil {
-		return fmt.Errorf("write %s: %w", headName(series), err)
-	}
-	return nil
+	return nil, nil
 }
 
 // partOf reports whether a later lineage has everything that the head describes.

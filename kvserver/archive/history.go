@@ -24,6 +24,8 @@ type Span struct {
 	// series without a head.
 	Origin   string `json:"origin,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
+	// Keys is their number at the end of the span; nil if it is unknown.
+	Keys *int64 `json:"keys,omitempty"`
 	// Replaced is when the backup of a restored cluster begins that has replaced this history.
 	Replaced time.Time `json:"replaced,omitzero"`
 	// Broken reports that the history went on after To, and that the next entries are missing.
@@ -37,14 +39,14 @@ type Span struct {
 // cluster was restored or created again, if objects are missing, or if the store was unreachable
 // for so long that the log did not reach back.
 func History(ctx context.Context, store Store) ([]Span, error) {
-	names, err := list(ctx, store)
+	_, all, err := survey(ctx, store)
 	if err != nil {
 		return nil, err
 	}
-	all := readSeries(ctx, store, names)
 	if slices.ContainsFunc(all, func(s *series) bool { return s.head != nil && s.head.Index > s.tip().last }) {
 		// The leader may have written since the list was made.
-		if names, err = list(ctx, store); err != nil {
+		names, err := list(ctx, store)
+		if err != nil {
 			return nil, err
 		}
 		objects := parseObjects(names)
@@ -113,7 +115,7 @@ func (s *series) spans() []Span {
 			continue
 		}
 		if len(all) == 0 || o.last > all[len(all)-1].Index {
-			span := Span{Cluster: s.cluster(), History: s.name, From: o.time, Index: o.last, series: s}
+			span := Span{Cluster: s.cluster(), History: s.name, Index: o.last, series: s}
 			for ; len(logs) > 0 && logs[0].first <= span.Index+1; logs = logs[1:] {
 				if logs[0].last > span.Index {
 					span.Index = logs[0].last
@@ -125,9 +127,13 @@ func (s *series) spans() []Span {
 		all[len(all)-1].add(o)
 	}
 	for i := range all {
+		all[i].From, all[i].To = extent(all[i].objects, time.Now())
 		all[i].Broken = all[i].Index < s.tip().last
 		if h := s.head; h != nil {
 			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
+			if !all[i].Broken {
+				all[i].Keys = h.Keys
+			}
 			if h.Lineage.ID != 0 {
 				all[i].Origin = strconv.FormatUint(h.Lineage.ID, 16)
 			}
@@ -142,8 +148,5 @@ func (s *Span) add(o object) {
 		s.Snapshots++
 	} else {
 		s.objects = append(s.objects, o)
-	}
-	if o.time.After(s.To) {
-		s.To = o.time
 	}
 }

@@ -165,7 +165,11 @@ func TestPruningSparesOtherHistories(t *testing.T) {
 	objects := named(t, "a.1 s1@10", "a.1 s5@20", "b.1 s1@30", "c.1 s1@9000000", "c.1 s7@9000001")
 	all := headed(objects, map[string]uint64{"a.1": 1, "b.1": 2, "c.1": 3})
 	all[2].head.Replaces = []string{"b"}
-	got := expired([]string{headName("a.1"), headName("b.1"), headName("c.1")}, all, "c.1", time.Unix(9000002, 0))
+	names := []string{headName("a.1"), headName("b.1"), headName("c.1")}
+	for _, o := range objects {
+		names = append(names, o.name)
+	}
+	got := expired(names, all, objects[4])
 	if want := []string{objects[2].name, headName("b.1"), objects[3].name}; !slices.Equal(got, want) {
 		t.Errorf("deleted %q, want %q", got, want)
 	}

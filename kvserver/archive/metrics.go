@@ -1,14 +1,21 @@
 package archive
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Metrics are those of the continuous backup.
 type Metrics struct {
 	complete prometheus.Gauge
 	verified prometheus.Gauge
-	damaged  prometheus.Gauge
 	missing  prometheus.Gauge
 	failures prometheus.Counter
+
+	objectLost, snapshotFailed, pruneFailed prometheus.Gauge
+	// The leader and the verifier each know of a damage.
+	brokenChain, failedVerification atomic.Bool
 }
 
 // NewMetrics registers the metrics.
@@ -22,8 +29,15 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			Name: "muster_backup_verified_timestamp_seconds",
 			Help: "When the continuous backup was last restored and compared with this member.",
 		}),
-		damaged: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_damaged", Help: "1 if the last verification of the continuous backup failed.",
+		objectLost: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "muster_backup_object_lost_timestamp_seconds",
+			Help: "When this member, as the leader, last found an object of the continuous backup missing or changed.",
+		}),
+		snapshotFailed: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "muster_backup_snapshot_failed", Help: "On the leader: 1 if the last regular snapshot of the continuous backup failed.",
+		}),
+		pruneFailed: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "muster_backup_prune_failed", Help: "On the leader: 1 if old objects of the continuous backup could not be deleted.",
 		}),
 		missing: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "muster_backup_missing_revisions",
@@ -33,6 +47,22 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			Name: "muster_backup_failures_total", Help: "Failed attempts to write the continuous backup.",
 		}),
 	}
-	registry.MustRegister(m.complete, m.verified, m.damaged, m.missing, m.failures)
+	damaged := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "muster_backup_damaged", Help: "1 if the last verification of the continuous backup failed, or a lost object is not replaced yet.",
+	}, func() float64 {
+		if m.brokenChain.Load() || m.failedVerification.Load() {
+			return 1
+		}
+		return 0
+	})
+	registry.MustRegister(m.complete, m.verified, damaged, m.missing, m.failures, m.objectLost, m.snapshotFailed, m.pruneFailed)
 	return m
+}
+
+// resign resets what only a leader knows.
+func (m *Metrics) resign() {
+	m.brokenChain.Store(false)
+	for _, gauge := range []prometheus.Gauge{m.missing, m.snapshotFailed, m.pruneFailed} {
+		gauge.Set(0)
+	}
 }

@@ -30,12 +30,31 @@ const (
 )
 
 func snapshotName(cluster string, index, term uint64, at time.Time) string {
-	return fmt.Sprintf("%s/snapshot-%020d-%d-%d%s", cluster, index, term, at.UnixNano(), snapshotSuffix)
+	return fmt.Sprintf("%s/snapshot-%020d-%d-%d%s", cluster, index, term, nanoseconds(at), snapshotSuffix)
 }
 
 func logName(cluster string, first, last, term uint64, at time.Time) string {
-	return fmt.Sprintf("%s/log-%020d-%020d-%d-%d%s", cluster, first, last, term, at.UnixNano(), logSuffix)
+	return fmt.Sprintf("%s-%020d-%d-%d%s", logPrefix(cluster, first), last, term, nanoseconds(at), logSuffix)
 }
+
+func logPrefix(series string, first uint64) string { return fmt.Sprintf("%s/log-%020d", series, first) }
+
+const (
+	pagePrefix     = "/sums-"
+	unusablePrefix = "/unusable-"
+)
+
+func pageName(series string, last uint64) string {
+	return fmt.Sprintf("%s%s%020d.json.zst", series, pagePrefix, last)
+}
+
+// unusableName is the name of the mark for an object whose checksum is wrong.
+func unusableName(name string) string { return strings.Replace(name, "/", unusablePrefix, 1) }
+
+var ownName = regexp.MustCompile(`^[0-9a-f.]+/(?:(?:unusable-)?(?:snapshot|log)-[\d-]+(?:\.db)?\.zst(?:\.age)?|verified-\d+|(?:head|sums-\d+)\.json\.zst)$`)
+
+// isOwnName reports whether members write objects with such a name. The place may have others.
+func isOwnName(name string) bool { return ownName.MatchString(name) }
 
 func branchName(cluster string, number uint64) string { return fmt.Sprintf("%s.%d", cluster, number) }
 
@@ -68,18 +87,26 @@ func parseObject(name string) (object, bool) {
 	return o, errors.Join(err1, err2, err3, err4) == nil
 }
 
+func (o object) when() time.Time { return o.time }
+
 func (o object) encrypted() bool { return strings.HasSuffix(o.name, encryptedSuffix) }
 
-// parseObjects returns the objects of an archive, in the order of the log.
+// parseObjects returns the usable objects of an archive, in the order of the log.
 func parseObjects(names []string) []object {
+	marks := map[string]bool{}
+	for _, name := range names {
+		if strings.Contains(name, unusablePrefix) {
+			marks[name] = true
+		}
+	}
 	var objects []object
 	for _, name := range names {
-		if o, ok := parseObject(name); ok {
+		if o, ok := parseObject(name); ok && !marks[unusableName(name)] {
 			objects = append(objects, o)
 		}
 	}
 	slices.SortFunc(objects, func(a, b object) int {
-		return cmp.Or(cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.last, b.last), cmp.Compare(a.first, b.first))
+		return cmp.Or(cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.last, b.last), cmp.Compare(a.first, b.first), a.time.Compare(b.time))
 	})
 	return objects
 }

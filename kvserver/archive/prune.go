@@ -1,33 +1,62 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"muster/kvserver/internal/objectstore"
 )
 
-// prune deletes what only states before a time need.
-func (u *uploader) prune(ctx context.Context, before time.Time) error {
-	names, err := list(ctx, u.store)
+// pruneAndReport only warns of a failure: many keys are not allowed to delete.
+func (u *uploader) pruneAndReport(ctx context.Context, series string) {
+	switch err := u.prune(ctx, series); {
+	case ctx.Err() != nil:
+	case err != nil:
+		u.Metrics.pruneFailed.Set(1)
+		u.Logger.Warn("cannot delete old objects of the continuous backup", "in", u.Place.URL, "error", err,
+			"hint", "allow the keys to delete, or give the bucket an expiry rule")
+	default:
+		u.Metrics.pruneFailed.Set(0)
+	}
+}
+
+// prune deletes the objects that only states older than Keep need.
+func (u *uploader) prune(ctx context.Context, own string) error {
+	found, err := entries(ctx, u.store, "", "")
 	if err != nil {
 		return err
 	}
-	for _, name := range expired(names, readSeries(ctx, u.store, names), u.next.cluster, before) {
-		if err := u.store.Delete(ctx, name); err != nil {
+	names, stored := objectstore.Names(found), map[string]time.Time{}
+	for _, e := range found {
+		stored[e.Name] = e.Modified
+	}
+	all, err := readSeries(ctx, u.store, names)
+	at := slices.IndexFunc(all, func(s *series) bool { return s.name == own })
+	if at < 0 {
+		return err
+	}
+	base, ok := horizon(all[at].objects, stored, u.Clock.Now(), u.Keep)
+	if !ok {
+		return nil
+	}
+	for _, name := range expired(names, all, base) {
+		if err := cmp.Or(ctx.Err(), u.store.Delete(ctx, name)); err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// expired returns the objects that the leader of a series deletes: those of its own history, and
+// expired returns the objects before the oldest snapshot to keep: those of its own history, and
 // of the histories that a restore has replaced by it. Any other history may be the only backup
 // of its data, and stays.
-func expired(names []string, all []*series, own string, before time.Time) []string {
+func expired(names []string, all []*series, base object) []string {
 	spans := spansOf(all)
-	at := slices.IndexFunc(spans, func(s Span) bool { return s.series.name == own })
+	at := slices.IndexFunc(spans, func(s Span) bool { return s.series.name == base.cluster })
 	if at < 0 {
 		return nil
 	}
@@ -41,20 +70,44 @@ func expired(names []string, all []*series, own string, before time.Time) []stri
 		if !ours {
 			continue
 		}
-		objects := outdated(s.objects, before)
+		if s.name == base.cluster {
+			old = append(old, before(names, base)...)
+			continue
+		}
+		objects := outdated(s.objects, base.time)
+		deleted := map[string]bool{}
 		for _, o := range objects {
-			old = append(old, o.name)
+			old, deleted[o.name] = append(old, o.name), true
 		}
 		if len(objects) < len(s.objects) {
 			continue
 		}
 		for _, name := range names {
-			if name == headName(s.name) || strings.HasPrefix(name, s.name+verifiedPrefix) {
+			if strings.HasPrefix(name, s.name+"/") && isOwnName(name) && !deleted[name] {
 				old = append(old, name)
 			}
 		}
 	}
 	return old
+}
+
+// before returns the objects of a series that a snapshot makes unnecessary. Snapshots come first:
+// if the deletion is interrupted, the remaining objects have no gap.
+func before(names []string, base object) []string {
+	var snapshots, others []string
+	for _, name := range names {
+		o, ok := parseObject(strings.Replace(name, unusablePrefix, "/", 1))
+		switch {
+		case strings.HasPrefix(name, base.cluster+pagePrefix) && name < pageName(base.cluster, base.last):
+			others = append(others, name)
+		case !ok || o.cluster != base.cluster || o.last > base.last:
+		case !o.snapshot:
+			others = append(others, name)
+		case o.last < base.last || o.time.Before(base.time):
+			snapshots = append(snapshots, name)
+		}
+	}
+	return append(snapshots, others...)
 }
 
 // keepStopped is how much longer the backup of a cluster is kept that writes nothing any more. It

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"filippo.io/age"
@@ -26,9 +27,6 @@ type State struct {
 	// History is as in Span.
 	History string `json:"history"`
 }
-
-// errReached ends reading at the time that is restored.
-var errReached = errors.New("the time is reached")
 
 // Restore calls use with a state machine that has the state at a time. It needs a directory
 // for its files, which it creates and deletes. A zero time is the newest state.
@@ -63,34 +61,54 @@ func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string
 	if err := restoreSnapshot(ctx, store, objects[0], dir, identities, m); err != nil {
 		return nil, err
 	}
+	anchor := s.anchor(at)
 	for _, o := range objects[1:] {
-		err := read(ctx, store, o, identities, func(r io.Reader) error {
-			return readLog(r, func(l *raft.Log) error {
-				if l.Index <= state.Index {
-					return nil
-				}
-				if l.Index != state.Index+1 {
-					return fmt.Errorf("entry %d is missing", state.Index+1)
-				}
-				if !at.IsZero() && l.AppendedAt.After(at) {
-					return errReached
-				}
-				state.Index = l.Index
-				if l.AppendedAt.After(state.Time) {
-					state.Time = l.AppendedAt
-				}
-				return replica.ApplyLog(m, []*raft.Log{l})
-			})
-		})
-		if errors.Is(err, errReached) {
-			break
-		}
+		logs, err := readEntries(ctx, store, o, identities, state.Index)
 		if err != nil {
 			return nil, err
+		}
+		wanted := len(logs)
+		if !at.IsZero() && o.last > anchor.last {
+			wanted = entriesUntil(logs, anchor.time, at)
+		}
+		if err := state.apply(m, logs[:wanted]); err != nil {
+			return nil, err
+		}
+		if wanted < len(logs) {
+			break
 		}
 	}
 	state.Revision = m.Revision()
 	return state, use(m)
+}
+
+// readEntries returns the entries of a log object behind an index.
+func readEntries(ctx context.Context, store Store, o object, identities []age.Identity, after uint64) (logs []*raft.Log, err error) {
+	err = read(ctx, store, o, identities, func(r io.Reader) error {
+		return readLog(r, func(l *raft.Log) error {
+			if l.Index == after+1 {
+				logs, after = append(logs, l), l.Index
+			}
+			return nil
+		})
+	})
+	if err == nil && after < o.last {
+		err = fmt.Errorf("read %s: entry %d is missing", o.name, after+1)
+	}
+	return logs, err
+}
+
+// applyBatch is how many entries are applied at once.
+const applyBatch = 64
+
+func (s *State) apply(m *machine.Machine, logs []*raft.Log) error {
+	for batch := range slices.Chunk(logs, applyBatch) {
+		if err := replica.ApplyLog(m, batch); err != nil {
+			return err
+		}
+		s.Index, s.Time = batch[len(batch)-1].Index, batch[len(batch)-1].AppendedAt
+	}
+	return nil
 }
 
 func read(ctx context.Context, store Store, o object, identities []age.Identity, do func(io.Reader) error) error {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/kvserver/internal/objectstore"
 	"muster/kvserver/replica"
 )
 
@@ -57,9 +58,36 @@ func list(ctx context.Context, store Store) ([]string, error) {
 	return names, nil
 }
 
+// entries is list for a part of the objects, with their sizes.
+func entries(ctx context.Context, store objectstore.Store, prefix, after string) ([]objectstore.Entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, stuckList)
+	defer cancel()
+	found, err := store.Entries(ctx, prefix, after)
+	if err != nil {
+		return nil, fmt.Errorf("list the backup: %w", err)
+	}
+	return found, nil
+}
+
+// listEvery is after how many intervals a small archive is listed again as a whole.
+const listEvery = 6
+
+// listPause is listEvery for an archive of any size. Stores charge for each thousand names.
+func listPause(names []string) int { return listEvery * (1 + len(names)/1000) }
+
+// survey returns the names of all objects, and their series.
+func survey(ctx context.Context, store Store) ([]string, []*series, error) {
+	names, err := list(ctx, store)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, err := readSeries(ctx, store, names)
+	return names, all, err
+}
+
 // readSeries returns the series that the names belong to.
-func readSeries(ctx context.Context, store Store, names []string) []*series {
-	all := group(parseObjects(names))
+func readSeries(ctx context.Context, store Store, names []string) (all []*series, err error) {
+	all = group(parseObjects(names))
 	for _, name := range names {
 		folder, ok := strings.CutSuffix(name, "/"+headFile)
 		if !ok || !seriesName.MatchString(folder) {
@@ -69,9 +97,11 @@ func readSeries(ctx context.Context, store Store, names []string) []*series {
 		if at < 0 {
 			at, all = len(all), append(all, &series{name: folder})
 		}
-		all[at].head = readHead(ctx, store, folder)
+		if all[at].head, err = readHead(ctx, store, folder); err != nil {
+			return nil, err
+		}
 	}
-	return all
+	return all, nil
 }
 
 // continues reports whether a series is a later part of the history of another one.
@@ -86,6 +116,14 @@ func (s *series) continues(earlier *series) bool {
 	}
 	// Only the names can tell: a later leader has begun the series, behind the end of the other.
 	return s.objects[0].last >= earlier.tip().last && s.objects[0].term > earlier.tip().term
+}
+
+// succeeds reports whether a series is known to have begun after another one, whatever the clocks
+// have said.
+func (s *series) succeeds(other *series) bool {
+	own, _ := branchBegin(s.name, s.cluster())
+	number, sameCluster := branchBegin(other.name, s.cluster())
+	return sameCluster && own > number || s.head != nil && slices.Contains(s.head.Replaces, other.cluster())
 }
 
 // ownSeries returns the series that goes furthest among those of the member's history; nil if

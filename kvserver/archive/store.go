@@ -7,9 +7,11 @@ import (
 	"io"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/objectstore"
 )
 
 // Store keeps objects by name. An object appears when it is complete.
@@ -32,32 +34,55 @@ type Place struct {
 	// variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used, or the role of the
 	// machine.
 	Credentials string
+	// CA is a file with certificates that are trusted beside those of the system.
+	CA string
+	// Region is that of the bucket; empty to ask the store.
+	Region string
+	// Addressing is "path" or "virtual": whether the bucket is named in the path or in the host
+	// name. If it is empty or "auto", the endpoint decides.
+	Addressing string
+	// Proxy is the URL of a proxy; empty for that of the environment.
+	Proxy string
 }
 
 // Check returns what is wrong with a place, without contacting it.
 func (p Place) Check() error {
-	u, err := url.Parse(p.URL)
-	switch {
-	case err != nil || u.Scheme != "s3" && !filepath.IsAbs(p.URL) || u.Scheme == "s3" && u.Host == "":
-		return hint.Add(fmt.Errorf("%q is not the place of a backup", p.URL), "use s3://BUCKET/PREFIX or an absolute path")
-	case u.Scheme != "s3" && p.Endpoint != "":
-		return hint.Add(errors.New("a backup in a directory has no endpoint"), "remove the endpoint, or use s3://BUCKET/PREFIX")
-	}
-	if p.Endpoint != "" {
-		if e, err := url.Parse(p.Endpoint); err != nil || e.Host == "" || e.Scheme != "http" && e.Scheme != "https" {
-			return hint.Add(fmt.Errorf("%q is not the endpoint of an S3 store", p.Endpoint), "use a URL such as https://s3.example.com")
+	if filepath.IsAbs(p.URL) {
+		if p.Endpoint+p.CA+p.Region+p.Addressing+p.Proxy != "" {
+			return hint.Add(errors.New("a backup in a directory has no endpoint, CA, region, addressing or proxy"), "remove them, or use s3://BUCKET/PREFIX")
 		}
+		return nil
+	}
+	if u, ok := plainURL(p.URL, "s3"); !ok || u.Port() != "" {
+		return hint.Add(fmt.Errorf("%q is not the place of a backup", p.URL), "use s3://BUCKET/PREFIX or an absolute path")
+	}
+	if u, ok := plainURL(p.Endpoint, "http", "https"); p.Endpoint != "" && (!ok || strings.Trim(u.Path, "/") != "") {
+		return hint.Add(fmt.Errorf("%q is not the endpoint of an S3 store", p.Endpoint), "use a URL without a path, such as https://s3.example.com")
+	}
+	if !slices.Contains([]string{"", "auto", "path", "virtual"}, p.Addressing) {
+		return hint.Add(fmt.Errorf("%q is not an addressing style", p.Addressing), "use auto, path or virtual")
+	}
+	if _, ok := plainURL(p.Proxy, "http", "https", "socks5"); p.Proxy != "" && !ok {
+		return hint.Add(errors.New("the proxy of the store is not a plain URL"), "use one such as http://proxy.example.com:3128; for a password, set HTTPS_PROXY")
 	}
 	return nil
 }
 
+// plainURL accepts a URL with a host, and without parts that would be ignored.
+func plainURL(text string, schemes ...string) (*url.URL, bool) {
+	u, err := url.Parse(text)
+	return u, err == nil && slices.Contains(schemes, u.Scheme) && u.Host != "" && u.User == nil && !strings.ContainsAny(text, "?#")
+}
+
 // Open returns the store at a place. It does not contact it.
-func (p Place) Open() (Store, error) {
+func (p Place) Open() (Store, error) { return p.open("") }
+
+func (p Place) open(diskRecord string) (objectstore.Store, error) {
 	if err := p.Check(); err != nil {
 		return nil, err
 	}
-	if strings.HasPrefix(p.URL, "s3://") {
-		return openBucket(p)
+	if filepath.IsAbs(p.URL) {
+		return objectstore.OpenDirectory(p.URL, diskRecord), nil
 	}
-	return directory(p.URL), nil
+	return objectstore.OpenBucket(objectstore.BucketConfig(p))
 }

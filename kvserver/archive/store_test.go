@@ -14,6 +14,8 @@ import (
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"muster/kvserver/internal/objectstore"
 )
 
 // places returns an empty archive of each kind.
@@ -31,7 +33,7 @@ func places(t *testing.T) map[string]Place {
 	}
 	return map[string]Place{
 		"a directory": {URL: filepath.Join(t.TempDir(), "new")},
-		"a bucket":    {URL: "s3://backups/some/prefix/", Endpoint: server.URL, Credentials: keys},
+		"a bucket":    {URL: "S3://backups/some//prefix/", Endpoint: server.URL, Credentials: keys},
 	}
 }
 
@@ -46,13 +48,13 @@ func TestStores(t *testing.T) {
 			if names, err := store.List(ctx); err != nil || len(names) != 0 {
 				t.Fatalf("an empty store has %q, %v", names, err)
 			}
-			large := bytes.Repeat([]byte("0123456789abcdef"), partBytes/16+1)
+			large := bytes.Repeat([]byte("0123456789abcdef"), objectstore.PartBytes/16+1)
 			for name, content := range map[string][]byte{"b/2": large, "b/1": []byte("one"), "a/3": []byte("three")} {
 				if err := store.Put(ctx, name, bytes.NewReader(content)); err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
 			}
-			broken := io.MultiReader(strings.NewReader("half"), readerFunc(func([]byte) (int, error) { return 0, errors.New("broken") }))
+			broken := io.MultiReader(strings.NewReader("half"), readerFunc(func([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }))
 			if err := store.Put(ctx, "c/4", broken); err == nil {
 				t.Error("an object whose content ends with an error was written")
 			}
@@ -89,6 +91,13 @@ func TestPlaces(t *testing.T) {
 		{Place{URL: "/backups"}, ""},
 		{Place{URL: "s3://bucket/a/b"}, ""},
 		{Place{URL: "s3://bucket", Endpoint: "https://s3.example.com:9000"}, ""},
+		{Place{URL: "/100%/backups"}, ""},
+		{Place{URL: "S3://bucket/a", Endpoint: "https://s3.example.com/", Addressing: "path", Proxy: "http://proxy:3128"}, ""},
+		{Place{URL: "s3://bucket", Endpoint: "https://example.com/storage/s3"}, "is not the endpoint"},
+		{Place{URL: "s3://bucket/a?region=b"}, "is not the place of a backup"},
+		{Place{URL: "s3://host:9000/bucket"}, "is not the place of a backup"},
+		{Place{URL: "s3://bucket", Addressing: "dns"}, "is not an addressing style"},
+		{Place{URL: "s3://bucket", Proxy: "proxy:3128"}, "is not a plain URL"},
 		{Place{URL: "backups"}, "is not the place of a backup"},
 		{Place{URL: "s3:///prefix"}, "is not the place of a backup"},
 		{Place{URL: "https://bucket"}, "is not the place of a backup"},

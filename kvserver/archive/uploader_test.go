@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/internal/objectstore"
 )
 
 // awayStore does not answer.
 type awayStore struct {
-	Store
+	objectstore.Store
 	*testing.T
 }
 
@@ -36,7 +38,6 @@ func (s unreadSource) Committed(uint64, int) ([]*raft.Log, error) {
 
 func TestStoreIsAskedBeforeDataIsRead(t *testing.T) {
 	u := &uploader{Config: Config{Source: unreadSource{T: t}}, store: awayStore{T: t}, next: &position{term: 1, last: 1}}
-	u.next.snapshot = u.next.snapshot.Add(1)
 	if err := u.attempt(t.Context(), 1, true); !errors.Is(err, errAway) {
 		t.Errorf("after a failure: %v, want %v", err, errAway)
 	}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"muster/kvserver/internal/objectstore"
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
 )
@@ -24,8 +26,8 @@ const verifyEvery = 24 * time.Hour
 var errDiffers = errors.New("the restored state differs from the cluster")
 
 // verifier restores the newest state of its own series every day and compares it with the data of
-// this member. One member of the cluster does this, and none if the archive is encrypted: they
-// have no key.
+// this member. One member of the cluster does this. Members have no key for an encrypted archive,
+// so there it compares the objects with their checksums.
 type verifier struct {
 	Config
 	store Store
@@ -41,22 +43,28 @@ func (v *verifier) run(ctx context.Context) {
 			return
 		case <-v.Clock.After(wait):
 		}
-		wait = 6 * v.Every
+		wait = listEvery * v.Every
 		if !v.chosen() {
+			v.Metrics.failedVerification.Store(false)
 			continue
 		}
-		at, err := v.verifyIfDue(ctx)
+		names, all, err := survey(ctx, v.store)
+		if err != nil { // the leader reports it
+			continue
+		}
+		wait = time.Duration(listPause(names)) * v.Every
+		at, err := v.verifyIfDue(ctx, names, all)
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, errors.Is(err, objectstore.ErrUnavailable):
 		case err != nil:
 			// Soon at first: the leader writes again what has vanished from the store.
 			retry = min(2*retry, time.Hour)
 			wait = retry
-			v.Metrics.damaged.Set(1)
+			v.Metrics.failedVerification.Store(true)
 			v.Logger.Error("the continuous backup cannot be restored", "from", v.Place.URL, "error", err)
 		case !at.IsZero():
 			retry = v.Every
-			v.Metrics.damaged.Set(0)
+			v.Metrics.failedVerification.Store(false)
 			v.Metrics.verified.Set(float64(at.Unix()))
 		}
 	}
@@ -73,40 +81,77 @@ func (v *verifier) chosen() bool {
 	return len(voters) > 0 && slices.Min(voters) == v.Source.Member()
 }
 
-// verifyIfDue returns when the archive was last verified.
-func (v *verifier) verifyIfDue(ctx context.Context) (time.Time, error) {
-	names, err := v.store.List(ctx)
-	if err != nil {
-		return time.Time{}, nil //nolint:nilerr // the leader reports it
-	}
-	series, err := ownSeries(v.Source, readSeries(ctx, v.store, names))
+// verifyIfDue returns when the archive was last verified; zero if it cannot be verified now.
+func (v *verifier) verifyIfDue(ctx context.Context, names []string, all []*series) (time.Time, error) {
+	series, err := ownSeries(v.Source, all)
 	if err != nil || series == nil {
 		return time.Time{}, nil //nolint:nilerr // the leader has not begun one, or this member is behind
 	}
-	last, now, spans := verifiedAt(names, series.name), v.Clock.Now(), series.spans()
-	if now.Sub(last) < verifyEvery || len(spans) == 0 {
+	now, spans := v.Clock.Now(), series.spans()
+	if len(spans) == 0 || spans[len(spans)-1].Broken { // the leader reports and repairs it
+		return time.Time{}, nil
+	}
+	last, newest := verifiedAt(names, series.name, now), spans[len(spans)-1]
+	if now.Sub(last) < verifyEvery {
 		return last, nil
 	}
+	if !last.IsZero() {
+		v.Metrics.verified.Set(float64(last.Unix()))
+	}
+	chain, equal := newest.leadingTo(time.Time{}), false
+	if slices.ContainsFunc(chain, object.encrypted) {
+		equal, err = v.compareChecksums(ctx, names, series, chain)
+	} else if equal, err = v.compareState(ctx, newest); err != nil {
+		_, cause := v.compareChecksums(ctx, names, series, chain) // it marks the object for the leader
+		err = cmp.Or(cause, err)
+	}
+	if !equal {
+		return time.Time{}, err
+	}
+	return now, markVerified(ctx, v.store, names, series.name, now)
+}
+
+// compareChecksums is false without an error if the snapshot has no checksum yet.
+func (v *verifier) compareChecksums(ctx context.Context, names []string, s *series, chain []object) (bool, error) {
+	sums, err := readChecksums(ctx, v.store, names, s, chain)
+	if err != nil {
+		return false, err
+	}
+	if _, known := sums.byName[chain[0].name]; !known {
+		return false, nil
+	}
+	for _, o := range chain {
+		if sum, known := sums.byName[o.name]; known { // the head follows the newest log
+			if err := sum.compare(ctx, v.store); err != nil {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
+
+// compareState is false without an error if a later attempt has to compare again.
+func (v *verifier) compareState(ctx context.Context, span Span) (bool, error) {
 	if err := v.checkRoom(); err != nil {
 		v.Logger.Warn("the continuous backup is not verified", "reason", err)
-		return last, nil
+		return false, nil
 	}
 	var restored mvcc.KVHash
-	_, err = spans[len(spans)-1].restore(ctx, v.store, time.Time{}, v.Dir, nil, func(m *machine.Machine) (err error) {
+	_, err := span.restore(ctx, v.store, time.Time{}, v.Dir, nil, func(m *machine.Machine) (err error) {
 		restored, err = m.History().HashKV(ctx, m.Revision())
 		return err
 	})
 	if err != nil {
-		return last, err
+		return false, err
 	}
 	own, err := v.Source.Machine().History().HashKV(ctx, restored.Revision)
 	if err != nil || own.Compacted != restored.Compacted {
-		return last, nil //nolint:nilerr // the history was compacted meanwhile: the next attempt compares again
+		return false, nil //nolint:nilerr // the history was compacted meanwhile
 	}
 	if own.Hash != restored.Hash {
-		return last, fmt.Errorf("%w at revision %d", errDiffers, restored.Revision)
+		return false, fmt.Errorf("%w at revision %d", errDiffers, restored.Revision)
 	}
-	return now, markVerified(ctx, v.store, series.name, now)
+	return true, nil
 }
 
 // spareBytes stay free while the archive is restored on the disk of the member.
@@ -133,12 +178,12 @@ func verifiedName(cluster string, at time.Time) string {
 	return fmt.Sprintf("%s%s%d", cluster, verifiedPrefix, at.UnixNano())
 }
 
-// verifiedAt returns when a series was last verified.
-func verifiedAt(names []string, cluster string) time.Time {
+// verifiedAt returns when a series was last verified. Times in the future do not count.
+func verifiedAt(names []string, cluster string, now time.Time) time.Time {
 	var last time.Time
 	for _, name := range names {
 		if text, ok := strings.CutPrefix(name, cluster+verifiedPrefix); ok {
-			if n, err := strconv.ParseInt(text, 10, 64); err == nil && time.Unix(0, n).After(last) {
+			if n, err := strconv.ParseInt(text, 10, 64); err == nil && time.Unix(0, n).After(last) && time.Unix(0, n).Before(now.Add(futureSlack)) {
 				last = time.Unix(0, n)
 			}
 		}
@@ -146,19 +191,13 @@ func verifiedAt(names []string, cluster string) time.Time {
 	return last
 }
 
-func markVerified(ctx context.Context, store Store, cluster string, at time.Time) error {
-	names, err := store.List(ctx)
-	if err != nil {
-		return err
-	}
+func markVerified(ctx context.Context, store Store, names []string, cluster string, at time.Time) error {
 	if err := store.Put(ctx, verifiedName(cluster, at), strings.NewReader("verified\n")); err != nil {
 		return err
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, cluster+verifiedPrefix) {
-			if err := store.Delete(ctx, name); err != nil {
-				return err
-			}
+			_ = store.Delete(ctx, name) // the leader reports keys that may not delete
 		}
 	}
 	return nil

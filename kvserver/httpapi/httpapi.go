@@ -53,6 +53,8 @@ type Config struct {
 	Gateway http.Handler
 	// V2 answers below /v2/; nil if nothing does.
 	V2 http.Handler
+	// BackupProbe answers POST /backup/probe on the client port; nil if nothing does.
+	BackupProbe http.Handler
 	// Profiles adds /debug/pprof/.
 	Profiles  bool
 	Admission Admission
@@ -70,6 +72,9 @@ func NewClientHandler(config Config) http.Handler {
 	}
 	if config.Gateway != nil {
 		mux.Handle(gatewayPath, config.Gateway)
+	}
+	if config.BackupProbe != nil {
+		mux.Handle("POST /backup/probe", config.BackupProbe)
 	}
 	if config.V2 != nil {
 		mux.Handle("/v2/", config.V2)

@@ -33,6 +33,10 @@ func (r *Replica) Committed(after uint64, bytes int) ([]*raft.Log, error) {
 	return logs, nil
 }
 
+// Archived says that the continuous backup goes up to an entry, so that the log need not keep
+// earlier ones. See Config.BacklogBytes.
+func (r *Replica) Archived(index uint64) { r.log.Backlog.From.Store(index) }
+
 // ApplyLog applies entries of a raft log to a state machine outside a cluster. Those that it
 // has applied are skipped.
 func ApplyLog(m *machine.Machine, logs []*raft.Log) error {

@@ -102,6 +102,8 @@ type Config struct {
 	// TrailingEntries bounds the log kept below a snapshot for members that are
 	// a little behind; 0 is 5000.
 	TrailingEntries uint64
+	// BacklogBytes is how large the log may grow to keep the entries after Replica.Archived.
+	BacklogBytes uint64
 	// PeerServices are registered on the peer port, beside the members' own
 	// protocol.
 	PeerServices []func(grpc.ServiceRegistrar)

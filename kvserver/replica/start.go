@@ -134,6 +134,7 @@ func (r *Replica) open() error {
 	if r.log, err = raftlog.Open(logDir, r.config.files, hashicorpLogger("log", r.logger), r.fail); err != nil {
 		return err
 	}
+	r.log.Backlog.Dir, r.log.Backlog.Limit = logDir, r.config.BacklogBytes
 	r.log.OnWrite = func(bytes int, took time.Duration) {
 		r.config.Metrics.FsyncSeconds.Observe(took.Seconds())
 		r.config.Metrics.LogBytes.Add(float64(bytes))

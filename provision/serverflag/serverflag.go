@@ -53,7 +53,8 @@ func table() map[string]func(value string) (hint string) {
 		accepts func(string) string
 		names   string
 	}{
-		{anything, `name data-dir wal-dir restore-snapshot restore-id restore-replaces backup-to backup-endpoint backup-credentials backup-recipient initial-cluster initial-cluster-token config-file
+		{anything, `name data-dir wal-dir restore-snapshot restore-id restore-replaces backup-to backup-endpoint backup-credentials backup-recipient
+			backup-ca backup-region backup-addressing backup-proxy initial-cluster initial-cluster-token config-file
 			discovery-token discovery-endpoints discovery-cert discovery-key discovery-cacert discovery-user discovery-password discovery-srv discovery-srv-name discovery-proxy
 			auto-compaction-retention auth-token cipher-suites cors host-whitelist
 			cert-file key-file client-cert-file client-key-file client-crl-file client-cert-allowed-hostname trusted-ca-file
@@ -71,7 +72,7 @@ func table() map[string]func(value string) (hint string) {
 			experimental-stop-grpc-service-on-defrag experimental-txn-mode-write-with-shared-buffer experimental-set-member-localaddr`},
 		{whole(64), `snapshot-count max-snapshots max-wals self-signed-cert-validity
 			bootstrap-defrag-threshold-megabytes experimental-bootstrap-defrag-threshold-megabytes
-			snapshot-catchup-entries experimental-snapshot-catchup-entries experimental-snapshot-catch-up-entries
+			backup-backlog-bytes snapshot-catchup-entries experimental-snapshot-catchup-entries experimental-snapshot-catch-up-entries
 			proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout`},
 		{whole(63), `backend-batch-limit max-txn-ops max-request-bytes bcrypt-cost compaction-batch-limit experimental-compaction-batch-limit
 			max-learners experimental-max-learners distributed-tracing-sampling-rate experimental-distributed-tracing-sampling-rate`},

@@ -38,6 +38,7 @@ type Log struct {
 	started atomic.Pointer[time.Time] // of the write under way, nil when idle
 	written atomic.Uint64
 	late    lateSync
+	Backlog Backlog
 }
 
 // entries is what Log needs of raft-wal.
@@ -115,6 +116,9 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 func (l *Log) DeleteRange(first, last uint64) error {
 	if l.failed.Load() {
 		return errLogFailed
+	}
+	if last = l.deletable(first, last); last < first {
+		return nil
 	}
 	if err := l.entries.DeleteRange(first, last); err != nil {
 		return l.fail(fmt.Errorf("delete raft log entries %d to %d: %w", first, last, err))

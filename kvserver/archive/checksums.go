@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+
+	"muster/kvserver/internal/objectstore"
+)
+
+// checksum describes an object as it is stored, so that it can be checked without its key.
+type checksum struct {
+	Name   string `json:"name"`
+	Size   int64  `json:"size"`
+	SHA256 string `json:"sha256"`
+	// Recipient is the fingerprint of the key that the object is encrypted to.
+	Recipient string `json:"recipient,omitempty"`
+}
+
+// fingerprint hides the public key: whoever knows it can write objects that look genuine.
+func fingerprint(recipient age.Recipient) string {
+	if recipient == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%T", recipient)
+	if key, ok := recipient.(fmt.Stringer); ok {
+		text = key.String()
+	}
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
+
+// compare reads the object. If it differs, compare marks it as unusable, for the leader and for
+// restores, and the error wraps errDamaged.
+func (c checksum) compare(ctx context.Context, store Store) error {
+	content, err := store.Get(ctx, c.Name)
+	sum := newSummer()
+	if err == nil {
+		_, err = io.Copy(sum, content)
+		err = errors.Join(err, content.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", c.Name, err)
+	}
+	if sum.hex() == c.SHA256 {
+		return nil
+	}
+	damage := fmt.Errorf("%w: %s has %d bytes with the SHA-256 %s, and was written with %d and %s", errDamaged, c.Name, sum.size, sum.hex(), c.Size, c.SHA256)
+	return errors.Join(damage, store.Put(ctx, unusableName(c.Name), strings.NewReader(damage.Error()+"\n")))
+}
+
+type summer struct {
+	hash hash.Hash
+	size int64
+}
+
+func newSummer() *summer { return &summer{hash: sha256.New()} }
+
+func (s *summer) Write(p []byte) (int, error) {
+	s.size += int64(len(p))
+	return s.hash.Write(p)
+}
+
+func (s *summer) hex() string { return hex.EncodeToString(s.hash.Sum(nil)) }
+
+const (
+	pageFormat = 1
+	// pageLength checksums move from the head, which is written at every interval, to a page.
+	pageLength = 64
+)
+
+type page struct {
+	Format    int        `json:"format"`
+	Checksums []checksum `json:"checksums"`
+}
+
+// checksums are those of one series. Objects of release 191a323 have none, and neither has the
+// last object of a leader that was killed.
+type checksums struct {
+	byName map[string]checksum
+	recent []checksum // in no page yet
+}
+
+// readChecksums returns the checksums of a chain in a series.
+func readChecksums(ctx context.Context, store Store, names []string, s *series, chain []object) (*checksums, error) {
+	c := &checksums{byName: map[string]checksum{}}
+	for _, name := range names {
+		if len(chain) == 0 || !strings.HasPrefix(name, s.name+pagePrefix) || name < pageName(s.name, chain[0].last) {
+			continue
+		}
+		var p page
+		if err := readJSON(ctx, store, name, &p); errors.Is(err, objectstore.ErrUnavailable) {
+			return nil, err
+		} else if err == nil && p.Format == pageFormat {
+			c.add(p.Checksums...)
+		}
+	}
+	c.recent = nil
+	if s.head != nil {
+		c.add(s.head.Checksums...)
+	}
+	return c, nil
+}
+
+func (c *checksums) add(sums ...checksum) {
+	for _, sum := range sums {
+		c.byName[sum.Name] = sum
+	}
+	c.recent = append(c.recent, sums...)
+}
+
+func (c *checksums) keepOnly(chain []object) {
+	kept := map[string]checksum{}
+	for _, o := range chain {
+		if sum, known := c.byName[o.name]; known {
+			kept[o.name] = sum
+		}
+	}
+	c.byName = kept
+}
+
+// allFor reports whether every object is known to have the recipient with a fingerprint.
+func (c *checksums) allFor(chain []object, recipient string) bool {
+	return !slices.ContainsFunc(chain, func(o object) bool {
+		return o.encrypted() != (recipient != "") || c.byName[o.name].Recipient != recipient
+	})
+}
+
+// writePage writes a page if one is full. No object in it goes beyond the entry last.
+func (c *checksums) writePage(ctx context.Context, store Store, series string, last uint64) error {
+	if len(c.recent) < pageLength {
+		return nil
+	}
+	if err := writeJSON(ctx, store, pageName(series, last), page{pageFormat, c.recent}); err != nil {
+		return err
+	}
+	c.recent = nil
+	return nil
+}

@@ -1,0 +1,142 @@
+package archive_test
+
+import (
+	"bytes"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
+	"github.com/jonboulle/clockwork"
+
+	"muster/kvserver/archive"
+)
+
+// fault is a way in which a store misbehaves.
+type fault string
+
+const (
+	healthy         fault = "healthy"
+	down            fault = "down"
+	throttles       fault = "throttles"
+	refusesDeletes  fault = "refuses deletes"
+	refusesRewrites fault = "refuses to overwrite"
+	refusesSnapshot fault = "refuses snapshots"
+	shortLists      fault = "ends lists early"
+	emptyLists      fault = "lists nothing"
+	losesAnswers    fault = "stores an object and reports a failure"
+	losesObjects    fault = "reports success and stores nothing"
+	leavesUploads   fault = "neither completes nor aborts uploads"
+)
+
+var faults = []fault{down, throttles, refusesDeletes, refusesRewrites, refusesSnapshot, shortLists, emptyLists, losesAnswers, losesObjects, leavesUploads}
+
+// faultyStore is a bucket behind https with a private CA. It demands checksums, as with object lock.
+type faultyStore struct {
+	t        *testing.T
+	place    archive.Place
+	objects  *s3mem.Backend
+	s3       http.Handler
+	fault    atomic.Value
+	requests atomic.Int64
+	// onDelete, unless nil, is told when a deleted object was stored.
+	onDelete func(name string, stored time.Time)
+}
+
+const bucket = "backups"
+
+func newFaultyStore(t *testing.T, clock clockwork.Clock) *faultyStore {
+	s := &faultyStore{t: t, objects: s3mem.New(s3mem.WithTimeSource(clock))}
+	check(t, s.objects.CreateBucket(bucket))
+	s.s3 = gofakes3.New(s.objects, gofakes3.WithTimeSource(clock), gofakes3.WithTimeSkewLimit(0)).Server()
+	s.fault.Store(healthy)
+	server := httptest.NewTLSServer(s)
+	t.Cleanup(server.Close)
+	dir := t.TempDir()
+	s.place = archive.Place{URL: "s3://" + bucket, Endpoint: server.URL, Credentials: filepath.Join(dir, "keys"), CA: filepath.Join(dir, "ca.pem"), Region: "test-1"}
+	check(t, os.WriteFile(s.place.Credentials, []byte("[default]\naws_access_key_id = id\naws_secret_access_key = secret\n"), 0o600))
+	check(t, os.WriteFile(s.place.CA, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	return s
+}
+
+func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	refuse := func(status int, code string) {
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%[1]s</Message></Error>", code)
+	}
+	query, name := r.URL.Query(), strings.TrimPrefix(r.URL.Path, "/"+bucket+"/")
+	completes, deletes := r.Method == http.MethodPost && query.Has("uploadId"), r.Method == http.MethodDelete && !query.Has("uploadId")
+	switch f := s.fault.Load(); {
+	case f == down, f == throttles && s.requests.Add(1)%5 == 0:
+		refuse(http.StatusServiceUnavailable, "SlowDown")
+	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "":
+		refuse(http.StatusBadRequest, "InvalidRequest")
+	case f == refusesDeletes && deletes, f == refusesRewrites && completes && len(s.find(name)) > 0,
+		f == refusesSnapshot && r.Method == http.MethodPost && strings.Contains(name, "/snapshot-"),
+		f == leavesUploads && query.Has("uploadId") && r.Method != http.MethodPut:
+		refuse(http.StatusForbidden, "AccessDenied")
+	case f == emptyLists && query.Has("list-type"):
+		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+	case f == shortLists && query.Has("list-type"):
+		r.URL.RawQuery += "&max-keys=3"
+		answer := httptest.NewRecorder()
+		s.s3.ServeHTTP(answer, r)
+		fmt.Fprint(w, strings.Replace(answer.Body.String(), "<IsTruncated>true", "<IsTruncated>false", 1))
+	case f == losesAnswers && completes:
+		s.s3.ServeHTTP(httptest.NewRecorder(), r)
+		refuse(http.StatusNotFound, "NoSuchUpload")
+	case f == losesObjects && completes:
+		fmt.Fprintf(w, "<CompleteMultipartUploadResult><Bucket>%s</Bucket></CompleteMultipartUploadResult>", bucket)
+	default:
+		if deletes && s.onDelete != nil {
+			for _, o := range s.find(name) {
+				s.onDelete(o.Key, o.LastModified.Time)
+			}
+		}
+		s.s3.ServeHTTP(w, r)
+	}
+}
+
+// find returns the objects whose names contain a text.
+func (s *faultyStore) find(text string) (found []*gofakes3.Content) {
+	list, err := s.objects.ListBucket(bucket, nil, gofakes3.ListBucketPage{})
+	check(s.t, err)
+	for _, o := range list.Contents {
+		if strings.Contains(o.Key, text) {
+			found = append(found, o)
+		}
+	}
+	return found
+}
+
+func (s *faultyStore) remove(name string) {
+	_, err := s.objects.DeleteObject(bucket, name)
+	check(s.t, err)
+}
+
+func (s *faultyStore) change(name string, change func([]byte) []byte) {
+	object, err := s.objects.GetObject(bucket, name, nil)
+	check(s.t, err)
+	content, err := io.ReadAll(object.Contents)
+	check(s.t, err)
+	content = change(content)
+	_, err = s.objects.PutObject(bucket, name, object.Metadata, bytes.NewReader(content), int64(len(content)), nil)
+	check(s.t, err)
+}
+
+func flipBit(content []byte) []byte { content[len(content)/2] ^= 1; return content }
+
+func (s *faultyStore) unfinishedUploads() int {
+	answer := httptest.NewRecorder()
+	s.s3.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/"+bucket+"?uploads", nil))
+	return strings.Count(answer.Body.String(), "<Upload>")
+}

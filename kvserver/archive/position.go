@@ -1,0 +1,136 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// position is how far the archive goes.
+type position struct {
+	term   uint64
+	series string
+	last   uint64 // entry
+	head   uint64 // the Index of the head, as this member has last read or written it
+	// chain restores the entry last: a snapshot and the logs behind it. It is empty while the
+	// series needs a snapshot.
+	chain []object
+	sums  *checksums
+	// versions are those that the store has listed for the objects of the chain.
+	versions  map[string]string
+	untilList int   // intervals
+	logged    int64 // bytes of entries since the snapshot; at least that many after an election
+}
+
+// find reads from the archive which series this member continues, and how far it goes.
+func (u *uploader) find(ctx context.Context, term uint64) error {
+	names, all, err := survey(ctx, u.store)
+	if err != nil {
+		return err
+	}
+	// After the list, so that the member has everything that an earlier leader has written.
+	if err := u.confirm(ctx, term); err != nil {
+		return err
+	}
+	u.reportMissing(all)
+	if u.next == nil || u.next.term != term || slices.ContainsFunc(all, u.next.overtakenIn) {
+		u.snapshot.stop()
+		next, err := u.resume(ctx, names, all)
+		if err != nil {
+			return err
+		}
+		next.term, u.next = term, next
+	}
+	u.next.untilList = listPause(names)
+	return nil
+}
+
+// overtakenIn reports whether a series is that of the position, and another writer has added to it.
+func (p *position) overtakenIn(s *series) bool {
+	return s.name == p.series && (s.tip().last > p.last || s.head != nil && s.head.Index != p.head)
+}
+
+// resume returns the end of what can be restored from the member's series, or a new series.
+func (u *uploader) resume(ctx context.Context, names []string, all []*series) (*position, error) {
+	own, err := ownSeries(u.Source, all)
+	if err != nil {
+		return nil, err
+	}
+	if own == nil {
+		own = &series{name: newSeries(all, clusterName(u.Source), u.Clock.Now())}
+	}
+	p := &position{series: own.name, last: own.tip().last}
+	if own.head != nil {
+		p.head = own.head.Index
+	}
+	if spans := own.spans(); len(spans) > 0 {
+		newest := spans[len(spans)-1]
+		if p.last = newest.Index; !newest.Broken {
+			p.chain = newest.leadingTo(time.Time{})
+		}
+	}
+	if p.sums, err = readChecksums(ctx, u.store, names, own, p.chain); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(p.chain) == 0 && p.last+p.head > 0:
+		u.reportDamage(errors.New("an object is missing in " + own.name))
+	case !p.sums.allFor(p.chain, fingerprint(u.Recipient)):
+		u.Logger.Info("the continuous backup may have another recipient; writing a new snapshot")
+		p.chain = nil
+	}
+	for _, o := range p.chain {
+		if !o.snapshot {
+			p.logged += p.sums.byName[o.name].Size
+		}
+	}
+	return p, nil
+}
+
+func (u *uploader) confirm(ctx context.Context, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	if u.Linearize != nil {
+		if err := u.Linearize(ctx); err != nil {
+			return fmt.Errorf("%w: %w", errDeposed, err)
+		}
+	}
+	if now, leads := u.Source.Leading(); !leads || now != term {
+		return errDeposed
+	}
+	return nil
+}
+
+// reportMissing reports writes that are in the archive and no longer in the cluster.
+func (u *uploader) reportMissing(all []*series) {
+	var most int64
+	var where string
+	own := u.Source.Machine().Lineage()
+	for _, s := range all {
+		if s.head == nil || len(s.objects) == 0 || s.cluster() != clusterName(u.Source) {
+			continue
+		}
+		if n := s.head.missingIn(own); n > most {
+			most, where = n, s.name
+		}
+	}
+	u.Metrics.missing.Set(float64(most))
+	if most > 0 && u.next == nil {
+		u.Logger.Error("the continuous backup has writes that this cluster lacks: its data was set back", "revisions", most, "folder", where,
+			"hint", "run muster restore to choose between the two histories")
+	}
+}
+
+// newSeries returns the name for a further series of a cluster. The time keeps two clusters with
+// one ID apart.
+func newSeries(all []*series, cluster string, now time.Time) string {
+	number := nanoseconds(now) / uint64(time.Millisecond)
+	for _, s := range all {
+		if other, ok := branchBegin(s.name, cluster); ok {
+			number = max(number, other+1)
+		}
+	}
+	return branchName(cluster, number)
+}

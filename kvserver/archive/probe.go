@@ -1,0 +1,101 @@
+package archive
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"muster/kvserver/hint"
+	"muster/kvserver/internal/objectstore"
+)
+
+const probeTimeout = 30 * time.Second
+
+// ProbeResult says whether a machine can use a store. Its JSON form is stable.
+type ProbeResult struct {
+	Error string `json:"error,omitempty"`
+	Hint  string `json:"hint,omitempty"`
+	// Warning says why the probe object could not be deleted.
+	Warning string `json:"warning,omitempty"`
+	// Complete reports that the member leads, and that the backup has every earlier write.
+	Complete bool `json:"complete,omitempty"`
+}
+
+// Probe writes, reads, lists and deletes a small object.
+func (p Place) Probe(ctx context.Context) ProbeResult {
+	store, err := p.open("")
+	if err != nil {
+		return failedProbe(err)
+	}
+	return probe(ctx, store)
+}
+
+func failedProbe(err error) ProbeResult { return ProbeResult{Error: err.Error(), Hint: hint.Of(err)} }
+
+func probe(ctx context.Context, store objectstore.Store) (result ProbeResult) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	name := "probe-" + rand.Text()
+	if err := store.Put(ctx, name, strings.NewReader(name)); err != nil {
+		return failedProbe(fmt.Errorf("write a probe object: %w", err))
+	}
+	if err := findProbe(ctx, store, name); err != nil {
+		result = failedProbe(err)
+	}
+	if err := store.Delete(ctx, name); err != nil {
+		result.Warning = "delete a probe object: " + err.Error()
+	}
+	return result
+}
+
+func findProbe(ctx context.Context, store objectstore.Store, name string) error {
+	content, err := store.Get(ctx, name)
+	if err != nil {
+		return fmt.Errorf("read a probe object: %w", err)
+	}
+	text, err := io.ReadAll(io.LimitReader(content, int64(len(name))+1))
+	if err = errors.Join(err, content.Close()); err != nil {
+		return fmt.Errorf("read a probe object: %w", err)
+	}
+	if string(text) != name {
+		return hint.Add(errors.New("read a probe object: its content has changed"), "check that the endpoint is that of an S3 store")
+	}
+	listed, err := store.Entries(ctx, name, "")
+	if err == nil && len(listed) == 0 {
+		err = errShortList
+	}
+	if err != nil {
+		return fmt.Errorf("list a probe object: %w", err)
+	}
+	return nil
+}
+
+// ServeHTTP answers with a ProbeResult. With the parameter complete, a leader first brings the
+// backup up to date, which may take as long as a snapshot.
+func (w *Writer) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	result := probe(request.Context(), w.store)
+	if _, leads := w.config.Source.Leading(); leads && result.Error == "" && request.URL.Query().Has("complete") {
+		err := w.complete(request.Context())
+		if result.Complete = err == nil; err != nil && !errors.Is(err, errDeposed) {
+			result = failedProbe(err)
+		}
+	}
+	response.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(response).Encode(result) // the client has gone
+}
+
+func (w *Writer) complete(ctx context.Context) error {
+	result := make(chan error, 1)
+	select {
+	case w.requests <- result:
+		return <-result
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

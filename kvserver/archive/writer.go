@@ -1,0 +1,136 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"strconv"
+	"sync"
+	"time"
+
+	"filippo.io/age"
+	"github.com/hashicorp/raft"
+	"github.com/jonboulle/clockwork"
+
+	"muster/kvserver/hint"
+	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/machine"
+)
+
+// Source is the member that writes the archive.
+type Source interface {
+	Cluster() uint64
+	Member() uint64
+	Leading() (term uint64, ok bool)
+	Committed(after uint64, bytes int) ([]*raft.Log, error)
+	Machine() *machine.Machine
+}
+
+// Config says what is archived.
+type Config struct {
+	Place  Place
+	Source Source
+	// Linearize proves that the member has every acknowledged write; nil to trust Source.Leading.
+	Linearize func(context.Context) error
+	// Export writes the state of an image as an etcd snapshot.
+	Export func(ctx context.Context, image *machine.Image, to io.Writer) error
+	// Every is how often new entries are written.
+	Every time.Duration
+	// Keep is how long the archive reaches back.
+	Keep time.Duration
+	// Dir is a directory for the data that is restored to verify the archive. It is created
+	// and deleted.
+	Dir string
+	// DiskRecord, unless empty, is a file that remembers on which disk a directory as Place is.
+	DiskRecord string
+	// Archived, unless nil, is told up to which entry the archive goes.
+	Archived func(index uint64)
+	// Recipient encrypts the objects; nil for no encryption.
+	Recipient age.Recipient
+	Metrics   *Metrics
+	Clock     clockwork.Clock
+	Logger    *slog.Logger
+}
+
+// clusterName is the name of the cluster in the archive.
+func clusterName(s Source) string { return strconv.FormatUint(s.Cluster(), 16) }
+
+// Writer is the part of one member in the continuous backup: it uploads while the member leads,
+// follows the progress of the leader otherwise, and verifies.
+type Writer struct {
+	config Config
+	store  objectstore.Store
+	// requests ask for an attempt at once, and receive its result.
+	requests chan chan<- error
+}
+
+// NewWriter opens the store, without contacting it.
+func NewWriter(c Config) (*Writer, error) {
+	store, err := c.Place.open(c.DiskRecord)
+	if err != nil {
+		return nil, err
+	}
+	if c.Archived == nil {
+		c.Archived = func(uint64) {}
+	}
+	return &Writer{config: c, store: store, requests: make(chan chan<- error)}, nil
+}
+
+// Run is NewWriter and Writer.Run.
+func Run(ctx context.Context, c Config) error {
+	w, err := NewWriter(c)
+	if err == nil {
+		w.Run(ctx)
+	}
+	return err
+}
+
+// Run writes the archive until the context ends. What fails is repeated.
+func (w *Writer) Run(ctx context.Context) {
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { (&verifier{w.config, w.store}).run(ctx) })
+	others.Go(func() { (&follower{Config: w.config, store: w.store}).run(ctx) })
+	u := &uploader{Config: w.config, store: w.store}
+	defer u.resign()
+	ticker := w.config.Clock.NewTicker(w.config.Every)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.Chan():
+			_ = u.step(ctx) // it is logged and counted
+		case result := <-w.requests:
+			u.pause = backoff{}
+			result <- u.step(ctx)
+		}
+	}
+}
+
+// step is the work of one interval. It reports its result in the log and the metrics.
+func (u *uploader) step(ctx context.Context) error {
+	term, leads := u.Source.Leading()
+	if !leads {
+		u.resign()
+		return errDeposed
+	}
+	err := u.attempt(ctx, term, u.failure != nil)
+	if errors.Is(err, errDamaged) {
+		err = u.attempt(ctx, term, false)
+	}
+	switch {
+	case ctx.Err() != nil || errors.Is(err, errDeposed):
+		return errDeposed
+	case err != nil:
+		u.Metrics.failures.Inc()
+		if u.failure == nil || hint.Of(err) != hint.Of(u.failure) && !errors.Is(err, errPaused) {
+			u.Logger.Warn("the continuous backup is behind; retrying", "to", u.Place.URL, "error", err, "hint", hint.Of(err))
+		}
+	case u.failure != nil:
+		u.Logger.Info("the continuous backup is complete again", "to", u.Place.URL)
+	}
+	u.failure = err
+	return err
+}

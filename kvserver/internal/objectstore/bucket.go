@@ -1,0 +1,160 @@
+package objectstore
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	// PartBytes is how much of an object is kept in memory during an upload.
+	PartBytes = 16 << 20
+	// partTimeout is how long one part may take, and requestTimeout how long a download may stall.
+	partTimeout    = 5 * time.Minute
+	requestTimeout = time.Minute
+	// abortTimeout is short, because the member may be stopping.
+	abortTimeout = time.Second
+)
+
+// bucket is a Store in an S3-compatible service.
+type bucket struct {
+	client *minio.Core
+	name   string
+	prefix string // empty, or with a slash at the end
+}
+
+// Put implements Store. minio-go's PutObject would allocate a whole part for each small object,
+// and would complete an object whose content ends with io.ErrUnexpectedEOF.
+func (b *bucket) Put(ctx context.Context, name string, content io.Reader) error {
+	key := b.prefix + name
+	upload, err := b.client.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ContentType: "application/octet-stream"})
+	if err != nil {
+		return explain(err)
+	}
+	if err = b.putParts(ctx, key, upload, content); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = b.client.AbortMultipartUpload(ctx, b.name, key, upload) // RemoveUnfinished tries again
+	}
+	return err
+}
+
+func (b *bucket) putParts(ctx context.Context, key, upload string, content io.Reader) error {
+	var parts []minio.CompletePart
+	var buffer bytes.Buffer
+	for {
+		buffer.Reset()
+		size, err := buffer.ReadFrom(io.LimitReader(content, PartBytes))
+		if err != nil {
+			return err
+		}
+		if size == 0 && len(parts) > 0 {
+			_, err := b.client.CompleteMultipartUpload(ctx, b.name, key, upload, parts, minio.PutObjectOptions{})
+			return explain(err)
+		}
+		// Object lock demands a checksum. Not every store reads a body that is signed in chunks.
+		sum := md5.Sum(buffer.Bytes())
+		options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true}
+		ctx, cancel := context.WithTimeout(ctx, partTimeout)
+		part, err := b.client.PutObjectPart(ctx, b.name, key, upload, len(parts)+1, bytes.NewReader(buffer.Bytes()), size, options)
+		cancel()
+		if err != nil {
+			return explain(err)
+		}
+		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+	}
+}
+
+// Get implements Store.
+func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	body, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, explain(err)
+	}
+	return download{body}, nil
+}
+
+// download tells a broken or stalled connection from a damaged object.
+type download struct{ io.ReadCloser }
+
+func (d download) Read(p []byte) (int, error) {
+	defer time.AfterFunc(requestTimeout, func() { _ = d.Close() }).Stop()
+	n, err := d.ReadCloser.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = explain(err)
+	}
+	return n, err
+}
+
+// List implements Store.
+func (b *bucket) List(ctx context.Context) ([]string, error) {
+	entries, err := b.Entries(ctx, "", "")
+	return Names(entries), err
+}
+
+// Entries implements Store. A store or a proxy can end a list early without saying so. The list
+// is therefore continued behind its last name until nothing new comes.
+func (b *bucket) Entries(ctx context.Context, prefix, after string) ([]Entry, error) {
+	var all []Entry
+	for {
+		more, err := b.listOnce(ctx, prefix, after)
+		if err != nil {
+			return nil, explain(err)
+		}
+		if len(more) == 0 {
+			return all, nil
+		}
+		all, after = append(all, more...), more[len(more)-1].Name
+	}
+}
+
+func (b *bucket) listOnce(ctx context.Context, prefix, after string) (entries []Entry, err error) {
+	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
+	if after != "" {
+		options.StartAfter = b.prefix + after
+	}
+	for o := range b.client.ListObjectsIter(ctx, b.name, options) {
+		if o.Err != nil {
+			return nil, o.Err
+		}
+		if strings.HasPrefix(o.Key, options.Prefix) && o.Key > b.prefix+after {
+			entries = append(entries, Entry{Name: o.Key[len(b.prefix):], Modified: o.LastModified, Size: o.Size, Version: o.ETag + o.LastModified.String()})
+		}
+	}
+	slices.SortFunc(entries, byName)
+	return entries, ctx.Err() // minio-go ends a list without an error when the context ends
+}
+
+func byName(a, b Entry) int { return strings.Compare(a.Name, b.Name) }
+
+// Delete implements Store.
+func (b *bucket) Delete(ctx context.Context, name string) error {
+	err := explain(b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// RemoveUnfinished implements Store. Each call removes a thousand uploads at most.
+func (b *bucket) RemoveUnfinished(ctx context.Context, before time.Time, accept func(string) bool) error {
+	found, err := b.client.ListMultipartUploads(ctx, b.name, b.prefix, "", "", "", 1000)
+	for _, u := range found.Uploads {
+		if name, ours := strings.CutPrefix(u.Key, b.prefix); err == nil && ours && accept(name) && u.Initiated.Before(before) {
+			err = b.client.AbortMultipartUpload(ctx, b.name, u.Key, u.UploadID)
+		}
+	}
+	if minio.ToErrorResponse(err).Code == "NoSuchUpload" { // also the answer of rclone for an empty list
+		return nil
+	}
+	return explain(err)
+}

@@ -1,0 +1,43 @@
+package objectstore
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+
+	"github.com/minio/minio-go/v7"
+
+	"muster/kvserver/hint"
+)
+
+// explain classifies an error of an S3 request, and adds the fix.
+func explain(err error) error {
+	if err == nil || hint.Of(err) != "" {
+		return err
+	}
+	var untrusted *tls.CertificateVerificationError
+	if errors.As(err, &untrusted) {
+		return hint.Add(err, "check the endpoint; for a private CA, name its certificate in backup.ca (musterd: --backup-ca)")
+	}
+	answer := minio.ToErrorResponse(err)
+	switch answer.Code {
+	case "NoSuchKey":
+		return fs.ErrNotExist
+	case "NoSuchBucket":
+		return hint.Add(err, "create the bucket, or correct its name and the endpoint")
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
+		return hint.Add(err, "correct the keys in the credentials file")
+	case "AccessDenied":
+		return hint.Add(err, "check the keys, and give them the bucket policy of docs/backup-restore.md")
+	case "RequestTimeTooSkewed":
+		return hint.Add(err, "correct the clock of this machine")
+	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect":
+		return hint.Add(err, "name the region of the bucket in backup.region (musterd: --backup-region)")
+	}
+	if status := answer.StatusCode; status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
+		return hint.Add(fmt.Errorf("%w: %w", ErrUnavailable, err), "check that the store runs, and the endpoint, proxy and firewall")
+	}
+	return hint.Add(err, "check the endpoint, the keys and the settings of the bucket")
+}
