@@ -38,7 +38,7 @@ SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh)
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
-LONG_TESTS := test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
+LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
   test-clients test-packages test-lifecycle test-recovery test-kubernetes fuzz
 
 BENCH ?= .
@@ -149,6 +149,14 @@ drill: ## cause accidents in EPISODES (200) clusters, and follow muster's sugges
 test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with muster apply under load, and go back
 	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
+
+.PHONY: test-backup
+test-backup: .cache/s3-servers ## write the continuous backup to SeaweedFS and rclone under load, and to a faulty store with SEEDS (50)
+	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision -s3-servers $(abspath $<)/bin
+	$(GO) test -count=1 -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
+
+.cache/s3-servers:
+	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
 
 .cache/released-%:
 	rm -rf $@.source && mkdir -p $@.source

@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"muster/pki"
@@ -57,7 +58,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("verify", s.Verify),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	return append(steps, deliver...)
+	return slices.Concat(steps, deliver, backupSteps(s))
 }
 
 // connectStep connects to every host.

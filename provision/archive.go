@@ -28,13 +28,13 @@ func ArchivePlace(cluster *inventory.Cluster) archive.Place { return backupstore
 
 // WithArchive calls do with a reader of a continuous backup that the workstation can reach.
 func WithArchive(ctx context.Context, o Options, place archive.Place, do func(archive.Reader) error) error {
-	return backupstore.Here(ctx, newPrograms(o.withDefaults()), place, do)
+	return backupstore.Here(ctx, newPrograms(o.withDefaults()), nil, place, do)
 }
 
 // withArchiveOf is WithArchive that also reads a directory which only the hosts have.
 func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, do func(archive.Reader) error) error {
 	if !backupstore.OnHosts(cluster, place) {
-		return WithArchive(ctx, o, place, do)
+		return backupstore.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
 	}
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
 		var tools copies.Reader
@@ -113,16 +113,23 @@ type ArchivedState struct {
 	archive.State
 	File string `json:"file,omitempty"`
 	Keys int    `json:"keys"`
+	// Spans are those of its history.
+	Spans []archive.Span `json:"-"`
 	// Problem says why the state of a history could not be saved.
 	Problem string `json:"problem,omitempty"`
 
 	err error
 }
 
+// ArchivedStatesDir is the directory in which SaveFromArchive saves states, without encryption.
+func ArchivedStatesDir(cluster *inventory.Cluster) string {
+	return filepath.Join(ledger.Dir(cluster), "continuous")
+}
+
 // SaveFromArchive saves a state of a continuous backup beside the other backups of the cluster.
 // It always reads the store: the name of the file comes from its content.
 func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest) (saved *ArchivedState, err error) {
-	dir := filepath.Join(ledger.Dir(cluster), "continuous")
+	dir := ArchivedStatesDir(cluster)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -142,6 +149,13 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		for _, span := range candidates {
 			states = append(states, saveState(ctx, r, span, want.At, dir))
 		}
+		defer func() {
+			for _, other := range states {
+				if saved == nil || other.File != saved.File {
+					_ = os.Remove(other.File) // it has none if it could not be saved
+				}
+			}
+		}()
 		chosen := 0
 		if len(states) > 1 && ctx.Err() == nil {
 			if chosen, err = want.Choose(states); err != nil {
@@ -149,6 +163,7 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 			}
 		}
 		saved = &states[chosen]
+		saved.Spans = archive.Named(spans, saved.History)
 		return saved.err
 	})
 	return saved, err

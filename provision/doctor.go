@@ -101,6 +101,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 			return nil, err
 		}
 	}
+	d.probeStore(ctx)
 	d.measure(ctx)
 	return &d.checkup, ctx.Err()
 }

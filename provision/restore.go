@@ -21,6 +21,8 @@ import (
 type RestoreOptions struct {
 	// File is a snapshot of etcd's or musterd's.
 	File string
+	// Identity is the age identity file for an encrypted snapshot.
+	Identity string
 	// BumpRevision is by how much the restored cluster's revision is higher than
 	// the snapshot's, from 0. It should be more than the revisions that clients
 	// may have seen since: see snapshot.Bump. The file is copied for it to the
@@ -130,7 +132,12 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) (_ *RestoreReport, err error) {
 	begun := time.Now()
 	defer s.RemoveScratch()
-	if err := readSource(ctx, o, how, s); err != nil {
+	plain, remove, err := snapshot.Decrypted(ctx, how.File, how.Identity)
+	if err != nil {
+		return nil, err
+	}
+	defer remove()
+	if err := readSource(ctx, o, how, plain, s); err != nil {
 		return nil, err
 	}
 	if s.State, err = begin("restore", cluster, o); err != nil {
@@ -145,6 +152,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 		}
 		return nil, diagnose(ctx, s.Run, err)
 	}
+	encryptWorkingCopy(ctx, s.State, how.File)
 	return &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(s.State),
 		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(),
@@ -159,11 +167,11 @@ func useClient(s *converge.State) {
 }
 
 // readSource checks the snapshot, before any host is contacted.
-func readSource(ctx context.Context, o Options, how RestoreOptions, s *restore.Restore) (err error) {
-	if s.Saved, err = snapshot.Check(ctx, how.File); err != nil {
+func readSource(ctx context.Context, o Options, how RestoreOptions, plain string, s *restore.Restore) (err error) {
+	if s.Saved, err = snapshot.Check(ctx, plain); err != nil {
 		return err
 	}
-	s.File, s.Contents, s.Source = how.File, s.Saved, how.Source
+	s.File, s.Contents, s.Source = plain, s.Saved, how.Source
 	s.CAKeyLost = how.NewCA
 	if s.Source.File, err = filepath.Abs(how.File); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/provision/converge"
+	"muster/provision/engine"
 	"muster/provision/internal/backupdir"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
@@ -29,10 +32,12 @@ type AutomaticSnapshot struct {
 	Size int64     `json:"size"`
 	// Revision is 0 for the data of a stopped member, which is saved without a manifest.
 	Revision int64 `json:"revision,omitempty"`
+	// Keys is their number, if the revision is known.
+	Keys int `json:"keys,omitempty"`
 }
 
 // namedByChecksum matches the complete snapshots that have no manifest.
-var namedByChecksum = regexp.MustCompile(`^[0-9a-f]{64}\.db$`)
+var namedByChecksum = regexp.MustCompile(`^[0-9a-f]{64}\.db(\.age)?$`)
 
 // AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
 // saved on the workstation, the newest first.
@@ -63,7 +68,7 @@ func snapshotsIn(dir, cluster string) (found []AutomaticSnapshot, err error) {
 		return nil, err
 	}
 	for _, m := range manifests {
-		found = append(found, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision})
+		found = append(found, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -75,4 +80,16 @@ func snapshotsIn(dir, cluster string) (found []AutomaticSnapshot, err error) {
 		}
 	}
 	return found, nil
+}
+
+// encryptWorkingCopy encrypts the snapshot that a restore has used, if muster has copied it from a
+// host and the inventory has a recipient.
+func encryptWorkingCopy(ctx context.Context, s *converge.State, file string) {
+	dir := filepath.Dir(file)
+	if filepath.Ext(file) != ".db" || dir != s.Members.BackupDir("recover") && dir != s.Members.BackupDir("resumed") {
+		return
+	}
+	if _, err := snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo()); err != nil {
+		s.Report(engine.Warning, "tidy", "", fmt.Sprintf("%s is not encrypted (%v); delete it when you no longer need it", file, err))
+	}
 }

@@ -21,6 +21,8 @@ type EtcdPod struct {
 	Args                []Argument
 	// Guard is as in MusterdUnit. It is a volume, which kubeadm's manifest does not have.
 	Guard string
+	// HostRoots mounts the root certificates of the host.
+	HostRoots bool
 }
 
 // Render returns the text of the manifest.

@@ -18,17 +18,21 @@ import (
 
 const historyUsage = "history in the continuous backup, as muster backup list shows it, if there are several"
 
-// snapshotFrom returns the file of a backup.
-func (a *app) snapshotFrom(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source backups.Source) (string, error) {
-	file, state, err := source.Snapshot(ctx, cluster, a.options(ctx, flags, nil))
-	printLastWrite(a.err, state)
-	return file, err
+const identityUsage = "age identity file that decrypts the backup"
+
+func (a *app) openBackup(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source backups.Source) (backups.Opened, error) {
+	opened, err := source.Open(ctx, cluster, a.options(ctx, flags, nil))
+	printLastWrite(a.err, source, opened.State)
+	return opened, err
 }
 
 // printLastWrite describes a state of a continuous backup, unless it is nil.
-func printLastWrite(w io.Writer, state *provision.ArchivedState) {
+func printLastWrite(w io.Writer, source backups.Source, state *provision.ArchivedState) {
 	if state != nil {
-		fmt.Fprintf(w, "the last write in the backup is of %s (revision %d)\n", state.Time.Local().Format(timeFormat), state.Revision)
+		fmt.Fprintf(w, "the last write in the backup is of %s (revision %d)\n", roundedUp(state.Time), state.Revision)
+		if source.AfterNewest(state.Spans) {
+			fmt.Fprintf(w, "note: %s is after the newest state of the backup, so that state is used\n", source.At)
+		}
 	}
 }
 
@@ -59,7 +63,7 @@ func historiesText(states []provision.ArchivedState) string {
 	var b strings.Builder
 	b.WriteString("the backup has several histories, and none of them continues the others:\n")
 	for i, s := range states {
-		fmt.Fprintf(&b, "  %d  history %s: last write %s, revision %d, %s\n", i+1, s.History, s.Time.Local().Format(timeFormat), s.Revision, keysOf(s))
+		fmt.Fprintf(&b, "  %d  history %s: last write %s, revision %d, %s\n", i+1, s.History, s.Time.Add(time.Second-1).Local().Format(timeFormat), s.Revision, keysOf(s))
 	}
 	return b.String()
 }
@@ -72,3 +76,8 @@ func keysOf(s provision.ArchivedState) string {
 }
 
 const timeFormat = backups.TimeFormat
+
+// roundedUp shows the time of a write, so that the state at the time that is shown has the write.
+func roundedUp(t time.Time) string { return zoned(t.Add(time.Second - 1)) }
+
+func zoned(t time.Time) string { return t.Local().Format(backups.ZonedFormat) }

@@ -34,7 +34,8 @@ describes the content.
     exist.
 
 The format is that of "etcdctl snapshot save". The file contains all secrets of
-the cluster and is not encrypted: store it where only you can read it.`,
+the cluster. With backup.recipient in the inventory it is encrypted and ends in
+.age, unless FILE has another ending. Otherwise store it where only you can read it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep) },
 	}
@@ -75,6 +76,9 @@ func (a *app) backup(ctx context.Context, args []string, keep int) error {
 		fmt.Fprintf(w, "  cluster %s (%s), from member %s\n", saved.Cluster, saved.ClusterID, saved.Member)
 		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash) //nolint:gosec // not negative
 		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
+		if saved.EncryptedSize == 0 && cluster.Backup.EncryptTo() != "" {
+			fmt.Fprintln(w, "  NOT ENCRYPTED: its name does not end in .age")
+		}
 		for _, path := range saved.Removed {
 			fmt.Fprintf(w, "removed %s\n", path)
 		}

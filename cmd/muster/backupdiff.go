@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -32,21 +33,22 @@ in the continuous backup such as 2026-12-18T14:05.`,
 	}
 	cmd.Flags().BoolVar(&keys, "keys", false, "print every key")
 	cmd.Flags().StringVar(&source.History, "history", "", historyUsage)
-	cmd.Flags().StringVar(&source.Identity, "identity", "", "age identity file that decrypts the continuous backup")
+	cmd.Flags().StringVar(&source.Identity, "identity", "", identityUsage)
 	return cmd
 }
 
 func (a *app) diffBackups(ctx context.Context, from, to string, source backups.Source, keys bool) error {
 	var files [2]string
 	for i, name := range []string{from, to} {
-		file, err := a.backupNamed(ctx, name, source)
-		if err == nil {
-			_, err = snapshot.Check(ctx, file)
-		}
+		backup, err := a.backupNamed(ctx, name, source)
 		if err != nil {
 			return err
 		}
-		files[i] = file
+		defer backup.Close()
+		if _, err := snapshot.Check(ctx, backup.File); err != nil {
+			return err
+		}
+		files[i] = backup.File
 	}
 	all, err := backups.Diff(files[0], files[1])
 	if err != nil {
@@ -67,19 +69,19 @@ func (a *app) diffBackups(ctx context.Context, from, to string, source backups.S
 }
 
 // backupNamed returns the snapshot that an argument of diff means.
-func (a *app) backupNamed(ctx context.Context, name string, source backups.Source) (string, error) {
-	if _, err := os.Stat(name); err == nil {
-		return name, nil
+func (a *app) backupNamed(ctx context.Context, name string, source backups.Source) (backups.Opened, error) {
+	if info, err := os.Stat(name); err == nil && !info.IsDir() {
+		return a.openBackup(ctx, nil, operationFlags{}, backups.Source{File: name, Identity: source.Identity})
 	}
-	if _, err := backups.ParseTime(name); err != nil {
-		return "", usage.Error(fmt.Errorf("%s is neither a file nor a time", name), "pass snapshots, or times such as 2026-12-18T14:05")
+	if _, err := backups.ParseTime(name); errors.Is(err, backups.ErrNoTime) {
+		return backups.Opened{}, usage.Error(fmt.Errorf("%s is neither a file nor a time", name), "pass snapshots, or times such as 2026-12-18T14:05")
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
-		return "", err
+		return backups.Opened{}, err
 	}
 	source.At = name
-	return a.snapshotFrom(ctx, cluster, operationFlags{}, source)
+	return a.openBackup(ctx, cluster, operationFlags{}, source)
 }
 
 func printGroups(w io.Writer, counts map[string]map[string]int) {

@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
+	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/output"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/snapshot"
@@ -27,7 +27,8 @@ func newBackupListCommand(a *app) *cobra.Command {
 		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times
 for which the continuous backup has every state, and the snapshots that apply, restore,
 recover and other commands have saved before they changed the cluster. muster restore
-restores a snapshot by its path, and a time with --at.`,
+restores a snapshot by its path, and a time with --at. The headings go to standard error, so
+that scripts read only rows.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -65,40 +66,76 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 			return err
 		}
 	}
-	return a.print.Line(list, list.print)
+	if a.output != outputText {
+		return a.print.Line(list, nil)
+	}
+	tables := list.tables()
+	if len(tables) == 0 {
+		return a.print.Line(list, output.Textf("there are no backups\n"))
+	}
+	for i, table := range tables {
+		heading, rows, _ := strings.Cut(table, "\n")
+		if i > 0 {
+			fmt.Fprintln(a.err)
+		}
+		fmt.Fprintln(a.err, heading)
+		if err := a.print.Line(list, output.Textf("%s", rows)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (list backupList) print(w io.Writer) {
-	if len(list.Snapshots)+len(list.Continuous)+len(list.Automatic) == 0 {
-		fmt.Fprintln(w, "there are no backups")
-		return
+// tables returns a table with a heading for each kind of backup that exists.
+func (list backupList) tables() (tables []string) {
+	add := func(heading string, rows []string) {
+		if len(rows) > 0 {
+			var b strings.Builder
+			out := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+			fmt.Fprintf(out, "%s\n%s\n", heading, strings.Join(rows, "\n"))
+			_ = out.Flush()
+			tables = append(tables, b.String())
+		}
 	}
-	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	var saved, continuous, automatic []string
 	for _, s := range list.Snapshots {
-		fmt.Fprintf(out, "%s\trevision %d\t%s\t%s\n", s.Time.Local().Format(timeFormat), s.Revision, humanize.IBytes(uint64(s.Size)), s.File) //nolint:gosec // not negative
+		saved = append(saved, snapshotRow(provision.AutomaticSnapshot{Path: s.File, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys}))
 	}
 	several := slices.ContainsFunc(list.Continuous, func(s archive.Span) bool { return s.Name() != list.Continuous[0].Name() })
 	for _, s := range list.Continuous {
-		until := s.To.Add(time.Second - 1) // rounded up, so that the state at this time has the last write
-		fmt.Fprintf(out, "%s\tuntil %s\tcontinuous\tcluster %s", s.From.Local().Format(timeFormat), until.Local().Format(timeFormat), s.Cluster)
-		if several {
-			fmt.Fprintf(out, "\thistory %s", s.Name())
-		}
-		switch {
-		case s.Broken:
-			fmt.Fprint(out, "\tthen a gap")
-		case !s.Replaced.IsZero():
-			fmt.Fprint(out, "\treplaced by a restore")
-		}
-		fmt.Fprintln(out)
+		continuous = append(continuous, spanRow(s, several))
 	}
-	_ = out.Flush() // the long paths below must not widen these columns
 	for _, s := range list.Automatic {
-		revision := "-"
-		if s.Revision > 0 {
-			revision = fmt.Sprint(s.Revision)
-		}
-		fmt.Fprintf(out, "%s\trevision %s\t%s\t%s\n", s.Time.Local().Format(timeFormat), revision, humanize.IBytes(uint64(s.Size)), s.Path) //nolint:gosec // not negative
+		automatic = append(automatic, snapshotRow(s))
 	}
-	_ = out.Flush()
+	add("TIME\tREVISION\tSIZE\tSNAPSHOT\tKEYS", saved)
+	add("FROM\tUNTIL\tKIND\tCLUSTER\tREVISION\tKEYS", continuous)
+	add("TIME\tREVISION\tSIZE\tSAVED BEFORE A CHANGE\tKEYS", automatic)
+	return tables
+}
+
+func snapshotRow(s provision.AutomaticSnapshot) string {
+	revision, keys := "-", "-"
+	if s.Revision > 0 {
+		revision, keys = fmt.Sprint(s.Revision), count(s.Keys, "key")
+	}
+	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys) //nolint:gosec // not negative
+}
+
+func spanRow(s archive.Span, withHistory bool) string {
+	revision, keys := "-", "-"
+	if s.Keys != nil {
+		revision, keys = fmt.Sprint(s.Revision), count(int(*s.Keys), "key")
+	}
+	row := fmt.Sprintf("%s\tuntil %s\tcontinuous\tcluster %s\trevision %s\t%s", zoned(s.From), roundedUp(s.To), s.Cluster, revision, keys)
+	if withHistory {
+		row += "\thistory " + s.Name()
+	}
+	switch {
+	case s.Broken:
+		row += "\tthen a gap"
+	case !s.Replaced.IsZero():
+		row += "\treplaced by a restore"
+	}
+	return row
 }

@@ -19,7 +19,8 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 		Long: `verify restores a backup to a practice host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
 newest state of the continuous backup, or the newest snapshot beside the inventory. The
-cluster is only read. The exit code is 1 if the keys differ, or if no member answers.
+cluster is only read. The exit code is 1 if the keys differ, if no member answers, or if the
+continuous backup has a gap.
 
 macOS has no practice hosts. There verify loads the backup with the storage library of
 etcd instead, and compares the hash in the same way.`,
@@ -33,7 +34,7 @@ etcd instead, and compares the hash in the same way.`,
 	}
 	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "restore with musterd-linux-ARCH from this directory")
 	cmd.Flags().StringVar(&source.History, "history", "", historyUsage)
-	cmd.Flags().StringVar(&source.Identity, "identity", "", "age identity file that decrypts the continuous backup")
+	cmd.Flags().StringVar(&source.Identity, "identity", "", identityUsage)
 	return cmd
 }
 
@@ -45,11 +46,12 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	if source, err = source.OrNewest(cluster); err != nil {
 		return err
 	}
-	file, err := a.snapshotFrom(ctx, cluster, flags, source)
+	backup, err := a.openBackup(ctx, cluster, flags, source)
 	if err != nil {
 		return err
 	}
-	result, err := backups.Verify(ctx, cluster, a.options(ctx, flags, nil), file, runtime.GOOS)
+	defer backup.Close()
+	result, err := backups.Verify(ctx, cluster, a.options(ctx, flags, nil), backup, runtime.GOOS)
 	if err != nil {
 		return err
 	}
@@ -57,5 +59,5 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	if result.Compared {
 		equal = "its keys are equal to those of the cluster"
 	}
-	return a.print.Line(result, output.Textf("%s can be restored: revision %d, %s; %s\n", file, result.Revision, count(result.Keys, "key"), equal))
+	return a.print.Line(result, output.Textf("%s can be restored: revision %d, %s; %s\n", backup.Name, result.Revision, count(result.Keys, "key"), equal))
 }

@@ -57,7 +57,7 @@ func TestVerifyOnMacOS(t *testing.T) {
 	}
 	verify := func(what, file string, compared bool) {
 		t.Helper()
-		if got, err := backups.Verify(ctx, cluster, o, file, "darwin"); err != nil || got.Compared != compared {
+		if got, err := backups.Verify(ctx, cluster, o, backups.Opened{Name: file, File: file}, "darwin"); err != nil || got.Compared != compared {
 			t.Errorf("%s: %+v, %v; want compared: %t", what, got, err, compared)
 		}
 	}
@@ -79,7 +79,7 @@ func TestVerifyOnMacOS(t *testing.T) {
 
 	// A cluster that does not answer is not one that has compacted the revision.
 	must(nil, hosts.Close())
-	got, err := backups.Verify(ctx, cluster, o, second, "darwin")
+	got, err := backups.Verify(ctx, cluster, o, backups.Opened{Name: second, File: second}, "darwin")
 	if err == nil || !strings.Contains(err.Error(), "cannot be compared with cluster") || !strings.Contains(hint.Of(err), "muster status") {
 		t.Errorf("without the cluster: %+v, %v", got, err)
 	}

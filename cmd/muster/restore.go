@@ -16,7 +16,7 @@ import (
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/restore"
-	"muster/provision/shellword"
+	"muster/provision/snapshot"
 )
 
 // defaultBump is the recommendation of etcd's operations guide for a snapshot that
@@ -72,9 +72,9 @@ the revisions after the snapshot are used again for other writes.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&source.At, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 (default the newest)")
+	f.StringVar(&source.At, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\" (default the newest)")
 	f.StringVar(&source.History, "history", "", historyUsage)
-	f.StringVar(&source.Identity, "identity", "", "age identity file that decrypts the continuous backup")
+	f.StringVar(&source.Identity, "identity", "", identityUsage)
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose writes since the snapshot may be lost")
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
@@ -104,7 +104,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if err != nil {
 		return err
 	}
-	printLastWrite(a.err, state)
+	defer source.Discard(cluster, how.File)
+	printLastWrite(a.err, source, state)
 	r := a.lineReporter(a.err)
 	how.Confirm = func(loss restore.Loss) (bool, error) {
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s", lossText(loss))); err != nil {
@@ -150,7 +151,7 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 		text += "the CA is new: every client needs new certificate files from " + cluster.PKI.Dir + "\n"
 	}
 	if r.Before != "" {
-		text += fmt.Sprintf("to return to the state before:\n  %s restore %s %s\n", invocation("muster"), shellword.Quote(r.Before), inventoryFlags(cluster, several))
+		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))
 	}
 	if text != "" {
 		fmt.Fprint(w, "\n"+text)

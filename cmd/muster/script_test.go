@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/rogpeppe/go-internal/testscript"
@@ -34,7 +35,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
 		UpdateScripts: os.Getenv("UPDATE_SCRIPTS") != "",
-		Cmds:          map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "poll": poll, "programs": addPrograms, "s3": startS3, "until": until},
+		Cmds:          map[string]func(*testscript.TestScript, bool, []string){"age-key": newAgeKey, "exits": exits, "poll": poll, "programs": addPrograms, "s3": startS3, "until": until},
 		Setup:         withCheckout,
 	})
 }
@@ -103,6 +104,14 @@ func startS3(ts *testscript.TestScript, _ bool, _ []string) {
 	server := httptest.NewServer(gofakes3.New(store).Server())
 	ts.Defer(server.Close)
 	ts.Setenv("S3", server.URL)
+}
+
+// newAgeKey writes an age identity to a file. Its public key is in the variable RECIPIENT.
+func newAgeKey(ts *testscript.TestScript, _ bool, args []string) {
+	key, err := age.GenerateX25519Identity()
+	ts.Check(err)
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(key.String()+"\n"), 0o600))
+	ts.Setenv("RECIPIENT", key.Recipient().String())
 }
 
 // exits runs a command and checks its exit code: exits CODE COMMAND ARGS...

@@ -29,7 +29,7 @@ func ownCommand(argv []string, name string) ([]string, bool) {
 // newBackupCommand saves what "muster backup" saves, on a host itself. The unit
 // musterd-backup.service runs it.
 func newBackupCommand(out io.Writer) *cobra.Command {
-	var endpoint, ca, cert, key string
+	var endpoint, ca, cert, key, recipient string
 	var origin snapshot.Origin
 	var keep int
 	cmd := &cobra.Command{
@@ -42,7 +42,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			if origin.Cluster == "" || endpoint == "" {
 				return errors.New("--cluster and --endpoint are required")
 			}
-			place := snapshot.Place{Dir: args[0], Keep: keep}
+			place := snapshot.Place{Dir: args[0], Keep: keep, Recipient: recipient}
 			return saveBackup(cmd.Context(), out, endpoint, pemFiles{ca, cert, key}, place, origin)
 		},
 	}
@@ -53,6 +53,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&ca, "cacert", "", "path to the CA certificate")
 	f.StringVar(&cert, "cert", "", "path to the client certificate")
 	f.StringVar(&key, "key", "", "path to the private key of the client certificate")
+	f.StringVar(&recipient, "recipient", "", "age public key that encrypts the snapshot")
 	f.IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
 	return cmd
 }

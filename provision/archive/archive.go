@@ -22,6 +22,9 @@ type Place struct {
 	Endpoint    string
 	Credentials string // path of a file
 	Identity    string // path of the age identity file that decrypts it
+	CA          string // path of a file with certificates
+	Region      string
+	Addressing  string
 }
 
 // Span is a time for which a continuous backup has every state.
@@ -40,6 +43,8 @@ type Span struct {
 	// Revision is the highest one that is known of it. Backups of earlier releases have neither.
 	Origin   string `json:"origin,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
+	// Keys is their number at the end of the span; nil if it is unknown.
+	Keys *int64 `json:"keys,omitempty"`
 	// Replaced is when the backup of a restored cluster begins that has replaced this history.
 	Replaced time.Time `json:"replaced,omitzero"`
 	// Broken reports that the history went on after To, and that the next entries are missing.
@@ -109,7 +114,10 @@ var ErrPlatform = hint.Add(errors.New("a continuous backup can be read only on L
 
 func (r Reader) run(ctx context.Context, result any, flags []string, command, file string) error {
 	args := append([]string{r.Program, "archive"}, flags...)
-	for name, value := range map[string]string{"--endpoint": r.Place.Endpoint, "--credentials": r.Place.Credentials, "--identity": r.Place.Identity} {
+	for name, value := range map[string]string{
+		"--endpoint": r.Place.Endpoint, "--credentials": r.Place.Credentials, "--identity": r.Place.Identity,
+		"--ca": r.Place.CA, "--region": r.Place.Region, "--addressing": r.Place.Addressing,
+	} {
 		if value != "" {
 			args = append(args, name, value)
 		}

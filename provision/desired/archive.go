@@ -12,6 +12,9 @@ import (
 // among the certificates, because a static pod sees no other configuration.
 const archiveKeys = "backup.credentials"
 
+// archiveCA is the file beside it with the private CA of the store.
+const archiveCA = "backup-ca.pem"
+
 // archiveArguments make the server write the continuous backup while it leads.
 func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Argument {
 	b := cluster.Backup
@@ -21,6 +24,9 @@ func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Arg
 	args := []templates.Argument{{Flag: "backup-to", Value: b.To}}
 	for _, a := range []templates.Argument{
 		{Flag: "backup-endpoint", Value: b.Endpoint},
+		{Flag: "backup-region", Value: b.Region},
+		{Flag: "backup-addressing", Value: b.Addressing},
+		{Flag: "backup-proxy", Value: b.Proxy},
 		{Flag: "backup-recipient", Value: b.Recipient},
 		{Flag: "backup-every", Value: b.Every.Duration().String()},
 		{Flag: "backup-keep", Value: b.Reach.Duration().String()},
@@ -31,6 +37,9 @@ func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Arg
 	}
 	if b.Credentials != "" {
 		args = append(args, templates.Argument{Flag: "backup-credentials", Value: path.Join(pkiDir, archiveKeys)})
+	}
+	if b.CA != "" {
+		args = append(args, templates.Argument{Flag: "backup-ca", Value: path.Join(pkiDir, archiveCA)})
 	}
 	return args
 }
@@ -45,12 +54,16 @@ func shownFlags(cluster *inventory.Cluster, h inventory.Host) map[string]string 
 	return flags
 }
 
-// archiveFiles is the file that archiveArguments names, readable for the server.
-func archiveFiles(cluster *inventory.Cluster, pkiDir, group string) []File {
-	if cluster.Backup == nil || cluster.Backup.Credentials == "" {
-		return nil
+// archiveFiles are the files that archiveArguments names, readable for the server.
+func archiveFiles(cluster *inventory.Cluster, pkiDir, group string) (files []File) {
+	b := cluster.Backup
+	if b != nil && b.Credentials != "" {
+		files = append(files, File{Path: path.Join(pkiDir, archiveKeys), Mode: serverKeyMode, Owner: root, Group: group, Content: b.Keys(), Secret: true})
 	}
-	return []File{{Path: path.Join(pkiDir, archiveKeys), Mode: serverKeyMode, Owner: root, Group: group, Content: cluster.Backup.Keys(), Secret: true}}
+	if b != nil && b.CA != "" {
+		files = append(files, File{Path: path.Join(pkiDir, archiveCA), Mode: publicMode, Owner: root, Group: root, Content: b.Roots()})
+	}
+	return files
 }
 
 // archiveDirectories are the directories that the server writes to outside its data.

@@ -11,8 +11,9 @@ import (
 
 // The keys for the store reach the server in a file that only it can read.
 func TestArchive(t *testing.T) {
+	const keys = "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n"
 	credentials := filepath.Join(t.TempDir(), "keys")
-	if err := os.WriteFile(credentials, []byte("aws_access_key_id = id\n"), 0o600); err != nil {
+	if err := os.WriteFile(credentials, []byte(keys+"[admin]\naws_access_key_id = other\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for topology, dir := range map[string]string{"external": "/etc/muster/pki", "stacked": "/etc/kubernetes/pki/etcd"} {
@@ -27,13 +28,16 @@ func TestArchive(t *testing.T) {
 			if at < 0 {
 				t.Fatalf("%s: no %s", topology, file)
 			}
-			if f := h.Files[at]; !f.Secret || f.Mode != 0o640 || f.Group != h.Account.Group || string(f.Content) != "aws_access_key_id = id\n" {
+			if f := h.Files[at]; !f.Secret || f.Mode != 0o640 || f.Group != h.Account.Group || string(f.Content) != keys {
 				t.Errorf("%s: %+v", topology, f)
 			}
 			if !slices.Contains(h.Units[0].RestartOn, file) {
 				t.Errorf("%s: the member is not restarted for new keys", topology)
 			}
 			unit := h.Files[slices.IndexFunc(h.Files, func(f File) bool { return f.Path == h.Units[0].Path })]
+			if mounts := strings.Contains(string(unit.Content), "mountPath: /etc/ssl/certs"); mounts != (topology == "stacked") {
+				t.Errorf("%s: the root certificates are mounted: %t", topology, mounts)
+			}
 			for _, want := range []string{"--backup-to", "s3://bucket/prod", "--backup-every", "10s", "168h0m0s", file} {
 				if !strings.Contains(string(unit.Content), want) {
 					t.Errorf("%s: %s is not in\n%s", topology, want, unit.Content)

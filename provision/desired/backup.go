@@ -32,6 +32,9 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 			{Flag: "keep", Value: strconv.Itoa(b.Keep)},
 		},
 	}
+	if b.Recipient != "" {
+		units.Args = append(units.Args, templates.Argument{Flag: "recipient", Value: b.Recipient})
+	}
 	service, err := units.RenderService()
 	if err != nil {
 		return nil, err

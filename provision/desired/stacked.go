@@ -36,6 +36,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		DataDir:             h.Server.DataDir,
 		CertificatesDir:     stackedPKI,
 		Guard:               guard,
+		HostRoots:           cluster.Backup != nil && cluster.Backup.To != "",
 		Args:                podArguments(cluster, h, bootstrap),
 	}.Render()
 	if err != nil {

@@ -3,9 +3,9 @@ package inventory
 import (
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,14 +13,16 @@ import (
 // minBackupEvery keeps a typing error from writing an object for every write.
 const minBackupEvery = Lifetime(time.Second)
 
-// agePublicKey is the shape of what age-keygen prints.
-var agePublicKey = regexp.MustCompile(`^age1[0-9a-z]{58}$`)
+// bucketKeys are the keys of a backup that only a bucket uses.
+var bucketKeys = []string{"profile", "ca", "region", "addressing", "proxy"}
+
+var regionShape = regexp.MustCompile(`^[\w.-]+$`)
 
 // checkArchive checks the continuous backup, and reads its credentials.
 func (d *document) checkArchive(c *Cluster) {
 	b := c.Backup
 	if !d.given("backup.to") {
-		for _, key := range []string{"endpoint", "credentials", "every", "reach", "recipient"} {
+		for _, key := range append([]string{"endpoint", "credentials", "every", "reach"}, bucketKeys...) {
 			if f := join("backup", key); d.given(f) {
 				d.problem(f, "belongs to a continuous backup, which has no place", "write to: s3://BUCKET/PREFIX beside it")
 			}
@@ -31,26 +33,25 @@ func (d *document) checkArchive(c *Cluster) {
 	if f := "backup.every"; d.given(f) && b.Every < minBackupEvery {
 		d.problem(f, fmt.Sprintf("%s is too short", b.Every), "write 1s or more")
 	}
-	if f := "backup.recipient"; d.given(f) && !agePublicKey.MatchString(b.Recipient) {
-		d.problem(f, fmt.Sprintf("%q is not an age public key", printable(b.Recipient)), "write the one that age-keygen prints: age1...")
+	if f := "backup.reach"; d.given(f) && b.Reach < Lifetime(time.Hour) {
+		d.warn(f, fmt.Sprintf("%s is less than an hour, and older states are deleted", b.Reach), "for a month, write 30d")
 	}
-	if f := "backup.credentials"; d.given(f) {
-		b.Credentials = d.expandPath(b.Credentials)
-		text, err := os.ReadFile(b.Credentials)
-		switch {
-		case err != nil:
-			d.problem(f, err.Error(), "write the path of a file with the keys for the store")
-		case !strings.Contains(string(text), "aws_access_key_id"):
-			d.problem(f, b.Credentials+" has no aws_access_key_id", "write the file as ~/.aws/credentials: [default], aws_access_key_id = ..., aws_secret_access_key = ...")
-		}
-		b.keys = string(text)
+	if d.given("backup.credentials") {
+		d.readStoreKeys(b)
+	} else if f := "backup.profile"; d.given(f) {
+		d.problem(f, "belongs to credentials, which are not named", "write credentials: PATH beside it")
+	}
+	if f := "backup.ca"; d.given(f) {
+		d.readStoreCA(b, f)
 	}
 }
 
 func (d *document) checkArchivePlace(c *Cluster) {
 	b, f := c.Backup, "backup.to"
-	place, err := url.Parse(b.To)
-	inBucket := err == nil && place.Scheme == "s3" && place.Host != ""
+	place, inBucket := plainURL(b.To, "s3")
+	if inBucket = inBucket && place.Port() == ""; inBucket {
+		b.To = "s" + b.To[1:] // it may be written S3://
+	}
 	switch {
 	case !inBucket && !filepath.IsAbs(b.To):
 		d.problem(f, fmt.Sprintf("%q is not the place of a backup", printable(b.To)), "write s3://BUCKET/PREFIX, or the absolute path of a directory that all hosts share")
@@ -65,12 +66,40 @@ func (d *document) checkArchivePlace(c *Cluster) {
 			break
 		}
 	}
-	f = "backup.endpoint"
-	if !d.given(f) {
-		return
+	d.checkStoreAccess(b, inBucket)
+}
+
+func (d *document) checkStoreAccess(b *Backup, inBucket bool) {
+	switch endpoint, ok := plainURL(b.Endpoint, "http", "https"); {
+	case !d.given("backup.endpoint"):
+	case strings.Contains(b.Endpoint, "@"):
+		d.problem("backup.endpoint", "an inventory must not contain a password", "write the keys into the file of backup.credentials")
+	case !inBucket || !ok:
+		d.problem("backup.endpoint", fmt.Sprintf("%q is not the endpoint of an S3 store", printable(b.Endpoint)), "write a URL such as https://s3.example.com, with to: s3://BUCKET/PREFIX")
+	case strings.Trim(endpoint.Path, "/") != "":
+		d.problem("backup.endpoint", fmt.Sprintf("%q has a path, which is not supported", printable(b.Endpoint)), "write only the scheme and the host; bucket and prefix belong in backup.to")
 	}
-	endpoint, err := url.Parse(b.Endpoint)
-	if !inBucket || err != nil || endpoint.Host == "" || endpoint.Scheme != "https" && endpoint.Scheme != "http" {
-		d.problem(f, fmt.Sprintf("%q is not the endpoint of an S3 store", printable(b.Endpoint)), "write a URL such as https://s3.example.com, with to: s3://BUCKET/PREFIX")
+	for _, key := range bucketKeys {
+		if f := join("backup", key); d.given(f) && filepath.IsAbs(b.To) {
+			d.problem(f, "has no effect on a backup in a directory", "remove it, or write to: s3://BUCKET/PREFIX")
+		}
 	}
+	if f := "backup.region"; d.given(f) && !regionShape.MatchString(b.Region) {
+		d.problem(f, fmt.Sprintf("%q is not a region", printable(b.Region)), "write one such as eu-central-1")
+	}
+	if f := "backup.addressing"; d.given(f) && !slices.Contains([]string{"auto", "path", "virtual"}, b.Addressing) {
+		d.problem(f, fmt.Sprintf("%q is not an addressing style", printable(b.Addressing)), "write auto, path or virtual")
+	}
+	if _, ok := plainURL(b.Proxy, "http", "https", "socks5"); d.given("backup.proxy") && !ok {
+		d.problem("backup.proxy", "is not the URL of a proxy, or has a password", "write one such as http://proxy.example.com:3128")
+	}
+}
+
+// plainURL accepts what musterd accepts: a URL with a host, and without user, query or fragment.
+func plainURL(text string, schemes ...string) (*url.URL, bool) {
+	if strings.ContainsAny(text, "?#") {
+		return nil, false
+	}
+	u, err := url.Parse(text)
+	return u, err == nil && u.Host != "" && u.User == nil && slices.Contains(schemes, u.Scheme)
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"filippo.io/age"
+
 	"muster/provision/calendar"
 )
 
@@ -36,22 +38,47 @@ type Backup struct {
 	// Endpoint is the URL of an S3-compatible store. Defaults to AWS.
 	Endpoint string `yaml:"endpoint,omitempty" json:"endpoint,omitempty"`
 	// Credentials is the path, on the workstation, of a file with the keys for the
-	// store, in the format of ~/.aws/credentials. muster installs it on the hosts.
-	// Defaults to the role of the machines.
+	// store, in the format of ~/.aws/credentials. muster installs the keys of one
+	// profile on the hosts. Defaults to the role of the machines.
 	Credentials string `yaml:"credentials,omitempty" json:"credentials,omitempty"`
+	// Profile is the profile in the credentials. Defaults to default, or to the
+	// only one.
+	Profile string `yaml:"profile,omitempty" json:"profile,omitempty"`
+	// CA is the path, on the workstation, of the certificate of a private CA that
+	// has signed that of the store. Defaults to the ca_bundle of the profile.
+	CA string `yaml:"ca,omitempty" json:"ca,omitempty"`
+	// Region is the region of the bucket. Defaults to the one that the store names.
+	Region string `yaml:"region,omitempty" json:"region,omitempty"`
+	// Addressing is where requests name the bucket: path, or virtual for the host
+	// name. Defaults to auto.
+	Addressing string `yaml:"addressing,omitempty" json:"addressing,omitempty"`
+	// Proxy is the URL of the proxy through which the hosts reach the store. The
+	// workstation uses its own HTTPS_PROXY.
+	Proxy string `yaml:"proxy,omitempty" json:"proxy,omitempty"`
 	// Every is how often new writes are added to the continuous backup. Defaults
 	// to 10s.
 	Every Lifetime `yaml:"every,omitempty" json:"every,omitempty"`
 	// Reach is how long the continuous backup reaches back. Defaults to 1w.
 	Reach Lifetime `yaml:"reach,omitempty" json:"reach,omitempty"`
-	// Recipient is the age public key that encrypts the continuous backup.
-	// Defaults to no encryption.
+	// Recipient is the age public key that encrypts the continuous backup and the
+	// snapshots. Defaults to no encryption.
 	Recipient string `yaml:"recipient,omitempty" json:"recipient,omitempty"`
 
-	keys string // not a slice: programs compare values of this type
+	keys, roots string // not slices: programs compare values of this type
 }
 
-// Keys is the content of the credentials.
+// Roots are the certificates in the file CA, in PEM format.
+func (b *Backup) Roots() []byte { return []byte(b.roots) }
+
+// EncryptTo returns the Recipient; it is empty for a nil Backup.
+func (b *Backup) EncryptTo() string {
+	if b == nil {
+		return ""
+	}
+	return b.Recipient
+}
+
+// Keys is a credentials file that has the keys of the chosen profile as its default profile.
 func (b *Backup) Keys() []byte {
 	if b.keys == "" {
 		return nil
@@ -91,6 +118,7 @@ func (d *document) checkBackup(c *Cluster) {
 	if f := "backup.keep"; d.given(f) && (b.Keep < 1 || b.Keep > maxBackups) {
 		d.problem(f, fmt.Sprintf("%d is not a valid number of snapshots", b.Keep), fmt.Sprintf("write a number from 1 to %d", maxBackups))
 	}
+	d.checkRecipient(b)
 	d.checkArchive(c)
 	f := "backup.directory"
 	if !d.given(f) {
@@ -103,5 +131,17 @@ func (d *document) checkBackup(c *Cluster) {
 			d.problem(f, fmt.Sprintf("%q and the data directory of %s overlap", printable(b.Directory), h.Name), "write a separate directory, such as "+DefaultBackupDirectory)
 			return
 		}
+	}
+}
+
+// checkRecipient never quotes the value, which may be a secret key.
+func (d *document) checkRecipient(b *Backup) {
+	const f = "backup.recipient"
+	switch _, err := age.ParseX25519Recipient(b.Recipient); {
+	case err == nil || !d.given(f):
+	case strings.Contains(strings.ToUpper(b.Recipient), "AGE-SECRET-KEY"):
+		d.problem(f, "is a secret key, which must not be in an inventory", "create a new pair with age-keygen, and write its public key: age1...")
+	default:
+		d.problem(f, "is not an age public key, or has a typing error", "write the one that age-keygen prints: age1...")
 	}
 }

@@ -34,7 +34,8 @@ func FieldOfFlag(flag string) string {
 		"peer-cert-file", "peer-key-file", "peer-client-cert-auth", "peer-trusted-ca-file",
 		"auto-tls", "peer-auto-tls", "client-crl-file", "peer-crl-file":
 		return "pki"
-	case "backup-to", "backup-endpoint", "backup-credentials", "backup-every", "backup-keep", "backup-recipient":
+	case "backup-to", "backup-endpoint", "backup-credentials", "backup-every", "backup-keep", "backup-recipient",
+		"backup-ca", "backup-region", "backup-addressing", "backup-proxy":
 		return "backup"
 	case "config-file", "version", "force-new-cluster", "restore-snapshot", "restore-id", "restore-replaces",
 		"discovery", "discovery-srv", "discovery-token", "discovery-endpoints":

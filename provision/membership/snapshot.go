@@ -1,11 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/dustin/go-humanize"
@@ -49,8 +51,16 @@ func (c *Cluster) SaveFirst(ctx context.Context) error {
 
 // Save saves a snapshot of the cluster on the workstation. It asks the members whose host is
 // connected, the followers first, until one has sent a complete one. The snapshot has every
-// write that was acknowledged before.
+// write that was acknowledged before. The recipient of the inventory encrypts it, unless the place
+// names a file without the suffix .age.
 func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Saved, error) {
+	wanted := strings.HasSuffix(place.File, snapshot.EncryptedSuffix)
+	if place.File == "" || wanted {
+		place.Recipient = cmp.Or(place.Recipient, c.Run.Cluster.Backup.EncryptTo())
+	}
+	if wanted && place.Recipient == "" {
+		return nil, engine.Local(hint.Add(fmt.Errorf("%s cannot be encrypted: the inventory has no backup.recipient", place.File), "add one, or name a file without .age"))
+	}
 	failed := []error{}
 	for _, h := range c.sources(ctx) {
 		saved, err := c.saveFrom(ctx, h, place)

@@ -11,7 +11,7 @@ import (
 	"muster/provision/internal/copies"
 	"muster/provision/restore"
 	"muster/provision/service"
-	"muster/provision/shellword"
+	"muster/provision/snapshot"
 )
 
 // Resume finds the snapshot of an earlier run that has begun to rebuild the cluster.
@@ -66,13 +66,13 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 		return nil
 	}
 	other := r.chosen.Copies[at]
-	file, contents, err := r.tools.Save(ctx, r.State, copies.Copy(other), r.Members.BackupDir("before-restore"))
+	file, contents, err := r.tools.Keep(ctx, r.State, copies.Copy(other), r.Members.BackupDir("before-restore"))
 	if err != nil {
 		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other history cannot be saved (%v); its data is only moved aside", err))
 		return ctx.Err()
 	}
 	r.Other, r.Past.Revision = file, max(r.Past.Revision, contents.Revision)
-	r.Report(engine.Note, "save", "", fmt.Sprintf("to return to the history of %s: %s", other.Host, shellword.Join("muster", "restore", file)))
+	r.Report(engine.Note, "save", "", fmt.Sprintf("to return to the history of %s: muster %s", other.Host, snapshot.RestoreCommand(file)))
 	return nil
 }
 

@@ -13,7 +13,6 @@ import (
 	"muster/provision/internal/copies"
 	"muster/provision/internal/ledger"
 	"muster/provision/observed"
-	"muster/provision/shellword"
 	"muster/provision/snapshot"
 )
 
@@ -214,7 +213,7 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 	case err != nil:
 		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
 	default:
-		s.Report(engine.Note, "save", "", "to return to the present state: "+shellword.Join("muster", "restore", s.Before))
+		s.Report(engine.Note, "save", "", "to return to the present state: muster "+snapshot.RestoreCommand(s.Before))
 	}
 	return nil
 }
@@ -226,7 +225,7 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 	err := errors.New("no host has data that can be read")
 	for _, c := range s.seen().found {
 		var contents snapshot.Contents
-		if s.Before, contents, err = s.seen().tools.Save(ctx, s.State, c, dir); err == nil {
+		if s.Before, contents, err = s.seen().tools.Keep(ctx, s.State, c, dir); err == nil {
 			s.seen().past.saw(contents.Revision)
 			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Host))
 			return nil

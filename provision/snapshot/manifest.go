@@ -23,6 +23,8 @@ type Manifest struct {
 	Time time.Time `json:"time"` // when it was begun
 	Origin
 	Contents
+	// EncryptedSize is the size of the file if it is encrypted. Contents describes it in clear.
+	EncryptedSize int64 `json:"encryptedSize,omitempty"`
 	// Path of the snapshot; not recorded, since files move.
 	Path string `json:"-"`
 }

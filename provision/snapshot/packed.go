@@ -25,7 +25,7 @@ func checkPacked(f io.ReaderAt, path string) error {
 		{0, "BZh", "it is compressed with bzip2", []string{"bunzip2", "--keep", path}},
 		{0, "PK\x03\x04", "it is a zip archive", []string{"unzip", path}},
 		{257, "ustar", "it is a tar archive", []string{"tar", "-xf", path}},
-		{0, "age-encryption.org/", "it is encrypted with age", []string{"age", "--decrypt", "--output", "snapshot.db", path}},
+		{0, ageHeader, "it is encrypted with age", []string{"age", "--decrypt", "--output", "snapshot.db", path}},
 		{0, "-----BEGIN AGE ENCRYPTED FILE-----", "it is encrypted with age", []string{"age", "--decrypt", "--output", "snapshot.db", path}},
 	} {
 		if bytes.HasPrefix(head[min(kind.offset, n):n], []byte(kind.start)) {

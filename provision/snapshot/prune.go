@@ -50,29 +50,27 @@ func recorded(dir, cluster string) ([]Manifest, error) {
 
 func (m Manifest) present() bool {
 	info, err := os.Lstat(m.Path)
-	return err == nil && info.Mode().IsRegular() && info.Size() == m.Size
+	return err == nil && info.Mode().IsRegular() && info.Size() == cmp.Or(m.EncryptedSize, m.Size)
 }
 
 // prune removes all but the newest snapshots of the cluster that Save has put
 // into the directory under names of its own making, and returns what it has
 // removed. A file that is not recorded, or is not what was recorded, stays.
-func prune(dir, cluster string, keep int) (removed []string, err error) {
-	all, err := recorded(dir, cluster)
+func prune(dir string, saved Manifest, keep int) (removed []string, err error) {
+	all, err := recorded(dir, saved.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	kept := 0
+	all = slices.DeleteFunc(all, func(m Manifest) bool { return strings.TrimSuffix(m.File, EncryptedSuffix) != m.ownName() })
+	kept, latest := 0, latestStates(all, saved, keep)
 	for _, m := range all {
-		if m.File != m.ownName() {
-			continue // a name somebody has chosen
-		}
 		_, err := os.Lstat(m.Path)
 		switch gone := errors.Is(err, fs.ErrNotExist); {
 		case gone:
 			err = os.Remove(manifestPath(m.Path))
 		case err != nil:
-		case !m.present(): // somebody's own by that name
-		case kept < keep:
+		case !m.present(): // another file with that name
+		case kept < keep || latest[m.File]:
 			kept++
 		default:
 			// In this order: what is left by a kill in between is not taken
@@ -87,4 +85,16 @@ func prune(dir, cluster string, keep int) (removed []string, err error) {
 		}
 	}
 	return removed, nil
+}
+
+// latestStates returns the files of the snapshot that was just saved, and of those before it by
+// revision. After a wrong clock they are not the newest ones by time.
+func latestStates(all []Manifest, saved Manifest, keep int) map[string]bool {
+	latest := map[string]bool{saved.File: true}
+	for _, m := range slices.SortedStableFunc(slices.Values(all), func(a, b Manifest) int { return cmp.Compare(b.Revision, a.Revision) }) {
+		if len(latest) < keep && m.ClusterID == saved.ClusterID && m.Revision <= saved.Revision && m.present() {
+			latest[m.File] = true
+		}
+	}
+	return latest
 }

@@ -41,6 +41,8 @@ type Place struct {
 	// Keep is how many snapshots of the cluster stay in Dir, this one
 	// included; 0 keeps all. It has no effect with a File.
 	Keep int
+	// Recipient is the age public key that encrypts the snapshot; empty for none.
+	Recipient string
 	// Progress, unless nil, is told how many bytes have come, of about how many.
 	Progress func(done, total int64)
 }
@@ -112,20 +114,25 @@ func (p Place) save(ctx context.Context, client *clientv3.Client, origin Origin)
 	}
 	m.File = p.File
 	if m.File == "" {
-		m.File = m.ownName()
+		m.File = p.nameOf(&m)
 	}
 	m.Path = filepath.Join(p.Dir, m.File)
 	err = p.vacant(m.Path)
-	for p.File == "" && errors.Is(err, errTaken) { // in the same second: this one is called the next one's
+	for p.File == "" && errors.Is(err, errTaken) { // in the same second: use the next second in the name
 		m.Time = m.Time.Add(time.Second)
-		m.File = m.ownName()
+		m.File = p.nameOf(&m)
 		m.Path = filepath.Join(p.Dir, m.File)
 		err = p.vacant(m.Path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(part.Name()))
 	}
-	if err := os.Rename(part.Name(), m.Path); err != nil {
+	if p.Recipient != "" {
+		m.EncryptedSize, err = encrypt(ctx, part.Name(), m.Path, p.Recipient)
+		if err = errors.Join(err, os.Remove(part.Name())); err != nil {
+			return nil, err
+		}
+	} else if err := os.Rename(part.Name(), m.Path); err != nil {
 		return nil, fmt.Errorf("rename the snapshot: %w", err)
 	}
 	if err := m.write(); err != nil { // flushes the directory
@@ -133,9 +140,16 @@ func (p Place) save(ctx context.Context, client *clientv3.Client, origin Origin)
 	}
 	saved := &Saved{Manifest: m}
 	if p.File == "" && p.Keep > 0 {
-		saved.Removed, err = prune(p.Dir, origin.Cluster, p.Keep)
+		saved.Removed, err = prune(p.Dir, m, p.Keep)
 	}
 	return saved, err
+}
+
+func (p Place) nameOf(m *Manifest) string {
+	if p.Recipient != "" {
+		return m.ownName() + EncryptedSuffix
+	}
+	return m.ownName()
 }
 
 // vacant refuses to write over anything.

@@ -315,6 +315,24 @@ func TestKeepRemovesOnlyItsOwn(t *testing.T) {
 	}
 }
 
+func TestKeepAfterAWrongClock(t *testing.T) {
+	client, place := startEtcd(t), Place{Dir: t.TempDir(), Keep: 2}
+	first := mustSave(t, place, client)
+	for year := range 2 {
+		manifest(t, place.Dir, func(m *Manifest) {
+			m.Origin, m.Revision, m.Time = first.Origin, first.Revision, first.Time.AddDate(year+1, 0, 0)
+		})
+	}
+	var later []*Saved
+	for range 2 {
+		put(t, client, "k")
+		later = append(later, mustSave(t, place, client))
+	}
+	if first.present() || !later[0].present() || !later[1].present() {
+		t.Errorf("the directory has %q", names(t, place.Dir))
+	}
+}
+
 func TestCheckRefuses(t *testing.T) {
 	client := startEtcd(t)
 	put(t, client, "k")

@@ -33,7 +33,7 @@ func Place(cluster *inventory.Cluster) archive.Place {
 	if b == nil {
 		return archive.Place{}
 	}
-	return archive.Place{URL: b.To, Endpoint: b.Endpoint, Credentials: b.Credentials}
+	return archive.Place{URL: b.To, Endpoint: b.Endpoint, Credentials: b.Credentials, CA: b.CA, Region: b.Region, Addressing: b.Addressing}
 }
 
 // OnHosts reports whether the place is the directory of the inventory, and the workstation has
@@ -46,8 +46,9 @@ func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
 	return len(entries) == 0
 }
 
-// Here calls do with a reader that runs on the workstation.
-func Here(ctx context.Context, programs install.Source, place archive.Place, do func(archive.Reader) error) error {
+// Here calls do with a reader that runs on the workstation. In place of the files that the backup
+// of an inventory names, it gets the same keys and certificates as the hosts. backup may be nil.
+func Here(ctx context.Context, programs install.Source, backup *inventory.Backup, place archive.Place, do func(archive.Reader) error) error {
 	platform, err := platformOf(runtime.GOOS, runtime.GOARCH)
 	if err != nil {
 		return err
@@ -64,6 +65,18 @@ func Here(ctx context.Context, programs install.Source, place archive.Place, do 
 	program := filepath.Join(dir, "musterd")
 	if err := os.WriteFile(program, musterd.Content(), 0o700); err != nil { //nolint:gosec // it is run
 		return err
+	}
+	substitute := func(file *string, named, name string, content []byte) error {
+		if *file != named || len(content) == 0 {
+			return nil
+		}
+		*file = filepath.Join(dir, name)
+		return os.WriteFile(*file, content, 0o600)
+	}
+	if backup != nil {
+		if err := errors.Join(substitute(&place.Credentials, backup.Credentials, "keys", backup.Keys()), substitute(&place.CA, backup.CA, "ca.pem", backup.Roots())); err != nil {
+			return err
+		}
 	}
 	return do(archive.Reader{Program: program, Place: place})
 }
@@ -86,7 +99,7 @@ var ErrEmpty = hint.Add(errors.New("there is no backup"), "check the place, that
 // must be known. The caller tidies up after the tools.
 func With(ctx context.Context, s *converge.State, tools *copies.Reader, place archive.Place, do func(archive.Reader) error) error {
 	if !OnHosts(s.Cluster, place) {
-		return Here(ctx, s.Programs.Source, place, do)
+		return Here(ctx, s.Programs.Source, s.Cluster.Backup, place, do)
 	}
 	h, _, err := Newest(ctx, s.Run, place.URL)
 	if err != nil {

@@ -62,18 +62,21 @@ func (c *checkup) backup() {
 	if wanted == nil || wanted.To == "" {
 		return
 	}
-	b := &diagnosis.Backup{Every: wanted.Every.Duration(), Encrypted: wanted.Recipient != ""}
+	b := &diagnosis.Backup{Every: wanted.Every.Duration()}
 	for i, a := range c.Answers {
 		seen := c.Observation.Hosts[i]
-		// The times are those of the host's clock.
+		// The times are those of the host's clock. One in the future was taken while that was wrong.
 		later := func(t *time.Time, metric string) {
-			if at := time.Unix(int64(a.metrics[metric]), 0).Add(-seen.ClockOffset); a.metrics[metric] > 0 && at.After(*t) {
+			if at := time.Unix(int64(a.metrics[metric]), 0).Add(-seen.ClockOffset); a.metrics[metric] > 0 && at.After(*t) && time.Until(at) < time.Minute {
 				*t = at
 			}
 		}
 		later(&b.Complete, "muster_backup_complete_timestamp_seconds")
 		later(&b.Verified, "muster_backup_verified_timestamp_seconds")
 		later(&b.Started, "process_start_time_seconds")
+		later(&b.ObjectLost, "muster_backup_object_lost_timestamp_seconds")
+		b.SnapshotFailed = b.SnapshotFailed || a.metrics["muster_backup_snapshot_failed"] > 0
+		b.PruneFailed = b.PruneFailed || a.metrics["muster_backup_prune_failed"] > 0
 		b.Damaged = b.Damaged || a.metrics["muster_backup_damaged"] > 0
 		b.Failed = b.Failed || a.metrics["muster_backup_failures_total"] > 0
 		b.Missing = max(b.Missing, int64(a.metrics["muster_backup_missing_revisions"]))

@@ -43,6 +43,15 @@ func (r *Reader) Save(ctx context.Context, s *converge.State, c Copy, dir string
 	return FetchSnapshot(ctx, h, saved, dir)
 }
 
+// Keep is Save for a snapshot that this run does not read. The recipient of the inventory encrypts it.
+func (r *Reader) Keep(ctx context.Context, s *converge.State, c Copy, dir string) (string, snapshot.Contents, error) {
+	file, contents, err := r.Save(ctx, s, c, dir)
+	if err == nil {
+		file, err = snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo())
+	}
+	return file, contents, err
+}
+
 // FetchSnapshot copies a snapshot from a host to a directory of the cluster's backups on the
 // workstation, and checks it. The file is named after its checksum.
 func FetchSnapshot(ctx context.Context, h *engine.Host, from, dir string) (file string, contents snapshot.Contents, err error) {

@@ -7,6 +7,8 @@ const (
 	lateBackup = 30
 	// unverified is after how much time its last verification is too old.
 	unverified = 3 * 24 * time.Hour
+	// lossShown is how long a lost object is reported after the repair.
+	lossShown = 24 * time.Hour
 )
 
 func (d *diagnosis) backups() {
@@ -34,7 +36,16 @@ func (d *diagnosis) backups() {
 	switch {
 	case b.Damaged:
 		broken("cannot be restored", false)
-	case !b.Encrypted && !b.Verified.IsZero() && d.Now.Sub(b.Verified) > unverified:
+	case !b.Verified.IsZero() && d.Now.Sub(b.Verified) > unverified:
 		broken("was last verified "+b.Verified.Format(time.DateOnly), true)
+	}
+	if !b.Damaged && d.Now.Sub(b.ObjectLost) < lossShown {
+		broken("lost an object at "+b.ObjectLost.Format(time.RFC3339)+", and has a new snapshot", true)
+	}
+	if b.SnapshotFailed {
+		broken("has no recent snapshot, so a restore takes longer", true)
+	}
+	if b.PruneFailed {
+		broken("keeps old objects, because the store refuses to delete them", true)
 	}
 }

@@ -119,8 +119,10 @@ type Alarm struct{ Type, MemberID string }
 
 // Backup is the state of the continuous backup.
 type Backup struct {
-	Every     time.Duration
-	Encrypted bool
+	// ObjectLost is when a leader last found an object missing or changed.
+	ObjectLost                  time.Time
+	SnapshotFailed, PruneFailed bool
+	Every                       time.Duration
 	// Complete and Verified are zero if that has not happened since the members started. Started is
 	// when the last of them did.
 	Complete, Verified, Started time.Time

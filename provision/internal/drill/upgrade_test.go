@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 )
@@ -30,14 +31,37 @@ func TestUpgrade(t *testing.T) {
 			e.fail(noWayOut, "status fails after apply")
 		}
 		e.repair()
-		required := e.model.required()
-		complete := func(s source) bool { return len(required.without(s.writes)) == 0 }
-		if !within(patience, func() bool { return slices.ContainsFunc(e.backupSources(), complete) }) {
-			e.fail(wrongBackup, "no backup has every write")
-		}
+		e.awaitCompleteBackup()
 		e.checkBackups()
 	}
 	if len(e.model.excused) > 0 {
 		e.fail(silentLoss, "%v are lost", e.model.excused)
+	}
+}
+
+// The present programs list, verify and restore what only the last release has written.
+func TestUpgradeReadsTheBackup(t *testing.T) {
+	if *releasedFlag == "" {
+		t.Skip("it needs -drill.released; run make test-upgrade")
+	}
+	e := newEpisode(t, plan{members: 1, continuous: true, snapshot: true}, preparePrograms(t, *releasedFlag))
+	defer e.report()
+	e.install()
+	e.programs = preparePrograms(t, *programsFlag)
+	e.awaitCompleteBackup()
+	e.checkBackups()
+	if r := e.muster("backup", "verify"); r.code != 0 || !bytes.Contains(r.stdout, []byte("its keys are equal")) {
+		e.fail(wrongBackup, "muster backup verify: %s", r.text)
+	}
+	if r := e.command("restore"); r.code != 0 || !e.repair() || len(e.model.excused) > 0 {
+		e.fail(wrongBackup, "muster restore: %s", r.text)
+	}
+}
+
+func (e *episode) awaitCompleteBackup() {
+	required := e.model.required()
+	complete := func(s source) bool { return len(required.without(s.writes)) == 0 }
+	if !within(patience, func() bool { return slices.ContainsFunc(e.backupSources(), complete) }) {
+		e.fail(wrongBackup, "no backup has every write")
 	}
 }

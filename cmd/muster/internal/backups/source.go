@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ type Source struct {
 
 // inArchive reports whether the source is a continuous backup.
 func (s Source) inArchive() bool {
-	if s.File == "" || s.At != "" || s.History != "" || strings.HasPrefix(s.File, "s3://") {
+	if s.File == "" || s.At != "" || s.History != "" || strings.Contains(s.File, "://") {
 		return true
 	}
 	info, err := os.Stat(s.File)
@@ -49,8 +50,8 @@ func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
 			return place, err
 		}
 	}
-	if !strings.HasPrefix(place.URL, "s3://") {
-		place.Endpoint, place.Credentials = "", ""
+	if !strings.HasPrefix(strings.ToLower(place.URL), "s3://") {
+		place = archive.Place{URL: place.URL}
 	}
 	place.Identity = s.Identity
 	if place.URL == "" {
@@ -69,21 +70,53 @@ func (s Source) request(cluster *inventory.Cluster) (want provision.ArchiveReque
 	return want, err
 }
 
-// Snapshot returns the file of the backup. A state of a continuous backup is saved beside the
-// other backups first, and is returned too.
-func (s Source) Snapshot(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (string, *provision.ArchivedState, error) {
+// Opened is a backup as a snapshot in clear.
+type Opened struct {
+	// Name is the backup for messages, and File can be read until Close.
+	Name, File string
+	// State is nil unless the backup is a continuous one.
+	State *provision.ArchivedState
+	// Close deletes the copy in clear of an encrypted backup.
+	Close func()
+}
+
+// Open decrypts a snapshot, or saves a state of a continuous backup beside the other backups.
+// For a snapshot the cluster may be nil.
+func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (Opened, error) {
 	if !s.inArchive() {
-		return s.File, nil, nil
+		file, remove, err := snapshot.Decrypted(ctx, s.File, s.Identity)
+		return Opened{Name: s.File, File: file, Close: remove}, err
 	}
 	want, err := s.request(cluster)
 	if err != nil {
-		return "", nil, err
+		return Opened{}, err
 	}
 	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
 	if err != nil {
-		return "", nil, err
+		return Opened{}, err
 	}
-	return state.File, state, nil
+	opened := Opened{Name: state.File, File: state.File, State: state, Close: func() { s.Discard(cluster, state.File) }}
+	if s.encrypted(cluster) {
+		opened.Name = want.Place.URL
+	}
+	return opened, nil
+}
+
+func (s Source) encrypted(cluster *inventory.Cluster) bool {
+	return s.Identity != "" || cluster.Backup.EncryptTo() != ""
+}
+
+// Discard deletes a file if it is a state that was read from an encrypted continuous backup.
+func (s Source) Discard(cluster *inventory.Cluster, file string) {
+	if s.inArchive() && s.encrypted(cluster) && filepath.Dir(file) == provision.ArchivedStatesDir(cluster) {
+		_ = os.Remove(file) // diff can have the same file twice
+	}
+}
+
+// AfterNewest reports whether the time of the source is later than the newest state of a history.
+func (s Source) AfterNewest(spans []archive.Span) bool {
+	at, _ := ParseTime(s.At) // the state was read with it
+	return !at.IsZero() && !slices.ContainsFunc(spans, func(span archive.Span) bool { return at.Sub(span.To) < time.Second })
 }
 
 // OrNewest returns the newest snapshot of muster backup if the source names no backup and the
@@ -105,13 +138,17 @@ func (s Source) OrNewest(cluster *inventory.Cluster) (Source, error) {
 // saved, Prepare returns it; choose is as in provision.ArchiveRequest.
 func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provision.Options, how *provision.RestoreOptions, choose func([]provision.ArchivedState) (int, error)) (*provision.ArchivedState, error) {
 	if !s.inArchive() {
-		how.File = s.File
+		how.File, how.Identity = s.File, s.Identity
 		return nil, nil
 	}
 	want, unusable := s.request(cluster)
 	request := ""
 	if s.File+s.At+s.History != "" {
-		request = fmt.Sprintf("%s %s %s", want.Place.URL, want.History, want.At.UTC().Format(time.RFC3339Nano))
+		at := want.At.UTC().Format(time.RFC3339Nano)
+		if ago, ok := relative(normalized(s.At)); ok { // the same command must resume with the same state
+			at = ago.String()
+		}
+		request = fmt.Sprintf("%s %s %s", want.Place.URL, want.History, at)
 	}
 	if unusable != nil && request != "" {
 		return nil, unusable

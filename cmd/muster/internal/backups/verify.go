@@ -1,17 +1,20 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"muster/provision"
+	"muster/provision/archive"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/restore"
@@ -38,11 +41,11 @@ type loaded struct {
 }
 
 // Verify loads a snapshot on this machine, whose operating system is goos, and compares the hash of
-// its keys with that of the cluster at the same revision. It is an error if the hashes differ, or
-// if no member answers.
-func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options, file, goos string) (*Verification, error) {
-	begun := time.Now()
-	backup, err := load(ctx, o, file, goos)
+// its keys with that of the cluster at the same revision. It is an error if the hashes differ, if
+// no member answers, or if a continuous backup has a gap.
+func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options, opened Opened, goos string) (*Verification, error) {
+	begun, file := time.Now(), opened.Name
+	backup, err := load(ctx, o, opened.File, goos)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +55,7 @@ func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, rpctypes.ErrCompacted), errors.Is(err, rpctypes.ErrFutureRev):
-		return result, nil
+		return result, opened.gap(cluster)
 	case err != nil:
 		cause := strings.ReplaceAll(err.Error(), "\n", "; ") // it has a line for each host
 		return nil, hint.Add(fmt.Errorf("%s can be restored, but its keys cannot be compared with cluster %s: %s", file, cluster.Name, cause), "run muster status to see why no member answers")
@@ -61,7 +64,24 @@ func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options
 	if result.Compared && current.Hash != backup.hash {
 		return nil, fmt.Errorf("%s differs from cluster %s at revision %d: the hash of its keys is %x, that of the cluster is %x", file, cluster.Name, backup.Revision, backup.hash, current.Hash)
 	}
-	return result, nil
+	return result, opened.gap(cluster)
+}
+
+// gap describes the newest gap of a continuous backup within its reach.
+func (b Opened) gap(cluster *inventory.Cluster) error {
+	if b.State == nil {
+		return nil
+	}
+	reach := inventory.DefaultBackupReach
+	if cluster.Backup != nil {
+		reach = cmp.Or(cluster.Backup.Reach, reach)
+	}
+	spans := slices.SortedFunc(slices.Values(b.State.Spans), func(a, b archive.Span) int { return cmp.Compare(b.Index, a.Index) })
+	if len(spans) < 2 || !spans[1].Broken || b.State.Time.Sub(spans[0].From) > reach.Duration() {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("the continuous backup has a gap from %s to %s; its newest state can be restored", spans[1].To.Local().Format(ZonedFormat), spans[0].From.Local().Format(ZonedFormat)),
+		"muster logs has the cause, such as an outage or an expiry rule of the store; the gap is reported until it is older than backup.reach")
 }
 
 func load(ctx context.Context, o provision.Options, file, goos string) (_ loaded, err error) {

@@ -1,0 +1,53 @@
+package provision
+
+import (
+	"context"
+	"sync"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/internal/backupstore"
+	"muster/provision/internal/checkup"
+	"muster/provision/internal/copies"
+)
+
+// backupSteps come last, so that an outage of the store delays no change of the cluster. A
+// replacement has succeeded even without the backup, and only warns.
+func backupSteps(s *converge.State) []engine.Step {
+	const name = "continuous backup"
+	if ArchivePlace(s.Cluster).URL == "" {
+		return nil
+	}
+	return []engine.Step{engine.Together(name, func(ctx context.Context) error {
+		err := backupstore.Verify(ctx, s)
+		switch {
+		case err == nil || ctx.Err() != nil:
+		case len(s.Replaces) > 0:
+			s.Report(engine.Warning, name, "", err.Error())
+			return nil
+		default:
+			checkup.RememberVerified(ctx, s) // the cluster exists, although the run fails
+		}
+		return err
+	})}
+}
+
+// probeStore tests the store of the continuous backup from every host.
+func (d *doctor) probeStore(ctx context.Context) {
+	if ArchivePlace(d.run.Cluster).URL == "" {
+		return
+	}
+	var tools copies.Reader
+	defer tidy(ctx, d.run, tools.Tidy)
+	var wg sync.WaitGroup
+	for i, h := range d.run.Hosts {
+		if d.looked(i) && h.Remote.Privilege().Problem == "" {
+			wg.Go(func() {
+				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
+					d.findError(h.Name, "", err)
+				}
+			})
+		}
+	}
+	wg.Wait()
+}

@@ -1,0 +1,164 @@
+package backupstore
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/copies"
+	"muster/provision/member"
+	"muster/provision/remote"
+)
+
+// probeResult is the answer of musterd.
+type probeResult struct {
+	Error, Hint, Warning string
+	Complete             bool
+}
+
+const (
+	// probeLimit is longer than musterd waits for the store.
+	probeLimit = time.Minute
+	// completeLimit allows for the first snapshot of a large cluster.
+	completeLimit = 30 * time.Minute
+	// electionRounds is how often the members are asked while none of them leads.
+	electionRounds = 30
+)
+
+// errNoProbe is returned for a member of an earlier release, or without a continuous backup.
+var errNoProbe = errors.New("this member cannot test the store of the continuous backup")
+
+// Verify has every member write, read and list an object in the store, and waits until the leader
+// has completed the backup.
+func Verify(ctx context.Context, s *converge.State) error {
+	ctx, cancel := context.WithTimeout(ctx, completeLimit)
+	defer cancel()
+	var done atomic.Bool
+	for range electionRounds {
+		err := s.On(s.Hosts, func(h *engine.Host) error {
+			result, err := askMember(ctx, s, h, "?complete")
+			switch {
+			case errors.Is(err, errNoProbe):
+				h.Warn(err.Error() + "; check the backup with muster status")
+				done.Store(true)
+			case err != nil:
+				return engine.Local(fmt.Errorf("the member runs, but the continuous backup in %s cannot be tested: %w", s.Cluster.Backup.To, err))
+			case result.Error != "":
+				return engine.Local(fmt.Errorf("the member runs, but %w", result.failure(s)))
+			case result.Complete:
+				result.warn(h)
+				done.Store(true)
+			}
+			return nil
+		})
+		if err != nil || done.Load() {
+			return err
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return hint.Add(errors.New("no leader has written the continuous backup"), "run muster status")
+}
+
+func (r probeResult) failure(s *converge.State) error {
+	return hint.Add(fmt.Errorf("the continuous backup in %s does not work: %s", s.Cluster.Backup.To, r.Error), r.Hint)
+}
+
+func (r probeResult) warn(h *engine.Host) {
+	if r.Warning != "" {
+		h.Warn(fmt.Sprintf("old objects of the continuous backup will not be deleted (%s); allow the keys to delete, or give the bucket an expiry rule", r.Warning))
+	}
+}
+
+// askMember has the member itself test the store: with its user, its sandbox or its pod.
+func askMember(ctx context.Context, s *converge.State, h *engine.Host, query string) (result probeResult, err error) {
+	config, err := member.TLS(s.Members.CA, s.Members.Client)
+	if err != nil {
+		return result, err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.Serving.ClientURL+"/backup/probe"+query, nil)
+	if err != nil {
+		return result, err
+	}
+	transport := &http.Transport{DialContext: h.Remote.DialContext, TLSClientConfig: config, TLSHandshakeTimeout: patience, DisableKeepAlives: true}
+	response, err := transport.RoundTrip(request)
+	if err != nil && h.Server.Flags["listen-client-http-urls"] != "" { // the client port serves only gRPC
+		return result, errNoProbe
+	}
+	if err != nil {
+		return result, err
+	}
+	defer response.Body.Close() //nolint:errcheck // it was only read
+	if response.StatusCode != http.StatusOK {
+		return result, fmt.Errorf("%w (%s)", errNoProbe, response.Status)
+	}
+	err = json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&result)
+	return result, err
+}
+
+// Probe returns why a host whose facts are known cannot use the store. It tests the settings of
+// the inventory, which may not be installed yet, and those of a running member.
+func Probe(ctx context.Context, s *converge.State, tools *copies.Reader, h *engine.Host) error {
+	if strings.HasPrefix(s.Cluster.Backup.To, "s3://") { // a test of a directory as root would prove nothing
+		if err := probeInventory(ctx, s, tools, h); err != nil {
+			return err
+		}
+	}
+	if h.Facts.Unit.Active != "active" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	if result, err := askMember(ctx, s, h, ""); err == nil && result.Error != "" { // other checks report a member that does not answer
+		return result.failure(s)
+	}
+	return nil
+}
+
+// probeScript saves the keys, which end at an empty line, as $1 and the rest of its input as $2,
+// for the time of a command.
+const probeScript = `umask 077
+keys=$1 roots=$2
+shift 2
+trap 'rm -f -- "$keys" "$roots"' EXIT
+while IFS= read -r line && [ -n "$line" ]; do printf '%s\n' "$line"; done >"$keys"
+cat >"$roots"
+"$@"`
+
+func probeInventory(ctx context.Context, s *converge.State, tools *copies.Reader, h *engine.Host) error {
+	program, err := tools.Program(ctx, s, h)
+	if err != nil {
+		return fmt.Errorf("the store of the continuous backup cannot be tested: %w", err)
+	}
+	b, file := s.Cluster.Backup, "/run/muster-probe-"+rand.Text()
+	args := []string{file + ".keys", file + ".pem", program, "archive", "--endpoint=" + b.Endpoint, "--region=" + b.Region, "--addressing=" + b.Addressing, "--proxy=" + b.Proxy}
+	if b.Credentials != "" {
+		args = append(args, "--credentials", file+".keys")
+	}
+	if b.CA != "" {
+		args = append(args, "--ca", file+".pem")
+	}
+	_, err = h.Remote.Run(ctx, remote.Command{
+		Label: "test the store of the continuous backup", Script: probeScript, Args: append(args, "probe", b.To),
+		Stdin: strings.NewReader(string(b.Keys()) + "\n" + string(b.Roots())),
+	})
+	var failed *remote.CommandError
+	if errors.As(err, &failed) && strings.HasPrefix(failed.Stderr, "error: ") {
+		cause, fix, _ := strings.Cut(strings.TrimSpace(strings.TrimPrefix(failed.Stderr, "error: ")), "\nhint: ")
+		return probeResult{Error: cause, Hint: fix}.failure(s)
+	}
+	return err
+}

@@ -1,0 +1,124 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"filippo.io/age"
+
+	"muster/provision/hint"
+	"muster/provision/shellword"
+)
+
+// EncryptedSuffix ends the name of a snapshot that is encrypted with age.
+const EncryptedSuffix = ".age"
+
+// Encrypt replaces a snapshot without a manifest by an encrypted one, and returns its path.
+// Without a recipient it does nothing. After an error the snapshot is still at the returned path.
+func Encrypt(ctx context.Context, file, recipient string) (string, error) {
+	if recipient == "" {
+		return file, nil
+	}
+	if _, err := encrypt(ctx, file, file+EncryptedSuffix, recipient); err != nil {
+		return file, err
+	}
+	return file + EncryptedSuffix, os.Remove(file)
+}
+
+// encrypt returns the size of the new file, which appears when it is complete and on disk.
+func encrypt(ctx context.Context, from, to, recipient string) (size int64, err error) {
+	key, err := age.ParseX25519Recipient(recipient)
+	if err != nil { // its text would show a secret key
+		return 0, hint.Add(errors.New("the recipient is not an age public key"), "use the one that age-keygen prints: age1...")
+	}
+	plain, err := os.Open(from)
+	if err != nil {
+		return 0, err
+	}
+	defer plain.Close()
+	content, err := age.EncryptReader(untilDone{ctx, plain}, key)
+	if err != nil {
+		return 0, err
+	}
+	part := from + EncryptedSuffix + partSuffix
+	if size, err = writeFile(part, content); err == nil {
+		err = os.Rename(part, to)
+	}
+	if err != nil {
+		return 0, errors.Join(fmt.Errorf("encrypt the snapshot: %w", err), os.RemoveAll(part))
+	}
+	return size, syncDir(filepath.Dir(to))
+}
+
+func writeFile(path string, content io.Reader) (int64, error) {
+	out, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, fileMode)
+	if err != nil {
+		return 0, err
+	}
+	size, err := io.Copy(out, content)
+	return size, errors.Join(err, out.Sync(), out.Close())
+}
+
+// Decrypted returns a file with the snapshot in clear. For an encrypted snapshot that is a
+// temporary file, which remove deletes; any other file is returned as it is.
+func Decrypted(ctx context.Context, file, identityFile string) (plain string, remove func(), err error) {
+	in, err := os.Open(file)
+	if err != nil {
+		return file, func() {}, nil //nolint:nilerr // Check reports it
+	}
+	defer in.Close()
+	head := make([]byte, len(ageHeader))
+	if n, _ := in.ReadAt(head, 0); string(head[:n]) != ageHeader {
+		return file, func() {}, nil
+	}
+	identities, err := readIdentities(file, identityFile)
+	if err != nil {
+		return "", nil, err
+	}
+	content, err := age.Decrypt(untilDone{ctx, in}, identities...)
+	if err != nil {
+		return "", nil, hint.Add(fmt.Errorf("decrypt %s: %w", file, err), "pass the identity of the recipient that the inventory had when the snapshot was saved")
+	}
+	dir, err := os.MkdirTemp("", "muster-decrypted-")
+	if err != nil {
+		return "", nil, err
+	}
+	plain = filepath.Join(dir, strings.TrimSuffix(filepath.Base(file), EncryptedSuffix))
+	if _, err := writeFile(plain, content); err != nil {
+		return "", nil, errors.Join(fmt.Errorf("decrypt %s: %w", file, err), os.RemoveAll(dir))
+	}
+	return plain, func() { _ = os.RemoveAll(dir) }, nil
+}
+
+const ageHeader = "age-encryption.org/"
+
+func readIdentities(snapshot, file string) ([]age.Identity, error) {
+	const fix = "pass the file that age-keygen has written with --identity"
+	if file == "" {
+		return nil, hint.Add(fmt.Errorf("%s is encrypted with age", snapshot), fix)
+	}
+	in, err := os.Open(file)
+	if err != nil {
+		return nil, hint.Add(err, fix)
+	}
+	defer in.Close()
+	identities, err := age.ParseIdentities(in)
+	if err != nil {
+		return nil, hint.Add(fmt.Errorf("%s is not an age identity file", file), fix)
+	}
+	return identities, nil
+}
+
+// RestoreCommand returns the arguments of muster that restore a snapshot.
+func RestoreCommand(file string) string {
+	command := shellword.Join("restore", file)
+	if strings.HasSuffix(file, EncryptedSuffix) {
+		command += " --identity IDENTITY-FILE"
+	}
+	return command
+}
