@@ -1,6 +1,7 @@
 package peerport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -24,7 +25,8 @@ func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, memb
 }
 
 func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.config.OpenTimeout)
+	// Silence also limits how many attempts pile up at a member that is slow to answer.
+	ctx, cancel := context.WithTimeout(ctx, min(p.config.OpenTimeout, cmp.Or(p.config.Silence, p.config.OpenTimeout)))
 	defer cancel()
 	conn, err := dial(ctx, p.config, address, line)
 	if errors.Is(err, ErrReplaced) && p.config.OnReplaced != nil {

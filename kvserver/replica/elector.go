@@ -214,6 +214,12 @@ func (e *elector) ask(ctx context.Context, member uint64, at raftconfig.Address)
 	if err != nil {
 		return report{} // or its version does not know this request
 	}
+	if answer.GetView() == peerpb.SuccessionResponse_LEADERLESS {
+		// A member that has missed an election would stand in a term in which the others have voted.
+		if other, err := client.Term(ctx, &peerpb.TermRequest{}); err == nil && other.GetTerm() > e.currentRaft().CurrentTerm() {
+			e.becomeFollower(ctx, other.GetTerm())
+		}
+	}
 	return report{answer.GetView(), member, answer.GetCanStand(), answer.GetLastTerm(), answer.GetLastIndex()}
 }
 
@@ -268,12 +274,12 @@ func (e *elector) announceElection(ctx context.Context) {
 	}
 }
 
-// becomeFollower reports whether raft is a follower in the term. A member that has long been without
-// a quorum is a candidate that waits for pre-votes, and ignores TimeoutNow. A heartbeat of its own
-// term that names no leader ends that wait, and changes neither the term nor the vote.
+// becomeFollower makes raft a follower in the term, with a heartbeat that names no leader, and reports
+// whether that worked. A member that has long been without a quorum is a candidate that waits for
+// pre-votes, and ignores TimeoutNow.
 func (e *elector) becomeFollower(ctx context.Context, term uint64) bool {
 	instance := e.currentRaft()
-	if instance.State() == raft.Candidate {
+	if instance.State() == raft.Candidate || instance.CurrentTerm() < term {
 		answered := make(chan raft.RPCResponse, 1)
 		heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
 		select {

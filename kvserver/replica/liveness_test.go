@@ -116,6 +116,22 @@ func TestWaitingCandidateStandsWhenAQuorumReturns(t *testing.T) {
 	}
 }
 
+// With these timeouts a lost election is not repeated.
+func TestCandidateLearnsTheTermFirst(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, hasty)
+	newest := c.leader()
+	voter, absent := c.followers(newest)[0], c.followers(newest)[1]
+	c.stop(voter)
+	c.put(newest, "k", "v")
+	c.stop(absent)
+	c.stop(newest)
+	c.start(voter)
+	wait.Eventually(t, "a later term", func() bool { return c.members[voter].elector.becomeFollower(t.Context(), 50) })
+	c.start(newest)
+	c.awaitReady(newest)
+}
+
 func TestNewClusterReplacesAnOldOneHostByHost(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
