@@ -51,6 +51,9 @@ func budgetReads(responses *budget.Budget) grpc.UnaryServerInterceptor {
 			return nil, err
 		}
 		read.hold.Built()
+		if conn, ok := connectionOf(ctx); ok {
+			read.hold.ReleaseAfter(conn) // grpc-go does not free the buffers of a closed connection
+		}
 		return &budget.Response{Message: response, Hold: read.hold}, nil
 	}
 }

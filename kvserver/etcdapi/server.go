@@ -167,6 +167,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	streams := []grpc.StreamServerInterceptor{learner.stream, leaders.stream, a.guardStream}
 	server = grpc.NewServer(append(options,
 		grpc.Creds(c.Credentials),
+		grpc.StatsHandler(connections{}),
 		grpc.MaxRecvMsgSize(limits.MaxRequestBytes+MessageOverhead),
 		grpc.MaxConcurrentStreams(limits.MaxConcurrentStreams),
 		grpc.StaticStreamWindowSize(requestWindow), grpc.StaticConnWindowSize(requestWindow),

@@ -56,6 +56,7 @@ type Hold struct {
 	bytes    int64
 	admitted chan struct{}
 	drop     func()
+	stop     func() bool // of ReleaseAfter
 }
 
 // Response is a response with its share. The server that sends it releases the share.
@@ -178,7 +179,17 @@ func (h *Hold) Release() {
 	h.budget.release(h)
 }
 
+// ReleaseAfter releases the share at the latest when ctx ends.
+func (h *Hold) ReleaseAfter(ctx context.Context) {
+	h.budget.mu.Lock()
+	defer h.budget.mu.Unlock()
+	h.stop = context.AfterFunc(ctx, h.Release)
+}
+
 func (b *Budget) release(h *Hold) {
+	if h.stop != nil {
+		h.stop()
+	}
 	b.stats.Used -= h.bytes
 	h.bytes = 0
 	delete(b.sending, h)

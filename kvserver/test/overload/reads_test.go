@@ -154,6 +154,8 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 			}
 			cancel()
 			must(t, readers.Wait())
+			must(t, errorOf(unread(ctx, t, conn, list()).Header()))
+			conn.Close()
 			wait.Eventually(t, "the budget is free", func() bool { return budgetMetric(t, url, "used_bytes") == 0 })
 		})
 	}
