@@ -277,7 +277,7 @@ func ownArguments(h inventory.Host, pkiDir string, founding []templates.Argument
 		{Flag: "peer-key-file", Value: in("peer.key")},
 		{Flag: "peer-client-cert-auth"},
 		{Flag: "peer-trusted-ca-file", Value: in("ca.crt")},
-		{Flag: "listen-metrics-urls", Value: h.MetricsURL()},
+		{Flag: "listen-metrics-urls", Value: strings.Join(h.MetricsListenURLs(), ",")},
 	})
 }
 

@@ -28,6 +28,7 @@ func (d *document) check(c *Cluster) {
 	d.checkInstance(c)
 	d.checkClusterSSH(c.SSH)
 	d.checkServer("server", c.Server)
+	d.checkMetricsAddresses(c)
 	d.checkPKI(c.PKI)
 	if d.checkFiles {
 		d.checkPKIFiles(c.PKI)

@@ -174,6 +174,9 @@ type Server struct {
 	// MetricsPort is the port of /metrics and /health on 127.0.0.1, without
 	// TLS, from 1 to 65535. Defaults to 2381.
 	MetricsPort int `yaml:"metricsPort,omitempty" json:"metricsPort,omitempty"`
+	// MetricsAddress is a further IP address of the host for that port, or
+	// 0.0.0.0 for all. Everybody who reaches it can read the metrics.
+	MetricsAddress string `yaml:"metricsAddress,omitempty" json:"metricsAddress,omitempty"`
 	// Flags are further etcd flags, by name without dashes. Flags that muster
 	// sets itself are not allowed, nor values that musterd refuses.
 	Flags map[string]string `yaml:"flags,omitempty" json:"flags,omitempty"`

@@ -56,6 +56,7 @@ func (d *document) completeSSH(s *SSH) {
 }
 
 func (d *document) completeServer(s *Server) {
+	s.MetricsAddress = canonical(s.MetricsAddress)
 	if s.Binary != "" {
 		s.Binary = d.expandPath(s.Binary)
 	}
@@ -84,6 +85,7 @@ func (s *Server) inherit(from Server) {
 	fill(&s.ClientPort, from.ClientPort)
 	fill(&s.PeerPort, from.PeerPort)
 	fill(&s.MetricsPort, from.MetricsPort)
+	fill(&s.MetricsAddress, from.MetricsAddress)
 	fill(&s.Binary, from.Binary)
 	own := s.Flags
 	s.Flags = maps.Clone(from.Flags)

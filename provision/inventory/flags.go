@@ -25,7 +25,7 @@ func FieldOfFlag(flag string) string {
 	case "listen-peer-urls", "initial-advertise-peer-urls":
 		return "internalAddress and server.peerPort"
 	case "listen-metrics-urls":
-		return "server.metricsPort"
+		return "server.metricsAddress and server.metricsPort"
 	case "initial-cluster", "initial-cluster-state":
 		return "the list of controllers"
 	case "initial-cluster-token":

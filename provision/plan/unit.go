@@ -143,7 +143,7 @@ func Addresses(unit string, want desired.Member) desired.Member {
 		case "initial-advertise-peer-urls":
 			want.PeerURL = first
 		case "listen-metrics-urls":
-			want.MetricsURL = first
+			want.MetricsURL = strings.NewReplacer("//0.0.0.0:", "//127.0.0.1:", "//[::]:", "//127.0.0.1:").Replace(first)
 		}
 	}
 	return want

@@ -18,7 +18,7 @@ func Ports(e *Exam) error {
 // PortsExcept is Ports where some sockets are closed before the member starts.
 func PortsExcept(closes func(observed.Socket) bool) Check {
 	return func(e *Exam) error {
-		urls := append(e.ClientListenURLs(), e.PeerListenURL(), e.MetricsURL())
+		urls := slices.Concat(e.ClientListenURLs(), []string{e.PeerListenURL()}, e.MetricsListenURLs())
 		reported := map[netip.AddrPort]bool{}
 		for _, text := range urls {
 			u, err := url.Parse(text)
