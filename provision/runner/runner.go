@@ -66,12 +66,24 @@ const kubeletMark = "/run/muster.kubelet"
 //
 // If the SSH connection ends while the kubelet is stopped, the script still starts it again.
 // unit_kubelet waits for that: the next run may have begun already.
-const PodFunctions = `unit_pid() (
+//
+// Another pod can have the same path in a file system of its own. A process is the member if it
+// sees the host's directory there. After that directory was deleted or unmounted, the peer URL in
+// muster's manifest identifies it.
+const PodFunctions = `unit_owns() (
+	[ -d "/proc/$1/root/" ] || exit 0
+	[ "$(stat -L -c %d:%i "/proc/$1/root$2")" != "$(stat -L -c %d:%i "$2")" ] || exit 0
+	url=${3#* --initial-advertise-peer-urls=}
+	grep -qxF -e "    - --initial-advertise-peer-urls=${url%% *}" "${unit_file-/dev/null}"
+) 2>/dev/null
+unit_pid() (
 	ps -C etcd -o pid=,args= | while read -r pid args; do
 		case " $args " in
 		*" --data-dir=$1 "*)
-			echo "$pid"
-			break
+			if unit_owns "$pid" "$1" "$args"; then
+				echo "$pid"
+				break
+			fi
 			;;
 		esac
 	done
@@ -161,7 +173,7 @@ unit_stop() (
 unit_restart() { unit_without_kubelet unit_replace; }
 unit_enable() { :; }
 unit_disable() { rm -f "$unit_file"; }
-unit_reload() { :; }
+unit_reload() { systemctl daemon-reload; }
 unit_log() (
 	logs=$(unit_logs) last=$(unit_restarts)
 	if [ -n "$logs" ]; then
