@@ -62,11 +62,14 @@ linters:
             "**/provision/recovery/*.go", "**/provision/restore/*.go", "**/provision/removal/*.go", "**/provision/mesh/*.go",
             "**/provision/internal/checkup/*.go", "**/provision/internal/backupstore/*.go", "**/provision/internal/copies/*.go",
             "**/provision/converge/*.go", "**/provision/apiserver/*.go", "**/provision/membership/*.go", "**/provision/install/*.go",
+            "**/provision/internal/kubeadm/*.go",
+            "**/provision/internal/olddata/*.go",
             "**/provision/service/*.go", "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go",
             "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go",
             "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go",
             "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go",
             "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go",
+            "**/provision/internal/imagestore/*.go",
             "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go",
             "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go",
             "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
@@ -80,6 +83,7 @@ linters:
             - {pkg: muster/cmd/muster/internal/certificates$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/inventories$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/output$, desc: it is in a higher layer}
+            - {pkg: muster/cmd/muster/internal/procedure$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/usage$, desc: it is in a higher layer}
         below-installer-go-api:
           files: [
@@ -87,11 +91,14 @@ linters:
             "**/provision/removal/*.go", "**/provision/mesh/*.go", "**/provision/internal/checkup/*.go",
             "**/provision/internal/backupstore/*.go", "**/provision/internal/copies/*.go", "**/provision/converge/*.go",
             "**/provision/apiserver/*.go", "**/provision/membership/*.go", "**/provision/install/*.go", "**/provision/service/*.go",
+            "**/provision/internal/kubeadm/*.go",
+            "**/provision/internal/olddata/*.go",
             "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go", "**/provision/observed/*.go",
             "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go", "**/provision/internal/diagnosis/*.go",
             "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go",
             "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go", "**/provision/snapshot/*.go",
             "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go", "**/provision/internal/datadir/*.go",
+            "**/provision/internal/imagestore/*.go",
             "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go", "**/provision/etcdversion/*.go",
             "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go", "**/provision/yamledit/*.go",
             "**/provision/hint/*.go", "**/provision/internal/release/*.go"
@@ -106,11 +113,14 @@ linters:
         below-installer-operations:
           files: [
             "**/provision/converge/*.go", "**/provision/apiserver/*.go", "**/provision/membership/*.go", "**/provision/install/*.go",
+            "**/provision/internal/kubeadm/*.go",
+            "**/provision/internal/olddata/*.go",
             "**/provision/service/*.go", "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go",
             "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go",
             "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go",
             "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go",
             "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go",
+            "**/provision/internal/imagestore/*.go",
             "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go",
             "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go",
             "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
@@ -132,6 +142,7 @@ linters:
             "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go",
             "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go", "**/provision/snapshot/*.go",
             "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go", "**/provision/internal/datadir/*.go",
+            "**/provision/internal/imagestore/*.go",
             "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go", "**/provision/etcdversion/*.go",
             "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go", "**/provision/yamledit/*.go",
             "**/provision/hint/*.go", "**/provision/internal/release/*.go"
@@ -143,12 +154,15 @@ linters:
             - {pkg: muster/provision/install$, desc: it is in a higher layer}
             - {pkg: muster/provision/service$, desc: it is in a higher layer}
             - {pkg: muster/provision/preflight$, desc: it is in a higher layer}
+            - {pkg: muster/provision/internal/olddata$, desc: it is in a higher layer}
+            - {pkg: muster/provision/internal/kubeadm$, desc: it is in a higher layer}
         below-installer-engine:
           files: [
             "**/provision/plan/*.go", "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go",
             "**/provision/found/*.go", "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go",
             "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go",
             "**/pki/*.go", "**/provision/archive/*.go", "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go",
+            "**/provision/internal/imagestore/*.go",
             "**/provision/probe/*.go", "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go",
             "**/provision/calendar/*.go", "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go",
             "**/provision/shellword/*.go", "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
@@ -159,6 +173,7 @@ linters:
           files: [
             "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go",
             "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go",
+            "**/provision/internal/imagestore/*.go",
             "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go",
             "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go",
             "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
@@ -190,6 +205,7 @@ linters:
             - {pkg: muster/provision/probe$, desc: it is in a higher layer}
             - {pkg: muster/provision/internal/datadir$, desc: it is in a higher layer}
             - {pkg: muster/provision/internal/startguard$, desc: it is in a higher layer}
+            - {pkg: muster/provision/internal/imagestore$, desc: it is in a higher layer}
         below-server-command:
           files: [
             "**/kvserver/*.go", "**/kvserver/salvage/*.go", "**/kvserver/etcdapi/*.go", "**/kvserver/httpapi/*.go",

@@ -9,6 +9,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/olddata"
 	"muster/provision/inventory"
 )
 
@@ -101,7 +102,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	}
 	defer finish(s, o)
 	a := &adoption.Adoption{State: s, CAKey: how.CAKey}
-	err = a.Do(ctx, lookSteps(a)...)
+	err = a.Do(ctx, append(lookSteps(a), engine.Together("plan", a.PlanKubeadm(how.Undo)))...)
 	switch {
 	case err != nil:
 	case how.Undo:
@@ -113,6 +114,12 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		} else if err == nil {
 			err = a.Do(ctx, append(adoptSteps(a), engine.Together("look for its key", a.ReportKeys))...)
 		}
+		if err == nil {
+			err = a.Do(ctx, engine.EachHost("old data", olddata.Retire))
+		}
+	}
+	if err == nil {
+		err = a.Do(ctx, engine.Together("kubeadm", a.UpdateKubeadm))
 	}
 	if err != nil {
 		if errors.Is(err, ErrDeclined) {

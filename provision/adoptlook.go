@@ -1,11 +1,14 @@
 package provision
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
 	"regexp"
 	"slices"
+
+	"gopkg.in/yaml.v3"
 
 	"muster/provision/adoption"
 	"muster/provision/converge"
@@ -26,8 +29,8 @@ type FoundEtcd struct {
 // FindEtcd looks for an etcd on the hosts of a cluster, of which only how they
 // are reached is used, and reads. With a server the inventory leaves the cluster
 // as etcd, run by that program with the data where it is; without, it moves it to
-// musterd. Without a topology an etcd of kubeadm's stays in its static pods: its
-// upgrades would bring them back. The error of a look that began is a *Failure.
+// musterd. Without a topology an etcd of kubeadm's stays in its static pods.
+// The error of a look that began is a *Failure.
 func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server string, topology inventory.Topology) (*FoundEtcd, error) {
 	o = o.withDefaults()
 	s, err := begin("adopt", hosts, o)
@@ -51,20 +54,20 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing); err != nil {
 		return nil, diagnose(ctx, s.Run, err)
 	}
-	f := describe(hosts, a, server)
-	f.Inventory.Topology = topology
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != found.Kubeadm }
 	if topology == "" && !slices.ContainsFunc(hosts.Hosts, byOthers) {
-		f.Inventory.Topology = inventory.Stacked
+		topology = inventory.Stacked
 	}
+	f := describe(hosts, a, server, topology)
+	describeClients(&f.Inventory, a)
 	return f, nil
 }
 
 var memberName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 // describe makes an inventory of what was found.
-func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string) *FoundEtcd {
-	f := &FoundEtcd{Inventory: inventory.Cluster{Name: hosts.Name, Practice: hosts.Practice}, Left: map[string]string{}}
+func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, topology inventory.Topology) *FoundEtcd {
+	f := &FoundEtcd{Inventory: inventory.Cluster{Name: hosts.Name, Topology: topology, Practice: hosts.Practice}, Left: map[string]string{}}
 	var flags []map[string]string
 	named := map[string]int{}
 	for _, h := range hosts.Hosts {
@@ -83,9 +86,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string) *Fo
 		if port := old.MetricsPort(); port != 0 {
 			one.Server.MetricsPort = other(port, inventory.DefaultMetricsPort)
 		}
-		if server != "" {
-			one.Server.DataDir = old.DataDir()
-		}
+		one.Server.MetricsAddress, one.Server.DataDir = old.MetricsAddress(), newDataDir(old, server, topology)
 		f.Inventory.Hosts = append(f.Inventory.Hosts, one)
 	}
 	shared, own := found.Shared(flags)
@@ -102,7 +103,59 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string) *Fo
 	lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.Server.DataDir }, &f.Inventory.Server.DataDir)
 	lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.SSH.User }, &f.Inventory.SSH.User)
 	lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.SSH.IdentityFile }, &f.Inventory.SSH.IdentityFile)
+	if f.Inventory.Hosts[0].Server.MetricsAddress == "0.0.0.0" { // also right for hosts that join later
+		lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.Server.MetricsAddress }, &f.Inventory.Server.MetricsAddress)
+	}
 	return f
+}
+
+// newDataDir returns a directory on the disk of the old data; empty for the default. A musterd
+// under systemd cannot have the old directory itself.
+func newDataDir(old *adoption.Old, server string, topology inventory.Topology) string {
+	dir := old.DataDir()
+	switch {
+	case server != "":
+		return dir
+	case !allowed(inventory.Cluster{Server: inventory.Server{DataDir: dir}}) || dir == inventory.StackedDataDir:
+	case topology == inventory.Stacked:
+		return dir
+	case old.Mount != "/" && old.Mount != dir:
+		return dir + "-muster"
+	}
+	return ""
+}
+
+// describeClients adds the names under which clients know the members, and the kube-apiservers whose
+// client certificate kubeadm no longer renews.
+func describeClients(c *inventory.Cluster, a *adoption.Adoption) {
+	var apiservers []inventory.APIServer
+	for _, h := range a.Hosts {
+		old := a.Old(h.Name)
+		for _, name := range old.ExtraSANs(c.Hosts) {
+			if !slices.Contains(c.PKI.ExtraSANs, name) && allowed(inventory.Cluster{PKI: inventory.PKI{ExtraSANs: []string{name}}}) {
+				c.PKI.ExtraSANs = append(c.PKI.ExtraSANs, name)
+			}
+		}
+		if old.Installer == found.Kubeadm && old.ControlPlane && c.Topology != inventory.Stacked {
+			apiservers = append(apiservers, inventory.APIServer{Address: h.Address})
+		}
+	}
+	// An entry names a controller only if that has the SSH port of the cluster.
+	port := c.Hosts[0].SSH.Port
+	if len(apiservers) > 0 && !slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return h.SSH.Port != port }) {
+		c.SSH.Port = port
+		c.Kubernetes = &inventory.Kubernetes{APIServers: apiservers}
+	}
+}
+
+// allowed reports whether an inventory may have some settings. The takeover warns of the others.
+func allowed(settings inventory.Cluster) bool {
+	settings.Name, settings.Hosts = "any", []inventory.Host{{Address: "192.0.2.1"}}
+	text, err := yaml.Marshal(settings)
+	if err == nil {
+		_, _, err = inventory.Load("muster.yaml", bytes.NewReader(text))
+	}
+	return err == nil
 }
 
 // other is a port that is not the default, or 0.
@@ -140,6 +193,7 @@ func CheckAdoption(ctx context.Context, cluster *inventory.Cluster, o Options) (
 		engine.EachHost("look", a.Look),
 		engine.Together("survey", a.Survey),
 		engine.Together("examine", a.Examine),
+		engine.Together("plan", a.PlanKubeadm(false)),
 	)
 	var wrong *preflight.Error
 	if errors.As(err, &wrong) {

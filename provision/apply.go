@@ -58,7 +58,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("verify", s.Verify),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	return slices.Concat(steps, deliver, backupSteps(s))
+	return slices.Concat(steps, deliver, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
 }
 
 // connectStep connects to every host.

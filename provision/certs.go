@@ -85,7 +85,11 @@ func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 			engine.Together("take up", r.RollCertificates),
 			engine.Together("ready", r.Members.AwaitReady),
 			engine.Together("verify", r.Verify))
-		return r.Do(ctx, append(steps, deliver...)...)
+		err := r.Do(ctx, append(steps, deliver...)...)
+		if err == nil {
+			noteRenewalRun(cluster, o)
+		}
+		return err
 	})
 }
 

@@ -28,6 +28,8 @@ type Checkup struct {
 	Pairs    []PairCheck `json:"pairs"`
 	Timeouts Timeouts    `json:"timeouts"`
 	Aside    []Aside     `json:"aside,omitempty"`
+	// Warnings are risks that Doctor cannot rule out. They do not count as problems.
+	Warnings []Finding `json:"warnings,omitempty"`
 }
 
 // Aside is data that replace, restore or recover has moved aside. muster never deletes it.
@@ -102,6 +104,8 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 		}
 	}
 	d.probeStore(ctx)
+	d.oldInstaller(ctx)
+	d.renewal()
 	d.measure(ctx)
 	return &d.checkup, ctx.Err()
 }
@@ -117,6 +121,12 @@ func (d *doctor) find(where, what, remedy string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.checkup.Findings = append(d.checkup.Findings, Finding{Where: where, What: what, Remedy: remedy})
+}
+
+func (d *doctor) warn(where, what, remedy string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.checkup.Warnings = append(d.checkup.Warnings, Finding{Where: where, What: what, Remedy: remedy, Warning: true})
 }
 
 // findError is find for an error, whose remedy is its hint.

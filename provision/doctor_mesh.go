@@ -61,6 +61,11 @@ func (d *doctor) disk(h *engine.Host, i int) {
 func (d *doctor) pair(p PairCheck, measured *mesh.Mesh) {
 	d.checkup.Pairs = append(d.checkup.Pairs, p)
 	_, listens := measured.Hosts[p.To]
+	for _, h := range d.run.Hosts {
+		if h.Name == p.To && h.Facts.Unit.Running() && len(h.Facts.Unit.MainPIDs) == 0 {
+			listens = false // the probe leaves the ports to a member that waits for its start
+		}
+	}
 	switch {
 	case p.Trip.Error == "":
 		if p.From != p.To {

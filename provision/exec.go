@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -17,6 +18,8 @@ type ExecOptions struct {
 	Command []string
 	// AsLogin runs it as the user who logs in, not as root.
 	AsLogin bool
+	// Stdin is the standard input of the command on every host.
+	Stdin []byte
 }
 
 // ExecResult is how a command went on one host.
@@ -54,6 +57,10 @@ func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecO
 	for _, h := range r.Hosts {
 		wg.Go(func() {
 			slots <- struct{}{}
+			command := command
+			if exec.Stdin != nil {
+				command.Stdin = bytes.NewReader(exec.Stdin)
+			}
 			result := execOn(ctx, h, command)
 			<-slots
 			telling.Lock()

@@ -67,6 +67,7 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 		}
 		healing.Renewed = report.Changes
 	}
+	noteRenewalRun(cluster, o)
 	status, err := GetStatus(ctx, cluster, o)
 	if err != nil {
 		return nil, err

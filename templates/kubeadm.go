@@ -13,7 +13,7 @@ type KubeadmConfig struct {
 	APIVersion string   // of kubeadm.k8s.io: v1beta3 or v1beta4
 	Endpoints  []string // client URLs, one for each member
 	// Local says that kubeadm is to take a stacked cluster for its own; Endpoints
-	// are then of no meaning.
+	// are then of no meaning. muster does not set it: kubeadm would replace the member.
 	Local *KubeadmLocalEtcd
 	// Overrides are the further clusters, for some resources each.
 	Overrides []EtcdOverride

@@ -40,6 +40,7 @@ var activities = map[string]string{
 
 	"look at kube-apiservers": "reading the kube-apiserver hosts",
 	"deliver":                 "copying certificates to clients",
+	"kubeadm":                 "checking kubeadm's configuration",
 	"reach":                   "verifying kube-apiserver access",
 
 	"history":  "looking for an earlier cluster",
@@ -55,6 +56,7 @@ var activities = map[string]string{
 	"seal":      "refusing writes",
 	"compare":   "comparing the data",
 	"unseal":    "accepting writes again",
+	"old data":  "marking the old data",
 	"undo":      "returning to the old members",
 	"await":     "waiting until members are ready",
 }

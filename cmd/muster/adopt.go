@@ -62,6 +62,9 @@ There are two modes:
 In both modes the cluster keeps its CA, so clients keep their certificates. The
 CA key is copied from a host, or read from the file given with --ca-key.
 
+adopt sets etcd.external in the ConfigMap kubeadm-config, so that kubeadm leaves
+the members alone. From then on only muster renews their certificates.
+
 Nothing is deleted: the old unit is disabled, the manifest of a static pod is
 moved to /etc/kubernetes, and old data that was moved stays where it was.
 
@@ -173,7 +176,7 @@ func takeoverText(t adoption.Takeover) string {
 			fmt.Fprintf(&b, "  %s: etcd installed by %s (%s), data in %s\n", h.Name, h.Installer, h.Source, h.DataDir)
 		}
 		b.WriteString("Everything written since the takeover is moved back too. Writes are refused until all data is verified\non the old members, and reads while no member is running. The current data is kept.\n")
-		return b.String()
+		return b.String() + kubeadmText(t)
 	}
 	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, count(len(t.Hosts), "member"), humanize.IBytes(uint64(max(t.Bytes, 0)))) //nolint:gosec // not negative
 	for _, h := range t.Hosts {
@@ -192,7 +195,18 @@ func takeoverText(t adoption.Takeover) string {
 	default:
 		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. This takes some seconds, and longer with more data: a first snapshot, taken beforehand,\nshows how long. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
 	}
+	b.WriteString(kubeadmText(t))
+	for _, warning := range t.Warnings {
+		fmt.Fprintf(&b, "warning: %s\n", warning)
+	}
 	return b.String()
+}
+
+func kubeadmText(t adoption.Takeover) string {
+	if t.Kubeadm == "" {
+		return ""
+	}
+	return "The ConfigMap kubeadm-config changes: " + t.Kubeadm + ".\n"
 }
 
 func leftText(left map[string]string) string {
@@ -244,6 +258,7 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 		}
 		fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
 		printMembers(w, report.Status)
+		fmt.Fprintf(w, "\nFrom now on only muster renews the certificates of etcd. kubeadm upgrade and kubeadm certs renew do not.\nTo keep them valid, %s\n", provision.RenewalAdvice(cluster))
 		fmt.Fprintf(w, "\nnext: change the cluster with muster apply. Remove the files of the old etcd when you no longer need them.\n")
 	})
 }

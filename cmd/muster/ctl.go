@@ -93,3 +93,11 @@ func clientEnvironment(environment []string, cluster *inventory.Cluster, args []
 	}
 	return environment
 }
+
+func clientURLs(c *inventory.Cluster) []string {
+	urls := make([]string, len(c.Hosts))
+	for i, h := range c.Hosts {
+		urls[i] = h.ClientURL()
+	}
+	return urls
+}

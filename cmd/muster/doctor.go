@@ -31,7 +31,8 @@ reports:
   - ports of members that other hosts cannot reach, and the round-trip times
   - the disk latency (fsync) of each host
   - clocks that differ, and disks that are almost full
-  - certificates that expire or belong to another CA
+  - certificates that expire, belong to another CA, or that nothing renews
+  - a configuration with which kubeadm would start its own etcd
   - members of other clusters, and incomplete installations
   - timeouts that do not fit the network
   - data that was moved aside, with the command that deletes it
@@ -93,6 +94,9 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	t := c.Timeouts
 	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; proposed %d and %d\n\n", t.Heartbeat, t.Election, t.ProposedHeartbeat, t.ProposedElection)
 	printAside(w, c.Aside)
+	for _, f := range c.Warnings {
+		fmt.Fprintf(w, "warning: %s: %s\n  fix: %s\n\n", f.Where, f.What, f.Remedy)
+	}
 	if len(c.Findings) == 0 {
 		fmt.Fprintln(w, "no problems found")
 		return

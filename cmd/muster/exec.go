@@ -13,12 +13,18 @@ import (
 
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/inventory"
 	"muster/provision/remote"
 )
 
+type execFlags struct {
+	provision.ExecOptions
+	raw, stdin bool
+}
+
 func newExecCommand(a *app) *cobra.Command {
 	var flags operationFlags
-	var exec provision.ExecOptions
+	var exec execFlags
 	cmd := &cobra.Command{
 		Use:        "exec [HOST...] -- COMMAND",
 		SuggestFor: []string{"ssh", "run"},
@@ -26,6 +32,7 @@ func newExecCommand(a *app) *cobra.Command {
 		Long: `exec runs a command as root on every host of the inventory, or on the given ones.
 It prints the output of each host when the command has ended there, each line
 with the name of the host. The exit code is 1 if the command fails on any host.
+A machine under kubernetes.apiservers is included only if it is named.
 
 Several arguments are a program and its arguments. A single argument is run by
 the shell:
@@ -43,6 +50,8 @@ the shell:
 	}
 	f := cmd.Flags()
 	f.BoolVar(&exec.AsLogin, "as-login", false, "run the command as the SSH user instead of root")
+	f.BoolVar(&exec.raw, "raw", false, "print the standard output without the name of the host")
+	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -50,7 +59,7 @@ the shell:
 // errExecFailed makes exec exit with 1, after the output was printed.
 var errExecFailed = errors.New("the command failed")
 
-func (a *app) exec(ctx context.Context, flags operationFlags, exec provision.ExecOptions, hosts []string) error {
+func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, hosts []string) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
@@ -58,15 +67,26 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec provision.Exe
 	if err != nil {
 		return err
 	}
-	if cluster, err = provision.Select(cluster, hosts); err != nil {
+	if cluster, err = provision.Select(withAPIServers(cluster, hosts), hosts); err != nil {
 		return usage.Error(err, listHosts)
+	}
+	if exec.stdin {
+		if exec.Stdin, err = io.ReadAll(a.in); err != nil {
+			return fmt.Errorf("read the standard input: %w", err)
+		}
 	}
 	names := hostNames(cluster)
 	width := len(slices.MaxFunc(names, func(a, b string) int { return len(a) - len(b) }))
 	results := make([]provision.ExecResult, len(names))
-	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec, func(r provision.ExecResult) {
+	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, func(r provision.ExecResult) {
 		results[slices.Index(names, r.Host)] = r
-		_ = a.print.Line(nil, func(w io.Writer) { printPrefixed(w, r.Host, width, r.Stdout) })
+		_ = a.print.Line(nil, func(w io.Writer) {
+			if exec.raw {
+				fmt.Fprint(w, r.Stdout)
+			} else {
+				printPrefixed(w, r.Host, width, r.Stdout)
+			}
+		})
 		_ = a.print.Notice(nil, func(w io.Writer) { printExecErrors(w, r, width) })
 	})
 	if err != nil {
@@ -85,6 +105,17 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec provision.Exe
 		return fmt.Errorf("%w on %s", errExecFailed, strings.Join(failed, ", "))
 	}
 	return nil
+}
+
+// withAPIServers returns the cluster with the named machines of kubernetes.apiservers as further hosts.
+func withAPIServers(cluster *inventory.Cluster, names []string) *inventory.Cluster {
+	all := *cluster
+	for _, m := range cluster.APIServers() {
+		if slices.Contains(names, m.Name) && !slices.Contains(hostNames(cluster), m.Name) {
+			all.Hosts = append(slices.Clip(all.Hosts), inventory.Host{Name: m.Name, Address: m.Address, InternalAddress: m.Address, SSH: m.SSH, Server: cluster.Server})
+		}
+	}
+	return &all
 }
 
 // printPrefixed prints each line of a text behind the name of the host.

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"maps"
-	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -12,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/procedure"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
-	"muster/templates"
 )
 
 // kubeadmVersions are the supported versions of the kubeadm configuration, latest
@@ -29,7 +26,7 @@ func newKubeadmCommand(a *app) *cobra.Command {
 		Args:  noArguments,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	version, architecture, binaryDir := kubeadmVersions()[0], runtime.GOARCH, ""
+	version, architecture := kubeadmVersions()[0], runtime.GOARCH
 	config := &cobra.Command{
 		Use:   "config",
 		Short: "print a kubeadm configuration that uses this cluster as etcd",
@@ -54,45 +51,31 @@ The inventory can have more clusters with the same pki.dir, each for some
 resources (kubernetes: {resources: [events]}). config then also configures them
 in the kube-apiserver.
 
-For a stacked cluster, config writes the image of muster and the flags in the
-inventory, so that kubeadm generates the same manifest as muster. The image name
-depends on the programs, and therefore on the architecture of the hosts.`,
+A stacked cluster is an external etcd to kubeadm, too, at 127.0.0.1. kubeadm then
+leaves the static pod of the member alone.`,
 		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.kubeadmConfig(cmd.Context(), version, architecture, binaryDir)
-		},
+		RunE: func(*cobra.Command, []string) error { return a.kubeadmConfig(version, architecture) },
 	}
-	config.Flags().StringVar(&binaryDir, "binary-dir", "", "for a stacked cluster: directory of the installed programs")
-	config.Flags().StringVar(&architecture, "arch", architecture, "for a stacked cluster: architecture of the hosts, amd64 or arm64")
+	config.Flags().String("binary-dir", "", "has no effect: the configuration names no image")
+	config.Flags().StringVar(&architecture, "arch", architecture, "has no effect: the configuration names no image")
 	config.Flags().StringVar(&version, "api-version", version, "API version of kubeadm.k8s.io: "+strings.Join(kubeadmVersions(), " or "))
 	cmd.AddCommand(config)
+	cmd.AddCommand(newProcedureCommands(a)...)
 	return cmd
 }
 
-func (a *app) kubeadmConfig(ctx context.Context, version, architecture, binaryDir string) error {
+func (a *app) kubeadmConfig(version, architecture string) error {
 	if !slices.Contains(kubeadmVersions(), version) {
 		return usage.Error(fmt.Errorf("invalid --api-version %q", version), "use "+strings.Join(kubeadmVersions(), " or "))
 	}
-	clusters, err := a.loadInventories()
+	cluster, err := a.mainStore()
 	if err != nil {
 		return err
 	}
-	cluster, err := inventories.MainStore(clusters)
-	if err != nil {
-		return err
+	if cluster.Topology == inventory.Stacked && !slices.Contains(provision.ImageArchitectures(), architecture) {
+		return usage.Error(fmt.Errorf("invalid --arch %q", architecture), "use "+strings.Join(provision.ImageArchitectures(), " or "))
 	}
-	config := templates.KubeadmConfig{APIVersion: version, Endpoints: clientURLs(cluster)}
-	if cluster.Topology == inventory.Stacked {
-		if config.Local, err = a.localEtcd(ctx, cluster, architecture, binaryDir); err != nil {
-			return err
-		}
-	}
-	for _, sibling := range cluster.Siblings() {
-		for _, resource := range sibling.Resources() {
-			config.Overrides = append(config.Overrides, templates.EtcdOverride{Resource: resource, Endpoints: clientURLs(sibling)})
-		}
-	}
-	text, err := config.Render()
+	text, err := procedure.Config(cluster, version)
 	if err != nil {
 		return err
 	}
@@ -100,28 +83,11 @@ func (a *app) kubeadmConfig(ctx context.Context, version, architecture, binaryDi
 	return err
 }
 
-func (a *app) localEtcd(ctx context.Context, cluster *inventory.Cluster, architecture, binaryDir string) (*templates.KubeadmLocalEtcd, error) {
-	if !slices.Contains(provision.ImageArchitectures(), architecture) {
-		return nil, usage.Error(fmt.Errorf("invalid --arch %q", architecture), "use "+strings.Join(provision.ImageArchitectures(), " or "))
-	}
-	name, err := provision.ImageName(ctx, provision.Options{BinaryDir: binaryDir, Reporter: a.newReporter(nil)}, cluster.Server.Binary, architecture)
+// mainStore returns the cluster that kubeadm knows as its etcd.
+func (a *app) mainStore() (*inventory.Cluster, error) {
+	clusters, err := a.loadInventories()
 	if err != nil {
 		return nil, err
 	}
-	repository, tag, _ := strings.Cut(name, ":")
-	local := &templates.KubeadmLocalEtcd{
-		ImageRepository: path.Dir(repository), ImageTag: tag, DataDir: cluster.Server.DataDir, ExtraSANs: cluster.PKI.ExtraSANs,
-	}
-	for _, flag := range slices.Sorted(maps.Keys(cluster.Server.Flags)) {
-		local.Args = append(local.Args, templates.Argument{Flag: flag, Value: cluster.Server.Flags[flag]})
-	}
-	return local, nil
-}
-
-func clientURLs(c *inventory.Cluster) []string {
-	urls := make([]string, len(c.Hosts))
-	for i, h := range c.Hosts {
-		urls[i] = h.ClientURL()
-	}
-	return urls
+	return inventories.MainStore(clusters)
 }

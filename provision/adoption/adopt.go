@@ -14,6 +14,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/internal/kubeadm"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -42,6 +43,9 @@ type Adoption struct {
 	// writes were blocked first, as far as this run knows.
 	toMove   *restore.Restore
 	sealedAt time.Time
+
+	kubeadm       kubeadm.Config
+	kubeadmChange string // empty if the configuration is right
 }
 
 // Look finds what is to be taken over.

@@ -1,6 +1,7 @@
 package adoption
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -79,6 +80,11 @@ func (a *Adoption) Examine(context.Context) error {
 // checkHost makes checks on hosts that have an etcd, or a record of one.
 func (a *Adoption) checkHost(checks ...preflight.Check) preflight.Check {
 	return func(e *preflight.Exam) error {
+		moved := func(h *engine.Host) bool { return h.Facts.Adoption.Done && !h.Facts.Adoption.InPlace }
+		if e.Facts.Adoption == (observed.Adoption{}) && slices.ContainsFunc(a.Hosts, moved) {
+			e.Problem("the cluster was taken over without this host", "run muster apply, which adds hosts to the cluster")
+			return nil
+		}
 		if a.olds[e.Name] == nil && e.Facts.Adoption == (observed.Adoption{}) {
 			e.Problem(found.ErrNothing.Error(), "remove the host from the inventory")
 			return nil
@@ -158,7 +164,7 @@ func (a *Adoption) checkMembers(problems *preflight.Error) {
 			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")), "add it to the inventory, or remove the member first")
 		}
 		if l.Learner {
-			problems.Add(l.Name, "is a learner", "promote or remove it first")
+			problems.Add(cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")), "is a learner", "promote or remove it first")
 		}
 		if l.Alive {
 			alive++

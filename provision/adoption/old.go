@@ -9,6 +9,8 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/internal/datadir"
+	"muster/provision/internal/kubeadm"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -29,12 +31,19 @@ type Old struct {
 	CACert    []byte
 	CAKey     string
 	OnePeerCA bool
-	client    pki.Pair
+	// Mount is the mount point of the file system that has the data.
+	Mount string
+	// ControlPlane says that kubeadm runs a kube-apiserver on the host.
+	ControlPlane bool
+
+	client pki.Pair
+	names  []string // in the server and peer certificates
 }
 
 // oldScript looks at the data directory, and which of the other files exist.
 const oldScript = `datadir=$1
 shift
+printf 'mount|%s\n' "$(mount_of "$datadir")"
 [ -d "$datadir" ] && printf 'owner|%s\n' "$(stat -c '%U:%G' -- "$datadir")"
 [ -d "$datadir/member" ] && [ -n "$(ls -A "$datadir/member")" ] && echo 'data|filled'
 for path in "$@"; do
@@ -74,11 +83,11 @@ func FindOld(ctx context.Context, h *engine.Host) (*Old, error) {
 
 // complete reads what the flags name.
 func (o *Old) complete(ctx context.Context, h *engine.Host) error {
-	args := append([]string{o.DataDir()}, o.CAKeys()...)
+	args := append([]string{o.DataDir(), kubeadm.APIServerManifest}, o.CAKeys()...)
 	for _, p := range o.Clients() {
 		args = append(args, p.Cert, p.Key)
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the data directory of etcd", Script: oldScript, Args: args})
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the data directory of etcd", Functions: datadir.LookFunctions, Script: oldScript, Args: args})
 	if err != nil {
 		return err
 	}
@@ -87,12 +96,15 @@ func (o *Old) complete(ctx context.Context, h *engine.Host) error {
 		switch kind, value, _ := strings.Cut(line, "|"); kind {
 		case "owner":
 			o.Owner = value
+		case "mount":
+			o.Mount = value
 		case "data":
 			o.HasData = true
 		case "exists":
 			exists[value] = true
 		}
 	}
+	o.ControlPlane = exists[kubeadm.APIServerManifest]
 	for _, key := range o.CAKeys() {
 		if exists[key] {
 			o.CAKey = key
@@ -106,11 +118,12 @@ func (o *Old) complete(ctx context.Context, h *engine.Host) error {
 			break
 		}
 	}
-	files, err := h.ReadSecret(ctx, "read the certificates of the etcd", []string{o.CA(), o.PeerCA(), client.Cert, client.Key})
+	files, err := h.ReadSecret(ctx, "read the certificates of the etcd", []string{o.CA(), o.PeerCA(), client.Cert, client.Key, o.Flags["cert-file"], o.Flags["peer-cert-file"]})
 	if err != nil {
 		return err
 	}
 	o.CACert, o.client = files[o.CA()], pki.Pair{Cert: files[client.Cert], Key: files[client.Key]}
+	o.names = namesIn(files[o.Flags["cert-file"]], files[o.Flags["peer-cert-file"]])
 	o.OnePeerCA = string(files[o.PeerCA()]) == string(o.CACert)
 	if len(o.CACert) == 0 {
 		return fmt.Errorf("%s: %s sets the CA %s, which does not exist", h.Name, o.Source, o.CA())

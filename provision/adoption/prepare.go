@@ -27,6 +27,10 @@ type Takeover struct {
 	Bytes   int64          `json:"bytes"`
 	DataDir string         `json:"dataDir"`
 	Hosts   []TakeoverHost `json:"hosts"`
+	// Kubeadm is the change of the ConfigMap kubeadm-config, if there is one.
+	Kubeadm string `json:"kubeadm,omitempty"`
+	// Warnings name the settings of the old members that the inventory does not keep.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // TakeoverHost is one host of a Takeover.
@@ -66,7 +70,7 @@ func (a *Adoption) ConfirmReturn(ask func(context.Context, Takeover) (bool, erro
 			return nil
 		}
 		t := a.Describe()
-		t.Returns = true
+		t.Returns, t.Warnings = true, nil
 		ok, err := ask(ctx, t)
 		if err != nil {
 			return engine.Local(err)
@@ -84,7 +88,11 @@ func (a *Adoption) Describe() Takeover {
 	if a.Hosts[0].Server.Binary != "" {
 		t.Server = "etcd"
 	}
+	t.Kubeadm = a.kubeadmChange
 	for _, h := range a.Hosts {
+		for _, loss := range a.losses(h) {
+			t.Warnings = append(t.Warnings, h.Name+": "+loss)
+		}
 		v := a.Roster.Views[h.Name]
 		t.Bytes = max(t.Bytes, v.DBSize)
 		adoption := a.adoption(h)

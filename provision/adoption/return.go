@@ -26,6 +26,9 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 	returned := slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Adoption.Returned })
 	forgotten := func(h *engine.Host) bool { return returned && h.Facts.Adoption == (observed.Adoption{}) }
 	if i := slices.IndexFunc(a.Hosts, func(h *engine.Host) bool { return !h.Facts.Adoption.Done && !forgotten(h) }); i >= 0 {
+		if h := a.Hosts[i]; h.Facts.Adoption == (observed.Adoption{}) && h.Facts.Record.ClusterID != "" {
+			return engine.OnHost(h.Name, hint.Add(fmt.Errorf("%s has joined after the adoption, so it has no old member to return to", h.Name), fmt.Sprintf("run muster remove %s first, and remove the host from the inventory", h.Name)))
+		}
 		return engine.OnHost(a.Hosts[i].Name, hint.Add(fmt.Errorf("%s was not taken over, but other hosts were", a.Hosts[i].Name), "run muster adopt again to complete the adoption first"))
 	}
 	c, err := a.Members.Converse()

@@ -58,6 +58,10 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	if len(done) > 0 && !a.InPlace() {
 		return a.returnAll(ctx)
 	}
+	if a.IsOver() {
+		return hint.Add(errors.New("the members have kept their etcd and its data, and muster cannot undo such an adoption after it has ended"),
+			"keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer")
+	}
 	c, err := a.Members.Converse()
 	if err != nil {
 		return err

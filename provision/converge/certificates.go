@@ -62,8 +62,8 @@ func (s *State) warnOfPostponed() error {
 	return err
 }
 
-// keepRenewed keeps the certificates that kubeadm has renewed: it has the CA of a cluster that it
-// created, and renews at every upgrade.
+// keepRenewed keeps the certificates that kubeadm has renewed: it has the CA key of a cluster that
+// it created, and uses it with a configuration that has etcd.local.
 func (s *State) keepRenewed(h *engine.Host) {
 	spec := desired.Certificates(s.Cluster)
 	kept := map[string]bool{}

@@ -23,6 +23,9 @@ func (s *State) MakePlan(ctx context.Context) error {
 		if err := s.Compare(ctx, h); err != nil {
 			return err
 		}
+		if err := s.planOldData(ctx, h); err != nil {
+			return err
+		}
 		if plan.Restarts(h.Planned) && s.Roster.Views[h.Name].Leader != 0 {
 			h.Role = engine.Rolls
 		}
@@ -42,6 +45,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		return err
 	}
 	p.Changes = append(p.Changes, moves...)
+	p.Changes = append(p.Changes, s.planKubeadm(ctx)...)
 	s.Plan = p
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"muster/pki"
+	"muster/provision/internal/imagestore"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -19,6 +20,7 @@ const (
 	kubernetesPKI   = kubernetesDir + "/pki"
 	stackedPKI      = kubernetesPKI + "/etcd"
 	manifestDir     = kubernetesDir + "/manifests"
+	manifestPath    = manifestDir + "/etcd.yaml"
 	apiserverClient = "apiserver-etcd-client"
 	podName         = "etcd"
 	stagedManifest  = configDir + "/etcd.yaml"
@@ -54,6 +56,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 	files = append(files, File{Path: stagedManifest, Mode: manifestMode, Owner: root, Group: root, Content: manifest})
 	restartOn := append([]string{imagePath}, serverFiles(files)...)
 	files = append(files, pairFiles(path.Join(kubernetesPKI, apiserverClient), bundle.APIServerEtcdClient, rootKeyMode, root)...)
+	files = append(files, imageWatcherFiles()...)
 	return Host{
 		Name:  h.Name,
 		Paths: pathsOf(""),
@@ -66,6 +69,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 			{Path: manifestDir, Mode: 0o700, Owner: root, Group: root, Shared: true},
 			{Path: kubernetesPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
 			{Path: stackedPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
+			{Path: path.Dir(imagestore.DropInPath), Mode: 0o755, Owner: root, Group: root, Shared: true},
 			{Path: h.Server.DataDir, Mode: 0o700, Owner: root, Group: root, Data: true},
 		},
 		Binaries: []Binary{
@@ -76,12 +80,23 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		Links: clientLinks(),
 		Files: files,
 		Units: []Unit{{
-			Name: podName, Path: stagedManifest, Manifest: path.Join(manifestDir, "etcd.yaml"),
+			Name: podName, Path: stagedManifest, Manifest: manifestPath,
 			Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: restartOn,
 		}},
 		Backup: backup,
 		Member: memberOf(h),
 	}, nil
+}
+
+func imageWatcherFiles() []File {
+	file := func(path, content string) File {
+		return File{Path: path, Mode: publicMode, Owner: root, Group: root, Content: []byte(content)}
+	}
+	return []File{
+		file(imagestore.WatcherPath, imagestore.Watcher),
+		file(imagestore.UnitPath, imagestore.Unit(manifestPath, imagePath)),
+		file(imagestore.DropInPath, imagestore.DropIn),
+	}
 }
 
 // podArguments returns the flags that kubeadm gives its etcd, and those of the

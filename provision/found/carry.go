@@ -22,6 +22,10 @@ func (e *Etcd) Carried() (carried, left map[string]string) {
 	carried, left = map[string]string{}, map[string]string{}
 	for name, value := range e.Flags {
 		switch owner := inventory.FieldOfFlag(name); {
+		case name == "wal-dir":
+			left[name] = "the log is in the data directory"
+		case strings.HasSuffix(name, "-crl-file"):
+			left[name] = "muster installs no revocation list, so revoked certificates are accepted until muster certs rotate-ca"
 		case owner != "":
 			// The inventory says it.
 		case slices.Contains(idle, name):

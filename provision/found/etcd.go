@@ -254,6 +254,22 @@ func (e *Etcd) MetricsPort() int {
 	return portOf(first, 0)
 }
 
+// URLs returns the elements of a flag with a list of URLs.
+func (e *Etcd) URLs(flag string) []string {
+	return strings.FieldsFunc(e.Flags[flag], func(r rune) bool { return r == ',' })
+}
+
+// MetricsAddress returns the IP address on which other hosts reach MetricsPort without TLS; empty
+// if there is none.
+func (e *Etcd) MetricsAddress() string {
+	for _, u := range e.URLs("listen-metrics-urls") {
+		if ip := net.ParseIP(hostOf(u)); ip != nil && !ip.IsLoopback() && strings.HasPrefix(u, "http:") && portOf(u, 0) == e.MetricsPort() {
+			return ip.String()
+		}
+	}
+	return ""
+}
+
 func hostOf(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/imagestore"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -27,7 +28,14 @@ func Files(ctx context.Context, h *engine.Host) error {
 		}
 		files = append(files, f)
 	}
-	return Write(ctx, h, files)
+	err := Write(ctx, h, files)
+	ofWatcher := func(f desired.File) bool {
+		return f.Path == imagestore.WatcherPath || f.Path == imagestore.UnitPath || f.Path == imagestore.DropInPath
+	}
+	if err == nil && slices.ContainsFunc(files, ofWatcher) {
+		_, err = h.Remote.Run(ctx, remote.Command{Label: "start the service that imports a lost image", Script: imagestore.StartScript})
+	}
+	return err
 }
 
 // Write writes files together.

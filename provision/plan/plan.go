@@ -40,7 +40,8 @@ const (
 	Member      Kind = "member"
 	Backup      Kind = "backup"
 	Image       Kind = "image"
-	Manifest    Kind = "manifest" // of a static pod
+	Manifest    Kind = "manifest"  // of a static pod
+	ConfigMap   Kind = "configmap" // in Kubernetes
 )
 
 // Change is one thing that is not as it should be, and what is done about it.

@@ -36,6 +36,8 @@ const (
 	WriteIDs
 	// SetGuard keeps a member that has run from starting without its data.
 	SetGuard
+	// RetireOldData keeps etcd from starting with its data from before an adoption.
+	RetireOldData
 )
 
 // IsOneOf reports whether the change has one of the tasks.

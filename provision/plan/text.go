@@ -23,7 +23,7 @@ var symbols = map[Action]struct {
 // share one list.
 func (p *Plan) WriteText(w io.Writer, colors bool) error {
 	var b strings.Builder
-	p.section(&b, "workstation", colors, func(c Change) bool { return c.Host == "" && c.Kind != Member })
+	p.section(&b, "workstation", colors, func(c Change) bool { return c.Host == "" && c.Kind != Member && c.Kind != ConfigMap })
 	var lists []string
 	sharers := map[string][]string{}
 	for _, host := range p.Hosts {
@@ -43,6 +43,7 @@ func (p *Plan) WriteText(w io.Writer, colors bool) error {
 		fmt.Fprintf(&b, "%s\n%s", strings.Join(sharers[list], ", "), list)
 	}
 	p.section(&b, "members", colors, func(c Change) bool { return c.Kind == Member })
+	p.section(&b, "kubernetes", colors, func(c Change) bool { return c.Kind == ConfigMap })
 	_, err := io.WriteString(w, b.String())
 	return err
 }

@@ -84,7 +84,7 @@ func Name(e *Exam) error {
 func Kubelet(e *Exam) error {
 	if e.Unit().IsPod() && !e.Facts.Kubelet {
 		e.Problem("the kubelet is not running, and in the stacked topology it runs the member",
-			fmt.Sprintf("start it with staticPodPath: %s (systemctl start kubelet), which works without an API server", path.Dir(e.Unit().Manifest)))
+			fmt.Sprintf("start it with staticPodPath: %s (systemctl start kubelet), which works without an API server; for a new node, muster kubeadm init or muster kubeadm join %s prints the commands", path.Dir(e.Unit().Manifest), e.Name))
 	}
 	return nil
 }
@@ -98,7 +98,11 @@ func Pod(e *Exam) error {
 	_ = Kubelet(e)
 	_, theirs := e.Facts.Files[e.Unit().Manifest]
 	if theirs && !e.Facts.Unit.Loaded {
-		e.Problem(fmt.Sprintf("the kubelet runs an etcd that muster did not install, from %s", e.Unit().Manifest), "run muster adopt to take it over")
+		fix := "run muster adopt to take it over"
+		if len(e.run.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) > 0 {
+			fix = fmt.Sprintf("if kubeadm join has started it, run kubeadm reset on this host, muster apply without the host in the inventory, and then with it the commands of muster kubeadm join %s", e.Name)
+		}
+		e.Problem(fmt.Sprintf("the kubelet runs an etcd that muster did not install, from %s", e.Unit().Manifest), fix)
 		return nil
 	}
 	ca := path.Join(desired.PKIDir(e.run.Cluster), "ca.crt")

@@ -106,6 +106,9 @@ func (s *supervisor) reload() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, u := range s.units {
+		if strings.HasPrefix(name, podPrefix) { // a real systemd does not run the pods
+			continue
+		}
 		if u.run == nil && u.active != "failed" {
 			delete(s.units, name)
 			continue

@@ -3,6 +3,8 @@ package checkup
 import (
 	"fmt"
 	"path"
+	"slices"
+	"strings"
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
@@ -33,6 +35,7 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 	}
 	if text := f.Files[unit.Path].Text; text != "" {
 		to.InstalledPeerURL = plan.Addresses(text, h.Want.Member).PeerURL
+		to.ImageMissing = unit.IsPod() && !slices.ContainsFunc(f.Images, func(image string) bool { return strings.Contains(text, image) })
 	}
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA

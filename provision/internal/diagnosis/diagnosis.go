@@ -30,7 +30,7 @@ func Of(o Observation) Findings {
 	}
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
-		for _, check := range []func(){d.certificates, d.closedPorts, d.stopped, d.wrongData, d.lostMembers, d.addresses, d.noSpace, d.memberLists, d.failing, d.quotaAlmostFull} {
+		for _, check := range []func(){d.certificates, d.closedPorts, d.missingImages, d.stopped, d.wrongData, d.lostMembers, d.addresses, d.noSpace, d.memberLists, d.failing, d.quotaAlmostFull} {
 			check()
 		}
 	}
@@ -170,6 +170,16 @@ func (d *diagnosis) addresses() {
 				What: "the host does not have the address of " + h.PeerURL + " any more", Remedy: "enter its new address in the inventory (internalAddress)",
 			})
 		}
+	}
+}
+
+func (d *diagnosis) missingImages() {
+	for _, h := range d.only(func(h host) bool { return h.data.state == intact && h.ImageMissing && !h.Running && !d.explained(h) }) {
+		d.add(Finding{
+			Where: h.Name, Code: MemberStopped, Next: apply,
+			What:   h.Unit + " cannot start: the container runtime has lost its image, or does not run",
+			Remedy: "start the runtime if it is stopped, and run " + apply + " to import the image",
+		})
 	}
 }
 

@@ -65,6 +65,8 @@ type Host struct {
 	Unit, UnitState, Start string
 	// Started reports that the unit is not stopped, and Running that the member has a process.
 	Installed, Started, Running bool
+	// ImageMissing reports that the container runtime does not list the image of the pod.
+	ImageMissing bool
 	// InstalledPeerURL is the one in the unit.
 	InstalledPeerURL string
 	// Log has the last lines of a member that does not answer, oldest first.

@@ -29,6 +29,9 @@ type Entry struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// LeftBehind are members of those clusters whose machines were not in the inventory then.
 	LeftBehind []Member `json:"leftBehind,omitempty"`
+
+	// RenewalRun is when certs renew or heal has last left no certificate due.
+	RenewalRun time.Time `json:"renewalRun,omitzero"`
 }
 
 // Member is a member of a cluster, and where its clients reach it.
@@ -50,7 +53,7 @@ func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 // End notes that the cluster was ended on purpose. Its successor can have the same ID. The
 // highest revision stays: clients may remember it.
 func (e *Entry) End() {
-	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind}
+	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, RenewalRun: e.RenewalRun}
 }
 
 // Delete is End for a cluster whose data an operator has given up. A later restore replaces it, so

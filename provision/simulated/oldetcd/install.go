@@ -31,6 +31,8 @@ type Cluster struct {
 	NoCAKey bool
 	// Flags are further ones of etcd's, by name.
 	Flags map[string]string
+	// ExtraSANs are further names in the certificates of the members.
+	ExtraSANs []string
 }
 
 // Install installs and starts the members. A host that kubeadm's etcd is
@@ -42,7 +44,7 @@ func (c Cluster) Install(ctx context.Context) (pki.Bundle, error) {
 	}
 	spec := pki.Spec{Algorithm: algorithm, CALifetime: 10 * year, LeafLifetime: year}
 	for _, h := range c.Hosts {
-		spec.Hosts = append(spec.Hosts, pki.Host{Name: h.Name(), SANs: []string{h.Address()}})
+		spec.Hosts = append(spec.Hosts, pki.Host{Name: h.Name(), SANs: append([]string{h.Address()}, c.ExtraSANs...)})
 	}
 	bundle, _, err := pki.Ensure(ctx, c.PKI, spec)
 	if err != nil {

@@ -1,0 +1,145 @@
+// Package procedure writes the shell scripts that create, extend, upgrade and reduce a control
+// plane with kubeadm and muster.
+package procedure
+
+import (
+	_ "embed" // for the scripts
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+
+	"muster/cmd/muster/internal/usage"
+	"muster/provision/inventory"
+	"muster/provision/shellword"
+)
+
+//go:embed scripts.tmpl
+var scripts string
+
+// ControlPlane is the control plane that uses a cluster.
+type ControlPlane struct {
+	cluster *inventory.Cluster
+	list    string // the key of the inventory that has the nodes
+	values  values
+}
+
+// values fill a script.
+type values struct {
+	// Muster is the command for the main cluster, and Apply the one for all clusters of Kubernetes.
+	Muster, Apply string
+	Stacked, Yes  bool
+	Nodes         []node
+	// Node is the subject of the script, and Other a node that stays as it is.
+	Node, Other     node
+	Config, Version string
+}
+
+type node struct {
+	Name string
+	// Address is the one to advertise; empty if kubeadm is to choose it.
+	Address string
+}
+
+// For returns the control plane of a cluster. program is the command line of muster. With yes the
+// scripts ask no questions.
+func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error) {
+	p := ControlPlane{cluster: c, list: "kubernetes.apiservers"}
+	v := &p.values
+	v.Stacked, v.Yes = c.Topology == inventory.Stacked, yes
+	v.Muster = shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", c.Name})...)
+	v.Apply = "m apply"
+	for _, sibling := range c.Siblings() {
+		v.Apply += " --cluster " + sibling.Name
+	}
+	if yes {
+		v.Apply += " --yes"
+	}
+	if v.Stacked {
+		p.list = "controllers"
+		for _, h := range c.Hosts {
+			v.Nodes = append(v.Nodes, node{h.Name, advertised(h)})
+		}
+	}
+	for _, a := range c.APIServers() {
+		controller, _ := c.Controller(a)
+		v.Nodes = append(v.Nodes, node{a.Name, advertised(controller)})
+	}
+	if len(v.Nodes) == 0 {
+		return p, usage.Error(errors.New("the inventory names no control-plane node"), "list the nodes under kubernetes.apiservers, or write topology: stacked")
+	}
+	v.Node = v.Nodes[0]
+	return p, nil
+}
+
+func advertised(h inventory.Host) string {
+	if _, err := netip.ParseAddr(h.InternalAddress); err != nil {
+		return ""
+	}
+	return h.InternalAddress
+}
+
+// Init returns the script that creates the first node with the configuration in a file.
+func (p ControlPlane) Init(file string) (string, error) {
+	if p.values.Stacked && len(p.values.Nodes) > 1 {
+		return "", usage.Error(fmt.Errorf("a stacked control plane begins with one node, but the inventory has %d controllers", len(p.values.Nodes)),
+			"list only "+p.values.Node.Name+", and add each further node for muster kubeadm join")
+	}
+	text, err := os.ReadFile(file)
+	if err == nil {
+		p.values.Config, err = complete(text, p.cluster, p.values.Node.Address)
+	}
+	if err != nil {
+		return "", usage.Error(fmt.Errorf("read kubeadm's configuration %s: %w", file, err), "pass a file with a ClusterConfiguration; muster kubeadm config prints one to begin with")
+	}
+	return p.render("init")
+}
+
+// Join returns the script that adds a node.
+func (p ControlPlane) Join(name string) (string, error) {
+	return p.renderFor("join", name, "muster kubeadm init prints the commands for the first node")
+}
+
+// Reset returns the script that removes a node.
+func (p ControlPlane) Reset(name string) (string, error) {
+	return p.renderFor("reset", name, "to remove the whole cluster, run muster reset, and then kubeadm reset on the node")
+}
+
+var versionShape = regexp.MustCompile(`^v?\d+\.\d+\.\d+[-+.0-9A-Za-z]*$`)
+
+// Upgrade returns the script that upgrades all nodes.
+func (p ControlPlane) Upgrade(version string) (string, error) {
+	if !versionShape.MatchString(version) {
+		return "", usage.Error(fmt.Errorf("%q is not a version of Kubernetes", version), "write a version such as v1.34.3")
+	}
+	p.values.Version = version
+	return p.render("upgrade")
+}
+
+func (p ControlPlane) renderFor(script, name, hintIfAlone string) (string, error) {
+	nodes := p.values.Nodes
+	own := slices.IndexFunc(nodes, func(n node) bool { return n.Name == name })
+	other := slices.IndexFunc(nodes, func(n node) bool { return n.Name != name })
+	switch {
+	case own < 0:
+		return "", usage.Error(fmt.Errorf("the inventory has no control-plane node %q", name), "list it under "+p.list)
+	case other < 0:
+		return "", usage.Error(fmt.Errorf("%s is the only control-plane node", name), hintIfAlone)
+	}
+	p.values.Node, p.values.Other = nodes[own], nodes[other]
+	return p.render(script)
+}
+
+func (p ControlPlane) render(script string) (string, error) {
+	t, err := template.New("").Parse(scripts)
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	err = t.ExecuteTemplate(&text, script, p.values)
+	return text.String(), err
+}

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/procedure"
+	"muster/cmd/muster/internal/usage"
+)
+
+func newProcedureCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		a.procedureCommand(procedure.ControlPlane.Init, "init FILE", "create the first control-plane node",
+			`FILE is your configuration for kubeadm init. The script contains it, with the field
+etcd for this cluster. Set controlPlaneEndpoint in it if further nodes will join.
+The inventory of a stacked cluster must list only the first node.`),
+		a.procedureCommand(procedure.ControlPlane.Join, "join HOST", "add a control-plane node",
+			`Add HOST to the inventory first: to the controllers of a stacked cluster, and
+otherwise to kubernetes.apiservers. The first other node of that list creates the
+token, so it must be part of the control plane.`),
+		a.procedureCommand(procedure.ControlPlane.Upgrade, "upgrade VERSION", "upgrade the control plane",
+			`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.`),
+		a.procedureCommand(procedure.ControlPlane.Reset, "reset HOST", "remove a control-plane node",
+			`In a stacked cluster the script also removes the member of HOST and deletes its data.
+Remove HOST from the inventory afterwards.`),
+	}
+}
+
+func (a *app) procedureCommand(script func(procedure.ControlPlane, string) (string, error), use, purpose, details string) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   use,
+		Short: "print the commands that " + purpose,
+		Long:  "The output is a shell script with the commands that " + purpose + ".\nRead it, and run it on this workstation. Printing it contacts no host.\n\n" + details,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return usage.Error(fmt.Errorf("kubeadm %s needs one argument", cmd.Name()), "run muster kubeadm "+use)
+			}
+			cluster, err := a.mainStore()
+			if err != nil {
+				return err
+			}
+			if file, _ := a.oneFile(); file == standardInput {
+				return usage.Error(errors.New("the script cannot read the inventory from the standard input"), "pass a file with --file")
+			}
+			plane, err := procedure.For(cluster, program("muster"), yes)
+			if err != nil {
+				return err
+			}
+			text, err := script(plane, args[0])
+			if err != nil {
+				return err
+			}
+			_, err = io.WriteString(a.out, text)
+			return err
+		},
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "print a script that asks for no confirmation")
+	return cmd
+}

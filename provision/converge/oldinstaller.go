@@ -1,0 +1,59 @@
+package converge
+
+import (
+	"context"
+	"slices"
+
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/olddata"
+	"muster/provision/plan"
+)
+
+// planKubeadm returns the change of kubeadm's configuration. Kubernetes may be down for the reason
+// that apply repairs, so a silent API is only a warning. A replacement changes only members.
+func (s *State) planKubeadm(ctx context.Context) []plan.Change {
+	if len(s.Replaces) > 0 {
+		return nil
+	}
+	change, err := kubeadm.For(s.Run).Compare(ctx)
+	if err != nil {
+		s.Report(engine.Warning, "plan", "", "kubeadm's configuration was not checked: "+err.Error()+"; run muster plan again when Kubernetes answers")
+	}
+	if change == nil {
+		return nil
+	}
+	return []plan.Change{{Action: plan.Update, Kind: plan.ConfigMap, Name: kubeadm.ConfigMap, Details: []string{change.Detail}}}
+}
+
+// planOldData plans the retirement of data that an earlier release has left usable.
+func (s *State) planOldData(ctx context.Context, h *engine.Host) error {
+	if len(s.Replaces) > 0 {
+		return nil
+	}
+	usable, err := olddata.Usable(ctx, h)
+	if usable {
+		h.Planned = append(h.Planned, plan.Change{
+			Host: h.Name, Task: plan.RetireOldData, Action: plan.Update, Kind: plan.Directory, Name: h.Facts.Adoption.DataDir,
+			Details: []string{"keeps etcd from starting with its data from before the adoption"},
+		})
+	}
+	return err
+}
+
+// ExcludeOldInstaller makes the planned changes that keep kubeadm, or another installer, from
+// starting its own etcd.
+func (s *State) ExcludeOldInstaller(ctx context.Context) error {
+	due := s.Only(func(h *engine.Host) bool { return len(h.Take(plan.RetireOldData)) > 0 })
+	if err := s.On(due, func(h *engine.Host) error { return olddata.Retire(ctx, h) }); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(s.Plan.Changes, func(c plan.Change) bool { return c.Kind == plan.ConfigMap }) {
+		return nil
+	}
+	if err := kubeadm.For(s.Run).Update(ctx, kubeadm.Patience(s.Members.Ready.Timeout)); err != nil {
+		return hint.Add(err, "the members are healthy; run muster apply again when Kubernetes answers, and before kubeadm upgrade or kubeadm join")
+	}
+	return nil
+}
