@@ -34,17 +34,19 @@ SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/test/otherclients/install
 SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh)
+SCRIPTS += $(addprefix provision/internal/kubeadm/lifecycle/testdata/,prepare node/usr/local/bin/kubeadm $(addprefix node/usr/local/sbin/,runc prepare-kubelet))
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-packages test-lifecycle test-recovery test-kubernetes fuzz
+  test-clients test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
 FUZZTIME ?= 1m
 TESTFLAGS ?=
+SCENARIO ?=
 ROUNDS ?= 20
 SEEDS ?= 50
 REQUESTS ?= 1000000
@@ -198,6 +200,12 @@ test-kubernetes: ## build Kubernetes, compare it on musterd and on etcd, run etc
 	  ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
 	cd examples/kubernetes && $(GO) vet . && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
 
+test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external or adopted selects)
+	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
+	provision/internal/kubeadm/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/kubeadm/lifecycle \
+	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
+
 lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint and shellcheck (tools go into .cache)
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(LINT) run ./...
@@ -259,4 +267,4 @@ clean: ## remove what build, dist and lint created
 	rm -rf bin dist .cache
 
 .NOTPARALLEL:
-.PHONY: help build install check test test-all list-test-all test-repeated setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean
+.PHONY: help build install check test test-all list-test-all test-repeated setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean

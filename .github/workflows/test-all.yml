@@ -30,9 +30,14 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - if: matrix.target == 'test-clients'
+      - if: matrix.target == 'test-clients' || matrix.target == 'test-kubeadm'
         uses: mamba-org/setup-micromamba@v2
-      - run: make setup ${{ matrix.target }}
+      - if: matrix.target != 'test-kubeadm'
+        run: make setup ${{ matrix.target }}
+      - if: matrix.target == 'test-kubeadm'
+        run: |
+          sudo apt-get install -y debian-archive-keyring
+          sudo --preserve-env env "PATH=$PATH" make test-kubeadm
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
