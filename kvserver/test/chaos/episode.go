@@ -13,6 +13,7 @@ import (
 	"muster/kvserver/test/chaos/cluster"
 	"muster/kvserver/test/chaos/faults"
 	"muster/kvserver/test/chaos/history"
+	"muster/kvserver/test/chaos/liveness"
 	"muster/kvserver/test/chaos/load"
 	"muster/kvserver/test/chaos/report"
 )
@@ -34,6 +35,7 @@ type stage struct {
 	options options
 	kinds   []faults.Kind
 	cluster *cluster.Cluster
+	clock   *liveness.Clock
 	dir     string
 	age     int
 	founded int
@@ -55,10 +57,7 @@ func (s *stage) prepare(ctx context.Context) (int64, error) {
 		s.dir = filepath.Join(s.options.dir, fmt.Sprintf("cluster-%d", s.founded))
 		started, err := cluster.Start(cluster.Options{
 			Dir: s.dir, Binary: s.options.musterd, Size: sizes[s.founded%len(sizes)], Token: fmt.Sprintf("chaos-%d", s.founded),
-			Flags: []string{
-				// Often enough for members that were down to be sent a snapshot.
-				"--snapshot-count", "500", "--snapshot-catchup-entries", "100",
-			},
+			Flags:  []string{"--snapshot-count", fmt.Sprint(faults.SnapshotCount), "--snapshot-catchup-entries", fmt.Sprint(faults.CatchupEntries)},
 			Disks:  s.options.disks,
 			Notify: s.happened,
 			Exited: s.exited,
@@ -195,9 +194,18 @@ func leaveAlone(ctx context.Context) error {
 	}
 }
 
+// checker returns the liveness checks of an episode.
+func (s *stage) checker(e *report.Episode) *liveness.Checker {
+	return &liveness.Checker{Cluster: s.cluster, Clock: s.clock, Happened: s.happened, Violate: func(check, format string, args ...any) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		e.Violate(check, format, args...)
+	}}
+}
+
 // breakThings goes through the plan of the episode.
 func (s *stage) breakThings(ctx context.Context, e *report.Episode) error {
-	scene := &faults.Scene{Cluster: s.cluster, Happened: s.happened, Binaries: s.options.binaries()}
+	scene := &faults.Scene{Cluster: s.cluster, Live: s.checker(e), Happened: s.happened, Binaries: s.options.binaries()}
 	for _, step := range faults.Plan(s.options.seed, uint64(e.Number), s.kinds, episodeLength) { //nolint:gosec // counts from 0
 		select {
 		case <-time.After(step.Quiet):
@@ -224,7 +232,7 @@ func (s *stage) breakThings(ctx context.Context, e *report.Episode) error {
 			span.Recovery = e.History.Now() - span.To
 		}
 		e.Faults = append(e.Faults, span)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || len(e.Violations) > 0 {
 			return ctx.Err()
 		}
 	}
@@ -234,7 +242,8 @@ func (s *stage) breakThings(ctx context.Context, e *report.Episode) error {
 
 // recover waits until the cluster is healthy, which it has to be in time.
 func (s *stage) recover(ctx context.Context, e *report.Episode, after string) bool {
-	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	s.checker(e).Serve(ctx, s.cluster.Members(), "the end of "+after)
+	ctx, cancel := s.clock.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if _, err := s.cluster.Healthy(ctx); err != nil {
 		e.Violate("recovery", "the cluster is not healthy %v after the end of %s: %v", recoveryTimeout, after, err)
@@ -281,6 +290,7 @@ func (s *stage) judge(ctx context.Context, e *report.Episode, clients *load.Load
 		e.Violate("recovery", "compare the members: %v", err)
 	}
 	e.Violations = append(e.History.Judge(last, contents), e.Violations...)
+	s.checker(e).LeasesExpire(ctx)
 	if len(e.Violations) > 0 {
 		return nil // the cluster is kept as it is
 	}

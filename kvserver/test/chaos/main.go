@@ -22,6 +22,7 @@ import (
 	"muster/kvserver/test/chaos/clock"
 	"muster/kvserver/test/chaos/disk"
 	"muster/kvserver/test/chaos/faults"
+	"muster/kvserver/test/chaos/liveness"
 	"muster/kvserver/test/chaos/report"
 )
 
@@ -108,6 +109,9 @@ func run(ctx context.Context, o options) error {
 // members can have disks of their own.
 func (o *options) kinds() ([]faults.Kind, error) {
 	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members())
+	if o.other == "" { // earlier releases fail them
+		kinds = append(kinds, faults.Lasting()...)
+	}
 	if err := disk.Probe(o.dir); err != nil {
 		fmt.Printf("skipped power losses and disk faults, which need FUSE and permission to mount: %v\n", err)
 	} else {
@@ -135,6 +139,13 @@ func (o *options) kinds() ([]faults.Kind, error) {
 func episodes(ctx context.Context, o options, kinds []faults.Kind) (results *report.Run, err error) {
 	s := &stage{options: o, kinds: kinds, exits: map[string]int{}}
 	results = report.NewRun(o.seed)
+	if s.clock, err = liveness.StartClock(o.dir); err != nil {
+		return results, err
+	}
+	defer func() {
+		results.Responsive = s.clock.Now()
+		err = errors.Join(err, s.clock.Stop())
+	}()
 	begun := time.Now()
 	for number := o.episode; time.Since(begun) < o.time && results.Failures() < o.failures; number++ {
 		e, err := s.episode(ctx, number)

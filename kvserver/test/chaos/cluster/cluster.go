@@ -42,6 +42,7 @@ type Cluster struct {
 	Network *proxy.Network
 	options Options
 	host    string
+	names   sync.Map // by member ID
 
 	mu      sync.Mutex
 	members []*Member
@@ -286,4 +287,25 @@ func (c *Cluster) Hashes(ctx context.Context, revision int64) (hashes []uint32, 
 func (c *Cluster) KV(m *Member) (pb.KVClient, error) {
 	conn, err := c.conn(m)
 	return pb.NewKVClient(conn), err
+}
+
+// Leases is KV for leases.
+func (c *Cluster) Leases(m *Member) (pb.LeaseClient, error) {
+	conn, err := c.conn(m)
+	return pb.NewLeaseClient(conn), err
+}
+
+// Renew renews a lease once and returns its TTL, 0 when it has ended.
+func Renew(ctx context.Context, client pb.LeaseClient, id int64) (int64, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := client.LeaseKeepAlive(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil {
+		return 0, err
+	}
+	response, err := stream.Recv()
+	return response.GetTTL(), err
 }

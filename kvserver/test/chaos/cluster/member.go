@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"bytes"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -65,6 +67,24 @@ func (m *Member) arguments() []string {
 
 // DataDir is what the member is given as its data directory.
 func (m *Member) DataDir() string { return filepath.Join(m.dir, "data") }
+
+// storedDir has the files of DataDir, without the way through Disk.
+func (m *Member) storedDir() string {
+	if m.Disk != nil {
+		return m.Disk.Backing()
+	}
+	return m.DataDir()
+}
+
+// SnapshotIndex is the raft index of the member's last snapshot.
+func (m *Member) SnapshotIndex() (uint64, error) {
+	var record struct{ Index uint64 }
+	data, err := os.ReadFile(filepath.Join(m.storedDir(), "snapshots", "snapshot.json"))
+	if err == nil {
+		err = json.Unmarshal(data, &record)
+	}
+	return record.Index, err
+}
 
 // LogFile is what the member has printed.
 func (m *Member) LogFile() string { return m.dir + ".log" }
@@ -174,32 +194,20 @@ func (m *Member) want(run bool) (process *exec.Cmd, exited chan struct{}) {
 func (m *Member) Start() { m.want(true) }
 
 // Kill ends the process at once. It stays down until Start.
-func (m *Member) Kill() { _ = m.end(syscall.SIGKILL, 0) } // waits however long it takes
+func (m *Member) Kill() { m.end(context.Background(), syscall.SIGKILL) }
 
-// stopTimeout is how long a member may take to end when it is asked to.
-const stopTimeout = 15 * time.Second
+// Stop ends the process as systemd does: it is killed when ctx ends. The result is false then.
+func (m *Member) Stop(ctx context.Context) bool { return m.end(ctx, syscall.SIGTERM) }
 
-// Stop ends the process as systemd does.
-func (m *Member) Stop() error { return m.end(syscall.SIGTERM, stopTimeout) }
-
-func (m *Member) end(signal syscall.Signal, timeout time.Duration) error {
+func (m *Member) end(ctx context.Context, signal syscall.Signal) bool {
 	process, exited := m.want(false)
 	if process == nil {
-		return nil
+		return true
 	}
 	_ = process.Process.Signal(signal) // it may have ended
-	if timeout == 0 {
-		<-exited
-		return nil
-	}
-	select {
-	case <-exited:
-		return nil
-	case <-time.After(timeout):
-		_ = process.Process.Kill()
-		<-exited
-		return fmt.Errorf("%s was still running %v after SIGTERM", m.Name, timeout)
-	}
+	spare := context.AfterFunc(ctx, func() { _ = process.Process.Kill() })
+	<-exited
+	return spare()
 }
 
 // Pause stops the process with SIGSTOP; Resume lets it go on.
@@ -266,15 +274,11 @@ func (m *Member) diskCopy() string { return m.DataDir() + ".copy" }
 
 // CopyDisk saves the data of a member that does not run, for SetDiskBack.
 func (m *Member) CopyDisk() error {
-	from := m.DataDir()
-	if m.Disk != nil {
-		from = m.Disk.Backing()
-	}
 	if err := os.RemoveAll(m.diskCopy()); err != nil {
 		return err
 	}
 	// The files of the raft log are allocated in advance, and mostly empty.
-	if output, err := exec.Command("cp", "-a", "--sparse=always", from, m.diskCopy()).CombinedOutput(); err != nil {
+	if output, err := exec.Command("cp", "-a", "--sparse=always", m.storedDir(), m.diskCopy()).CombinedOutput(); err != nil {
 		return fmt.Errorf("copy the data of %s: %w: %s", m.Name, err, output)
 	}
 	return nil

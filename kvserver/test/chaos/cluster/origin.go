@@ -12,9 +12,25 @@ import (
 	"strings"
 )
 
-// origin tells which member has made a connection. All members connect from the
+// origin returns the owner of a connection, and remembers it for the member ID in the opening line:
+// asking the kernel takes longer with every socket of the machine.
+func (c *Cluster) origin(conn net.Conn, opening []byte) (string, error) {
+	var id uint64
+	_, _ = fmt.Sscanf(string(opening), "%s %x %x", new(string), new(uint64), &id) // 0 for a member that joins
+	known, _ := c.names.Load(id)
+	if name, ok := known.(string); ok {
+		return name, nil
+	}
+	name, err := c.owner(conn)
+	if err == nil && id != 0 {
+		c.names.Store(id, name)
+	}
+	return name, err
+}
+
+// owner tells which member has made a connection. All members connect from the
 // same address, so the kernel is asked whose socket it is.
-func (c *Cluster) origin(conn net.Conn) (string, error) {
+func (c *Cluster) owner(conn net.Conn) (string, error) {
 	socket, err := socketOf(conn.RemoteAddr().String(), conn.LocalAddr().String())
 	if err != nil {
 		return "", err

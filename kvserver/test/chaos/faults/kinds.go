@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/kvserver/test/chaos/cluster"
+	"muster/kvserver/test/chaos/liveness"
 	"muster/kvserver/test/chaos/proxy"
 )
 
@@ -15,6 +16,8 @@ type Kind struct {
 	Name              string
 	Weight            int // how often it is chosen
 	Shortest, Longest time.Duration
+	// Takes is how long it usually takes, besides its length.
+	Takes time.Duration
 	// Alone keeps others from happening at the same time.
 	Alone bool
 	run   func(context.Context, *Scene, Fault) error
@@ -23,6 +26,7 @@ type Kind struct {
 // Scene is where faults happen.
 type Scene struct {
 	Cluster *cluster.Cluster
+	Live    *liveness.Checker
 	// Happened is called with what a fault has done to a member.
 	Happened func(member, what string)
 	// Binaries are the programs that a rolling restart chooses from.

@@ -155,9 +155,7 @@ func rollingRestart(ctx context.Context, s *Scene, f Fault) error {
 	defer cancel()
 	leader, others := s.leaderAndOthers(f.Choice)
 	for _, m := range slices.Concat(others, []*cluster.Member{leader}) {
-		if err := m.Stop(); err != nil {
-			return err
-		}
+		s.Live.Stop(ctx, m)
 		s.Happened(m.Name, "restarted")
 		m.Use(s.Binaries[f.Choice>>8%uint64(len(s.Binaries))])
 		wait(ctx, f.Length)

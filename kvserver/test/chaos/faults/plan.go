@@ -58,7 +58,7 @@ func Plan(seed, episode uint64, kinds []Kind, length time.Duration) []Step {
 		for range count {
 			kind := pick(random, kinds)
 			fault := Fault{Kind: kind.Name, Choice: random.Uint64(), Length: kind.Shortest + rand64(random, kind.Longest-kind.Shortest)}
-			longest = max(longest, fault.Length)
+			longest = max(longest, fault.Length+kind.Takes)
 			step.Faults = append(step.Faults, fault)
 			if kind.Alone {
 				step.Faults = step.Faults[len(step.Faults)-1:]

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"muster/kvserver/test/chaos/cluster"
 	"muster/kvserver/test/chaos/history"
 )
 
@@ -117,15 +118,7 @@ func (l *Load) mourn(lease *history.Lease, try tryFunc) {
 // ended.
 func keepAlive(id int64, try tryFunc) (left int64, err error) {
 	return left, try(func(ctx context.Context, conn *grpc.ClientConn, _ string) error {
-		stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
-		if err != nil {
-			return err
-		}
-		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil {
-			return err
-		}
-		response, err := stream.Recv()
-		left = response.GetTTL()
+		left, err = cluster.Renew(ctx, pb.NewLeaseClient(conn), id)
 		return err
 	})
 }

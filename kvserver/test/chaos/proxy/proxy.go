@@ -4,10 +4,14 @@
 package proxy
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,15 +28,29 @@ type Quality struct {
 	Delay, Jitter time.Duration
 	// Loss is the share of pieces that TCP has to send again.
 	Loss float64
+	// Vanish is the share of pieces that never arrive, as behind a faulty proxy.
+	Vanish float64
+	// Firewall applies to the connections that were opened along the line, in both directions.
+	Firewall Rule
 }
+
+// Rule is what a firewall does with a connection.
+type Rule int
+
+// Reject closes connections, and Drop holds their data back.
+const (
+	Reject Rule = iota + 1
+	Drop
+)
 
 // Line is a direction between two members.
 type Line struct{ From, To string }
 
 // Network is the lines between members. It is safe for concurrent use.
 type Network struct {
-	// Origin tells which member has made a connection.
-	origin func(net.Conn) (string, error)
+	// origin tells which member has made a connection, and has sent first on it.
+	origin func(conn net.Conn, first []byte) (string, error)
+	trap   atomic.Pointer[Trap]
 
 	mu        sync.Mutex
 	qualities map[Line]Quality
@@ -43,7 +61,7 @@ type Network struct {
 }
 
 // New returns a network of perfect lines.
-func New(origin func(net.Conn) (string, error)) *Network {
+func New(origin func(conn net.Conn, first []byte) (string, error)) *Network {
 	return &Network{origin: origin, qualities: map[Line]Quality{}, changed: make(chan struct{}), conns: map[net.Conn]Line{}}
 }
 
@@ -75,7 +93,12 @@ func (n *Network) serve(near net.Conn, member, address string) {
 		return // the member is down; whoever asks will ask often
 	}
 	defer func() { _ = far.Close() }()
-	from, err := n.origin(near)
+	source := bufio.NewReader(near)
+	if _, err := source.Peek(1); err != nil {
+		return
+	}
+	first, _ := source.Peek(source.Buffered())
+	from, err := n.origin(near, first)
 	if err != nil {
 		return // the process is gone, and with it the connection
 	}
@@ -85,15 +108,15 @@ func (n *Network) serve(near net.Conn, member, address string) {
 	}
 	defer n.forget(near, far)
 	ended := make(chan struct{}, 2)
-	go func() { n.pump(near, far, there); ended <- struct{}{} }()
-	go func() { n.pump(far, near, back); ended <- struct{}{} }()
+	go func() { n.pump(source, far, there, there); ended <- struct{}{} }()
+	go func() { n.pump(far, near, back, there); ended <- struct{}{} }()
 	<-ended
 }
 
 func (n *Network) register(near, far net.Conn, line Line) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed {
+	if n.closed || n.qualities[line].Firewall == Reject {
 		return false
 	}
 	n.conns[near], n.conns[far] = line, line
@@ -113,43 +136,48 @@ type piece struct {
 	due  time.Time
 }
 
-// pump passes data on until either end is closed.
-func (n *Network) pump(from, to net.Conn, line Line) {
+// pump passes data on until either end is closed. opened is the line from the dialing member.
+func (n *Network) pump(from io.Reader, to io.Writer, line, opened Line) {
 	pieces := make(chan piece, 256)
 	stop := make(chan struct{})
 	go func() {
 		defer close(pieces)
+		data := make([]byte, 32<<10)
 		for {
-			data := make([]byte, 32<<10)
 			count, err := from.Read(data)
 			if err != nil {
 				return
 			}
+			quality := n.quality(line)
+			if rand.Float64() < quality.Vanish {
+				continue
+			}
 			select {
-			case pieces <- piece{data[:count], time.Now().Add(n.delay(line))}:
+			case pieces <- piece{bytes.Clone(data[:count]), time.Now().Add(delay(quality))}:
 			case <-stop:
 				return
 			}
 		}
 	}()
 	defer close(stop)
+	out := trapWriter{to: to, network: n, line: line}
 	for p := range pieces {
 		if wait := time.Until(p.due); wait > 0 {
 			<-time.After(wait)
 		}
-		if !n.pass(line) {
-			return
-		}
-		if _, err := to.Write(p.data); err != nil {
+		if !n.pass(line, opened) || out.write(p.data) != nil {
 			return
 		}
 	}
 }
 
-func (n *Network) delay(line Line) time.Duration {
+func (n *Network) quality(line Line) Quality {
 	n.mu.Lock()
-	quality := n.qualities[line]
-	n.mu.Unlock()
+	defer n.mu.Unlock()
+	return n.qualities[line]
+}
+
+func delay(quality Quality) time.Duration {
 	delay := quality.Delay
 	if quality.Jitter > 0 {
 		delay += rand.N(2*quality.Jitter) - quality.Jitter
@@ -161,10 +189,10 @@ func (n *Network) delay(line Line) time.Duration {
 }
 
 // pass returns when the line is not cut, false when the network is closed.
-func (n *Network) pass(line Line) bool {
+func (n *Network) pass(line, opened Line) bool {
 	for {
 		n.mu.Lock()
-		cut, changed, closed := n.qualities[line].Cut, n.changed, n.closed
+		cut, changed, closed := n.qualities[line].Cut || n.qualities[opened].Firewall == Drop, n.changed, n.closed
 		n.mu.Unlock()
 		if closed || !cut {
 			return !closed
@@ -178,6 +206,11 @@ func (n *Network) Set(line Line, quality Quality) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.qualities[line] = quality
+	for conn, opened := range n.conns {
+		if opened == line && quality.Firewall == Reject {
+			_ = conn.Close()
+		}
+	}
 	n.announce()
 }
 

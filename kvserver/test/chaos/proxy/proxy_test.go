@@ -36,7 +36,7 @@ func echo(t *testing.T) string {
 }
 
 func TestLines(t *testing.T) {
-	network := proxy.New(func(net.Conn) (string, error) { return "a", nil })
+	network := proxy.New(func(net.Conn, []byte) (string, error) { return "a", nil })
 	defer network.Close()
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -67,7 +67,10 @@ func (e *Episode) Line() string {
 
 // Run adds up episodes.
 type Run struct {
-	Seed     uint64
+	Seed uint64
+	// Responsive is the time in which the machine was not overloaded.
+	Responsive time.Duration
+
 	begun    time.Time
 	episodes int
 	failed   []*Episode
@@ -139,6 +142,7 @@ func (r *Run) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "lost %d, stale %d, violations %d\n", r.broken["lost write"], r.broken["stale read"], violations)
 	fmt.Fprintf(w, "unavailable for %d ms in total, longest %d ms\n", r.unavailable.Milliseconds(), r.longestGap.Milliseconds())
+	fmt.Fprintf(w, "the machine was overloaded for %v, which the liveness checks did not count\n", (elapsed - r.Responsive).Round(time.Second))
 	fmt.Fprintln(w, "\nevents of members")
 	for _, what := range slices.Sorted(maps.Keys(r.counts)) {
 		fmt.Fprintf(w, "  %6d  %s\n", r.counts[what], what)
