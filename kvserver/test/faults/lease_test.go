@@ -7,7 +7,9 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/kvserver/test/support/sessions"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -79,6 +81,25 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 	}
 	if lived := time.Since(renewed); lived < ttl*time.Second {
 		t.Errorf("the key lived %v after a renewal for %d s", lived, ttl)
+	}
+}
+
+func TestSessionsSurviveKilledLeaders(t *testing.T) {
+	c := startCluster(t, time.Second)
+	var config clientv3.Config
+	for _, m := range c.Members {
+		config.Endpoints = append(config.Endpoints, m.ClientURL)
+	}
+	held := sessions.Start(t, config)
+	for round := range *rounds {
+		leader := c.leader(nil)
+		c.Kill(leader)
+		c.leader(leader)
+		c.Start(leader)
+		if err := held.Check(); err != nil {
+			t.Fatalf("after %d kills: %v", round+1, err)
+		}
+		c.awaitRead(leader)
 	}
 }
 

@@ -4,6 +4,7 @@ package drill
 
 import (
 	"context"
+	"crypto/tls"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -23,16 +24,20 @@ import (
 // endpoint is a member. The client takes its certificates from the host, so it follows a new CA.
 type endpoint struct{ address, pki string }
 
-// call connects for one purpose. Nothing is repeated, so a write is sent at most once.
-func (at endpoint) call(do func(*grpc.ClientConn) error) error {
+func (at endpoint) tls() (*tls.Config, error) {
 	var files [3][]byte
 	for i, name := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
 		var err error
 		if files[i], err = os.ReadFile(filepath.Join(at.pki, name)); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	config, err := member.TLS(files[0], pki.Pair{Cert: files[1], Key: files[2]})
+	return member.TLS(files[0], pki.Pair{Cert: files[1], Key: files[2]})
+}
+
+// call connects for one purpose. Nothing is repeated, so a write is sent at most once.
+func (at endpoint) call(do func(*grpc.ClientConn) error) error {
+	config, err := at.tls()
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,10 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/kvserver/test/support/sessions"
 )
 
 // TestUpgrade follows docs/upgrading.md from the last release to the present one and back, twice.
@@ -63,5 +67,30 @@ func (e *episode) awaitCompleteBackup() {
 	complete := func(s source) bool { return len(required.without(s.writes)) == 0 }
 	if !within(patience, func() bool { return slices.ContainsFunc(e.backupSources(), complete) }) {
 		e.fail(wrongBackup, "no backup has every write")
+	}
+}
+
+// The leader is upgraded last, so its successor has the present release.
+func TestUpgradeKeepsSessions(t *testing.T) {
+	if *releasedFlag == "" {
+		t.Skip("it needs -drill.released; run make test-upgrade")
+	}
+	present := preparePrograms(t, *programsFlag)
+	e := newEpisode(t, plan{members: 3, busy: true}, preparePrograms(t, *releasedFlag))
+	defer e.report()
+	e.install()
+	secure, err := e.machines[0].endpoint().tls()
+	e.must(err)
+	config := clientv3.Config{TLS: secure}
+	for _, m := range e.machines {
+		config.Endpoints = append(config.Endpoints, "https://"+m.endpoint().address)
+	}
+	held := sessions.Start(t, config)
+	e.programs = present
+	if r := e.command("apply"); r.code != 0 {
+		e.fail(noWayOut, "apply fails")
+	}
+	if err := held.Check(); err != nil {
+		e.fail(notServing, "%v", err)
 	}
 }
