@@ -184,6 +184,7 @@ const retryPause = 20 * time.Millisecond
 
 // Until tries until it succeeds, and returns the last error at the deadline.
 func Until(ctx context.Context, try func(context.Context) error) error {
+	var last error
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
 		err := try(attempt)
@@ -191,10 +192,13 @@ func Until(ctx context.Context, try func(context.Context) error) error {
 		if err == nil {
 			return nil
 		}
+		if last == nil || ctx.Err() == nil { // an interrupted attempt has no cause to tell
+			last = err
+		}
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
-			return err
+			return last
 		}
 	}
 }

@@ -138,6 +138,7 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 		return nil, err
 	}
 	process := exec.Command(m.binary, m.arguments()...)
+	process.Env = append(os.Environ(), "MUSTERD_AUTO_DISARM_NOSPACE=true") // as muster installs it
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {

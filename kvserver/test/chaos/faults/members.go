@@ -27,7 +27,7 @@ func Members() []Kind {
 
 // replace loses the disk of a member and gives it a new place in the cluster.
 func replace(ctx context.Context, s *Scene, f Fault) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := s.Live.Clock.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	m := s.take(f.Choice&1 == 0, f.Choice>>1)
 	if m == nil {
@@ -45,7 +45,7 @@ func replace(ctx context.Context, s *Scene, f Fault) error {
 // moment when only a member that has missed writes could tell it that it is not
 // new. Together the two would be a quorum that has forgotten them.
 func wiped(ctx context.Context, s *Scene, f Fault) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := s.Live.Clock.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	leader, others := s.leaderAndOthers(f.Choice)
 	if len(others) != 2 {
@@ -78,7 +78,7 @@ func wiped(ctx context.Context, s *Scene, f Fault) error {
 // entries that it acknowledged. Raft survives that only if no election or commit depends on them
 // any more, so the member stays down until all others have a leader and every committed entry.
 func setBack(ctx context.Context, s *Scene, f Fault) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*changeTimeout)
+	ctx, cancel := s.Live.Clock.WithTimeout(ctx, 2*changeTimeout)
 	defer cancel()
 	m := s.take(f.Choice&1 == 0, f.Choice>>2)
 	if m == nil {
@@ -110,7 +110,7 @@ func setBack(ctx context.Context, s *Scene, f Fault) error {
 }
 
 func defragment(ctx context.Context, s *Scene, f Fault) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := s.Live.Clock.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	m := s.take(f.Choice&1 == 0, f.Choice>>1)
 	if m == nil {
@@ -122,7 +122,7 @@ func defragment(ctx context.Context, s *Scene, f Fault) error {
 }
 
 func growAndShrink(ctx context.Context, s *Scene, f Fault) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := s.Live.Clock.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	added, err := s.Cluster.Grow(ctx)
 	if err != nil {
@@ -151,7 +151,7 @@ func moveLeader(ctx context.Context, s *Scene, f Fault) error {
 // rollingRestart restarts every member, the leader last, with any of the
 // programs.
 func rollingRestart(ctx context.Context, s *Scene, f Fault) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*changeTimeout)
+	ctx, cancel := s.Live.Clock.WithTimeout(ctx, 2*changeTimeout)
 	defer cancel()
 	leader, others := s.leaderAndOthers(f.Choice)
 	for _, m := range slices.Concat(others, []*cluster.Member{leader}) {
