@@ -94,7 +94,7 @@ func TestFailedSnapshotWaitsForTheMember(t *testing.T) {
 			t.Errorf("%v, want success to be %v", err, want)
 		}
 	}
-	counted := receiver.Metrics.Peers
+	counted := &receiver.Metrics.Peers
 	if failed, received := testutil.ToFloat64(counted.SnapshotReceiveFailed.WithLabelValues("2")), testutil.ToFloat64(counted.SnapshotsReceived.WithLabelValues("2")); failed != 1 || received != 1 {
 		t.Errorf("%v snapshots failed and %v were received, want 1 and 1", failed, received)
 	}
