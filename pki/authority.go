@@ -1,7 +1,6 @@
 package pki
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -263,7 +262,7 @@ func (ca authority) misfitCert(cert *x509.Certificate, _ []byte, want leaf, algo
 
 // parseLeaf returns the certificate of a pair whose key fits.
 func parseLeaf(pair Pair) (*x509.Certificate, error) {
-	if block, _ := pem.Decode(pair.Cert); block == nil || !bytes.HasPrefix(pair.Cert, []byte("-----BEGIN")) {
+	if block, _ := pem.Decode(pair.Cert); block == nil {
 		return nil, errors.New("not a certificate")
 	}
 	loaded, err := tls.X509KeyPair(pair.Cert, pair.Key)

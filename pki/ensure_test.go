@@ -227,6 +227,17 @@ func TestSecondRunKeepsEverything(t *testing.T) {
 	}
 }
 
+// openssl ca and easy-rsa write a certificate in words before its PEM block.
+func TestTextBeforeACertificate(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "pki")
+	bundle, _ := mustEnsure(t, dir, threeHosts())
+	text := append([]byte("Certificate:\n    Data:\n"), bundle.Hosts["controller-0"].Server.Cert...)
+	must(t, os.WriteFile(filepath.Join(dir, "hosts/controller-0/server.crt"), text, 0o644))
+	if _, changes := mustEnsure(t, dir, threeHosts()); len(changes) > 0 {
+		t.Errorf("it was not accepted: %v", changes)
+	}
+}
+
 func sameBundle(a, b Bundle) bool {
 	same := bytes.Equal(a.CA, b.CA) && samePair(a.HealthcheckClient, b.HealthcheckClient) &&
 		samePair(a.APIServerEtcdClient, b.APIServerEtcdClient) && len(a.Hosts) == len(b.Hosts)

@@ -33,7 +33,7 @@ func TestPKIFiles(t *testing.T) {
 	const certificate = "Certificate:\n    Data:\n-----BEGIN CERTIFICATE-----\n"
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"ca.crt": certificate, "ca.key": "-----BEGIN ENCRYPTED PRIVATE KEY-----\n", "controller-0/server.crt": certificate, "notes.txt": "0",
+		"ca.crt": certificate, "ca.key": "-----BEGIN ENCRYPTED PRIVATE KEY-----\n", "controller-0/server.crt": certificate, "controller-0/peer.crt": "0", "notes.txt": "0",
 	} {
 		path := filepath.Join(dir, "prod-pki", name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -45,7 +45,7 @@ func TestPKIFiles(t *testing.T) {
 	}
 	for text, want := range map[string][]string{
 		"":                        {"ca.key is encrypted by openssl"},
-		"pki: {external: true}\n": {"ca.key is encrypted by openssl", "server.crt has text before the certificate"},
+		"pki: {external: true}\n": {"ca.key is encrypted by openssl", "peer.crt is in DER format"},
 	} {
 		_, warnings, err := Load(filepath.Join(dir, "a.yaml"), strings.NewReader(small+text), CheckFiles())
 		if err != nil {

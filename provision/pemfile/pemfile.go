@@ -4,7 +4,6 @@ package pemfile
 
 import (
 	"bytes"
-	"path/filepath"
 	"strings"
 
 	"muster/provision/shellword"
@@ -16,7 +15,6 @@ const begin = "-----BEGIN "
 // the command that converts the file. Both are empty for a file that muster reads.
 func Fault(path string, text []byte) (cause, hint string) {
 	isKey := strings.HasSuffix(path, ".key") || bytes.Contains(text, []byte("PRIVATE KEY"))
-	at := bytes.Index(text, []byte(begin))
 	switch {
 	case len(bytes.TrimSpace(text)) == 0:
 		return "is empty", "restore the file"
@@ -24,9 +22,7 @@ func Fault(path string, text []byte) (cause, hint string) {
 		return "is encrypted by openssl", "decrypt it: " + convert(path, "pkey") + "; muster certs encrypt-key can then encrypt it in the format of muster"
 	case bytes.HasPrefix(text, []byte("\uFEFF")):
 		return "starts with a byte order mark", "save the file without it"
-	case at > 0 && !isKey && filepath.Base(path) != "ca.crt": // only a CA can have text
-		return "has text before the certificate", "remove the text: " + convert(path, "x509")
-	case at >= 0:
+	case bytes.Contains(text, []byte(begin)):
 		return "", ""
 	case bytes.HasPrefix(text, []byte("age-encryption.org/")):
 		return "is encrypted by age in the binary format", "encrypt it again with age --armor"

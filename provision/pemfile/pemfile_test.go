@@ -31,7 +31,7 @@ func TestFault(t *testing.T) {
 		{"plain.crt", "cp cert.pem plain.crt", ""},
 		{"windows.crt", `sed 's/$/\r/' cert.pem >windows.crt`, ""},
 		{"attributes.key", "(echo Bag Attributes; cat key.pem) >attributes.key", ""},
-		{"text.crt", "openssl x509 -in cert.pem -text -out text.crt", "has text before the certificate"},
+		{"text.crt", "openssl x509 -in cert.pem -text -out text.crt", ""},
 		{"ca.crt", "openssl x509 -in cert.pem -text -out ca.crt", ""},
 		{"mark.crt", `(printf '\357\273\277'; cat cert.pem) >mark.crt`, "starts with a byte order mark"},
 		{"der.crt", "openssl x509 -in cert.pem -outform DER -out der.crt", "is in DER format"},
