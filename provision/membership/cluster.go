@@ -101,9 +101,7 @@ func IsListening(ctx context.Context, from *engine.Host, text string) bool {
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, listenTimeout)
-	defer cancel()
-	conn, err := from.Remote.DialContext(ctx, "tcp", u.Host)
+	conn, err := from.Remote.DialWithin(ctx, u.Host, listenTimeout)
 	if err != nil {
 		return false
 	}

@@ -89,8 +89,9 @@ func (c Command) Text() string {
 // before it was printed by the startup files of the login shell, or by sudo.
 const begun = "muster: output begins here\n"
 
-// prelude comes before every script.
-const prelude = "LC_ALL=C; export LC_ALL\necho 'muster: output begins here'; echo 'muster: output begins here' >&2\n"
+// prelude comes before every script. The PATH of doas, or secure_path of sudo, may lack directories.
+const prelude = "LC_ALL=C PATH=${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; export LC_ALL PATH\n" +
+	"echo 'muster: output begins here'; echo 'muster: output begins here' >&2\n"
 
 // start is the script that runs the real one. It is given in pieces with \n for
 // each newline: csh accepts no newline between quotes, and no long words.

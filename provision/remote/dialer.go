@@ -114,13 +114,19 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 		return nil, err
 	}
 	last := route[len(route)-1]
-	client, err := d.connect(ctx, via, last, d.newHostKeyCheck(ctx, last))
+	login := func(ctx context.Context) (*ssh.Client, error) {
+		client, err := d.connect(ctx, via, last, d.newHostKeyCheck(ctx, last))
+		if err == nil {
+			go keepAlive(client, d.opts.KeepAlive)
+		}
+		return client, err
+	}
+	client, err := login(ctx)
 	if err != nil {
 		return nil, err
 	}
-	h := newHost(t.Name, last.host, client, d.opts.Log)
-	go keepAlive(client, d.opts.KeepAlive)
-	if h.privilege, err = h.findPrivilege(ctx); err != nil {
+	h := newHost(t.Name, last.host, client, login, d.opts.Log)
+	if err := h.examine(ctx); err != nil {
 		_ = h.Close()
 		return nil, err
 	}
@@ -324,6 +330,7 @@ func (d *Dialer) dialHop(ctx context.Context, via *ssh.Client, h hop) (net.Conn,
 // loginError says what was attempted and how to fix it.
 func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 	var slow net.Error
+	var channel *ssh.OpenChannelError
 	var known interface{ Hint() string }
 	switch {
 	case ctx.Err() != nil:
@@ -333,6 +340,9 @@ func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 			"check the address, the port and that the host is up, or pass a longer --connect-timeout")
 	case !errors.Is(err, errHandshakeTimeout) && (l.signing != nil || errors.Is(err, errQuestion) || tooManyKeys(err) || strings.Contains(err.Error(), "unable to authenticate")):
 		return l.refused(err)
+	case errors.As(err, &channel) && channel.Reason == ssh.Prohibited:
+		return hint.Add(fmt.Errorf("%s: connect: the bastion does not forward the connection: %w", l.hop.title(), err),
+			"allow it in the bastion's sshd_config (AllowTcpForwarding, DisableForwarding, PermitOpen), or use a ProxyCommand")
 	case errors.As(err, &known):
 		return fmt.Errorf("%s: connect: %w", l.hop.title(), err)
 	}

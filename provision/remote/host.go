@@ -30,7 +30,7 @@ const maxSessions = 6
 // OutputLimit is the number of bytes that are kept of each output of a command.
 const OutputLimit = 4 << 20
 
-// Host is one connection to one host. It may be used from many goroutines.
+// Host is the connection to one host. It may be used from many goroutines.
 type Host struct {
 	name      string
 	address   string
@@ -38,25 +38,22 @@ type Host struct {
 	log       *slog.Logger
 	privilege Privilege
 	sessions  chan struct{}
-	lost      chan struct{}
+	conns     *connections
+	relay     string   // the program that relayScript uses; empty for none
+	relayed   sync.Map // the addresses that sshd does not forward to
 	stage     stage
 	closeOnce sync.Once
 }
 
-func newHost(name, address string, client *ssh.Client, log *slog.Logger) *Host {
-	h := &Host{
+func newHost(name, address string, client *ssh.Client, login func(context.Context) (*ssh.Client, error), log *slog.Logger) *Host {
+	return &Host{
 		name:     name,
 		address:  address,
 		client:   client,
 		log:      log.With("host", name),
 		sessions: make(chan struct{}, maxSessions),
-		lost:     make(chan struct{}),
+		conns:    newConnections(client, login),
 	}
-	go func() {
-		_ = client.Wait()
-		close(h.lost)
-	}()
-	return h
 }
 
 // Name is Target.Name of the host.
@@ -67,7 +64,7 @@ func (h *Host) Name() string { return h.name }
 func (h *Host) Address() string { return h.address }
 
 // Lost is closed when the connection ends, for whatever reason.
-func (h *Host) Lost() <-chan struct{} { return h.lost }
+func (h *Host) Lost() <-chan struct{} { return h.conns.alive.Done() }
 
 // Close removes the files of uploads and closes the connection.
 func (h *Host) Close() error {
@@ -77,15 +74,6 @@ func (h *Host) Close() error {
 		err = ignoreClosed(h.client.Close())
 	})
 	return err
-}
-
-// DialContext connects to an address as seen from the host.
-func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := h.client.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, fmt.Errorf("%s: connect to %s through SSH: %w", h.name, address, h.diagnose(err))
-	}
-	return conn, nil
 }
 
 // Run runs a command to its end. Any other exit status than 0 is a *CommandError.
@@ -99,7 +87,7 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 	case <-ctx.Done():
 		return Result{}, h.commandError(ctx, c, ctx.Err(), "", "")
 	}
-	session, err := h.client.NewSession()
+	session, err := h.conns.session(ctx)
 	if err != nil {
 		return Result{}, h.commandError(ctx, c, err, "", "")
 	}
@@ -139,7 +127,7 @@ type Process struct {
 // closed.
 func (h *Host) Start(c Command) (*Process, error) {
 	ctx := context.Background()
-	session, err := h.client.NewSession()
+	session, err := h.conns.session(h.conns.alive)
 	if err != nil {
 		return nil, h.commandError(ctx, c, err, "", "")
 	}
@@ -219,7 +207,7 @@ func (h *Host) diagnose(err error) error {
 		}
 	}
 	select {
-	case <-h.lost:
+	case <-h.Lost():
 		return fmt.Errorf("%w (%w)", ErrConnectionLost, err)
 	default:
 		return err
@@ -255,12 +243,19 @@ else
 	echo "neither sudo nor doas is installed"
 fi`
 
-func (h *Host) findPrivilege(ctx context.Context) (Privilege, error) {
-	result, err := h.Run(ctx, Command{Label: "check for root access", Script: privilegeScript, AsLogin: true})
+// examine finds out how to become root, and how to relay connections.
+func (h *Host) examine(ctx context.Context) error {
+	result, err := h.Run(ctx, Command{Label: "check for root access", Script: findRelayScript + privilegeScript, AsLogin: true})
 	if err != nil {
-		return Privilege{}, err
+		return err
 	}
-	user, how, _ := strings.Cut(strings.TrimSpace(result.Stdout), "\n")
+	relay, rest, _ := strings.Cut(result.Stdout, "\n")
+	h.relay, h.privilege = relay, parsePrivilege(rest)
+	return nil
+}
+
+func parsePrivilege(text string) Privilege {
+	user, how, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	p := Privilege{User: user}
 	switch how {
 	case "root":
@@ -275,5 +270,5 @@ func (h *Host) findPrivilege(ctx context.Context) (Privilege, error) {
 			p.Problem = fmt.Sprintf("requiretty is set in /etc/sudoers; add \"Defaults:%s !requiretty\" with visudo", user)
 		}
 	}
-	return p, nil
+	return p
 }

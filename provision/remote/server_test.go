@@ -41,8 +41,10 @@ type server struct {
 	// cutAfter, when positive, closes a connection after it has received
 	// that many bytes.
 	cutAfter atomic.Int64
-	logins   atomic.Int32 // authentications tried, successful or not
-	conns    sync.WaitGroup
+	// noForwarding and oneSession are DisableForwarding yes and MaxSessions 1 of sshd.
+	noForwarding, oneSession atomic.Bool
+	logins                   atomic.Int32 // authentications tried, successful or not
+	conns                    sync.WaitGroup
 }
 
 func newServer(t *testing.T, client ssh.PublicKey, hostKeys ...ssh.Signer) *server {
@@ -137,10 +139,19 @@ func (s *server) connection(conn net.Conn) {
 			_ = r.Reply(r.Type == "keepalive@openssh.com", nil)
 		}
 	}()
+	var sessions atomic.Int32
 	for ch := range channels {
 		switch ch.ChannelType() {
 		case "session":
-			go s.session(ch)
+			if s.oneSession.Load() && sessions.Load() > 0 {
+				_ = ch.Reject(ssh.ConnectionFailed, "open failed")
+				continue
+			}
+			sessions.Add(1)
+			go func() {
+				defer sessions.Add(-1)
+				s.session(ch)
+			}()
 		case "direct-tcpip":
 			go s.forward(ch)
 		default:
@@ -150,6 +161,10 @@ func (s *server) connection(conn net.Conn) {
 }
 
 func (s *server) forward(ch ssh.NewChannel) {
+	if s.noForwarding.Load() {
+		_ = ch.Reject(ssh.Prohibited, "open failed")
+		return
+	}
 	var to struct {
 		Host       string
 		Port       uint32

@@ -91,6 +91,7 @@ func (h *Host) WriteFrom(ctx context.Context, f File, sum string, content io.Rea
 // installTogetherScript is installScript for several small files, whose contents
 // follow each other on standard input. All of them are complete on the disk before the
 // first one is renamed. The arguments are path, mode, owner, hash and size of each.
+// It uses dd, because head of busybox and uutils reads more than it prints.
 const installTogetherScript = `set -eu
 umask 077
 new_of() { new=${1%/*}/.muster-new-${1##*/}; }
@@ -104,7 +105,7 @@ discard() {
 receive() {
 	while [ $# -gt 0 ]; do
 		new_of "$1"
-		head -c "$5" > "$new" || return 1
+		said=$(dd bs=1 count="$5" 2>&1 > "$new") || { echo "$said" >&2; return 1; }
 		got=$(sha256sum < "$new")
 		got=${got%% *}
 		if [ "$got" != "$4" ]; then
@@ -216,10 +217,10 @@ const compressBelow = 16 << 20
 const probeSize = 1 << 20
 
 // readWhole and readPacked print the content of the staged file $5. For readPacked, all
-// but its beginning is compressed.
-var (
+// but its beginning is compressed, in a second file.
+const (
 	readWhole  = `cat "$5"`
-	readPacked = fmt.Sprintf(`{ head -c %d; gzip -dc; } < "$5"`, probeSize)
+	readPacked = `{ cat "$5"; gzip -dc < "$5.gz"; }`
 )
 
 // Upload writes a large file. The login user receives it in a directory of its own, and
@@ -244,7 +245,7 @@ func (h *Host) upload(ctx context.Context, f File, p *Payload, compressBelow flo
 	_, err = h.Run(ctx, Command{
 		Label:     "install " + f.Path,
 		Functions: ChecksumFunction,
-		Script:    fmt.Sprintf(installScript, read, "checksum", f.Check) + `rm -f "$5"`,
+		Script:    fmt.Sprintf(installScript, read, "checksum", f.Check) + `rm -f "$5" "$5.gz"`,
 		Args:      append(f.args(p.sum), staged),
 	})
 	return err
@@ -262,7 +263,7 @@ func (h *Host) send(ctx context.Context, f File, p *Payload, staged string, comp
 	if err := write(`cat > "$1"`, bytes.NewReader(probe)); err != nil {
 		return "", err
 	}
-	rest, read := p.content[len(probe):], readWhole
+	rest, store, read := p.content[len(probe):], `cat >> "$1"`, readWhole
 	if len(rest) == 0 {
 		return read, nil
 	}
@@ -270,9 +271,9 @@ func (h *Host) send(ctx context.Context, f File, p *Payload, staged string, comp
 		if rest, err = p.packedRest(); err != nil {
 			return "", fmt.Errorf("compress: %w", err)
 		}
-		read = readPacked
+		store, read = `cat > "$1.gz"`, readPacked
 	}
-	return read, write(`cat >> "$1"`, &countingReader{
+	return read, write(store, &countingReader{
 		Reader: bytes.NewReader(rest), sent: int64(len(probe)), total: int64(len(probe) + len(rest)), report: progress,
 	})
 }

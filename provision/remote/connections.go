@@ -1,0 +1,112 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"muster/provision/hint"
+)
+
+const (
+	// maxConnections limits the logins to one host.
+	maxConnections = 32
+	// releaseTime is how long sshd may take to notice that a session has ended.
+	releaseTime = 20 * time.Millisecond
+)
+
+// connections are the SSH connections to one host. There is one, unless sshd allows fewer sessions
+// on it than muster needs (MaxSessions). They end together, because any of them may hold a lock.
+type connections struct {
+	login func(context.Context) (*ssh.Client, error)
+	// alive ends with the first connection that ends.
+	alive context.Context
+	end   context.CancelFunc
+	// growing allows one login at a time, because sshd drops simultaneous ones (MaxStartups).
+	growing chan struct{}
+
+	mu      sync.Mutex
+	clients []*ssh.Client
+}
+
+func newConnections(first *ssh.Client, login func(context.Context) (*ssh.Client, error)) *connections {
+	c := &connections{login: login, growing: make(chan struct{}, 1)}
+	c.alive, c.end = context.WithCancel(context.Background())
+	c.add(first)
+	return c
+}
+
+func (c *connections) add(client *ssh.Client) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clients = append(c.clients, client)
+	context.AfterFunc(c.alive, func() { _ = client.Close() })
+	go func() {
+		_ = client.Wait()
+		c.end()
+	}()
+}
+
+func (c *connections) all() []*ssh.Client {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.clients)
+}
+
+// session opens a session, and logs in again if no connection has room for it.
+func (c *connections) session(ctx context.Context) (*ssh.Session, error) {
+	if session, err := c.onExisting(); !isRefusal(err) {
+		return session, err
+	}
+	select {
+	case c.growing <- struct{}{}:
+		defer func() { <-c.growing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	<-time.After(releaseTime)
+	session, err := c.onExisting()
+	if !isRefusal(err) {
+		return session, err
+	}
+	if len(c.all()) < maxConnections {
+		if session, err = c.onNew(ctx); err == nil {
+			return session, nil
+		}
+	}
+	return nil, hint.Add(fmt.Errorf("sshd allows no further session: %w", err), "set MaxSessions 10 in sshd_config on the host")
+}
+
+func (c *connections) onExisting() (session *ssh.Session, err error) {
+	// The oldest connections have the sessions that last.
+	for _, client := range slices.Backward(c.all()) {
+		if session, err = client.NewSession(); !isRefusal(err) {
+			break
+		}
+	}
+	return session, err
+}
+
+func (c *connections) onNew(ctx context.Context) (*ssh.Session, error) {
+	client, err := c.login(ctx)
+	if err != nil {
+		return nil, err
+	}
+	session, err := client.NewSession()
+	if err != nil {
+		_ = client.Close()
+		return nil, err
+	}
+	c.add(client)
+	return session, nil
+}
+
+func isRefusal(err error) bool {
+	var refused *ssh.OpenChannelError
+	return errors.As(err, &refused)
+}
