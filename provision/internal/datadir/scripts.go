@@ -54,7 +54,8 @@ const MoveFunctions = `set -eu
 put_aside() (
 	dir=$1 beside=${1%/*}/${2##*/} inside=$1/${2##*/} moving=$1/.muster-moving
 	[ -d "$dir" ] && [ ! -e "$beside" ] && [ ! -e "$inside" ] || exit 0
-	if [ ! -e "$moving" ] && mv -fT "$dir" "$beside" 2>/dev/null; then
+	# The mv of uutils copies and deletes what it cannot rename.
+	if [ ! -e "$moving" ] && [ "$(mount_of "$dir")" != "$(readlink -f "$dir")" ] && mv -fT "$dir" "$beside" 2>/dev/null; then
 		sync "${dir%/*}/"
 		exit 0
 	fi
