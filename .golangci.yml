@@ -64,6 +64,7 @@ linters:
             "**/provision/converge/*.go", "**/provision/apiserver/*.go", "**/provision/membership/*.go", "**/provision/install/*.go",
             "**/provision/internal/kubeadm/*.go",
             "**/provision/internal/olddata/*.go",
+            "**/provision/internal/firewall/*.go",
             "**/provision/service/*.go", "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go",
             "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go",
             "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go",
@@ -93,6 +94,7 @@ linters:
             "**/provision/apiserver/*.go", "**/provision/membership/*.go", "**/provision/install/*.go", "**/provision/service/*.go",
             "**/provision/internal/kubeadm/*.go",
             "**/provision/internal/olddata/*.go",
+            "**/provision/internal/firewall/*.go",
             "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go", "**/provision/observed/*.go",
             "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go", "**/provision/internal/diagnosis/*.go",
             "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go",
@@ -115,6 +117,7 @@ linters:
             "**/provision/converge/*.go", "**/provision/apiserver/*.go", "**/provision/membership/*.go", "**/provision/install/*.go",
             "**/provision/internal/kubeadm/*.go",
             "**/provision/internal/olddata/*.go",
+            "**/provision/internal/firewall/*.go",
             "**/provision/service/*.go", "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go",
             "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go",
             "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go",
@@ -156,6 +159,7 @@ linters:
             - {pkg: muster/provision/preflight$, desc: it is in a higher layer}
             - {pkg: muster/provision/internal/olddata$, desc: it is in a higher layer}
             - {pkg: muster/provision/internal/kubeadm$, desc: it is in a higher layer}
+            - {pkg: muster/provision/internal/firewall$, desc: it is in a higher layer}
         below-installer-engine:
           files: [
             "**/provision/plan/*.go", "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go",

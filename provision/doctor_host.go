@@ -37,6 +37,7 @@ func (d *doctor) examine(ctx context.Context) error {
 		if !d.looked(i) || h.Remote.Privilege().Problem != "" {
 			continue
 		}
+		d.programs(ctx, h)
 		d.installed(h)
 		d.certificates(h, time.Now())
 		by, err := h.Holder(ctx)
@@ -48,6 +49,22 @@ func (d *doctor) examine(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// programs finds what keeps the programs from running on a host. They are loaded only for a host
+// with such a restriction, because that may mean compiling them.
+func (d *doctor) programs(ctx context.Context, h *engine.Host) {
+	if r := h.Facts.Restrictions; !r.Programs.ReadOnly && !r.Programs.NoExec && !r.Fapolicyd.Enforces {
+		return
+	}
+	found, err := d.run.ExaminePrograms(ctx, []*engine.Host{h})
+	if err != nil {
+		d.findError(h.Name, "cannot check whether the programs can run: ", err)
+		return
+	}
+	for _, p := range found.Problems {
+		d.find(p.Host, p.Text, p.Hint)
+	}
 }
 
 // installed finds a host on which an installation has stopped half-way, or of

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/firewall"
 	"muster/provision/mesh"
 )
 
@@ -73,7 +74,7 @@ func (d *doctor) pair(p PairCheck, measured *mesh.Mesh) {
 		}
 	case listens: // else the host itself is what is wrong
 		d.find(p.From+" -> "+p.To, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
-			fmt.Sprintf("allow TCP connections to %s in the firewalls on and between the hosts, and check internalAddress in the inventory", p.Address))
+			firewall.Remedy(p.To, p.Address))
 	}
 }
 

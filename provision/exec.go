@@ -2,10 +2,12 @@ package provision
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"sync"
 
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/inventory"
@@ -82,6 +84,7 @@ func execOn(ctx context.Context, h *engine.Host, command remote.Command) ExecRes
 		out.Error, out.Hint = p.User+" cannot become root without a password ("+p.Problem+")", "allow sudo without a password, or pass --as-login"
 		return out
 	}
+	command.Functions = "PATH=$PATH:" + cmp.Or(h.Server.ProgramDir, desired.OtherProgramDir) + "\n"
 	result, err := h.Remote.Run(ctx, command)
 	out.Seconds = result.Elapsed.Seconds()
 	var failed *remote.CommandError

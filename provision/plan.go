@@ -24,7 +24,8 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 
 // Plan says what Apply would do. It only reads: on the hosts no file is made,
 // not even for a moment, and nothing is locked; on the workstation no
-// certificate is made. The error of a plan that began is a *Failure.
+// certificate is made. The ports of new members are opened for a moment, to try
+// them. The error of a plan that began is a *Failure.
 func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Plan, error) {
 	o = o.withDefaults()
 	s, err := begin("plan", cluster, o)

@@ -15,8 +15,11 @@ import (
 
 	"muster/pki"
 	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/firewall"
 	"muster/provision/member"
 	"muster/provision/membership"
+	"muster/provision/remote"
 	"muster/provision/service"
 )
 
@@ -79,17 +82,11 @@ func awaitVersion(ctx context.Context, client *http.Client, url string) error {
 	defer tick.Stop()
 	for begun := time.Now(); ; {
 		err := askVersion(ctx, client, url)
-		if err == nil || ctx.Err() != nil || isProhibited(err) || time.Since(begun) > reachPatience {
+		if err == nil || ctx.Err() != nil || errors.Is(err, remote.ErrNoForwarding) || time.Since(begun) > reachPatience {
 			return err
 		}
 		<-tick.C
 	}
-}
-
-// isProhibited says that sshd forwards no connections.
-func isProhibited(err error) bool {
-	var refused *ssh.OpenChannelError
-	return errors.As(err, &refused) && refused.Reason == ssh.Prohibited
 }
 
 func askVersion(ctx context.Context, client *http.Client, url string) error {
@@ -148,10 +145,10 @@ func (e *reachError) Hint() string { return e.unreached[0].Remedy() }
 func (u Unreached) Remedy() string {
 	var refused *ssh.OpenChannelError
 	switch {
-	case isProhibited(u.Err):
-		return "muster connects to the members through SSH; set AllowTcpForwarding yes for its user in sshd_config on that machine"
+	case errors.Is(u.Err, remote.ErrNoForwarding):
+		return hint.Of(remote.ErrNoForwarding)
 	case errors.As(u.Err, &refused), errors.Is(u.Err, context.DeadlineExceeded):
-		return fmt.Sprintf("allow TCP connections to %s in the firewalls on and between the machines, and check internalAddress of %s in the inventory", host(u.URL), u.Member)
+		return firewall.Remedy(u.Member, host(u.URL))
 	}
 	return "run muster certs check to check the certificates of both sides, and muster status to check the member"
 }

@@ -7,6 +7,7 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/firewall"
 	"muster/provision/observed"
 	"muster/provision/preflight"
 )
@@ -29,7 +30,15 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
-	return s.checkUpgrades(ctx)
+	if err := s.checkUpgrades(ctx); err != nil {
+		return err
+	}
+	isNew := func(h *engine.Host) bool {
+		return !hasBegun(h) || h.Serving.PeerURL != h.Want.Member.PeerURL || h.Serving.ClientURL != h.Want.Member.ClientURL
+	}
+	// A member that is cut off must not keep another one from joining the rest.
+	members := s.Only(func(h *engine.Host) bool { return isNew(h) || s.Roster.Views[h.Name].Leader != 0 })
+	return firewall.Check(ctx, members, s.APIServers, isNew)
 }
 
 // Refuse returns what was found as an error, after the warnings of all hosts.
@@ -123,15 +132,32 @@ func (s *State) checkData(e *preflight.Exam) error {
 	return nil
 }
 
-// FindPrograms loads every program that a host may need.
+// ExaminePrograms loads the programs of the hosts, and returns what keeps them from running there.
+func (s *State) ExaminePrograms(ctx context.Context, hosts []*engine.Host) (*preflight.Error, error) {
+	found := &preflight.Error{}
+	for _, h := range hosts {
+		for _, b := range h.Want.Binaries {
+			content, err := s.Programs.For(ctx, h, b)
+			if err != nil {
+				return nil, engine.Local(err)
+			}
+			preflight.Program(found, h, b, content)
+		}
+	}
+	return found, nil
+}
+
+// FindPrograms loads every program that a host may need, and refuses hosts that cannot run them.
 func (s *State) FindPrograms(ctx context.Context) error {
+	found, err := s.ExaminePrograms(ctx, s.Hosts)
+	if err != nil {
+		return err
+	}
+	if err := found.OrNil(); err != nil {
+		return err
+	}
 	s.images = map[string]string{}
 	for _, h := range s.Hosts {
-		for _, b := range h.Want.Binaries {
-			if _, err := s.Programs.For(ctx, h, b); err != nil {
-				return engine.Local(err)
-			}
-		}
 		if !h.Unit().IsPod() {
 			continue
 		}

@@ -59,6 +59,9 @@ func New(r *engine.Run, store *pki.Store, programs install.Source, timeout time.
 	for _, h := range r.Cluster.Hosts {
 		s.Bundle.Hosts[h.Name] = pki.HostPairs{}
 	}
+	for _, h := range r.Hosts {
+		h.Adapt = func() error { return s.updateWant([]*engine.Host{h}, map[string]bool{h.Name: !h.Unit().Guarded}) }
+	}
 	return s, s.UpdateWant()
 }
 
@@ -71,11 +74,23 @@ func (s *State) SetBootstraps(bootstraps map[string]desired.Bootstrap) error {
 
 // UpdateWant determines what each host should have.
 func (s *State) UpdateWant() error {
-	want, err := desired.ForMembers(s.Cluster, s.Bundle, desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: s.unguarded()})
+	for _, a := range s.APIServers {
+		a.Want = apiserver.Want(a, s.Bundle)
+	}
+	return s.updateWant(slices.Concat(s.Hosts, s.Absent), s.unguarded())
+}
+
+// updateWant reads the facts of no other hosts, which may be changing.
+func (s *State) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
+	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
+	for _, h := range hosts {
+		known.Systems[h.Name] = h.Facts.System
+	}
+	want, err := desired.ForMembers(s.Cluster, s.Bundle, known)
 	if err != nil {
 		return err
 	}
-	for _, h := range slices.Concat(s.Hosts, s.Absent) {
+	for _, h := range hosts {
 		h.Want = want[slices.IndexFunc(want, func(w desired.Host) bool { return w.Name == h.Name })]
 		if h.Serving == (desired.Member{}) {
 			h.Serving = h.Want.Member
@@ -83,9 +98,6 @@ func (s *State) UpdateWant() error {
 		if s.keepsRenewed && h.Unit().IsPod() {
 			s.keepRenewed(h)
 		}
-	}
-	for _, a := range s.APIServers {
-		a.Want = apiserver.Want(a, s.Bundle)
 	}
 	return nil
 }
@@ -125,7 +137,13 @@ func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool)
 		return err
 	}
 	h.Facts, h.Serving = facts, serving(h.Want, facts)
-	return nil
+	if h.Adapt == nil || facts.System == h.Want.System {
+		return nil
+	}
+	if err := h.Adapt(); err != nil || h.Want.Programs == want.Programs || len(want.Binaries) == 0 {
+		return err
+	}
+	return observe(ctx, h, h.Want, probe) // the programs are in another directory
 }
 
 // serving determines where the running member answers: at the addresses of its unit, or while a

@@ -21,7 +21,7 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 	}
 	in := func(file string) string { return path.Join(at.pki, file) }
 	units := templates.Backup{
-		Cluster: cluster.Name, Program: path.Join(binDir, at.client), Unit: at.unit, Service: at.paths.BackupService, Directory: b.Directory, Schedule: b.Schedule,
+		Cluster: cluster.Name, Program: path.Join(at.programs(h).Dir, at.client), Unit: at.unit, Service: at.paths.BackupService, Directory: b.Directory, Schedule: b.Schedule,
 		Args: []templates.Argument{
 			{Flag: "cluster", Value: cluster.Name},
 			{Flag: "member", Value: h.Name},
@@ -44,7 +44,7 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 		return nil, err
 	}
 	want := &Backup{Directory: Directory{Path: b.Directory, Mode: 0o700, Owner: root, Group: root}}
-	for i, content := range [][]byte{service, timer} {
+	for i, content := range [][]byte{at.system.supported(service), timer} {
 		want.Files = append(want.Files, File{Path: at.paths.BackupUnits()[i], Mode: publicMode, Owner: root, Group: root, Content: content})
 	}
 	return want, nil

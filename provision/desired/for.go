@@ -19,7 +19,6 @@ const (
 	root    = "root"
 	account = "muster"
 
-	binDir    = "/usr/local/bin"
 	configDir = "/etc/muster"
 	unitDir   = "/etc/systemd/system"
 
@@ -33,6 +32,7 @@ type places struct {
 	unit, account  string
 	server, client string // names of programs
 	paths          Paths
+	system         System
 	isOnly         bool // the machine carries no other cluster, as far as names go
 }
 
@@ -47,11 +47,11 @@ func placesOf(instance string) places {
 }
 
 // links are the names that people know the client by.
-func (p places) links() []Link {
+func (p places) links(binDir string) []Link {
 	if !p.isOnly {
 		return nil
 	}
-	return clientLinks()
+	return clientLinks(binDir)
 }
 
 const (
@@ -79,6 +79,8 @@ type Known struct {
 	Images map[string]string
 	// Unguarded are the hosts, by name, whose unit does not get the start guard yet.
 	Unguarded map[string]bool
+	// Systems are those of the hosts, by name.
+	Systems map[string]System
 }
 
 // Bootstrap is what a member is told about its cluster for the time when it
@@ -119,9 +121,9 @@ func ForMembers(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]H
 		var want Host
 		var err error
 		if cluster.Topology == inventory.Stacked {
-			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, known.Images[h.Name], guard)
+			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, known.Images[h.Name], guard, known.Systems[h.Name])
 		} else {
-			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard)
+			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard, known.Systems[h.Name])
 		}
 		if err != nil {
 			return nil, fmt.Errorf("determine the configuration of %s: %w", h.Name, err)
@@ -154,11 +156,13 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 	return spec
 }
 
-func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string) (Host, error) {
+func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, system System) (Host, error) {
 	at := placesOf(cluster.Instance)
+	at.system = system
+	programs := at.programs(h)
 	unit, err := templates.MusterdUnit{
 		Cluster:     cluster.Name,
-		Binary:      path.Join(binDir, at.server),
+		Binary:      path.Join(programs.Dir, at.server),
 		User:        at.account,
 		Group:       at.account,
 		Config:      at.config,
@@ -178,24 +182,26 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 	unitPath := path.Join(unitDir, at.unit)
 	files := append(certificateFiles(at, bundle, pairs), archiveFiles(cluster, at.pki, at.account)...)
 	files = append(files, File{
-		Path: unitPath, Mode: publicMode, Owner: root, Group: root, Content: unit,
+		Path: unitPath, Mode: publicMode, Owner: root, Group: root, Content: system.supported(unit),
 	})
 	return Host{
-		Name:    h.Name,
-		Paths:   at.paths,
-		Account: Account{User: at.account, Group: at.account, Home: h.Server.DataDir, Shell: "/usr/sbin/nologin"},
-		Directories: []Directory{
+		Name:     h.Name,
+		Paths:    at.paths,
+		System:   system,
+		Programs: programs,
+		Account:  Account{User: at.account, Group: at.account, Home: h.Server.DataDir, Shell: "/usr/sbin/nologin"},
+		Directories: append([]Directory{
 			{Path: at.config, Mode: 0o755, Owner: root, Group: root},
 			{Path: at.pki, Mode: 0o750, Owner: root, Group: at.account},
 			{Path: h.Server.DataDir, Mode: 0o700, Owner: at.account, Group: at.account, Data: true},
-		},
+		}, programs.directories()...),
 		Binaries: []Binary{
-			{Program: server, Source: h.Server.Binary, Path: path.Join(binDir, at.server), Mode: programMode, Owner: root, Group: root},
-			{Program: client, Path: path.Join(binDir, at.client), Mode: programMode, Owner: root, Group: root},
+			{Program: server, Source: h.Server.Binary, Path: path.Join(programs.Dir, at.server), Mode: programMode, Owner: root, Group: root},
+			{Program: client, Path: path.Join(programs.Dir, at.client), Mode: programMode, Owner: root, Group: root},
 		},
-		Links:  at.links(),
+		Links:  at.links(programs.Dir),
 		Files:  files,
-		Units:  []Unit{{Name: at.unit, Path: unitPath, Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: append([]string{path.Join(binDir, at.server)}, serverFiles(files)...)}},
+		Units:  []Unit{{Name: at.unit, Path: unitPath, Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: append([]string{path.Join(programs.Dir, at.server)}, serverFiles(files)...)}},
 		Backup: backup,
 		Member: memberOf(h),
 	}, nil
@@ -209,7 +215,7 @@ func memberOf(h inventory.Host) Member {
 }
 
 // clientLinks are the names that people know the client by.
-func clientLinks() []Link {
+func clientLinks(binDir string) []Link {
 	return []Link{
 		{Path: path.Join(binDir, "etcdctl"), Target: client},
 		{Path: path.Join(binDir, "etcdutl"), Target: client},

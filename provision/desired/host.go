@@ -10,6 +10,8 @@ import "io/fs"
 type Host struct {
 	Name        string // the inventory's
 	Paths       Paths
+	System      System // what the rest is adapted to
+	Programs    Programs
 	Account     Account
 	Directories []Directory
 	Binaries    []Binary
@@ -42,7 +44,7 @@ type Directory struct {
 	// Data marks the member's data directory: it is never deleted, and its
 	// content is none of our business.
 	Data bool
-	// Shared marks a directory that is Kubernetes' as well: it is made when it
+	// Shared marks a directory that others use as well: it is made when it
 	// is not there, and otherwise stays as it is.
 	Shared bool
 }

@@ -30,7 +30,7 @@ const (
 	foundingState   = "new"
 )
 
-func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, image, guard string) (Host, error) {
+func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, image, guard string, system System) (Host, error) {
 	manifest, err := templates.EtcdPod{
 		AdvertiseClientURLs: h.ClientURL(),
 		Image:               image,
@@ -44,7 +44,9 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 	if err != nil {
 		return Host{}, err
 	}
-	backup, err := backupFor(cluster, h, places{pki: stackedPKI, unit: "kubelet.service", client: client, paths: pathsOf("")})
+	at := places{pki: stackedPKI, unit: "kubelet.service", server: server, client: client, paths: pathsOf(""), system: system}
+	programs := at.programs(h)
+	backup, err := backupFor(cluster, h, at)
 	if err != nil {
 		return Host{}, err
 	}
@@ -62,7 +64,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		Paths: pathsOf(""),
 		// kubeadm's pod runs as root, and so do others that read these files.
 		Account: Account{User: root, Group: root},
-		Directories: []Directory{
+		Directories: append([]Directory{
 			{Path: configDir, Mode: 0o755, Owner: root, Group: root},
 			{Path: imageDir, Mode: 0o755, Owner: root, Group: root},
 			{Path: kubernetesDir, Mode: 0o755, Owner: root, Group: root, Shared: true},
@@ -71,14 +73,16 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 			{Path: stackedPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
 			{Path: path.Dir(imagestore.DropInPath), Mode: 0o755, Owner: root, Group: root, Shared: true},
 			{Path: h.Server.DataDir, Mode: 0o700, Owner: root, Group: root, Data: true},
-		},
+		}, programs.directories()...),
 		Binaries: []Binary{
 			{Program: ImageProgram, Source: h.Server.Binary, Path: imagePath, Mode: publicMode, Owner: root, Group: root},
-			{Program: client, Path: path.Join(binDir, client), Mode: programMode, Owner: root, Group: root},
+			{Program: client, Path: path.Join(programs.Dir, client), Mode: programMode, Owner: root, Group: root},
 		},
-		Image: image,
-		Links: clientLinks(),
-		Files: files,
+		Programs: programs,
+		System:   system,
+		Image:    image,
+		Links:    clientLinks(programs.Dir),
+		Files:    files,
 		Units: []Unit{{
 			Name: podName, Path: stagedManifest, Manifest: manifestPath,
 			Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: restartOn,

@@ -20,7 +20,7 @@
 //	df                   -Pk DIR
 //	doas, sudo           -n COMMAND ARG...
 //	echo, printf, exit, set -eu, shift, trap EXIT, trap '' SIGNAL, umask, read -r, case, for, while
-//	flock                -w SECONDS FILE COMMAND ARG...
+//	flock                -n FILE COMMAND ARG...
 //	getent               passwd NAME, group NAME, hosts NAME
 //	grep                 [-E] [-q] PATTERN, of standard input
 //	groupadd             --system NAME
@@ -52,6 +52,7 @@
 //	                     Result UnitFileState MainPID NeedDaemonReload NRestarts,
 //	                     is-active UNIT, is-enabled UNIT
 //	systemd-analyze      verify FILE
+//	systemd-socket-activate  --accept --listen ADDRESS COMMAND (optional)
 //	tail                 -n N, -n +N FILE
 //	timeout              SECONDS COMMAND ARG...
 //	uname                -m, -s

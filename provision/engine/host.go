@@ -20,6 +20,8 @@ type Host struct {
 	// Want is what the host should have. Files of certificates that do not exist yet
 	// have no content.
 	Want desired.Host
+	// Adapt determines Want again for Facts.System. It may be nil.
+	Adapt func() error
 	// Remote is the connection; nil before Connect and after it failed.
 	Remote *remote.Host
 	Facts  observed.Facts

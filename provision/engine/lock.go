@@ -3,6 +3,7 @@ package engine
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -21,12 +22,18 @@ var ErrLocked = errors.New("another muster command is running on this host")
 // with the SSH session. The client writes a line every lockBeat. After two minutes
 // without a line, the client's machine is gone and TCP has not noticed it; a running
 // client would have closed the connection by then. The wait of three seconds lets the
-// host notice that a killed run has ended.
-const lockScript = `flock -w 3 "$1" sh -c '
-	printf "%s\n" "$2" >"$1"
-	echo locked
-	while [ -n "$(timeout 120 head -n 1)" ]; do :; done
-' muster "$1" "$2" && exit 0
+// host notice that a killed run has ended; flock of busybox cannot wait for a limited time.
+//
+// The first line of the file describes the run, the second has its ID and its name for the host.
+const lockScript = `for pause in 0.1 0.4 0.5 1 1 0; do
+	flock -n "$1" sh -c '
+		printf "%s\n" "$2" "$3" >"$1"
+		echo locked
+		while [ -n "$(timeout 120 head -n 1)" ]; do :; done
+	' muster "$@" && exit 0
+	[ $? -le 128 ] || exit
+	sleep "$pause"
+done
 echo "held by $(cat "$1")"
 `
 
@@ -36,11 +43,11 @@ const lockBeat = 10 * time.Second
 // first host is locked before the others: it decides which of two runs that start
 // together continues. Hosts without root access are left to the checks that follow.
 func (r *Run) Lock(ctx context.Context) error {
-	who := holder(r.Operation)
-	if err := r.Hosts[0].takeLock(ctx, who); err != nil {
+	who, id := holder(r.Operation), rand.Text()
+	if err := r.Hosts[0].takeLock(ctx, who, id); err != nil {
 		return OnHost(r.Hosts[0].Name, err)
 	}
-	return r.On(r.Hosts, func(h *Host) error { return h.takeLock(ctx, who) })
+	return r.On(r.Hosts, func(h *Host) error { return h.takeLock(ctx, who, id) })
 }
 
 // holder describes this run to a second one.
@@ -56,16 +63,21 @@ func holder(operation string) string {
 	return fmt.Sprintf("%s@%s, muster %s, process %d, since %s", name, machine, operation, os.Getpid(), time.Now().Format(time.RFC3339))
 }
 
-func (h *Host) takeLock(ctx context.Context, who string) error {
+func (h *Host) takeLock(ctx context.Context, who, id string) error {
 	if h.lock != nil || h.Remote.Privilege().Problem != "" {
 		return nil
 	}
-	p, err := h.Remote.Start(remote.Command{Label: "lock " + h.Want.Paths.Lock, Script: lockScript, Args: []string{h.Want.Paths.Lock, who}})
+	p, err := h.Remote.Start(remote.Command{Label: "lock " + h.Want.Paths.Lock, Script: lockScript, Args: []string{h.Want.Paths.Lock, who, id + " " + h.Name}})
 	if err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = p.Close() })
-	line, err := bufio.NewReader(p.Stdout).ReadString('\n')
+	output := bufio.NewReader(p.Stdout)
+	line, err := output.ReadString('\n')
+	var owner string
+	if strings.HasPrefix(line, "held by ") {
+		owner, _ = output.ReadString('\n') // older releases write none
+	}
 	if !stop() {
 		return fmt.Errorf("%s: lock %s: %w", h.Name, h.Want.Paths.Lock, context.Cause(ctx))
 	}
@@ -75,6 +87,9 @@ func (h *Host) takeLock(ctx context.Context, who string) error {
 		return nil
 	}
 	_ = p.Close()
+	if other, ours := strings.CutPrefix(strings.TrimSpace(owner), id+" "); ours {
+		return SameMachine(h.Name, other)
+	}
 	if by, ok := strings.CutPrefix(line, "held by "); ok {
 		return &lockedError{host: h.Name, by: by}
 	}
@@ -82,6 +97,11 @@ func (h *Host) takeLock(ctx context.Context, who string) error {
 		err = fmt.Errorf("unexpected answer %q", line)
 	}
 	return hint.Add(fmt.Errorf("%s: lock %s: %w", h.Name, h.Want.Paths.Lock, err), "check that flock (package util-linux) is installed on the host")
+}
+
+// SameMachine returns the error for two controllers of the inventory that are one machine.
+func SameMachine(name, other string) error {
+	return hint.Add(fmt.Errorf("%s is the same machine as %s", name, other), "remove one of them from the inventory, or correct its address")
 }
 
 // heldLock is the process on a host that holds its lock, and the goroutine

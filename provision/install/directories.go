@@ -57,7 +57,7 @@ func DataDirectory(ctx context.Context, h *engine.Host) error {
 func makeDirectory(ctx context.Context, h *engine.Host, d desired.Directory, sentence string) error {
 	err := h.ChangeByScript(ctx, sentence, remote.Command{
 		Label:  "create " + d.Path,
-		Script: `install -d -m "$2" -o "$3" -g "$4" "$1"`,
+		Script: `umask 022 && mkdir -p "${1%/*}/" && install -d -m "$2" -o "$3" -g "$4" "$1"`, // the server must get through new parents
 		Args:   []string{d.Path, fmt.Sprintf("%04o", d.Mode.Perm()), d.Owner, d.Group},
 	})
 	if err == nil && d.Data && h.Facts.Data == observed.DataAbsent {

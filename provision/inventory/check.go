@@ -136,6 +136,7 @@ func (d *document) checkLifetime(field string, l, longest Lifetime) bool {
 }
 
 func (d *document) checkServer(field string, s Server) {
+	d.checkProgramDir(join(field, "programDir"), s)
 	ports := []struct {
 		name string
 		port int

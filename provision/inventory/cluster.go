@@ -183,6 +183,9 @@ type Server struct {
 	// Binary is the path, on the workstation, of the server program to
 	// install. Defaults to the musterd that comes with muster.
 	Binary string `yaml:"binary,omitempty" json:"binary,omitempty"`
+	// ProgramDir is the directory of the programs on the host. Defaults to
+	// /usr/local/bin, or /opt/bin where that is read-only.
+	ProgramDir string `yaml:"programDir,omitempty" json:"programDir,omitempty"`
 }
 
 // PKI says where the certificates are stored on the workstation and how new

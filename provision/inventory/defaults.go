@@ -87,6 +87,7 @@ func (s *Server) inherit(from Server) {
 	fill(&s.MetricsPort, from.MetricsPort)
 	fill(&s.MetricsAddress, from.MetricsAddress)
 	fill(&s.Binary, from.Binary)
+	fill(&s.ProgramDir, from.ProgramDir)
 	own := s.Flags
 	s.Flags = maps.Clone(from.Flags)
 	if s.Flags == nil {

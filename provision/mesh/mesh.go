@@ -3,6 +3,7 @@ package mesh
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -107,8 +108,6 @@ type probeSession struct {
 	cleanUp func()
 }
 
-const probeDir = "/var/tmp/muster-doctor"
-
 // openProbe starts the probe on the host; it accepts connections when it is
 // returned.
 func openProbe(ctx context.Context, r *engine.Run, programs install.Programs, h *engine.Host) (_ *probeSession, err error) {
@@ -164,6 +163,7 @@ func (s *probeSession) program(ctx context.Context, programs install.Programs) (
 		if h.Facts.Files[b.Path].SHA256 == payload.SHA256() {
 			return b.Path, nil
 		}
+		probeDir := path.Join(cmp.Or(h.Facts.Restrictions.TempDir, "/var/tmp"), "muster-doctor")
 		result, err := h.Remote.Run(ctx, remote.Command{
 			Label: "create a directory for the probe", Script: `rm -rf "$1".*; mktemp -d "$1.XXXXXX"`, Args: []string{probeDir},
 			AsLogin: h.Remote.Privilege().Problem != "",

@@ -20,6 +20,9 @@ type Facts struct {
 	Machine      string // uname -m
 	Kernel       string // uname -s
 	Systemd      int    // version; 0 when it does not run the host
+	System       desired.System
+	Restrictions Restrictions
+	Identity     string // equal for two connections to one machine; empty if unknown
 	MissingTools []string
 	Unresolved   string // the member's host name, if the host does not know its address
 	HasUser      bool
@@ -137,6 +140,7 @@ type Socket struct {
 func parseFacts(text string, begin, end time.Time) (Facts, error) {
 	f := Facts{Files: map[string]FileFact{}, Free: map[string]int64{}}
 	var clocks []time.Time
+	var resolution time.Duration
 	var fstab []string
 	rest := text
 	for rest != "" {
@@ -149,9 +153,9 @@ func parseFacts(text string, begin, end time.Time) (Facts, error) {
 		var err error
 		switch kind {
 		case "clock":
-			var ns int64
-			ns, err = strconv.ParseInt(value, 10, 64)
-			clocks = append(clocks, time.Unix(0, ns))
+			var now time.Time
+			now, resolution, err = parseClock(value)
+			clocks = append(clocks, now)
 		case "file":
 			err = f.addFile(value)
 		case "free":
@@ -182,9 +186,20 @@ func parseFacts(text string, begin, end time.Time) (Facts, error) {
 	}
 	// The host read its clock for the first time after begin and for the
 	// last time before end: the offset lies between these two.
-	most, least := clocks[0].Sub(begin), clocks[1].Sub(end)
+	most, least := clocks[0].Sub(begin)+resolution, clocks[1].Sub(end)
 	f.ClockOffset, f.ClockError = (most+least)/2, (most-least)/2
 	return f, nil
+}
+
+// parseClock reads the output of date +%s%N. The date of busybox may have only seconds.
+func parseClock(text string) (now time.Time, resolution time.Duration, err error) {
+	const digitsOfSeconds = 10
+	text = strings.TrimRight(text, "%N")
+	n, err := strconv.ParseInt(text, 10, 64)
+	if len(text) == digitsOfSeconds {
+		return time.Unix(n, 0), time.Second, err
+	}
+	return time.Unix(0, n), 0, err
 }
 
 // sumLinks gives the links the checksums of the files that they lead to. The host reports those once.
@@ -208,10 +223,6 @@ func (f *Facts) addText(kind, value string) {
 		f.Machine = value
 	case "kernel":
 		f.Kernel = value
-	case "systemd": // "systemd 252 (252.39-1~deb12u1)"
-		if fields := strings.Fields(value); len(fields) > 1 {
-			f.Systemd, _ = strconv.Atoi(fields[1])
-		}
 	case "missing":
 		f.MissingTools = append(f.MissingTools, value)
 	case "unresolved":
@@ -255,6 +266,7 @@ func (f *Facts) addText(kind, value string) {
 		f.RestartPending, f.Serving = true, parseEndpoints(value)
 	default:
 		f.addData(kind, value)
+		f.addSystem(kind, value)
 	}
 }
 

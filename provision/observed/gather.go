@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"strings"
 	"time"
 
 	"muster/provision/desired"
@@ -35,6 +36,7 @@ say kernel "$(uname -s)"
 for tool in $tools; do
 	command -v "$tool" >/dev/null 2>&1 || say missing "$tool"
 done
+[ -z "$images" ] || [ -z "$(ps -C etcd -o pid=,args= 2>&1 >/dev/null)" ] || say missing 'ps with the option -C'
 [ -d /run/systemd/system ] && say systemd "$(systemctl --version 2>/dev/null | head -n 1)"
 [ -z "$name" ] || getent hosts "$name" >/dev/null || say unresolved "$name"
 say user "$(getent passwd "$user")"
@@ -49,8 +51,8 @@ say timer "$(systemctl is-enabled "$timer" 2>/dev/null)"
 command -v ss >/dev/null 2>&1 || say sockets unknown
 ss -Hltnp 2>/dev/null | while read -r line; do say socket "$line"; done
 unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done # once more: the sockets may be of a process that started since
-` + filesScript + `free data "$datadir"
-free programs /usr/local/bin
+` + filesScript + systemScript + `free data "$datadir"
+free programs "$programs"
 free uploads /var/tmp
 ` + dataScript + `say record "$(cat "$record" 2>/dev/null)"
 say restoring "$(cat "$restoring" 2>/dev/null)"
@@ -105,11 +107,11 @@ done
 `
 
 // requiredTools are the commands a host must have beyond the shell's own.
-const requiredTools = "cat chmod chown date df flock getent groupadd head install journalctl ln mktemp mv readlink rm sha256sum stat sync systemctl systemd-analyze tail timeout useradd"
+const requiredTools = "cat chmod chown date dd df flock getent grep groupadd gzip head install journalctl ln mktemp mv readlink rm sha256sum sleep stat sync systemctl systemd-analyze tail timeout useradd"
 
 // podTools are the further commands that a member in a static pod needs, beside
 // that of its container runtime.
-const podTools = " grep ps sleep"
+const podTools = " ps"
 
 // syncProbes is how many 4 KiB blocks are written, each flushed to disk, to
 // learn how fast the disk flushes.
@@ -120,6 +122,7 @@ const syncProbes = "16"
 func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe bool) (Facts, error) {
 	tools, images, functions := requiredTools, "", runner.Functions(want)
 	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s' guard='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL), want.Paths.Guard)
+	functions += programVariables(want.Programs)
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
 		functions += runner.ImageFunctions
@@ -151,6 +154,7 @@ func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe boo
 	if err == nil && want.Units[0].IsPod() && facts.Unit.NeedsReload { // a kubelet reloads by itself: it was given another one
 		facts.RestartPending = true
 	}
+	facts.Restrictions.NoForwarding = err == nil && !host.CanDial(ctx, strings.TrimPrefix(want.Member.MetricsURL, "http://"))
 	return facts, err
 }
 

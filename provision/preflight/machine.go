@@ -18,8 +18,8 @@ const (
 	// syncLimit is the time of one write with fsync that is warned about. etcd's hardware guide
 	// asks for 10 ms at the 99th percentile.
 	syncLimit = 10 * time.Millisecond
-	// systemdMinimum is the version in Debian 11, the oldest one that is tested.
-	systemdMinimum = 247
+	// systemdMinimum is the version in RHEL 8, the first with SystemCallFilter=@system-service.
+	systemdMinimum = 239
 	// DataMinimum is the free space in bytes that a new member needs for its log and its first
 	// data.
 	DataMinimum = 512 << 20
@@ -47,7 +47,7 @@ func Privilege(e *Exam) error {
 	return nil
 }
 
-// Machine checks that the programs can run on the host.
+// Machine checks that the host can run a member.
 func Machine(e *Exam) error {
 	f := e.Facts
 	if f.Kernel != "Linux" || f.Architecture() == "" {
@@ -55,18 +55,22 @@ func Machine(e *Exam) error {
 	}
 	switch {
 	case f.Systemd == 0:
-		e.Problem("systemd does not run on this host", fmt.Sprintf("muster needs systemd %d or newer, as in Debian 11 and later", systemdMinimum))
+		e.Problem("systemd does not run on this host", fmt.Sprintf("muster needs systemd %d or newer, as in RHEL 8, Debian 10 and later", systemdMinimum))
 		return nil // its commands are missing with it
 	case f.Systemd < systemdMinimum:
 		e.Problem(fmt.Sprintf("systemd is version %d", f.Systemd), fmt.Sprintf("upgrade it to version %d or newer", systemdMinimum))
 	}
 	if len(f.MissingTools) > 0 {
-		packages := "coreutils, util-linux, passwd, systemd"
+		packages := "coreutils, grep, gzip, util-linux, passwd, systemd"
 		if e.Unit().IsPod() {
 			packages += ", procps, containerd, or podman with CRI-O"
 		}
 		e.Problem("commands are missing: "+strings.Join(f.MissingTools, ", "), "install them (packages "+packages+")")
 	}
+	listedOnce(e)
+	forwarding(e)
+	directories(e)
+	movedPrograms(e)
 	return nil
 }
 
@@ -126,7 +130,7 @@ func Space(e *Exam) error {
 		fulfilled  bool
 	}{
 		{"data", e.Want.Member.DataDir, DataMinimum, e.Facts.Data == observed.DataFilled},
-		{"programs", "/usr/local/bin", programsMinimum, hasPrograms(e.Host)},
+		{"programs", e.Want.Programs.Dir, programsMinimum, hasPrograms(e.Host) || e.Facts.Restrictions.Programs.ReadOnly},
 		{"uploads", "/var/tmp", programsMinimum, hasPrograms(e.Host)},
 	} {
 		free, known := e.Facts.Free[need.name]

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"muster/provision/engine"
+	"muster/provision/internal/firewall"
 	"muster/provision/observed"
 	"muster/provision/preflight"
 	"muster/provision/snapshot"
@@ -127,7 +128,10 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := s.Refuse(found); err != nil {
 		return err
 	}
-	return s.FindPrograms(ctx)
+	if err := s.FindPrograms(ctx); err != nil {
+		return err
+	}
+	return firewall.Check(ctx, s.Hosts, nil, func(*engine.Host) bool { return true })
 }
 
 func (s *Restore) checkRoom(e *preflight.Exam) error {

@@ -22,6 +22,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/member"
 	"muster/provision/membership"
+	"muster/provision/remote"
 	"muster/provision/service"
 )
 
@@ -42,6 +43,8 @@ func (c *checkup) ask(ctx context.Context, h *engine.Host, seen *diagnosis.Host,
 	m := &seen.Member
 	var err error
 	switch {
+	case h.Facts.Restrictions.NoForwarding:
+		err = remote.ErrNoForwarding
 	case !membership.IsListening(ctx, h, h.Serving.ClientURL):
 		err = fmt.Errorf("no process listens at %s", h.Serving.ClientURL)
 	case c.client == nil || seen.CA != "" && !slices.Contains(c.Workstation.CAs, seen.CA):

@@ -71,6 +71,9 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 	name := converge.ProgramPath(h, converge.ServerProgram)
 	if have := h.Facts.Files[name]; have.SHA256 != program.SHA256() || have.Mode&0o100 == 0 {
 		name, _ = Temporary(h)
+		if _, err := h.Remote.Run(ctx, remote.Command{Label: "create " + path.Dir(name), Script: `umask 022; mkdir -p "$1"`, Args: []string{path.Dir(name)}}); err != nil {
+			return "", err
+		}
 		if err := h.Remote.Upload(ctx, remote.File{Path: name, Mode: 0o700, Owner: "root", Group: "root"}, program, h.Progress("program")); err != nil {
 			return "", err
 		}
