@@ -40,7 +40,7 @@ SCRIPTS += $(addprefix provision/internal/kubeadm/lifecycle/testdata/,prepare no
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm fuzz
+  test-clients test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm test-hosts fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -206,6 +206,12 @@ test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/kubeadm/lifecycle \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
 
+test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (root)
+	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client
+	[ -d .cache/hosts-rootfs ] || provision/internal/testenv/realhost/rootfs .cache/hosts-rootfs busybox nftables rust-coreutils sudo-rs
+	$(GO) test -count=1 -v -timeout 1h ./provision/internal/hardened $(TESTFLAGS) \
+	  -hosts.rootfs $(abspath .cache/hosts-rootfs) -hosts.programs $(abspath bin)
+
 lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint and shellcheck (tools go into .cache)
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(LINT) run ./...
@@ -267,4 +273,4 @@ clean: ## remove what build, dist and lint created
 	rm -rf bin dist .cache
 
 .NOTPARALLEL:
-.PHONY: help build install check test test-all list-test-all test-repeated setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean
+.PHONY: help build install check test test-all list-test-all test-repeated setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm test-hosts lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean

@@ -32,12 +32,12 @@ jobs:
           go-version-file: go.mod
       - if: matrix.target == 'test-clients' || matrix.target == 'test-kubeadm'
         uses: mamba-org/setup-micromamba@v2
-      - if: matrix.target != 'test-kubeadm'
+      - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-hosts'
         run: make setup ${{ matrix.target }}
-      - if: matrix.target == 'test-kubeadm'
+      - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-hosts'
         run: |
           sudo apt-get install -y debian-archive-keyring
-          sudo --preserve-env env "PATH=$PATH" make test-kubeadm
+          sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
