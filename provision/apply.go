@@ -156,6 +156,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, s.Changes(), diagnose(ctx, s.Run, err)
 	}
 	checkup.RememberVerified(ctx, s)
+	warnOfClearSnapshots(s)
 	return &Report{Status: verified(s)}, s.Changes(), nil
 }
 

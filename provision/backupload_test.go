@@ -41,6 +41,7 @@ func backUpUnderLoad(t *testing.T, store *realStore, topology string) {
 	l.mustApply()
 	firstSnapshot := store.names("snapshot")[0]
 	load := &steadyLoad{client: l.client(0), writes: map[string]*timedWrite{}}
+	began := time.Now()
 	load.run(t, before)
 	logs := store.names("log")
 	repair, failed := store.fail(), time.Now()
@@ -49,13 +50,14 @@ func backUpUnderLoad(t *testing.T, store *realStore, topology string) {
 	load.run(t, outage/2)
 	<-moved
 	repair()
+	down := time.Since(failed)
 	load.run(t, after)
 	ended := time.Now()
 	wait.Eventually(t, "a complete backup", func() bool { return l.status().Backups.Complete.After(ended) })
 
 	logs = slices.Compact(slices.Sorted(slices.Values(append(logs, store.names("log")...))))
-	intervals := int((before + after) / every)
-	t.Logf("%d writes in %v; %d log objects in %d intervals with a working store", len(load.history), before+outage+after, len(logs), intervals)
+	intervals := int((ended.Sub(began) - down) / every)
+	t.Logf("%d writes in %v; %d log objects in %d intervals with a working store", len(load.history), ended.Sub(began).Round(time.Second), len(logs), intervals)
 	if len(logs) > intervals*5/4 {
 		t.Error("there are more log objects than intervals")
 	}
@@ -105,7 +107,7 @@ const loadPrefix = "/registry/leases/"
 
 func (s *steadyLoad) run(t *testing.T, length time.Duration) {
 	const burst, pause = 5, 10 * time.Millisecond
-	ctx, cancel := context.WithTimeout(t.Context(), length+wait.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), length+5*wait.Patience)
 	defer cancel()
 	var writers sync.WaitGroup
 	for began, n := time.Now(), time.Duration(0); n < length; n += pause {

@@ -12,7 +12,7 @@ import (
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
-// replacement has succeeded even without the backup, and only warns.
+// replacement or a restore has succeeded even without the backup, and only warns.
 func backupSteps(s *converge.State) []engine.Step {
 	const name = "continuous backup"
 	if ArchivePlace(s.Cluster).URL == "" {
@@ -22,7 +22,7 @@ func backupSteps(s *converge.State) []engine.Step {
 		err := backupstore.Verify(ctx, s)
 		switch {
 		case err == nil || ctx.Err() != nil:
-		case len(s.Replaces) > 0:
+		case s.Operation != "apply":
 			s.Report(engine.Warning, name, "", err.Error())
 			return nil
 		default:

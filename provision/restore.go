@@ -43,7 +43,7 @@ type RestoreOptions struct {
 // restoreSteps returns what Restore does, in order. Everything that can fail for a
 // known reason comes before the members stop.
 func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) []engine.Step {
-	return []engine.Step{
+	steps := []engine.Step{
 		engine.EachHost("connect", engine.Connect),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
@@ -74,8 +74,8 @@ func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) 
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
 		engine.Together("deliver", deliverIfPossible(s.State)),
-		engine.EachHost("tidy", s.Tidy),
 	}
+	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
 
 // deliverIfPossible brings the kube-apiservers their files. Their machines may be lost as well,

@@ -93,3 +93,17 @@ func encryptWorkingCopy(ctx context.Context, s *converge.State, file string) {
 		s.Report(engine.Warning, "tidy", "", fmt.Sprintf("%s is not encrypted (%v); delete it when you no longer need it", file, err))
 	}
 }
+
+// warnOfClearSnapshots names the snapshots on the workstation from before the recipient was set.
+func warnOfClearSnapshots(s *converge.State) {
+	if s.Cluster.Backup.EncryptTo() == "" {
+		return
+	}
+	for _, dir := range slices.Compact([]string{backupdir.BesideInventory(s.Cluster), backupdir.BesidePKI(s.Cluster)}) {
+		saved, _ := fs.Glob(os.DirFS(dir), "*.db") // the patterns are valid
+		automatic, _ := fs.Glob(os.DirFS(dir), "*/*.db")
+		if all := append(saved, automatic...); len(all) > 0 {
+			s.Report(engine.Warning, "backups", "", fmt.Sprintf("%s has snapshots that are not encrypted (%d, such as %s); delete those that you no longer need", dir, len(all), all[0]))
+		}
+	}
+}

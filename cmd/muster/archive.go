@@ -29,7 +29,11 @@ func (a *app) openBackup(ctx context.Context, cluster *inventory.Cluster, flags 
 // printLastWrite describes a state of a continuous backup, unless it is nil.
 func printLastWrite(w io.Writer, source backups.Source, state *provision.ArchivedState) {
 	if state != nil {
-		fmt.Fprintf(w, "the last write in the backup is of %s (revision %d)\n", roundedUp(state.Time), state.Revision)
+		of := "the backup"
+		if source.At != "" {
+			of = "the state at " + source.At
+		}
+		fmt.Fprintf(w, "the last write in %s is of %s (revision %d)\n", of, state.Time.Add(time.Millisecond-1).Local().Format(timeFormat+".000Z07:00"), state.Revision)
 		if source.AfterNewest(state.Spans) {
 			fmt.Fprintf(w, "note: %s is after the newest state of the backup, so that state is used\n", source.At)
 		}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"filippo.io/age"
 
@@ -23,6 +24,8 @@ type checksum struct {
 	SHA256 string `json:"sha256"`
 	// Recipient is the fingerprint of the key that the object is encrypted to.
 	Recipient string `json:"recipient,omitempty"`
+	// Earliest is the lowest time among the entries of a log.
+	Earliest time.Time `json:"earliest,omitzero"`
 }
 
 // fingerprint hides the public key: whoever knows it can write objects that look genuine.

@@ -249,6 +249,16 @@ func TestOnlyANewRecipientStartsASnapshot(t *testing.T) {
 	}
 }
 
+func TestEarlierStateNeedsNoLaterKey(t *testing.T) {
+	s := newSimulation(t)
+	s.run(2, time.Second)
+	at, want := s.truth.Now().Add(time.Millisecond), maps.Clone(s.model)
+	s.newRecipient()
+	s.run(2, time.Second)
+	s.key = nil
+	s.mustRestore(at, want)
+}
+
 func TestRefusedDeleteOnlyDelaysPruning(t *testing.T) {
 	s := newSimulation(t)
 	s.store.fault.Store(refusesDeletes)

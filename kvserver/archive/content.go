@@ -69,7 +69,7 @@ func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadClos
 		}
 		var err error
 		if content, err = age.Decrypt(content, identities...); err != nil {
-			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "pass an identity file with the key of the recipient of that time; it may have several keys")
+			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "pass one identity file with the keys of all recipients around that time")
 		}
 	}
 	decoder, err := zstd.NewReader(content, zstd.WithDecoderConcurrency(1))

@@ -64,11 +64,15 @@ func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string
 	anchor := s.anchor(at)
 	for _, o := range objects[1:] {
 		logs, err := readEntries(ctx, store, o, identities, state.Index)
+		partly := !at.IsZero() && o.last > anchor.last
+		if err != nil && partly && s.beginsAfter(ctx, store, o, at) {
+			break
+		}
 		if err != nil {
 			return nil, err
 		}
 		wanted := len(logs)
-		if !at.IsZero() && o.last > anchor.last {
+		if partly {
 			wanted = entriesUntil(logs, anchor.time, at)
 		}
 		if err := state.apply(m, logs[:wanted]); err != nil {
@@ -80,6 +84,17 @@ func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string
 	}
 	state.Revision = m.Revision()
 	return state, use(m)
+}
+
+// beginsAfter reports whether a log is known to have only later entries. An earlier state can then
+// be restored although the log is damaged, or has another recipient.
+func (s Span) beginsAfter(ctx context.Context, store Store, o object, at time.Time) bool {
+	names, err := list(ctx, store)
+	if err != nil {
+		return false
+	}
+	sums, err := readChecksums(ctx, store, names, s.series, []object{o})
+	return err == nil && sums.byName[o.name].Earliest.After(at)
 }
 
 // readEntries returns the entries of a log object behind an index.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/hashicorp/raft"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/internal/objectstore"
@@ -140,6 +142,7 @@ func (u *uploader) writeLogs(ctx context.Context, target uint64) error {
 		if err != nil {
 			return err
 		}
+		sum.Earliest = slices.MinFunc(logs, func(a, b *raft.Log) int { return a.AppendedAt.Compare(b.AppendedAt) }).AppendedAt
 		p.extend(sum)
 		for _, l := range logs {
 			p.logged += int64(len(l.Data))

@@ -1,6 +1,7 @@
 package backupstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -112,7 +113,8 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 // Probe returns why a host whose facts are known cannot use the store. It tests the settings of
 // the inventory, which may not be installed yet, and those of a running member.
 func Probe(ctx context.Context, s *converge.State, tools *copies.Reader, h *engine.Host) error {
-	if strings.HasPrefix(s.Cluster.Backup.To, "s3://") { // a test of a directory as root would prove nothing
+	inBucket := strings.HasPrefix(s.Cluster.Backup.To, "s3://")
+	if inBucket { // a test of a directory as root would prove nothing
 		if err := probeInventory(ctx, s, tools, h); err != nil {
 			return err
 		}
@@ -123,6 +125,9 @@ func Probe(ctx context.Context, s *converge.State, tools *copies.Reader, h *engi
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
 	if result, err := askMember(ctx, s, h, ""); err == nil && result.Error != "" { // other checks report a member that does not answer
+		if inBucket {
+			result.Hint = "the settings of the inventory work, so run muster apply; if that changes nothing, " + cmp.Or(result.Hint, "read muster logs")
+		}
 		return result.failure(s)
 	}
 	return nil

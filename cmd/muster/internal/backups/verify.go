@@ -80,7 +80,7 @@ func (b Opened) gap(cluster *inventory.Cluster) error {
 	if len(spans) < 2 || !spans[1].Broken || b.State.Time.Sub(spans[0].From) > reach.Duration() {
 		return nil
 	}
-	return hint.Add(fmt.Errorf("the continuous backup has a gap from %s to %s; its newest state can be restored", spans[1].To.Local().Format(ZonedFormat), spans[0].From.Local().Format(ZonedFormat)),
+	return hint.Add(fmt.Errorf("the continuous backup has a gap from %s to %s; its newest state can be restored", spans[1].To.Add(time.Second-1).Local().Format(ZonedFormat), spans[0].From.Local().Format(ZonedFormat)),
 		"muster logs has the cause, such as an outage or an expiry rule of the store; the gap is reported until it is older than backup.reach")
 }
 
