@@ -1,7 +1,6 @@
 package peerport
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -25,8 +24,7 @@ func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, memb
 }
 
 func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn, error) {
-	// Silence also limits how many attempts pile up at a member that is slow to answer.
-	ctx, cancel := context.WithTimeout(ctx, min(p.config.OpenTimeout, cmp.Or(p.config.Silence, p.config.OpenTimeout)))
+	ctx, cancel := context.WithTimeout(ctx, p.config.OpenTimeout)
 	defer cancel()
 	conn, err := dial(ctx, p.config, address, line)
 	if errors.Is(err, ErrReplaced) && p.config.OnReplaced != nil {
@@ -60,6 +58,13 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 		conn, err := (&net.Dialer{}).DialContext(ctx, network, at)
 		if err != nil {
 			return nil, err
+		}
+		// Silence limits how many attempts pile up at a member that is slow to answer. It begins
+		// here, because a name server that is down delays the lookup by seconds.
+		if own.Silence > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, own.Silence)
+			defer cancel()
 		}
 		if secure != nil {
 			conn = tls.Client(conn, secure)
