@@ -111,7 +111,7 @@ func (m *machines) checkPlan() {
 	}
 }
 
-// checkFiles: modes and owners are kubeadm's, and no unit was installed.
+// checkFiles: modes and owners are kubeadm's, and no unit runs the member.
 func (m *machines) checkFiles() {
 	m.t.Helper()
 	for _, name := range m.names {
@@ -119,7 +119,7 @@ func (m *machines) checkFiles() {
 		for line := range strings.Lines(out) {
 			mode, file, isFile := strings.Cut(strings.TrimSpace(line), " root:root ")
 			switch {
-			case !isFile && (strings.Contains(line, "etcd") || strings.Contains(line, "muster")):
+			case !isFile && (strings.Contains(line, "etcd") || strings.Contains(line, "musterd")):
 				m.t.Errorf("%s: a unit was installed: %s", name, line)
 			case isFile && file == "/var/lib/etcd" && mode != "700", isFile && file != "/var/lib/etcd" && mode != "600":
 				m.t.Errorf("%s: %s", name, line)

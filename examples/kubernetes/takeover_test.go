@@ -56,8 +56,8 @@ func TestTakeOver(t *testing.T) {
 	m.checkPlan()
 	m.mustOn("controlplane", "kubectl create configmap meanwhile --from-literal=a=b")
 
-	// kubeadm goes on renewing what it made.
-	m.mustOn("controlplane", "set -e; for which in etcd-server etcd-peer etcd-healthcheck-client apiserver-etcd-client; do kubeadm certs renew $which; done")
+	// With a file that still has etcd.local, kubeadm renews the certificates of etcd.
+	m.mustOn("controlplane", "set -e; for which in etcd-server etcd-peer etcd-healthcheck-client apiserver-etcd-client; do kubeadm certs renew $which --config kubeadm.yaml; done")
 	if out := m.mustOn("controlplane", "cmp kubeadms-server.crt /etc/kubernetes/pki/etcd/server.crt || true"); out == "" {
 		t.Error("kubeadm certs renew has not renewed the certificate")
 	}
