@@ -98,6 +98,8 @@ type Keeper struct {
 }
 
 type timed struct {
+	// checkpointing is closed when the last checkpoint of the lease is no longer being written.
+	checkpointing <-chan struct{}
 	machine.Lease
 	expiry       time.Time
 	checkpointed time.Time
@@ -247,17 +249,12 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // check does what is due now.
 func (k *Keeper) check(ctx context.Context, term uint64) error {
-	expired, checkpoints := k.due()
-	for len(checkpoints) > 0 {
-		n := min(len(checkpoints), checkpointBatch)
-		request := &pb.LeaseCheckpointRequest{Checkpoints: checkpoints[:n]}
-		if _, err := k.config.Replica.ProposeLeading(ctx, term, &pb.InternalRaftRequest{LeaseCheckpoint: request}); err != nil {
-			return err
-		}
-		checkpoints = checkpoints[n:]
-	}
-	if len(expired) == 0 {
-		return nil
+	written := make(chan struct{})
+	expired, checkpoints := k.due(written)
+	err := k.writeCheckpoints(ctx, term, checkpoints)
+	close(written)
+	if err != nil || len(expired) == 0 {
+		return err
 	}
 	// To a leader that was stopped and resumes, all leases look expired. It must
 	// confirm that it is still the leader before it acts on that.
@@ -286,9 +283,19 @@ func (k *Keeper) check(ctx context.Context, term uint64) error {
 	return nil
 }
 
+func (k *Keeper) writeCheckpoints(ctx context.Context, term uint64, checkpoints []*pb.LeaseCheckpoint) error {
+	for batch := range slices.Chunk(checkpoints, checkpointBatch) {
+		request := &pb.LeaseCheckpointRequest{Checkpoints: batch}
+		if _, err := k.config.Replica.ProposeLeading(ctx, term, &pb.InternalRaftRequest{LeaseCheckpoint: request}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // due returns the leases that have expired, at most revokeBatch of them, and
 // the checkpoints that are due.
-func (k *Keeper) due() (expired []int64, checkpoints []*pb.LeaseCheckpoint) {
+func (k *Keeper) due(written <-chan struct{}) (expired []int64, checkpoints []*pb.LeaseCheckpoint) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.config.Now()
@@ -300,7 +307,7 @@ func (k *Keeper) due() (expired []int64, checkpoints []*pb.LeaseCheckpoint) {
 				expired = append(expired, id)
 			}
 		case now.Sub(lease.checkpointed) >= checkpointInterval:
-			lease.checkpointed = now
+			lease.checkpointed, lease.checkpointing = now, written
 			checkpoints = append(checkpoints, &pb.LeaseCheckpoint{ID: id, Remaining_TTL: wholeSeconds(left)})
 		}
 	}
@@ -322,11 +329,24 @@ func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error)
 		k.mu.Unlock()
 		return machine.Lease{}, ErrNotFound
 	}
-	renewed := lease.Lease
+	renewed, checkpointing := lease.Lease, lease.checkpointing
 	lease.expiry = now.Add(seconds(renewed.TTL))
 	lease.checkpointed = now
 	k.mu.Unlock()
 	k.config.Metrics.Renewed.Inc()
+	if checkpointing != nil { // that checkpoint has the time from before this renewal
+		select {
+		case <-checkpointing:
+		case <-ctx.Done():
+			return machine.Lease{}, ctx.Err()
+		}
+		if now, leads := k.config.Replica.Leading(); !leads || now != term {
+			return machine.Lease{}, ErrNotLeader
+		}
+		k.mu.Lock()
+		renewed = lease.Lease
+		k.mu.Unlock()
+	}
 	if renewed.Remaining > 0 {
 		// Otherwise the next leader would use the old checkpoint.
 		request := &pb.LeaseCheckpointRequest{Checkpoints: []*pb.LeaseCheckpoint{{ID: id}}}

@@ -14,6 +14,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/replica"
+	"muster/kvserver/test/support/wait"
 )
 
 // world is a cluster seen by one keeper: the replicated leases, who leads, and
@@ -314,5 +315,35 @@ func TestChangesDuringALoadCount(t *testing.T) {
 			}
 			w.wantRevoked(t, test.expired...)
 		})
+	}
+}
+
+// slowCheckpoints calls a function before a checkpoint is written.
+type slowCheckpoints struct {
+	*world
+	meanwhile func()
+}
+
+func (s slowCheckpoints) ProposeLeading(ctx context.Context, term uint64, request *pb.InternalRaftRequest) (replica.Outcome, error) {
+	if request.GetLeaseCheckpoint().GetCheckpoints()[0].GetRemaining_TTL() > 0 {
+		s.meanwhile()
+	}
+	return s.world.ProposeLeading(ctx, term, request)
+}
+
+func TestRenewalDuringACheckpointClearsIt(t *testing.T) {
+	w := newWorld()
+	w.term = 1
+	k := w.keeper(t)
+	w.grant(1, 310)
+	w.pass(checkpointInterval)
+	renewed := make(chan error, 1)
+	k.config.Replica = slowCheckpoints{w, func() {
+		go func() { _, err := k.renewHere(t.Context(), 1); renewed <- err }()
+		wait.Eventually(t, "the new expiry", func() bool { _, left, _ := k.leftHere(t.Context(), 1); return left == 310*time.Second })
+	}}
+	beat(t, k)
+	if err := <-renewed; err != nil || w.leases[1].Remaining != 0 {
+		t.Errorf("the next leader would give the lease %d s: %v", w.leases[1].Remaining, err)
 	}
 }
