@@ -34,7 +34,7 @@ func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 // it leads.
 func TestDeposedLeaderAnswersNoRead(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
+	c := startCluster(t, 3, hasty)
 	leader := c.members[c.leader()]
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
