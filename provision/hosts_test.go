@@ -21,6 +21,10 @@ func TestRestrictedHostIsRefused(t *testing.T) {
 	peer := l.hosts[0].Ports().Peer
 	l.hosts[1].Inject(simulated.Faults{Unreachable: []int{peer}})
 	refused("the peer port of controller-0 cannot be reached from controller-1", fmt.Sprintf("ufw allow %d/tcp", peer))
+	l.load("hooks: [{on: before-host, run: open-the-ports}]\n")
+	l.mustPlan()
+	l.mustHaveWarned("unless a hook does so")
+	l.load("")
 	l.hosts[1].Inject(simulated.Faults{NoForwarding: true}) // simulated hosts have no bash
 	refused("controller-1: sshd does not forward", "AllowTcpForwarding yes")
 	l.hosts[1].Inject(simulated.Faults{})

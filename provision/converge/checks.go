@@ -2,12 +2,15 @@ package converge
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"muster/provision/apiserver"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/firewall"
+	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/preflight"
 )
@@ -38,7 +41,22 @@ func (s *State) Preflight(ctx context.Context) error {
 	}
 	// A member that is cut off must not keep another one from joining the rest.
 	members := s.Only(func(h *engine.Host) bool { return isNew(h) || s.Roster.Views[h.Name].Leader != 0 })
-	return firewall.Check(ctx, members, s.APIServers, isNew)
+	return s.unlessHookOpens(firewall.Check(ctx, members, s.APIServers, isNew))
+}
+
+// unlessHookOpens turns closed ports into warnings if a hook that has not run yet may open them.
+func (s *State) unlessHookOpens(err error) error {
+	pending := func(h inventory.Hook) bool {
+		return h.On == "before-host" || h.On == "before-apply" && s.Operation == "plan"
+	}
+	var closed *preflight.Error
+	if !errors.As(err, &closed) || !slices.ContainsFunc(s.Cluster.Hooks, pending) {
+		return err
+	}
+	for _, p := range closed.Problems {
+		s.Report(engine.Warning, "preflight", p.Host, p.Text+"; unless a hook does so, "+p.Hint)
+	}
+	return nil
 }
 
 // Refuse returns what was found as an error, after the warnings of all hosts.
