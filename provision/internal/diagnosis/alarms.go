@@ -113,7 +113,7 @@ func (d *diagnosis) noSpace() {
 }
 
 func freeQuota(m Member) string {
-	return fmt.Sprintf("delete keys and run muster ctl -- compact %d, or raise quota-backend-bytes under server.flags and run muster apply", m.Revision)
+	return fmt.Sprintf("run muster ctl -- compact %d; if that frees too little, delete keys and compact the new revision, or raise quota-backend-bytes under server.flags and run muster apply", m.Revision)
 }
 
 // quotaWarning is the percentage of the quota from which there is a warning, as in the alert
@@ -129,6 +129,6 @@ func (d *diagnosis) quotaAlmostFull() {
 	m := full[0].Member
 	d.add(Finding{
 		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: freeQuota(m),
-		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); at 100%% writes are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)),
+		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)),
 	})
 }
