@@ -41,7 +41,7 @@ func (v *view) imageRoot(name string) (string, error) {
 		return "/", nil
 	}
 	root := path.Join(imageDir(name), "rootfs")
-	place, err := v.real(root)
+	place, err := v.real(path.Join(imageDir(name), "name")) // the last file of an import
 	if err == nil {
 		_, err = os.Stat(place)
 	}
