@@ -98,7 +98,8 @@ func (v *verifier) verifyIfDue(ctx context.Context, names []string, all []*serie
 	if !last.IsZero() {
 		v.Metrics.verified.Set(float64(last.Unix()))
 	}
-	chain, equal := newest.leadingTo(time.Time{}), false
+	var equal bool
+	chain := newest.leadingTo(time.Time{})
 	if slices.ContainsFunc(chain, object.encrypted) {
 		equal, err = v.compareChecksums(ctx, names, series, chain)
 	} else if equal, err = v.compareState(ctx, newest); err != nil {
