@@ -228,7 +228,11 @@ $(LINT):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
 bench: ## compare musterd with etcd on this machine (half an hour): medians of three rounds, and a chart for docs/performance.md
-	cd kvserver/test/benchmark && $(GO) run . -rounds 3 -chart ../../docs/performance.svg $(BENCHFLAGS)
+	cd kvserver/test/benchmark && $(GO) run . -rounds 3 -chart ../../../docs/performance.svg $(BENCHFLAGS)
+
+.PHONY: bench-real
+bench-real: ## compare musterd with etcd under the requests of Kubernetes (10 minutes); BENCHFLAGS="-pods 150000"
+	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)

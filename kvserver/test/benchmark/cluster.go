@@ -14,8 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // clockTicks per second is what Linux reports CPU times in, on every
@@ -73,7 +71,7 @@ func newCluster(dir string, kind kind, places []place) (*cluster, error) {
 			if err != nil {
 				return nil, err
 			}
-			*url = fmt.Sprintf("http://%s:%d", at.address, port)
+			*url = fmt.Sprintf("https://%s:%d", at.address, port)
 		}
 		c.members = append(c.members, m)
 		initial = append(initial, name+"="+m.peerURL)
@@ -119,8 +117,8 @@ func (c *cluster) run(m *member) error {
 		"--listen-client-urls", m.clientURL, "--advertise-client-urls", m.clientURL,
 		"--listen-peer-urls", m.peerURL, "--initial-advertise-peer-urls", m.peerURL,
 		"--initial-cluster", c.initial, "--initial-cluster-token", c.kind.name,
-		"--log-level", "warn")
-	process := exec.Command(command[0], command[1:]...)
+		"--log-level", "warn", "--quota-backend-bytes", strconv.Itoa(8<<30))
+	process := exec.Command(command[0], append(command[1:], c.kind.flags...)...)
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {
@@ -136,7 +134,7 @@ func (c *cluster) run(m *member) error {
 func (m *member) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	address := strings.TrimPrefix(m.clientURL, "http://")
+	address := strings.TrimPrefix(m.clientURL, "https://")
 	for ctx.Err() == nil { // a client's own back-off would hide how fast the member is back
 		if connection, err := net.Dial("tcp", address); err == nil {
 			_ = connection.Close()
@@ -148,7 +146,7 @@ func (m *member) await(ctx context.Context) error {
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.clientURL}})
+	client, err := connect(m.clientURL)
 	if err != nil {
 		return err
 	}
@@ -160,7 +158,7 @@ func (m *member) await(ctx context.Context) error {
 func (c *cluster) endpoints() []string {
 	var endpoints []string
 	for _, m := range c.members {
-		endpoints = append(endpoints, strings.TrimPrefix(m.clientURL, "http://"))
+		endpoints = append(endpoints, strings.TrimPrefix(m.clientURL, "https://"))
 	}
 	return endpoints
 }
@@ -253,16 +251,24 @@ func (c *cluster) inTurn(ctx context.Context, pass, load func() error) (time.Dur
 
 // memory is the resident memory of all members in bytes.
 func (c *cluster) memory() (float64, error) {
-	var sum float64
+	kib, err := c.sum("status", "VmRSS: %f kB")
+	return kib * 1024, err
+}
+
+// written is the number of bytes that all members have written to disk.
+func (c *cluster) written() (float64, error) { return c.sum("io", "write_bytes: %f") }
+
+// sum adds up a number in a file below /proc/PID of each member.
+func (c *cluster) sum(file, format string) (sum float64, err error) {
 	for _, m := range c.members {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.process.Process.Pid))
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", m.process.Process.Pid, file))
 		if err != nil {
 			return 0, fmt.Errorf("%w: %w", errMemberDied, err)
 		}
-		for _, line := range strings.Split(string(status), "\n") {
-			var kib float64
-			if _, err := fmt.Sscanf(line, "VmRSS: %f kB", &kib); err == nil {
-				sum += kib * 1024
+		for line := range strings.Lines(string(text)) {
+			var n float64
+			if _, err := fmt.Sscanf(line, format, &n); err == nil {
+				sum += n
 			}
 		}
 	}

@@ -3,10 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/kvserver/test/benchmark/kubeload"
 )
 
 const keysPerFill = 100
@@ -19,7 +20,6 @@ func fill(ctx context.Context, client *clientv3.Client, prefix string, begin, en
 	const writers = 32
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	value := strings.Repeat("v", valueSize)
 	batches := make(chan int)
 	var writing sync.WaitGroup
 	for range writers {
@@ -27,7 +27,7 @@ func fill(ctx context.Context, client *clientv3.Client, prefix string, begin, en
 			for first := range batches {
 				var puts []clientv3.Op
 				for i := first; i < min(first+keysPerFill, end); i++ {
-					puts = append(puts, clientv3.OpPut(filledKey(prefix, i), value))
+					puts = append(puts, clientv3.OpPut(filledKey(prefix, i), newValue()))
 				}
 				if _, err := client.Txn(ctx).Then(puts...).Commit(); err != nil {
 					cancel(err)
@@ -44,3 +44,5 @@ func fill(ctx context.Context, client *clientv3.Client, prefix string, begin, en
 }
 
 func filledKey(prefix string, i int) string { return fmt.Sprintf("%s%015x", prefix, i) }
+
+func newValue() string { return string(kubeload.AppendValue(make([]byte, 0, 2*valueSize), valueSize)) }

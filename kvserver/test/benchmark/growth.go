@@ -125,7 +125,7 @@ func (c *cluster) measureLoaded(ctx context.Context, name string, results table)
 // measureList times what a list in pages asks: some keys of a prefix and how
 // many there are.
 func (c *cluster) measureList(ctx context.Context, name string, results table) error {
-	client, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints()})
+	client, err := connect(c.endpoints()...)
 	if err != nil {
 		return err
 	}

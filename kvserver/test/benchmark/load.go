@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 const (
@@ -91,19 +89,19 @@ func measureRequests(ctx context.Context, t tools, kind kind, size int, o option
 
 // put writes one key with a value of the usual size.
 func (c *cluster) put(ctx context.Context, key string) error {
-	client, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints()})
+	client, err := connect(c.endpoints()...)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	_, err = client.Put(ctx, key, strings.Repeat("v", valueSize))
+	_, err = client.Put(ctx, key, newValue())
 	return err
 }
 
 // leaderAndFollower are the endpoints of the leader and of another member, nil
 // when there is none.
 func (c *cluster) leaderAndFollower(ctx context.Context) (leader, follower []string, err error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints()})
+	client, err := connect(c.endpoints()...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -126,15 +124,10 @@ func (c *cluster) leaderAndFollower(ctx context.Context) (leader, follower []str
 }
 
 // checkWrites verifies that every member of a new cluster has applied exactly this number of writes.
+// A server that answers without writing would look fast otherwise.
 func (c *cluster) checkWrites(ctx context.Context, writes int) error {
-	return c.checkRevision(ctx, int64(writes)+1, int64(writes)+1)
-}
-
-// checkRevision verifies the revision of every member. A server that answers without writing would
-// look fast otherwise.
-func (c *cluster) checkRevision(ctx context.Context, least, most int64) error {
 	for _, endpoint := range c.endpoints() {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
+		client, err := connect(endpoint)
 		if err != nil {
 			return err
 		}
@@ -143,8 +136,8 @@ func (c *cluster) checkRevision(ctx context.Context, least, most int64) error {
 		if err != nil {
 			return err
 		}
-		if revision := answer.Header.Revision; revision < least || revision > most {
-			return fmt.Errorf("%s is at revision %d instead of %d after the load", endpoint, revision, least)
+		if revision := answer.Header.Revision; revision != int64(writes)+1 {
+			return fmt.Errorf("%s is at revision %d instead of %d after the load", endpoint, revision, writes+1)
 		}
 	}
 	return nil
@@ -155,7 +148,7 @@ func (c *cluster) checkRevision(ctx context.Context, least, most int64) error {
 func (t tools) drive(ctx context.Context, through []string, clients, total int, args []string) (rate, slow float64, err error) {
 	conns := min(clients, manyConns)
 	args = append(slices.Clone(args), "--total", strconv.Itoa(total), "--clients", strconv.Itoa(clients), "--conns", strconv.Itoa(conns),
-		"--endpoints", strings.Join(through, ","))
+		"--cacert", t.cert, "--cert", t.cert, "--key", t.key, "--endpoints", strings.Join(through, ","))
 	var output bytes.Buffer
 	command := exec.CommandContext(ctx, t.benchmark, args...)
 	command.Stdout, command.Stderr = &output, &output

@@ -24,6 +24,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/kvserver/test/benchmark/kubeload"
 	"muster/kvserver/test/benchmark/turns"
 )
 
@@ -37,13 +38,16 @@ type options struct {
 	workDir              string
 	musterd              string
 	chart                string
-	kills                int
+	kills, pods          int
+	phase                time.Duration
 }
+
+const mostMembers = 9
 
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "requests,rewrites,deletions,apiserver,growth", "what to measure, separated by commas; faults need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,growth", "what to measure, separated by commas; faults need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -53,6 +57,8 @@ func main() {
 	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
 	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader")
+	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
+	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its two phases")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -76,7 +82,7 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	sizes, err := numbers("members", o.members, 9)
+	sizes, err := numbers("members", o.members, mostMembers)
 	if err != nil {
 		return err
 	}
@@ -105,7 +111,7 @@ func run(ctx context.Context, o options) error {
 		"faults":    {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, o.kills, results) }}},
 		"rewrites":  {rewritten, rewritten},
 		"deletions": {{"deleted keys", with(1, measureDeletions)}},
-		"apiserver": {{"load of a kube-apiserver", with(3, measureMixed)}},
+		"apiserver": {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
 		"growth":    {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
 	}
 	for _, size := range sizes {
@@ -169,13 +175,17 @@ func numbers(name, list string, most int) (found []int, err error) {
 }
 
 // kind is one of the two servers.
-type kind struct{ name, binary string }
+type kind struct {
+	name, binary string
+	flags        []string
+}
 
 // tools are the programs of a run, built from the versions that go.mod pins.
 type tools struct {
 	etcd, muster kind
 	benchmark    string
 	dir          string
+	cert, key    string
 }
 
 // inTurn alternates who is first: a machine gets warm, and disks fill up.
@@ -188,8 +198,12 @@ func (t tools) inTurn(round int) []kind {
 
 func build(ctx context.Context, dir, musterd string) (tools, error) {
 	t := tools{dir: dir, benchmark: filepath.Join(dir, "benchmark")}
-	t.etcd = kind{"etcd", filepath.Join(dir, "etcd")}
-	t.muster = kind{"musterd", filepath.Join(dir, "musterd")}
+	var err error
+	if t.cert, t.key, err = saveIdentity(dir); err != nil {
+		return t, err
+	}
+	t.etcd = kind{"etcd", filepath.Join(dir, "etcd"), mutualTLS(t.cert, t.key)}
+	t.muster = kind{"musterd", filepath.Join(dir, "musterd"), t.etcd.flags}
 	type target struct{ output, from, pkg string }
 	targets := []target{
 		{t.benchmark, ".", "go.etcd.io/etcd/v3/tools/benchmark"},

@@ -25,6 +25,8 @@ const (
 
 func namespace(i int) string { return fmt.Sprintf("%s-%d", bridge, i) }
 
+func hostAddress(i int) string { return fmt.Sprintf("%s%d", subnet, 10+i) }
+
 // link is the end of a member's cable at the bridge.
 func link(i int) string { return fmt.Sprintf("mbench%d", i) }
 
@@ -37,7 +39,7 @@ func newNetwork(ctx context.Context, size int) (*network, error) {
 		forwarding("-I"),
 	}
 	for i := range size {
-		space, address, outer := namespace(i), fmt.Sprintf("%s%d", subnet, 10+i), link(i)
+		space, address, outer := namespace(i), hostAddress(i), link(i)
 		enter := []string{"ip", "netns", "exec", space}
 		inside := func(args ...string) []string { return append(append([]string{}, enter...), args...) }
 		steps = append(steps,

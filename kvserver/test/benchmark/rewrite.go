@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 const (
 	rewrittenKeys, rewrites, rewriters, putsPerTxn = 1000, 400_000, 16, 20
 	rewritesPerCompaction                          = 100_000
+	pageSize                                       = 500
 )
 
 // measureRewrites writes the same keys again and again, with compactions, and lists them meanwhile. The other
@@ -83,7 +83,6 @@ func listWhile(ctx context.Context, client *clientv3.Client, work func() error) 
 
 // rewrite writes the keys until the next compaction is due, and returns the revision.
 func rewrite(ctx context.Context, client *clientv3.Client) (revision int64, err error) {
-	value := strings.Repeat("v", valueSize)
 	var next, newest atomic.Int64
 	var writing sync.WaitGroup
 	errs := make(chan error, rewriters)
@@ -96,7 +95,7 @@ func rewrite(ctx context.Context, client *clientv3.Client) (revision int64, err 
 				}
 				puts := make([]clientv3.Op, putsPerTxn)
 				for i := range puts {
-					puts[i] = clientv3.OpPut(fmt.Sprintf("key/%08d", (at+i)%rewrittenKeys), value)
+					puts[i] = clientv3.OpPut(fmt.Sprintf("key/%08d", (at+i)%rewrittenKeys), newValue())
 				}
 				answer, err := client.Txn(ctx).Then(puts...).Commit()
 				if err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 )
 
 type direction bool
@@ -130,3 +131,10 @@ func format(value float64) string {
 	}
 	return fmt.Sprintf("%.3f", value)
 }
+
+// quantile returns a percentile of values.
+func quantile(values []float64, percent int) float64 {
+	slices.Sort(values)
+	return values[(len(values)*percent+99)/100-1]
+}
+func milliseconds(since time.Time) float64 { return float64(time.Since(since).Microseconds()) / 1000 }

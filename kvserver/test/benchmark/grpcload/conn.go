@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -52,7 +53,11 @@ type conn struct {
 }
 
 func dial(ctx context.Context, load Load, endpoint string, left *atomic.Int64) (*conn, error) {
-	connection, err := new(net.Dialer).DialContext(ctx, "tcp", endpoint)
+	open, scheme := new(net.Dialer).DialContext, "http"
+	if load.TLS != nil {
+		open, scheme = (&tls.Dialer{Config: load.TLS}).DialContext, "https"
+	}
+	connection, err := open(ctx, "tcp", endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +66,7 @@ func dial(ctx context.Context, load Load, endpoint string, left *atomic.Int64) (
 		reader: bufio.NewReaderSize(connection, bufferSize), writer: bufio.NewWriterSize(connection, bufferSize),
 		next: 1, sendWindow: initialWindow,
 		headers: []hpack.HeaderField{
-			{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: "http"}, {Name: ":path", Value: load.Method}, {Name: ":authority", Value: endpoint},
+			{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: scheme}, {Name: ":path", Value: load.Method}, {Name: ":authority", Value: endpoint},
 			{Name: "content-type", Value: "application/grpc"}, {Name: "te", Value: "trailers"},
 		},
 	}

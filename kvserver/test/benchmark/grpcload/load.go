@@ -4,6 +4,7 @@ package grpcload
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +15,8 @@ import (
 
 // Load is a number of unary requests, without TLS.
 type Load struct {
+	// TLS is nil for plain connections.
+	TLS       *tls.Config
 	Endpoints []string // host:port; the connections are spread over them
 	Conns     int
 	Streams   int // requests that each connection has open at once

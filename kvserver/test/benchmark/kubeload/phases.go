@@ -1,0 +1,110 @@
+package kubeload
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+)
+
+// Result is what the clients have seen in one phase.
+type Result struct {
+	// Took lasts until the last watch event has arrived.
+	Took time.Duration
+	// Requests are latencies, and Events the times from a request to its watch events, in ms.
+	Requests, Events []float64
+}
+
+// samples collects times in ms.
+type samples struct {
+	mu  sync.Mutex
+	all []float64
+}
+
+func (s *samples) add(since time.Time) {
+	took := time.Since(since)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = append(s.all, took.Seconds()*1000)
+}
+
+func (s *samples) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.all)
+}
+
+// Steady sends requests at a fixed rate. A latency counts from when the request was due, so that
+// a pause of the server shows in all requests that it delays.
+func (l *Load) Steady(ctx context.Context, perSecond int, length time.Duration) (Result, error) {
+	return l.phase(ctx, func(ctx context.Context, requests *errgroup.Group, latencies *samples) {
+		for due, end := time.Now(), time.Now().Add(length); due.Before(end) && ctx.Err() == nil; due = due.Add(time.Second / time.Duration(perSecond)) {
+			<-time.After(time.Until(due))
+			requests.Go(func() error { defer latencies.add(due); return l.request(ctx) })
+		}
+	})
+}
+
+// Saturate compacts the history, and meanwhile sends as many requests as the cluster takes.
+func (l *Load) Saturate(ctx context.Context, length time.Duration) (Result, error) {
+	return l.phase(ctx, func(ctx context.Context, requests *errgroup.Group, latencies *samples) {
+		end, revision := time.Now().Add(length), l.writes.Load()
+		requests.Go(func() error { _, err := l.client().Compact(ctx, revision); return err })
+		for range concurrency {
+			requests.Go(func() (err error) {
+				for began := time.Now(); err == nil && began.Before(end); began = time.Now() {
+					err = l.request(ctx)
+					latencies.add(began)
+				}
+				return err
+			})
+		}
+	})
+}
+
+// eventPatience is how long the last watch events may take.
+const eventPatience = time.Minute
+
+func (l *Load) phase(ctx context.Context, send func(context.Context, *errgroup.Group, *samples)) (Result, error) {
+	var latencies, delays samples
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, client := range l.clients {
+		for _, r := range l.resources {
+			changes := client.Watch(ctx, r.prefix(), clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithProgressNotify(), clientv3.WithRev(l.writes.Load()+2))
+			watching.Go(func() { receive(changes, &delays) })
+		}
+	}
+	began, before := time.Now(), l.updates.Load()
+	requests, sending := errgroup.WithContext(ctx)
+	send(sending, requests, &latencies)
+	if err := requests.Wait(); err != nil {
+		return Result{}, err
+	}
+	want := int(l.updates.Load()-before) * len(l.clients)
+	for end := time.Now().Add(eventPatience); delays.count() != want; <-time.After(time.Millisecond) {
+		if time.Now().After(end) || ctx.Err() != nil {
+			return Result{}, fmt.Errorf("%d of %d watch events have arrived with their previous value", delays.count(), want)
+		}
+	}
+	return Result{Took: time.Since(began), Requests: latencies.all, Events: delays.all}, nil
+}
+
+// stamp writes the time of a request into its value.
+func stamp(value []byte, at time.Time) { binary.BigEndian.PutUint64(value, uint64(at.UnixNano())) }
+
+func receive(changes clientv3.WatchChan, delays *samples) {
+	for batch := range changes {
+		for _, event := range batch.Events {
+			if event.PrevKv != nil {
+				delays.add(time.Unix(0, int64(binary.BigEndian.Uint64(event.Kv.Value))))
+			}
+		}
+	}
+}
