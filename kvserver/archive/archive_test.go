@@ -220,7 +220,7 @@ func TestArchiveIsVerified(t *testing.T) {
 	t.Parallel()
 	key, err := age.GenerateX25519Identity()
 	check(t, err)
-	t.Run("in clear", func(t *testing.T) { testVerification(t, "", key) })
+	t.Run("unencrypted", func(t *testing.T) { testVerification(t, "", key) })
 	t.Run("encrypted", func(t *testing.T) { testVerification(t, key.Recipient().String(), key) })
 }
 

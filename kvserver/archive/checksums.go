@@ -28,7 +28,7 @@ type checksum struct {
 	Earliest time.Time `json:"earliest,omitzero"`
 }
 
-// fingerprint hides the public key: whoever knows it can write objects that look genuine.
+// fingerprint hides the public key, which is enough to write objects that look genuine.
 func fingerprint(recipient age.Recipient) string {
 	if recipient == nil {
 		return ""

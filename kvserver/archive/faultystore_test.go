@@ -48,7 +48,7 @@ type faultyStore struct {
 	s3       http.Handler
 	fault    atomic.Value
 	requests atomic.Int64
-	// onDelete, unless nil, is told when a deleted object was stored.
+	// onDelete, unless nil, receives each deleted object with the time of its upload.
 	onDelete func(name string, stored time.Time)
 }
 

@@ -44,7 +44,7 @@ type Config struct {
 	Dir string
 	// DiskRecord, unless empty, is a file that remembers on which disk a directory as Place is.
 	DiskRecord string
-	// Archived, unless nil, is told up to which entry the archive goes.
+	// Archived, unless nil, receives the index of the last entry in the archive.
 	Archived func(index uint64)
 	// Recipient encrypts the objects; nil for no encryption.
 	Recipient age.Recipient

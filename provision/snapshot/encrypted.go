@@ -64,7 +64,7 @@ func writeFile(path string, content io.Reader) (int64, error) {
 	return size, errors.Join(err, out.Sync(), out.Close())
 }
 
-// Decrypted returns a file with the snapshot in clear. For an encrypted snapshot that is a
+// Decrypted returns a file with the unencrypted snapshot. For an encrypted snapshot that is a
 // temporary file, which remove deletes; any other file is returned as it is.
 func Decrypted(ctx context.Context, file, identityFile string) (plain string, remove func(), err error) {
 	in, err := os.Open(file)

@@ -23,7 +23,7 @@ type Manifest struct {
 	Time time.Time `json:"time"` // when it was begun
 	Origin
 	Contents
-	// EncryptedSize is the size of the file if it is encrypted. Contents describes it in clear.
+	// EncryptedSize is the size of the file if it is encrypted. Contents describes it decrypted.
 	EncryptedSize int64 `json:"encryptedSize,omitempty"`
 	// Path of the snapshot; not recorded, since files move.
 	Path string `json:"-"`

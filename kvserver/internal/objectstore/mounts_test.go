@@ -51,6 +51,6 @@ func TestNothingIsWrittenBelowAMissingDisk(t *testing.T) {
 
 func TestMountPointsOfThisMachine(t *testing.T) {
 	if !isMountPoint("/dev") || isMountPoint(t.TempDir()) {
-		t.Error("/dev is a mount point, and a new directory is none")
+		t.Error("/dev is a mount point, and a new directory is not")
 	}
 }

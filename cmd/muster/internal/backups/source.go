@@ -70,13 +70,13 @@ func (s Source) request(cluster *inventory.Cluster) (want provision.ArchiveReque
 	return want, err
 }
 
-// Opened is a backup as a snapshot in clear.
+// Opened is a backup as an unencrypted snapshot.
 type Opened struct {
 	// Name is the backup for messages, and File can be read until Close.
 	Name, File string
 	// State is nil unless the backup is a continuous one.
 	State *provision.ArchivedState
-	// Close deletes the copy in clear of an encrypted backup.
+	// Close deletes the decrypted copy of an encrypted backup.
 	Close func()
 }
 
