@@ -1,14 +1,8 @@
 package snapshot
 
 import (
-	"errors"
-	"fmt"
+	"context"
 	"hash/maphash"
-
-	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"go.etcd.io/etcd/server/v3/storage/schema"
-	"google.golang.org/protobuf/proto"
 )
 
 // Difference is a key that two snapshots have in a different form.
@@ -48,38 +42,14 @@ func Diff(from, to string, do func(Difference)) error {
 
 // values returns a hash of the newest value of each key that exists.
 func values(path string, seed maphash.Seed) (map[string]uint64, error) {
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", path, err)
-	}
-	defer db.Close() //nolint:errcheck // it was only read
 	found := map[string]uint64{}
-	err = db.View(func(tx *bbolt.Tx) error {
-		keys := tx.Bucket(schema.Key.Name())
-		if keys == nil {
-			return errors.New("it has no keys")
+	err := Records(context.Background(), path, func(r Record) error {
+		if r.Deleted {
+			delete(found, string(r.Key))
+		} else {
+			found[string(r.Key)] = maphash.Bytes(seed, r.Value)
 		}
-		return keys.ForEach(func(revision, record []byte) error { // in the order of the revisions
-			var kv mvccpb.KeyValue
-			if err := proto.Unmarshal(record, &kv); err != nil {
-				return err
-			}
-			if revision[len(revision)-1] == tombstone && len(revision) > revisionBytes {
-				delete(found, string(kv.Key))
-			} else if len(kv.Key) > 0 {
-				found[string(kv.Key)] = maphash.Bytes(seed, kv.Value)
-			}
-			return nil
-		})
+		return nil
 	})
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	return found, nil
+	return found, err
 }
-
-// A revision in etcd's storage has 17 bytes, and a further t for a deletion.
-const (
-	revisionBytes = 17
-	tombstone     = 't'
-)
