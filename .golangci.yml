@@ -73,7 +73,7 @@ linters:
             "**/provision/internal/imagestore/*.go",
             "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go",
             "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go",
-            "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
+            "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/cmd/muster$, desc: it is in a higher layer}
@@ -103,7 +103,7 @@ linters:
             "**/provision/internal/imagestore/*.go",
             "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go", "**/provision/etcdversion/*.go",
             "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go", "**/provision/yamledit/*.go",
-            "**/provision/hint/*.go", "**/provision/internal/release/*.go"
+            "**/provision/hint/*.go", "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/provision$, desc: it is in a higher layer}
@@ -126,7 +126,7 @@ linters:
             "**/provision/internal/imagestore/*.go",
             "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go",
             "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go",
-            "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
+            "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/provision/adoption$, desc: it is in a higher layer}
@@ -148,7 +148,7 @@ linters:
             "**/provision/internal/imagestore/*.go",
             "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go", "**/provision/etcdversion/*.go",
             "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go", "**/provision/yamledit/*.go",
-            "**/provision/hint/*.go", "**/provision/internal/release/*.go"
+            "**/provision/hint/*.go", "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/provision/converge$, desc: it is in a higher layer}
@@ -169,7 +169,7 @@ linters:
             "**/provision/internal/imagestore/*.go",
             "**/provision/probe/*.go", "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go",
             "**/provision/calendar/*.go", "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go",
-            "**/provision/shellword/*.go", "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
+            "**/provision/shellword/*.go", "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/provision/engine$, desc: it is in a higher layer}
@@ -180,7 +180,7 @@ linters:
             "**/provision/internal/imagestore/*.go",
             "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go", "**/provision/calendar/*.go",
             "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go", "**/provision/serverflag/*.go", "**/provision/shellword/*.go",
-            "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go"
+            "**/provision/yamledit/*.go", "**/provision/hint/*.go", "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/provision/plan$, desc: it is in a higher layer}
@@ -195,7 +195,7 @@ linters:
           files: [
             "**/templates/*.go", "**/provision/calendar/*.go", "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go",
             "**/provision/serverflag/*.go", "**/provision/shellword/*.go", "**/provision/yamledit/*.go", "**/provision/hint/*.go",
-            "**/provision/internal/release/*.go"
+            "**/provision/internal/release/*.go", "**/provision/keyname/*.go"
           ]
           deny:
             - {pkg: muster/provision/inventory$, desc: it is in a higher layer}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/provision/keyname"
 	"muster/provision/snapshot"
 )
 
@@ -29,29 +30,6 @@ func CountByGroup(all []snapshot.Difference) map[string]map[string]int {
 	return counts
 }
 
-// registry is the prefix of the keys of a kube-apiserver.
-const registry = "/registry/"
-
 // groupOf returns the resource and the namespace of a key of Kubernetes, and otherwise the first
 // part of the key: /registry/pods/default/web-0 belongs to "pods in default".
-func groupOf(key string) string {
-	rest, ok := strings.CutPrefix(key, registry)
-	if !ok {
-		first, _, more := strings.Cut(strings.TrimPrefix(key, "/"), "/")
-		if !more {
-			return "other keys"
-		}
-		return first + "/"
-	}
-	parts := strings.Split(rest, "/")
-	if len(parts) > 3 && parts[0] == "services" { // specs or endpoints
-		parts = append([]string{parts[0] + "/" + parts[1]}, parts[2:]...)
-	}
-	if len(parts) > 2 && strings.Contains(parts[0], ".") { // a group comes first: apps.example.com/widgets
-		parts = append([]string{parts[1] + "." + parts[0]}, parts[2:]...)
-	}
-	if len(parts) > 2 {
-		return parts[0] + " in " + parts[1]
-	}
-	return parts[0]
-}
+func groupOf(key string) string { return strings.TrimPrefix(keyname.Parse(key).String(), "/") }
