@@ -160,7 +160,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	}
 	learner := learnerRule{isLearner: func() bool { return c.Store.Membership().IsLearner(c.Replica.Member()) }}
 	leaders := newLeaderRule(a.hasLeader, limits, c.Replica.Ready())
-	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, logger: c.Logger}).watch, leaders.unary, a.guardUnary}
+	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
 	if c.Responses != nil {
 		unary = append(unary, budgetReads(c.Responses))
 	}

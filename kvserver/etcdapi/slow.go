@@ -3,10 +3,14 @@ package etcdapi
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -16,11 +20,12 @@ import (
 // must not slow down an overloaded member even more.
 const slowPause = 100 * time.Millisecond
 
-// slowRequests logs requests that take longer than expected. It does not log their
-// content, which may be secret.
+// slowRequests logs requests that take longer than expected. It logs the names of
+// their keys, but no values, which may be secret.
 type slowRequests struct {
 	expected time.Duration
 	logger   *slog.Logger
+	client   func(context.Context) string
 
 	quiet  atomic.Int64 // until then, in Unix nanoseconds
 	unsaid atomic.Int64 // slow requests since something was said
@@ -41,9 +46,80 @@ func (s *slowRequests) watch(ctx context.Context, request any, info *grpc.UnaryS
 	if message, ok := request.(proto.Message); ok {
 		size = proto.Size(message)
 	}
-	s.logger.Warn("slow request", "method", info.FullMethod, "took", ended.Sub(began), "expected", s.expected,
-		"bytes", size, "from", caller(ctx), "code", status.Code(err).String(), "others-not-logged", s.unsaid.Swap(0))
+	fields := append([]any{"method", info.FullMethod, "took", ended.Sub(began), "expected", s.expected}, keyFields(request)...)
+	if client := s.client(ctx); client != "" {
+		fields = append(fields, "client", client)
+	}
+	s.logger.Warn("slow request", append(fields,
+		"bytes", size, "from", caller(ctx), "code", status.Code(err).String(), "others-not-logged", s.unsaid.Swap(0))...)
 	return response, err
+}
+
+// keyFields returns the log fields for the key range of a request. For a transaction that is the
+// first range, with the number of all.
+func keyFields(request any) (fields []any) {
+	ranges := rangesOf(request)
+	if len(ranges) == 0 {
+		return nil
+	}
+	fields = []any{"key", loggedKey(ranges[0].GetKey())}
+	if r, ok := ranges[0].(interface{ GetRangeEnd() []byte }); ok && len(r.GetRangeEnd()) > 0 {
+		fields = append(fields, "range-end", loggedKey(r.GetRangeEnd()))
+	}
+	if len(ranges) > 1 {
+		fields = append(fields, "operations", len(ranges))
+	}
+	return fields
+}
+
+type keyed interface{ GetKey() []byte }
+
+// rangesOf returns the parts of a request that name keys: the operations of a transaction, or its
+// comparisons if it has none.
+func rangesOf(request any) (ranges []keyed) {
+	switch r := request.(type) {
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
+			for _, part := range []proto.Message{op.GetRequestRange(), op.GetRequestPut(), op.GetRequestDeleteRange(), op.GetRequestTxn()} {
+				if part.ProtoReflect().IsValid() {
+					ranges = append(ranges, rangesOf(part)...)
+				}
+			}
+		}
+		if len(ranges) == 0 && len(r.GetCompare()) > 0 {
+			return []keyed{r.GetCompare()[0]}
+		}
+	case keyed:
+		return []keyed{r}
+	}
+	return ranges
+}
+
+// loggedKeyBytes bounds a key in the log: a key can be as large as a request.
+const loggedKeyBytes = 512
+
+// loggedKey escapes what is not printable, because a JSON log would replace invalid UTF-8.
+func loggedKey(key []byte) string {
+	quoted := strconv.Quote(string(key[:min(len(key), loggedKeyBytes)]))
+	if quoted = quoted[1 : len(quoted)-1]; len(key) > loggedKeyBytes {
+		return quoted + "..."
+	}
+	return quoted
+}
+
+// clientName returns the user of a request, or else the common name of its certificate; empty if
+// it has neither. The certificate of the gateway is that of the server.
+func (a *api) clientName(ctx context.Context) string {
+	hurried, cancel := context.WithTimeout(ctx, time.Millisecond) // a member waits for a token that it does not know
+	defer cancel()
+	if who, err := a.identity(hurried); err == nil && who.User != "" {
+		return who.User
+	}
+	if len(metadata.ValueFromIncomingContext(ctx, gatewayHeader)) > 0 {
+		return "JSON gateway"
+	}
+	name, _ := certifiedName(ctx)
+	return name
 }
 
 // caller is the address that a request comes from.
