@@ -160,12 +160,13 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	responses := budget.New(s.config.responseBudget())
 	metrics.RegisterBudget(s.metrics.registry, responses)
 	var frequent etcdapi.Frequent
-	s.grpc, frequent = etcdapi.NewServer(ctx, etcdapi.Config{
+	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx),
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration,
-	})
+	}
+	s.grpc, frequent = etcdapi.NewServer(ctx, api)
 	s.registerState(clientTLS)
 	s.rpc = s.grpc
 	if s.config.ClientFront == frontOwn {
@@ -188,7 +189,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		if s.gateway, err = gateway.New(s.config.Logger); err != nil {
 			return err
 		}
-		web.Gateway = s.gateway
+		web.Gateway, web.Usage = s.gateway, etcdapi.NewUsageHandler(api) // without the gateway, HTTP reveals no keys
 		s.serve("gRPC gateway", func() error { return s.grpc.Serve(s.gateway.Listener()) })
 	}
 	if s.config.EnableV2 {

@@ -55,6 +55,8 @@ type Config struct {
 	V2 http.Handler
 	// BackupProbe answers POST /backup/probe on the client port; nil if nothing does.
 	BackupProbe http.Handler
+	// Usage answers GET /usage on the client port; nil if nothing does.
+	Usage http.Handler
 	// Profiles adds /debug/pprof/.
 	Profiles  bool
 	Admission Admission
@@ -75,6 +77,9 @@ func NewClientHandler(config Config) http.Handler {
 	}
 	if config.BackupProbe != nil {
 		mux.Handle("POST /backup/probe", config.BackupProbe)
+	}
+	if config.Usage != nil {
+		mux.Handle("GET /usage", config.Usage)
 	}
 	if config.V2 != nil {
 		mux.Handle("/v2/", config.V2)

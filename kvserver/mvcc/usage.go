@@ -1,0 +1,102 @@
+package mvcc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// KeyUsage is what is kept of one key. Bytes are those of keys and values as clients see them.
+type KeyUsage struct {
+	Key []byte
+	// LiveBytes and Version are those of the current version; 0 if the key is deleted.
+	LiveBytes, Version int64
+	// OldVersions counts the earlier versions and the deletions that no compaction has ended.
+	OldVersions, OldBytes int64
+}
+
+// Usage calls begin with the head of one state of the store, and then each with its keys, in their
+// order. It counts the versions that PinnedView.Changes has. Key is valid only during the call.
+// The context may have pauses (WithPauses).
+func (s *Store) Usage(ctx context.Context, begin func(Head), each func(KeyUsage) error) (err error) {
+	defer s.cache.beginScan()()
+	view, err := s.PinAll()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, view.Close()) }()
+	it, err := view.reader.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: []byte{versionPrefix}, UpperBound: []byte{versionPrefix + 1}})
+	if err != nil {
+		return fmt.Errorf("read versions: %w", err)
+	}
+	defer func() { err = closeIter(it, err) }()
+	begin(view.head)
+	walk := usageWalk{ctx: ctx, pause: pausesOf(ctx), it: it, compacted: view.head.Compacted}
+	for it.First(); it.Valid(); {
+		usage, err := walk.key()
+		if err == nil && len(usage.Key) > 0 && usage.LiveBytes+usage.OldVersions > 0 { // see isTombstone for the empty key
+			err = each(usage)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type usageWalk struct {
+	ctx       context.Context
+	pause     func()
+	it        *pebble.Iterator
+	compacted int64
+	prefix    []byte
+	steps     int
+}
+
+// key reads the versions of the key at which the iterator is, newest first, and moves to the next key.
+func (w *usageWalk) key() (KeyUsage, error) {
+	w.prefix = append(w.prefix[:0], w.it.Key()[:split(w.it.Key())]...)
+	usage := KeyUsage{Key: userKey(w.prefix)}
+	for newest, ended := true, false; w.it.Valid() && bytes.HasPrefix(w.it.Key(), w.prefix); w.it.Next() {
+		if w.steps++; w.steps%ctxCheckInterval == 0 {
+			if w.pause(); w.ctx.Err() != nil {
+				return usage, fmt.Errorf("read versions: %w", w.ctx.Err())
+			}
+		}
+		if ended { // compacted, and not purged yet
+			continue
+		}
+		rev, err := decodeSuffix(w.it.Key()[len(w.prefix):])
+		if err != nil {
+			return usage, err
+		}
+		record, deleted, err := w.record()
+		if err != nil {
+			return usage, err
+		}
+		switch size := int64(len(usage.Key) + len(record.Value)); {
+		case newest && !deleted:
+			usage.LiveBytes, usage.Version = size, record.Version
+		case !deleted || rev.Main >= w.compacted:
+			usage.OldVersions++
+			usage.OldBytes += size
+		}
+		newest, ended = false, rev.Main <= w.compacted
+	}
+	return usage, nil
+}
+
+func (w *usageWalk) record() (_ Record, deleted bool, _ error) {
+	raw, err := w.it.ValueAndErr()
+	if err != nil {
+		return Record{}, false, fmt.Errorf("read versions: %w", err)
+	}
+	if len(raw) == 0 {
+		return Record{}, true, nil
+	}
+	record, err := decodeRecord(raw)
+	return record, false, err
+}
