@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,20 @@ type State struct {
 	Revision int64     `json:"revision"`
 	// History is as in Span.
 	History string `json:"history"`
+	// Earlier is a state some minutes before, from which the rate of writes follows. It is zero if no
+	// entry follows the snapshot.
+	Earlier Moment `json:"earlier,omitzero"`
+
+	next Moment // replaces Earlier when it is earlierBy old
 }
+
+// Moment is the revision of a store at a time.
+type Moment struct {
+	Time     time.Time `json:"time"`
+	Revision int64     `json:"revision"`
+}
+
+const earlierBy = time.Minute
 
 // Restore calls use with a state machine that has the state at a time. It needs a directory
 // for its files, which it creates and deletes. A zero time is the newest state.
@@ -118,6 +132,9 @@ const applyBatch = 64
 
 func (s *State) apply(m *machine.Machine, logs []*raft.Log) error {
 	for batch := range slices.Chunk(logs, applyBatch) {
+		if now := (Moment{s.Time, m.Revision()}); s.Time.Sub(s.next.Time) >= earlierBy {
+			s.Earlier, s.next = cmp.Or(s.next, now), now
+		}
 		if err := replica.ApplyLog(m, batch); err != nil {
 			return err
 		}

@@ -58,6 +58,14 @@ type State struct {
 	Index    uint64    `json:"index"`
 	Revision int64     `json:"revision"`
 	History  string    `json:"history,omitempty"`
+	// Earlier is a state some minutes before; zero if musterd does not tell one.
+	Earlier Moment `json:"earlier,omitzero"`
+}
+
+// Moment is the revision of a store at a time.
+type Moment struct {
+	Time     time.Time `json:"time"`
+	Revision int64     `json:"revision"`
 }
 
 // Host is another machine that runs musterd.
