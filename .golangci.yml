@@ -68,6 +68,7 @@ linters:
             "**/provision/service/*.go", "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go",
             "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go",
             "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go",
+            "**/provision/internal/census/*.go",
             "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go",
             "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go",
             "**/provision/internal/imagestore/*.go",
@@ -85,6 +86,7 @@ linters:
             - {pkg: muster/cmd/muster/internal/inventories$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/output$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/procedure$, desc: it is in a higher layer}
+            - {pkg: muster/cmd/muster/internal/top$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/usage$, desc: it is in a higher layer}
         below-installer-go-api:
           files: [
@@ -97,7 +99,7 @@ linters:
             "**/provision/internal/firewall/*.go",
             "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go", "**/provision/observed/*.go",
             "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go", "**/provision/internal/diagnosis/*.go",
-            "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go",
+            "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/internal/census/*.go", "**/provision/inventory/*.go",
             "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go", "**/provision/snapshot/*.go",
             "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go", "**/provision/internal/datadir/*.go",
             "**/provision/internal/imagestore/*.go",
@@ -121,6 +123,7 @@ linters:
             "**/provision/service/*.go", "**/provision/preflight/*.go", "**/provision/engine/*.go", "**/provision/plan/*.go",
             "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go", "**/provision/found/*.go",
             "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go",
+            "**/provision/internal/census/*.go",
             "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go",
             "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go",
             "**/provision/internal/imagestore/*.go",
@@ -142,7 +145,7 @@ linters:
           files: [
             "**/provision/engine/*.go", "**/provision/plan/*.go", "**/provision/observed/*.go", "**/provision/desired/*.go",
             "**/provision/runner/*.go", "**/provision/found/*.go", "**/provision/internal/diagnosis/*.go",
-            "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go",
+            "**/provision/internal/ledger/*.go", "**/provision/internal/backupdir/*.go", "**/provision/internal/census/*.go", "**/provision/inventory/*.go",
             "**/provision/remote/*.go", "**/provision/member/*.go", "**/pki/*.go", "**/provision/archive/*.go", "**/provision/snapshot/*.go",
             "**/provision/image/*.go", "**/provision/journal/*.go", "**/provision/probe/*.go", "**/provision/internal/datadir/*.go",
             "**/provision/internal/imagestore/*.go",
@@ -164,7 +167,7 @@ linters:
           files: [
             "**/provision/plan/*.go", "**/provision/observed/*.go", "**/provision/desired/*.go", "**/provision/runner/*.go",
             "**/provision/found/*.go", "**/provision/internal/diagnosis/*.go", "**/provision/internal/ledger/*.go",
-            "**/provision/internal/backupdir/*.go", "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go",
+            "**/provision/internal/backupdir/*.go", "**/provision/internal/census/*.go", "**/provision/inventory/*.go", "**/provision/remote/*.go", "**/provision/member/*.go",
             "**/pki/*.go", "**/provision/archive/*.go", "**/provision/snapshot/*.go", "**/provision/image/*.go", "**/provision/journal/*.go",
             "**/provision/internal/imagestore/*.go",
             "**/provision/probe/*.go", "**/provision/internal/datadir/*.go", "**/provision/internal/startguard/*.go", "**/templates/*.go",
@@ -191,6 +194,7 @@ linters:
             - {pkg: muster/provision/internal/diagnosis$, desc: it is in a higher layer}
             - {pkg: muster/provision/internal/ledger$, desc: it is in a higher layer}
             - {pkg: muster/provision/internal/backupdir$, desc: it is in a higher layer}
+            - {pkg: muster/provision/internal/census$, desc: it is in a higher layer}
         below-installer-access:
           files: [
             "**/templates/*.go", "**/provision/calendar/*.go", "**/provision/etcdversion/*.go", "**/provision/pemfile/*.go",

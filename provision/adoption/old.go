@@ -2,6 +2,7 @@ package adoption
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"muster/provision/found"
 	"muster/provision/internal/datadir"
 	"muster/provision/internal/kubeadm"
+	"muster/provision/member"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -129,6 +131,14 @@ func (o *Old) complete(ctx context.Context, h *engine.Host) error {
 		return fmt.Errorf("%s: %s sets the CA %s, which does not exist", h.Name, o.Source, o.CA())
 	}
 	return nil
+}
+
+// ClientTLS is the configuration of a client with a certificate that the host has.
+func (o *Old) ClientTLS() (*tls.Config, error) {
+	if len(o.client.Cert) == 0 {
+		return nil, errNoClient
+	}
+	return member.TLS(o.CACert, o.client)
 }
 
 // oldOf is what a host remembers of its old etcd, enough to start it again.

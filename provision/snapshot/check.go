@@ -68,6 +68,14 @@ func Check(ctx context.Context, path string) (Contents, error) {
 	return c, nil
 }
 
+// CheckSum is Check for the checksum alone. It needs little memory.
+func CheckSum(ctx context.Context, path string) error {
+	if _, err := checksum(ctx, path); err != nil {
+		return fmt.Errorf("the snapshot %s cannot be used: %w", path, err)
+	}
+	return nil
+}
+
 func checksum(ctx context.Context, path string) (c Contents, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -152,35 +160,51 @@ type traces struct {
 }
 
 // read reads every page.
-func read(path string) (traces, error) {
-	found := traces{compacted: 1}
+func read(path string) (found traces, err error) {
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
 	if err != nil {
 		return found, err
 	}
 	defer db.Close() //nolint:errcheck // it was only read
 	err = db.View(func(tx *bbolt.Tx) error {
-		meta := tx.Bucket(schema.Meta.Name())
-		if meta == nil || tx.Bucket(schema.Key.Name()) == nil {
-			return errors.New("the buckets for keys are missing")
+		if !hasBuckets(tx) {
+			return errNoBuckets
 		}
-		if err := tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
+		found.compacted = compactedIn(tx)
+		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 			ofKeys := bytes.Equal(name, schema.Key.Name())
 			return b.ForEach(func(_, record []byte) error {
 				found.placeholder = found.placeholder || ofKeys && len(record) == 0
 				return nil
 			})
-		}); err != nil {
-			return err
-		}
-		for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {
-			if value := meta.Get(name); len(value) >= 8 {
-				found.compacted = max(found.compacted, int64(binary.BigEndian.Uint64(value))) //nolint:gosec // revisions are positive
-			}
-		}
-		return nil
+		})
 	})
 	return found, err
+}
+
+var errNoBuckets = errors.New("the buckets for keys are missing")
+
+func hasBuckets(tx *bbolt.Tx) bool {
+	return tx.Bucket(schema.Meta.Name()) != nil && tx.Bucket(schema.Key.Name()) != nil
+}
+
+// CompactedRevision returns the revision up to which a snapshot is compacted, at least 1.
+func CompactedRevision(path string) (revision int64, err error) {
+	err = view(path, func(tx *bbolt.Tx) error {
+		revision = compactedIn(tx)
+		return nil
+	})
+	return revision, err
+}
+
+func compactedIn(tx *bbolt.Tx) int64 {
+	compacted := int64(1)
+	for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {
+		if value := tx.Bucket(schema.Meta.Name()).Get(name); len(value) >= 8 {
+			compacted = max(compacted, int64(binary.BigEndian.Uint64(value))) //nolint:gosec // revisions are positive
+		}
+	}
+	return compacted
 }
 
 // FileSum is the SHA-256 of a whole file, its checksum included, in

@@ -8,10 +8,14 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"time"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"muster/provision/hint"
 )
 
 // Record is one version of a key, or its deletion. Key and Value are valid only during the call
@@ -77,18 +81,20 @@ func view(path string, read func(*bbolt.Tx) error) (err error) {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%v", cause)
 		}
-		if unopened := new(os.PathError); err != nil && !errors.As(err, &unopened) {
+		if errors.Is(err, bolterrors.ErrTimeout) {
+			err = hint.Add(fmt.Errorf("%s is locked, probably by a running etcd", path), "use a copy of the file, or a snapshot")
+		} else if unopened := new(os.PathError); err != nil && !errors.As(err, &unopened) {
 			err = fmt.Errorf("read %s: %w: %w", path, ErrDatabase, err)
 		}
 	}()
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return err
 	}
 	defer db.Close() //nolint:errcheck // it was only read
 	return db.View(func(tx *bbolt.Tx) error {
-		if tx.Bucket(schema.Meta.Name()) == nil || tx.Bucket(schema.Key.Name()) == nil {
-			return errors.New("the buckets for keys are missing")
+		if !hasBuckets(tx) {
+			return errNoBuckets
 		}
 		return read(tx)
 	})

@@ -24,7 +24,7 @@ type Options struct {
 	// Looked says that the facts of the connected hosts are known.
 	Looked bool
 	// Compare has the members hash their keys, which reads all of their data. It also waits until
-	// a new leader has read the continuous backup.
+	// a new leader has read the continuous backup, and finds what fills a quota that is almost full.
 	Compare bool
 }
 
@@ -94,6 +94,9 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 	}
 	more.Wait()
 	c.Result.Findings = diagnosis.Of(c.Observation)
+	if o.Compare && c.findLargestConsumer(ctx) {
+		c.Result.Findings = diagnosis.Of(c.Observation)
+	}
 	return &c.Result
 }
 

@@ -101,7 +101,7 @@ func (d *diagnosis) noSpace() {
 	switch {
 	case len(full) > 0:
 		m := full[0].Member
-		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota))
+		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota)) + d.consumer()
 		f.Needs = Quota
 		f.Remedy = freeQuota(m) + "; if the alarm remains, run " + disarm
 	case d.has(DiskFull):
@@ -110,6 +110,15 @@ func (d *diagnosis) noSpace() {
 		f.What, f.Remedy = f.What+", although there is space again", "run "+disarm
 	}
 	d.add(f)
+}
+
+// consumer continues the description of a full quota.
+func (d *diagnosis) consumer() string {
+	c := d.Largest
+	if c == nil {
+		return "; muster top shows what fills it"
+	}
+	return fmt.Sprintf("; the largest consumer is %s, with %s live and %s in old versions (muster top shows more)", c.Name, size(c.LiveBytes), size(c.OldBytes))
 }
 
 func freeQuota(m Member) string {
@@ -129,6 +138,6 @@ func (d *diagnosis) quotaAlmostFull() {
 	m := full[0].Member
 	d.add(Finding{
 		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: freeQuota(m),
-		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)),
+		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)) + d.consumer(),
 	})
 }

@@ -17,6 +17,14 @@ type Observation struct {
 	Backup *Backup
 	// LeftBehind are the members of replaced clusters that still answer.
 	LeftBehind []LeftBehind
+	// Largest is nil unless the quota is almost full, and the keys could be counted.
+	Largest *Consumer
+}
+
+// Consumer is a resource in a namespace, or a prefix, with the bytes of its keys and values.
+type Consumer struct {
+	Name                string
+	LiveBytes, OldBytes int64
 }
 
 // Voter is an entry of the member list. Only Name is certain to be known.

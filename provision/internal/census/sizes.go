@@ -1,0 +1,156 @@
+package census
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/hint"
+	"muster/provision/snapshot"
+)
+
+// usageType is the format in which musterd sends the sizes of its keys; see kvserver/etcdapi/usage.go.
+const usageType = "application/vnd.muster.usage.v1"
+
+// longestName is above the largest request that a server is set up for.
+const longestName = 64 << 20
+
+// silence is how long a member may send nothing. It reads its whole store before it sends a snapshot.
+const silence = 2 * time.Minute
+
+var errNoUsage = errors.New("the member does not list the sizes of its keys")
+
+// readSizes reads what the member keeps. Without musterd's list it needs a snapshot, if that is
+// allowed: lists and watches of old revisions have no old versions, or hold locks that stop writes.
+func (c *connection) readSizes(ctx context.Context, o Options, maySnapshot bool) (s *sizes, fromSnapshot bool, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(silence, func() { cancel(fmt.Errorf("the member has sent nothing for %v", silence)) })
+	defer watchdog.Stop()
+	begun, alive := time.Now(), func() { watchdog.Reset(silence) }
+	s, err = c.readUsage(ctx, o, alive)
+	if fromSnapshot = errors.Is(err, errNoUsage) && maySnapshot; fromSnapshot {
+		s, err = c.readSnapshot(ctx, o, alive)
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	s.time = begun
+	return s, fromSnapshot, nil
+}
+
+func (c *connection) get(ctx context.Context, path string) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	if c.token != "" {
+		request.Header.Set("Authorization", c.token)
+	}
+	return (&http.Transport{DialContext: c.Dial, TLSClientConfig: c.TLS, DisableKeepAlives: true}).RoundTrip(request)
+}
+
+func (c *connection) readUsage(ctx context.Context, o Options, alive func()) (*sizes, error) {
+	response, err := c.get(ctx, "/usage")
+	if err != nil { // a port can be for gRPC only
+		return nil, fmt.Errorf("%w: %w", errNoUsage, err)
+	}
+	defer response.Body.Close() //nolint:errcheck // it was only read
+	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != usageType {
+		return nil, fmt.Errorf("%w: %s", errNoUsage, response.Status)
+	}
+	all, err := c.client.Get(c.asUser(ctx), "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("count the keys: %w", err)
+	}
+	s, live := newSizes(o), int64(0)
+	s.revision, err = decodeUsage(bufio.NewReader(livelyReader{response.Body, func(int) { alive() }}), func(k Key) {
+		s.add(k)
+		live += min(k.LiveBytes, 1)
+		o.tell("reading the sizes of the keys", live, all.Count)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the sizes of the keys: %w", err)
+	}
+	return s, nil
+}
+
+// decodeUsage fails unless the list is complete.
+func decodeUsage(in *bufio.Reader, each func(Key)) (revision int64, err error) {
+	number := func() int64 {
+		var n uint64
+		if err == nil {
+			n, err = binary.ReadUvarint(in)
+		}
+		return int64(n & (1<<63 - 1))
+	}
+	revision = number()
+	var name []byte
+	for length := number(); length > 0 && err == nil; length = number() {
+		shared := number()
+		if length > longestName || shared > min(length, int64(len(name))) {
+			return 0, errors.New("the list is damaged")
+		}
+		if name = slices.Grow(name[:shared], int(length-shared))[:length]; err == nil {
+			_, err = io.ReadFull(in, name[shared:])
+		}
+		if k := (Key{Key: string(name), LiveBytes: number(), Version: number(), OldVersions: number(), OldBytes: number()}); err == nil {
+			each(k)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	return revision, err
+}
+
+func (c *connection) readSnapshot(ctx context.Context, o Options, alive func()) (*sizes, error) {
+	const noRoom = "set TMPDIR to a directory with room for a snapshot"
+	file, err := os.CreateTemp("", "muster-top-*.db")
+	if err != nil {
+		return nil, hint.Add(err, noRoom)
+	}
+	defer os.Remove(file.Name()) //nolint:errcheck // it is in the directory for temporary files
+	defer file.Close()
+	stream, err := c.client.SnapshotWithVersion(c.asUser(ctx))
+	if err != nil {
+		return nil, fmt.Errorf("request a snapshot: %w", err)
+	}
+	defer stream.Snapshot.Close() //nolint:errcheck // it was only read
+	var copied int64
+	_, err = io.Copy(file, livelyReader{stream.Snapshot, func(n int) {
+		alive()
+		copied += int64(n)
+		o.tell("copying a snapshot", copied, c.first.DbSize)
+	}})
+	if unwritten := new(os.PathError); errors.As(err, &unwritten) {
+		return nil, hint.Add(err, noRoom)
+	} else if err != nil {
+		return nil, fmt.Errorf("receive a snapshot: %w", err)
+	}
+	return readFile(ctx, file.Name(), o, func(snapshot.Record) {})
+}
+
+// livelyReader reports the bytes of each read.
+type livelyReader struct {
+	from io.Reader
+	tell func(bytes int)
+}
+
+func (r livelyReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	r.tell(n)
+	return n, err
+}

@@ -1,0 +1,202 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"muster/pki"
+	"muster/provision/adoption"
+	"muster/provision/engine"
+	"muster/provision/found"
+	"muster/provision/hint"
+	"muster/provision/internal/census"
+	"muster/provision/inventory"
+	"muster/provision/member"
+)
+
+type (
+	// Usage says what fills a store. Its JSON form is stable.
+	Usage = census.Report
+	// UsageGroup is a resource, a namespace or a prefix in a Usage.
+	UsageGroup = census.Group
+	// UsageOptions say what a Usage counts.
+	UsageOptions = census.Options
+	// UsageBackup is a snapshot to count.
+	UsageBackup = census.Backup
+	// UsageEndpoint is a member that the workstation reaches without an inventory.
+	UsageEndpoint = census.Member
+)
+
+// TopOptions say how a running cluster is observed.
+type TopOptions struct {
+	UsageOptions
+	// Window is the shortest time for which writes are counted.
+	Window time.Duration
+	// Emit receives each report. Without Retry there is one.
+	Emit func(*Usage) error
+	// Retry, unless nil, has reports made until the context ends. It receives the errors after the first report.
+	Retry func(error)
+}
+
+// TopOfBackup counts what fills a snapshot.
+func TopOfBackup(ctx context.Context, backup UsageBackup, o UsageOptions) (*Usage, error) {
+	return census.OfBackup(ctx, backup, o)
+}
+
+// TopOfEndpoints counts what fills the store of any running cluster with etcd's API.
+func TopOfEndpoints(ctx context.Context, endpoints []UsageEndpoint, how TopOptions) error {
+	return how.run(ctx, "check --endpoints, --cacert, --cert and --key: they are those of etcdctl", func() ([]census.Member, error) { return endpoints, nil })
+}
+
+// Top counts what fills the store of a running cluster. It changes nothing, and one member is
+// enough. If the workstation has no certificates of the cluster, it looks on the hosts for an etcd
+// that another tool has installed.
+func Top(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions) error {
+	ca, client, unmanaged := pki.OpenClient(cluster.PKI.Dir)
+	if errors.Is(unmanaged, fs.ErrNotExist) {
+		if err := TopOfEtcd(ctx, cluster, o, how); !errors.Is(err, found.ErrNothing) {
+			return err
+		}
+	}
+	if unmanaged != nil {
+		return unmanaged
+	}
+	config, err := member.TLS(ca, client)
+	if err != nil {
+		return err
+	}
+	return topOfHosts(ctx, cluster, o, how, func(h *engine.Host) (census.Member, error) {
+		var flags map[string]string
+		for _, entry := range cluster.Hosts {
+			if entry.Name == h.Name {
+				flags = entry.Server.Flags
+			}
+		}
+		return census.Member{URL: h.Serving.ClientURL, TLS: config, Musterd: cluster.Server.Binary == "", Quota: quotaOf(flags)}, nil
+	})
+}
+
+// TopOfEtcd is Top for an etcd that kubeadm, etcdadm or kubespray has installed. Of the cluster it
+// uses only how the hosts are reached. The client certificate is read from a host, and stays in memory.
+func TopOfEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, how TopOptions) error {
+	return topOfHosts(ctx, hosts, o, how, func(h *engine.Host) (census.Member, error) {
+		old, err := adoption.FindOld(ctx, h)
+		if err != nil {
+			return census.Member{}, hint.Add(err, "reach the etcd from this machine with --endpoints, or log in as a user who may become root")
+		}
+		config, err := old.ClientTLS()
+		if err != nil {
+			return census.Member{}, hint.Add(err, "pass a certificate with --endpoints, --cert and --key")
+		}
+		return census.Member{URL: old.ClientURL(), TLS: config, Quota: quotaOf(old.Flags)}, nil
+	})
+}
+
+// defaultQuota is that of etcd and musterd. etcd tells its quota since version 3.6.
+const defaultQuota = 2 << 30
+
+func quotaOf(flags map[string]string) int64 {
+	if bytes, _ := strconv.ParseInt(flags["quota-backend-bytes"], 0, 64); bytes != 0 {
+		return bytes
+	}
+	return defaultQuota
+}
+
+func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions, describe func(*engine.Host) (census.Member, error)) error {
+	o = o.withDefaults()
+	s, err := begin("top", cluster, o)
+	if err != nil {
+		return err
+	}
+	defer finish(s, o)
+	unreachable := reach(ctx, s.Run)
+	if err := someReached(s.Run, unreachable); err != nil {
+		return diagnose(ctx, s.Run, err)
+	}
+	redials, known := make([]redial, len(s.Hosts)), map[string]census.Member{}
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		for i := range redials {
+			redials[i].end()
+		}
+	}()
+	return how.run(ctx, "run muster status to see the state of each member; muster top FILE reads a snapshot instead", func() (members []census.Member, failed error) {
+		for i, h := range s.Hosts {
+			if how.Retry != nil {
+				redials[i].keep(ctx, h, &unreachable[i])
+			}
+			m, described := known[h.Name]
+			err := unreachable[i]
+			if err == nil && !described {
+				m, err = describe(h)
+			}
+			if err != nil {
+				failed = errors.Join(failed, fmt.Errorf("%s: %w", h.Name, err))
+				continue
+			}
+			m.Name, m.Dial = h.Name, h.Remote.DialContext
+			known[h.Name], members = m, append(members, m)
+		}
+		if len(members) > 0 {
+			return members, nil
+		}
+		return nil, failed
+	})
+}
+
+// run makes the reports. fix is the hint for errors that have no better one.
+func (how TopOptions) run(ctx context.Context, fix string, members func() ([]census.Member, error)) error {
+	observer := census.Observer{Options: how.UsageOptions, Window: how.Window}
+	for first := true; first || how.Retry != nil; first = false {
+		var report *Usage
+		reached, err := members()
+		if err == nil {
+			report, err = observer.Observe(ctx, reached)
+		}
+		switch {
+		case ctx.Err() != nil && how.Retry != nil:
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil:
+			if err := how.Emit(report); err != nil {
+				return err
+			}
+		case first:
+			return explainTop(err, fix)
+		default:
+			how.Retry(explainTop(err, fix))
+			select {
+			case <-time.After(how.Window):
+			case <-ctx.Done():
+			}
+		}
+	}
+	return nil
+}
+
+// oneLine is an error that had a line for each member.
+type oneLine struct{ error }
+
+func (e oneLine) Error() string { return strings.ReplaceAll(e.error.Error(), "\n", "; ") }
+func (e oneLine) Unwrap() error { return e.error }
+
+func explainTop(err error, fix string) error {
+	switch refusal := err.Error(); { // the error of a stream is not wrapped
+	case strings.Contains(refusal, rpctypes.ErrAuthFailed.Error()):
+		fix = "correct the name or the password in --user"
+	case strings.Contains(refusal, "permission denied") && hint.Of(err) == "", strings.Contains(refusal, "user name is empty"):
+		fix = "authentication is enabled: grant the role root to the user of the certificate (that of muster is " + pki.HealthcheckUser + "), or pass --endpoints and --user"
+	case hint.Of(err) != "":
+		fix = hint.Of(err)
+	}
+	return hint.Add(oneLine{err}, fix)
+}
