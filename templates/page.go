@@ -16,6 +16,7 @@ type StatusPage struct {
 	Summary   string // one sentence
 	Problems  []string
 	Members   []PageMember
+	Usage     PageUsage
 	// Certificates are in the order in which they are to be read.
 	Certificates []PageCertificate
 	// Plan is what apply would change now, one line each; PlanSummary says how
@@ -36,6 +37,31 @@ type PageMember struct {
 	Healthy                                   bool
 	DB, Term, Index                           string
 	Certificate                               string
+}
+
+// PageUsage is what fills the store. Shares are in percent.
+type PageUsage struct {
+	Source, Totals string
+	// Quota is empty if it is unknown.
+	Quota      string
+	QuotaShare float64
+	Tables     []PageTable
+	Notes      []string
+}
+
+// PageTable lists groups of keys, which have bars, or single keys.
+type PageTable struct {
+	Title   string
+	Columns []string
+	Bars    bool
+	Rows    []PageRow
+}
+
+// PageRow is one row of a PageTable. Its shares are those of the bytes of all keys.
+type PageRow struct {
+	Name                string
+	Cells               []string
+	LiveShare, OldShare float64
 }
 
 // PageCertificate is one row of the certificates.

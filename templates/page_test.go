@@ -17,6 +17,13 @@ func examplePage() StatusPage {
 			{Name: "ca etcd-ca", Where: "workstation, 2 hosts", Expires: "2036-01-31", Left: "3652 days", Share: 99, State: "ok"},
 			{Name: "server a", Where: "workstation, 1 host", Expires: "2026-02-01", Left: "1 day", Share: 1, State: "soon", Problems: "expires soon"},
 		},
+		Usage: PageUsage{
+			Source: "a, revision 7", Totals: "2 keys with 3.0 KiB", Quota: "85% of the quota", QuotaShare: 85, Notes: []string{"a note"},
+			Tables: []PageTable{
+				{Title: "RESOURCE", Columns: []string{"KEYS"}, Bars: true, Rows: []PageRow{{Name: "pods", Cells: []string{"2"}, LiveShare: 25, OldShare: 75}}},
+				{Title: "LARGEST KEYS", Columns: []string{"LIVE"}, Rows: []PageRow{{Name: "/<script>alert(1)</script>", Cells: []string{"2.0 KiB"}}}},
+			},
+		},
 		Plan: []string{"b: start service musterd.service"}, PlanSummary: "1 change on 1 host",
 		BackupDir: "prod-backups", Version: "v1",
 	}

@@ -49,6 +49,8 @@ func (w *workstation) adopts(t *testing.T) {
 	defer os.Remove(known)
 	l := startLoad(t, c, bundle.CA, bundle.APIServerEtcdClient)
 
+	mustContain(t, w.run(t, "top", "--interval", "200ms", "--identity-file", filepath.Join(dir, "id_ed25519"), "--host", "root@"+at), " of 2.0 GiB)", "they are from a snapshot")
+
 	file := filepath.Join(t.TempDir(), "mine.yaml")
 	cmd := w.command("adopt", "-f", file, "--cluster", "mine", "--identity-file", filepath.Join(dir, "id_ed25519"), "root@"+at)
 	out, err := cmd.CombinedOutput()
@@ -67,6 +69,7 @@ func (w *workstation) adopts(t *testing.T) {
 	if err != nil || !strings.Contains(string(text), "heartbeat-interval: \"150\"") {
 		t.Errorf("%v\n%s", err, text)
 	}
+	mustContain(t, w.run(t, "top", "--interval", "200ms", "-f", file), "they are from a snapshot")
 	if out, err := w.command("adopt", "-f", file, "--binary-dir", w.programs).CombinedOutput(); err == nil || !strings.Contains(string(out), "standard input is not a terminal") {
 		t.Errorf("without a question: %v\n%s", err, out)
 	}

@@ -70,6 +70,7 @@ func subcommands() []func(*app) *cobra.Command {
 		newHealCommand,
 		newRemoveCommand,
 		newStatusCommand,
+		newTopCommand,
 		newDoctorCommand,
 		newLogsCommand,
 		newExecCommand,

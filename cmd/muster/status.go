@@ -36,9 +36,10 @@ backups of the inventory work.
 has the same content as -o json.
 
 --watch repeats the query, without the comparison of the keys, until it is
-interrupted. -o html writes a web page with the members, the certificates and the
-backups; it is a single file that you can send to others. Both work on one cluster;
-otherwise the inventory can have several.`,
+interrupted. -o html writes a web page with the members, the output of muster top,
+the certificates and the backups. It is a single file that you can send to others;
+it has names of keys, but no values. Both work on one cluster; otherwise the
+inventory can have several.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if watch {

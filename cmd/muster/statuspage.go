@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/top"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
@@ -35,6 +36,7 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	if b := status.Backups; b != nil {
 		page.Continuous = backupText(*b)
 	}
+	page.Usage = a.pageUsage(ctx, cluster)
 	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))
 	if err != nil {
 		page.Problems = append(page.Problems, err.Error())
@@ -67,6 +69,25 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	}
 	_, err = a.out.Write(text)
 	return err
+}
+
+// The page counts writes for pageWindow, and does without the section after pageUsageTimeout.
+const (
+	pageWindow       = 2 * time.Second
+	pageUsageTimeout = time.Minute
+)
+
+func (a *app) pageUsage(ctx context.Context, cluster *inventory.Cluster) (section templates.PageUsage) {
+	ctx, cancel := context.WithTimeoutCause(ctx, pageUsageTimeout, fmt.Errorf("it takes more than %v; run muster top", pageUsageTimeout))
+	defer cancel()
+	how := provision.TopOptions{UsageOptions: provision.UsageOptions{Keys: topRows}, Window: pageWindow, Emit: func(u *provision.Usage) error {
+		section = top.View(u, topRows)
+		return nil
+	}}
+	if err := provision.Top(ctx, cluster, a.options(ctx, operationFlags{}, nil), how); err != nil {
+		section.Notes = []string{"the keys could not be counted: " + err.Error()}
+	}
+	return section
 }
 
 func summary(s *provision.Status) string {

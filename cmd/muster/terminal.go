@@ -72,6 +72,16 @@ func isTerminal(stream io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd())) //nolint:gosec // a descriptor fits an int
 }
 
+// terminalHeight returns the lines of a terminal, and 0 for another stream.
+func terminalHeight(stream io.Writer) int {
+	f, ok := raw(stream).(*os.File)
+	if !ok {
+		return 0
+	}
+	_, height, _ := term.GetSize(int(f.Fd())) //nolint:gosec // a descriptor fits an int
+	return height
+}
+
 // colorsOn reports whether to color a stream. It follows the convention of no-color.org.
 func (a *app) colorsOn(stream io.Writer) bool {
 	return isTerminal(stream) && !a.noColor && os.Getenv("NO_COLOR") == ""

@@ -36,6 +36,9 @@ func (s Source) inArchive() bool {
 	return err == nil && info.IsDir()
 }
 
+// IsSnapshot reports whether the source is a file, which Open reads without an inventory.
+func (s Source) IsSnapshot() bool { return !s.inArchive() }
+
 var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"), "pass a snapshot, or the place of a continuous backup")
 
 // Place returns where the continuous backup is.

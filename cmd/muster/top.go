@@ -1,0 +1,180 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/top"
+	"muster/cmd/muster/internal/usage"
+	"muster/provision"
+	"muster/provision/inventory"
+)
+
+// topFlags are the flags of top.
+type topFlags struct {
+	backup       backups.Source
+	hosts        []string
+	identityFile string
+	direct       top.Endpoints
+	prefix       string
+	limit        int
+	watch        bool
+	interval     time.Duration
+}
+
+// topRows is the default of --limit.
+const topRows = 10
+
+func newTopCommand(a *app) *cobra.Command {
+	var flags topFlags
+	cmd := &cobra.Command{
+		Use:   "top [FILE|PLACE]",
+		Short: "show what fills the store, and what is written most",
+		Long: `top shows keys, live bytes, bytes of old versions and writes per second, by resource
+and by namespace, and the largest and the most frequently written keys. Keys that are
+not of Kubernetes are grouped by their prefix. It also shows the share of the quota,
+and the time until it is full. It changes nothing and never prints values.
+
+Without an argument it reads the running cluster of the inventory. It also reads a
+snapshot, a time of the continuous backup (--at), an etcd that kubeadm, etcdadm or
+kubespray has installed (--host), and any other etcd (--endpoints). A note says what
+the source cannot tell.
+
+etcd and earlier releases of musterd cannot list the sizes of their keys. From them top
+copies a snapshot to the directory for temporary files (TMPDIR), and deletes it.`,
+		Example: `  muster top
+  muster top --watch
+  muster top --prefix /registry/events/
+  muster top --at "10m ago"
+  muster top snapshot.db
+  muster top --host root@10.240.0.10`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				flags.backup.File = args[0]
+			}
+			return a.explain(a.top(cmd.Context(), flags))
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&flags.backup.At, "at", "", "read the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\"")
+	f.StringVar(&flags.backup.History, "history", "", historyUsage)
+	f.StringVar(&flags.backup.Identity, "identity", "", identityUsage)
+	f.StringSliceVar(&flags.hosts, "host", nil, "read the etcd on these hosts over SSH, without an inventory: [user@]address[:port]")
+	f.StringVar(&flags.identityFile, "identity-file", "", "with --host, SSH private key file")
+	f.StringSliceVar(&flags.direct.URLs, "endpoints", nil, "read the members at these client URLs, without an inventory")
+	f.StringVar(&flags.direct.CA, "cacert", "", "with --endpoints, certificate file of the CA")
+	f.StringVar(&flags.direct.Cert, "cert", "", "with --endpoints, client certificate file")
+	f.StringVar(&flags.direct.Key, "key", "", "with --endpoints, client key file")
+	f.StringVar(&flags.direct.User, "user", "", "with --endpoints, NAME:PASSWORD, or NAME with the password in ETCDCTL_PASSWORD")
+	f.StringVar(&flags.prefix, "prefix", "", "count only the keys with this prefix")
+	f.IntVar(&flags.limit, "limit", topRows, "rows of each table; JSON has all groups")
+	f.BoolVarP(&flags.watch, "watch", "w", false, "repeat until interrupted")
+	f.Var(newDuration(&flags.interval, 5*time.Second), "interval", "time for which writes are counted")
+	return cmd
+}
+
+func (f topFlags) ofBackup() bool { return f.backup.File+f.backup.At+f.backup.History != "" }
+
+func (f topFlags) check() error {
+	backup, hosts, direct := f.ofBackup(), len(f.hosts) > 0, len(f.direct.URLs) > 0
+	switch {
+	case backup && (hosts || direct), hosts && direct:
+		return usage.Error(errors.New("top reads one source"), "pass only one of a backup, --host and --endpoints")
+	case backup && f.watch:
+		return usage.Error(errors.New("--watch cannot be used with a backup"), "omit one of them")
+	case !backup && f.backup.Identity != "":
+		return usage.Error(errors.New("--identity needs a backup"), "pass a snapshot or --at; the key for SSH is --identity-file")
+	case !hosts && f.identityFile != "":
+		return usage.Error(errors.New("--identity-file needs --host"), "pass the hosts; the identity that decrypts a backup is --identity")
+	case !direct && f.direct.CA+f.direct.Cert+f.direct.Key+f.direct.User != "":
+		return usage.Error(errors.New("--cacert, --cert, --key and --user need --endpoints"), "pass the client URL of a member, or omit them to use the inventory")
+	case f.limit < 1:
+		return usage.Error(fmt.Errorf("invalid --limit %d", f.limit), "use 1 or more")
+	case f.interval < minInterval:
+		return usage.Error(fmt.Errorf("invalid --interval %v", f.interval), fmt.Sprintf("use %v or more", minInterval))
+	}
+	return nil
+}
+
+func (a *app) top(ctx context.Context, flags topFlags) error {
+	if err := flags.check(); err != nil {
+		return err
+	}
+	how := provision.TopOptions{UsageOptions: provision.UsageOptions{Prefix: flags.prefix, Keys: flags.limit}, Window: flags.interval}
+	bar := &top.ProgressBar{Out: io.Discard}
+	if isTerminal(a.err) {
+		bar.Out, how.Progress = &quietWriter{mu: &a.screen, out: raw(a.err)}, bar.Show
+	}
+	defer bar.End()
+	how.Emit = func(u *provision.Usage) error {
+		bar.End()
+		return a.printTop(u, flags)
+	}
+	if flags.watch {
+		how.Retry = func(err error) { fmt.Fprintf(a.err, "warning: %v; trying again\n", err) }
+	}
+	o := a.options(ctx, operationFlags{}, nil)
+	switch {
+	case flags.ofBackup():
+		return a.topOfBackup(ctx, flags.backup, how)
+	case len(flags.direct.URLs) > 0:
+		endpoints, err := flags.direct.Members()
+		if err != nil {
+			return err
+		}
+		return provision.TopOfEndpoints(ctx, endpoints, how)
+	case len(flags.hosts) > 0:
+		hosts, err := inventories.OfHosts("etcd", flags.identityFile, flags.hosts)
+		if err != nil {
+			return err
+		}
+		return provision.TopOfEtcd(ctx, hosts, o, how)
+	}
+	cluster, err := a.loadInventory()
+	if err != nil {
+		return err
+	}
+	return provision.Top(ctx, cluster, o, how)
+}
+
+func (a *app) topOfBackup(ctx context.Context, source backups.Source, how provision.TopOptions) (err error) {
+	var cluster *inventory.Cluster
+	if !source.IsSnapshot() {
+		if cluster, err = a.loadInventory(); err != nil {
+			return err
+		}
+	}
+	opened, err := a.openBackup(ctx, cluster, operationFlags{}, source)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+	report, err := provision.TopOfBackup(ctx, top.BackupOf(opened), how.UsageOptions)
+	if err != nil {
+		return err
+	}
+	return how.Emit(report)
+}
+
+func (a *app) printTop(u *provision.Usage, flags topFlags) error {
+	if !flags.watch {
+		return a.print.Document(u, func(w io.Writer) { top.Print(w, top.View(u, flags.limit)) })
+	}
+	return a.print.Line(u, func(w io.Writer) {
+		if height := terminalHeight(a.out); height > 0 {
+			fmt.Fprint(raw(a.out), clearScreen)
+			top.Print(w, top.ViewWithin(u, flags.limit, height-1))
+			return
+		}
+		top.Print(w, top.View(u, flags.limit))
+		fmt.Fprintln(w)
+	})
+}
