@@ -89,6 +89,16 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 	return spans, err
 }
 
+// ArchivedChanges returns the changes of a key in a continuous backup of the cluster, as
+// archive.Reader.Changes does. It uses the place, the history and the time of the request.
+func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, key string) (all []archive.KeyChanges, err error) {
+	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
+		all, err = r.Changes(ctx, key, want.History, want.At)
+		return err
+	})
+	return all, err
+}
+
 func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, error) {
 	spans, err := r.List(ctx)
 	known, _ := ledger.Read(cluster) // without it there is more to ask

@@ -21,13 +21,16 @@ const archiveCommand = "archive"
 const archiveHelp = `usage: musterd archive [flags] list URL
        musterd archive [flags] save URL FILE
        musterd archive [flags] probe URL
+       musterd archive [flags] --key KEY changes URL FILE
 
 list prints the times for which the continuous backup at URL has every state. save writes
 the state at one of these times as a snapshot. probe writes, reads, lists and deletes a
-small object.
+small object. changes writes the changes of a key to FILE as JSON, with their values; with
+--at it begins at the last snapshot before that time.
 
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
   --history ID        the history, as list prints it, if several clusters have written here
+  --key KEY           the key for changes
   --endpoint URL      S3-compatible store (default AWS)
   --credentials FILE  keys for the store, in the format of ~/.aws/credentials
   --ca FILE           certificate of the store's CA
@@ -39,11 +42,12 @@ small object.
 
 func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	var place archive.Place
-	var at, history, identity string
+	var at, history, identity, key string
 	flags := flag.NewFlagSet(archiveCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&at, "at", "", "")
 	flags.StringVar(&history, "history", "", "")
+	flags.StringVar(&key, "key", "", "")
 	flags.StringVar(&place.Endpoint, "endpoint", "", "")
 	flags.StringVar(&place.Credentials, "credentials", "", "")
 	flags.StringVar(&place.CA, "ca", "", "")
@@ -56,9 +60,9 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		_, err := io.WriteString(stdout, archiveHelp)
 		return err
 	}
-	wanted := map[string]int{"list": 2, "probe": 2, "save": 3}[flags.Arg(0)]
-	if err == nil && (wanted == 0 || flags.NArg() != wanted) {
-		err = errors.New("archive needs list URL, save URL FILE or probe URL")
+	wanted := map[string]int{"list": 2, "probe": 2, "save": 3, "changes": 3}[flags.Arg(0)]
+	if err == nil && (wanted == 0 || flags.NArg() != wanted || (flags.Arg(0) == "changes") != (key != "")) {
+		err = errors.New("archive needs list URL, save URL FILE, probe URL or --key KEY changes URL FILE")
 	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd archive --help")}
@@ -87,6 +91,8 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		if result = probe; probe.Error != "" {
 			err = hint.Add(errors.New(probe.Error), "%s", probe.Hint)
 		}
+	case "changes":
+		result, err = saveChanges(ctx, store, archive.Point{At: when, History: history}, key, flags.Arg(2), identities)
 	default:
 		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
 	}
@@ -94,6 +100,19 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		return err
 	}
 	return json.NewEncoder(stdout).Encode(result)
+}
+
+// saveChanges writes a file, because the values are secret and can be large.
+func saveChanges(ctx context.Context, store archive.Store, from archive.Point, key, file string, identities []age.Identity) (any, error) {
+	spans, err := from.Changes(ctx, store, []byte(key), file+".work", identities)
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(spans)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]int{"spans": len(spans)}, os.WriteFile(file, text, 0o600)
 }
 
 func readIdentities(path string) ([]age.Identity, error) {

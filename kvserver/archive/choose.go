@@ -22,17 +22,23 @@ type Point struct {
 // errEmpty is returned for a place without a backup.
 var errEmpty = errors.New("there is no backup")
 
+// named returns the spans of the point's history, or all. There is at least one.
+func (p Point) named(all []Span) ([]Span, error) {
+	if len(all) == 0 {
+		return nil, hint.Add(errEmpty, "check the place, and that the cluster has written its first backup")
+	}
+	named := slices.DeleteFunc(slices.Clone(all), func(s Span) bool { return p.History != "" && s.History != p.History })
+	if len(named) == 0 {
+		return nil, hint.Add(fmt.Errorf("the backup has no history %s", p.History), "use one of these: %s", describe(histories(all)))
+	}
+	return named, nil
+}
+
 // resolve returns the span that has the state, and the time of that state.
 func (p Point) resolve(all []Span) (Span, time.Time, error) {
-	if len(all) == 0 {
-		return Span{}, p.At, hint.Add(errEmpty, "check the place, and that the cluster has written its first backup")
-	}
-	if p.History != "" {
-		named := slices.DeleteFunc(slices.Clone(all), func(s Span) bool { return s.History != p.History })
-		if len(named) == 0 {
-			return Span{}, p.At, hint.Add(fmt.Errorf("the backup has no history %s", p.History), "use one of these: %s", describe(histories(all)))
-		}
-		all = named
+	all, err := p.named(all)
+	if err != nil {
+		return Span{}, p.At, err
 	}
 	at := listed(all, p.At)
 	begun := func(s Span) bool { return at.IsZero() || !s.From.After(at) }

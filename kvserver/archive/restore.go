@@ -60,44 +60,55 @@ func (p Point) restore(ctx context.Context, store Store, dir string, identities 
 	return span.restore(ctx, store, at, dir, identities, use)
 }
 
-func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (_ *State, err error) {
+func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
 	objects := s.leadingTo(at)
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	state := &State{Cluster: s.Cluster, History: s.History, Time: objects[0].time, Index: objects[0].last}
+	err := withSnapshot(ctx, store, objects[0], dir, identities, func(m *machine.Machine) error {
+		anchor := s.anchor(at)
+		for _, o := range objects[1:] {
+			logs, err := readEntries(ctx, store, o, identities, state.Index)
+			partly := !at.IsZero() && o.last > anchor.last
+			if err != nil && partly && s.beginsAfter(ctx, store, o, at) {
+				break
+			}
+			if err != nil {
+				return err
+			}
+			wanted := len(logs)
+			if partly {
+				wanted = entriesUntil(logs, anchor.time, at)
+			}
+			if err := state.apply(m, logs[:wanted]); err != nil {
+				return err
+			}
+			if wanted < len(logs) {
+				break
+			}
+		}
+		state.Revision = m.Revision()
+		return use(m)
+	})
+	if err != nil {
 		return nil, err
+	}
+	return state, nil
+}
+
+// withSnapshot calls use with a state machine that has a snapshot. It creates and deletes dir.
+func withSnapshot(ctx context.Context, store Store, snapshot object, dir string, identities []age.Identity, use func(*machine.Machine) error) (err error) {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	m, err := machine.Open(filepath.Join(dir, "kv"), machine.Options{})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	state := &State{Cluster: s.Cluster, History: s.History, Time: objects[0].time, Index: objects[0].last}
-	if err := restoreSnapshot(ctx, store, objects[0], dir, identities, m); err != nil {
-		return nil, err
+	if err := restoreSnapshot(ctx, store, snapshot, dir, identities, m); err != nil {
+		return err
 	}
-	anchor := s.anchor(at)
-	for _, o := range objects[1:] {
-		logs, err := readEntries(ctx, store, o, identities, state.Index)
-		partly := !at.IsZero() && o.last > anchor.last
-		if err != nil && partly && s.beginsAfter(ctx, store, o, at) {
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		wanted := len(logs)
-		if partly {
-			wanted = entriesUntil(logs, anchor.time, at)
-		}
-		if err := state.apply(m, logs[:wanted]); err != nil {
-			return nil, err
-		}
-		if wanted < len(logs) {
-			break
-		}
-	}
-	state.Revision = m.Revision()
-	return state, use(m)
+	return use(m)
 }
 
 // beginsAfter reports whether a log is known to have only later entries. An earlier state can then

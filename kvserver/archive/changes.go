@@ -1,0 +1,128 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"filippo.io/age"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"muster/kvserver/machine"
+	"muster/kvserver/replica"
+)
+
+// Change is a write or the deletion of a key.
+type Change struct {
+	// Time is that of the leader. For the kind "exists" it is that of the first state.
+	Time     time.Time `json:"time"`
+	Revision int64     `json:"revision"`
+	// Kind is "exists", "created", "changed" or "deleted".
+	Kind string `json:"kind"`
+	Size int    `json:"size"`
+	// Value is left out for old changes when the later ones have keptValueBytes.
+	Value []byte `json:"value,omitempty"`
+}
+
+// keptValueBytes bounds the memory for a large key that changes often.
+const keptValueBytes = 16 << 20
+
+// KeyChanges are the changes of a key within one span.
+type KeyChanges struct {
+	History string    `json:"history"`
+	From    time.Time `json:"from"`
+	To      time.Time `json:"to"`
+	Changes []Change  `json:"changes"`
+
+	valueBytes, firstValue int
+}
+
+// Changes returns the changes of a key in every span of the point's history, or of all histories.
+// With a time, it begins at the last snapshot before that time. It applies every entry of the
+// log, because a range or the end of a lease deletes a key without naming it. It needs a directory
+// for its files, which it creates and deletes.
+func (p Point) Changes(ctx context.Context, store Store, key []byte, dir string, identities []age.Identity) ([]KeyChanges, error) {
+	spans, err := History(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	if spans, err = p.named(spans); err != nil {
+		return nil, err
+	}
+	if err := os.RemoveAll(dir); err != nil { // an earlier run was killed
+		return nil, err
+	}
+	var all []KeyChanges
+	for i, s := range spans {
+		continued := slices.ContainsFunc(spans[i+1:], func(later Span) bool { return !later.From.After(p.At) })
+		if s.To.Before(p.At) && continued {
+			continue
+		}
+		objects := slices.Concat(s.objects[:1], s.objects[s.Snapshots:])
+		if p.At.After(s.From) {
+			objects = s.leadingTo(p.At)
+		}
+		found := KeyChanges{History: s.History, From: objects[0].time, To: s.To}
+		err := withSnapshot(ctx, store, objects[0], dir, identities, func(m *machine.Machine) error {
+			return found.replay(ctx, store, objects, identities, m, key)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found)
+	}
+	return all, nil
+}
+
+// replay applies the logs to a machine that has the snapshot, which is the first object.
+func (k *KeyChanges) replay(ctx context.Context, store Store, objects []object, identities []age.Identity, m *machine.Machine, key []byte) error {
+	now, index := objects[0].time, objects[0].last
+	first, err := m.Range(ctx, &pb.RangeRequest{Key: key})
+	if err != nil {
+		return err
+	}
+	for _, kv := range first.Kvs {
+		k.add(now, "exists", kv)
+	}
+	_, err = m.History().Observe(func(_ int64, events []*mvccpb.Event) {
+		for _, e := range events {
+			switch {
+			case !bytes.Equal(e.Kv.Key, key):
+			case e.Type == mvccpb.Event_DELETE:
+				k.add(now, "deleted", e.Kv)
+			case e.Kv.Version == 1:
+				k.add(now, "created", e.Kv)
+			default:
+				k.add(now, "changed", e.Kv)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, o := range objects[1:] {
+		logs, err := readEntries(ctx, store, o, identities, index)
+		if err := errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		for i, l := range logs { // one at a time, so that each event has the time of its entry
+			now, index = l.AppendedAt, l.Index
+			if err := replica.ApplyLog(m, logs[i:i+1]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (k *KeyChanges) add(at time.Time, kind string, kv *mvccpb.KeyValue) {
+	k.Changes = append(k.Changes, Change{Time: at, Revision: kv.ModRevision, Kind: kind, Size: len(kv.Value), Value: bytes.Clone(kv.Value)})
+	for k.valueBytes += len(kv.Value); k.valueBytes > keptValueBytes; k.firstValue++ {
+		k.valueBytes -= k.Changes[k.firstValue].Size
+		k.Changes[k.firstValue].Value = nil
+	}
+}
