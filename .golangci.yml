@@ -85,6 +85,8 @@ linters:
             - {pkg: muster/cmd/muster/internal/certificates$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/inventories$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/output$, desc: it is in a higher layer}
+            - {pkg: muster/cmd/muster/internal/kubeobject$, desc: it is in a higher layer}
+            - {pkg: muster/cmd/muster/internal/partial$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/procedure$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/top$, desc: it is in a higher layer}
             - {pkg: muster/cmd/muster/internal/usage$, desc: it is in a higher layer}

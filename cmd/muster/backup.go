@@ -40,7 +40,7 @@ the cluster. With backup.recipient in the inventory it is encrypted and ends in
 		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep) },
 	}
 	cmd.Flags().IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
-	cmd.AddCommand(newBackupListCommand(a), newBackupDiffCommand(a), newBackupVerifyCommand(a))
+	cmd.AddCommand(newBackupListCommand(a), newBackupHistoryCommand(a), newBackupDiffCommand(a), newBackupVerifyCommand(a))
 	return cmd
 }
 

@@ -31,9 +31,10 @@ func newRestoreCommand(a *app) *cobra.Command {
 	var bump int64
 	var newCA bool
 	var source backups.Source
+	var part partFlags
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|PLACE]",
-		Short: "create the cluster again from a snapshot; writes since then are lost",
+		Short: "create the cluster again from a backup, or bring back a namespace or some keys",
 		Long: `restore creates the cluster again, on every host of the inventory, from a snapshot
 by muster backup or "etcdctl snapshot save". It works even if no member runs and no
 host has data. Everything written since the snapshot is lost.
@@ -62,11 +63,28 @@ above the highest revision that members, hosts, backups or this workstation know
 and its history starts there. Clients then read everything again; you do not have to
 restart them. The margin is enough for 1500 writes per second for a week. With
 --bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
-the revisions after the snapshot are used again for other writes.`,
+the revisions after the snapshot are used again for other writes.
+
+With --namespace or --prefix, restore brings back only those keys, while the cluster
+runs. It lists what it will write and asks; scripts pass --yes. It creates the keys
+that are missing. With --overwrite it saves a snapshot, and also resets the keys that
+have changed. It deletes no key, and leaves a key alone that was written after the
+list was shown. Keys with a lease, such as events, are left out. If a run was
+interrupted, run it again. muster backup history KEY shows when a key was deleted.`,
+		Example: `  muster restore prod.db
+  muster restore --at 2026-12-18T14:05 --namespace bank
+  muster restore prod.db --prefix /registry/secrets/bank/`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				source.File = args[0]
+			}
+			wanted, err := part.wanted(cmd.Flags())
+			if err != nil {
+				return err
+			}
+			if wanted {
+				return a.restorePart(cmd.Context(), flags, source, part)
 			}
 			return a.restore(cmd.Context(), flags, source, lose, provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA})
 		},
@@ -81,6 +99,7 @@ the revisions after the snapshot are used again for other writes.`,
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	flags.timeout.addTo(f)
+	part.addTo(f)
 	return cmd
 }
 

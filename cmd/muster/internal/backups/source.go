@@ -177,3 +177,24 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 	how.Source = restore.Source{Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request}
 	return state, nil
 }
+
+// CheckPast returns an error if the time of the source is in the future.
+func (s Source) CheckPast() error {
+	const clockDifference = time.Minute
+	at, err := ParseTime(s.At)
+	if err == nil && time.Until(at) > clockDifference {
+		return usage.Error(fmt.Errorf("%s is in the future; it is %s now", s.At, time.Now().Format(ZonedFormat)), "check the time and its zone; muster backup list shows the times that the backup has")
+	}
+	return err
+}
+
+// ClusterID returns the ID of the cluster that has written the backup; empty if it is unknown.
+func (b Opened) ClusterID() string {
+	if b.State != nil {
+		return b.State.Cluster
+	}
+	if recorded, err := snapshot.ReadManifest(b.Name); err == nil && recorded != nil {
+		return recorded.ClusterID
+	}
+	return ""
+}

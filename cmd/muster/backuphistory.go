@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/partial"
+	"muster/cmd/muster/internal/usage"
+	"muster/provision/archive"
+	"muster/provision/keyname"
+	"muster/provision/shellword"
+)
+
+func newBackupHistoryCommand(a *app) *cobra.Command {
+	var source backups.Source
+	var keep int
+	cmd := &cobra.Command{
+		Use:   "history KEY [PLACE]",
+		Short: "show when a key was created, changed and deleted",
+		Long: `history lists the changes of one key in the continuous backup, without their values.
+If the key was deleted, it prints the command that restores the state before. An object
+of Kubernetes is "deleting" while it has a deletionTimestamp.
+
+It replays the whole backup. --since begins at the last snapshot before a time.`,
+		Example: "  muster backup history /registry/namespaces/bank --since \"1d ago\"",
+		Args:    cobra.MaximumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			// In released versions, this command line saves a snapshot in the directory "history".
+			if info, err := os.Stat(cmd.Name()); len(args) == 0 && err == nil && info.IsDir() {
+				return a.backup(cmd.Context(), []string{cmd.Name()}, keep)
+			}
+			if len(args) == 0 || args[0] == "" || keep != 0 {
+				return usage.Error(errors.New("history needs a key"), "pass one, such as /registry/namespaces/bank; muster backup ./history saves a snapshot in that directory")
+			}
+			if len(args) > 1 {
+				source.File = args[1]
+			}
+			return a.keyHistory(cmd.Context(), source, args[0])
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&source.At, "since", "", `begin at the last snapshot before this time, such as "1d ago" (default the oldest)`)
+	f.StringVar(&source.History, "history", "", historyUsage)
+	f.StringVar(&source.Identity, "identity", "", identityUsage)
+	f.IntVar(&keep, "keep", 0, "")
+	f.Lookup("keep").Hidden = true
+	return cmd
+}
+
+func (a *app) keyHistory(ctx context.Context, source backups.Source, key string) error {
+	cluster, err := a.loadInventory()
+	if err != nil {
+		return err
+	}
+	history, err := source.KeyHistory(ctx, cluster, a.options(ctx, operationFlags{}, nil), key)
+	if err != nil {
+		return a.explain(err)
+	}
+	return a.print.Line(history, func(w io.Writer) {
+		for _, span := range history.Spans {
+			printChanges(w, span)
+		}
+		if history.BeforeDeletion != nil {
+			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s %s %s\n",
+				invocation("muster"), shellword.Join(undeleteArgs(source, history)...), inventoryFlags(cluster, len(a.selected) > 0))
+		}
+	})
+}
+
+func printChanges(w io.Writer, span archive.KeyChanges) {
+	fmt.Fprintf(w, "history %s, from %s until %s:\n", span.History, zoned(span.From), roundedUp(span.To))
+	if len(span.Changes) == 0 {
+		fmt.Fprintln(w, "  the key does not exist")
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, c := range span.Changes {
+		size := "\t" + count(c.Size, "byte")
+		if c.Kind == archive.Deleted {
+			size = ""
+		}
+		fmt.Fprintf(table, "  %s\t%s\trevision %d%s\n", c.Time.Add(time.Millisecond-1).Local().Format(timeFormat+".000Z07:00"), c.Kind, c.Revision, size)
+	}
+	_ = table.Flush()
+}
+
+// undeleteArgs returns the arguments of muster that restore a deleted key, or a whole namespace.
+func undeleteArgs(source backups.Source, h *backups.History) []string {
+	args := []string{"restore"}
+	if source.File != "" {
+		args = append(args, source.File)
+	}
+	args = append(args, "--at", h.BeforeDeletion.Time.Local().Format(time.RFC3339Nano))
+	selection := partial.Selection{Prefixes: []string{h.Key}, EtcdPrefix: keyname.Registry}
+	if namespace, ok := strings.CutPrefix(h.Key, keyname.Registry+"namespaces/"); ok {
+		selection.Namespaces, selection.Prefixes = []string{namespace}, nil
+	}
+	args = append(args, selection.Flags()...)
+	if source.History != "" || slices.ContainsFunc(h.Spans, func(s archive.KeyChanges) bool { return s.History != h.BeforeDeletion.History }) {
+		args = append(args, "--history", h.BeforeDeletion.History)
+	}
+	if source.Identity != "" {
+		args = append(args, "--identity", source.Identity)
+	}
+	return args
+}

@@ -1,0 +1,46 @@
+package kubeobject
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+func text(field protowire.Number, content ...string) string {
+	return string(protowire.AppendString(protowire.AppendTag(nil, field, protowire.BytesType), strings.Join(content, "")))
+}
+
+func number(field protowire.Number, n uint64) string {
+	return string(protowire.AppendVarint(protowire.AppendTag(nil, field, protowire.VarintType), n))
+}
+
+func stored(kind, metadata string, spec ...string) string {
+	return "k8s\x00" + text(1, text(1, "v1"), text(2, kind)) + text(2, text(1, text(5, "u"), metadata), text(2, spec...))
+}
+
+func TestParse(t *testing.T) {
+	pod := stored("Pod", text(9, number(1, 1_800_000_000))+text(13, text(3, "web"), text(4, "w")), text(3, "Always"))
+	for name, test := range map[string]struct {
+		value string
+		want  Object
+	}{
+		"protobuf": {pod, Object{UID: "u", Deleting: true, Owners: []Owner{{"web", "w"}}}},
+		"service": {
+			stored("Service", "", text(1, number(5, 30080)), text(1, number(5, 0)), text(3, "10.0.0.1"), number(12, 30081), text(18, "10.0.0.1"), text(18, "fd00::1")),
+			Object{UID: "u", Addresses: []string{"cluster IP 10.0.0.1", "cluster IP fd00::1", "node port 30081", "node port 30080"}},
+		},
+		"headless service": {stored("Service", "", text(3, "None"), text(18, "None")), Object{UID: "u"}},
+		"claim":            {stored("PersistentVolumeClaim", "", text(3, "disk")), Object{UID: "u", Volume: "disk"}},
+		"JSON":             {`{"metadata":{"uid":"u","deletionTimestamp":null,"ownerReferences":[{"name":"web","uid":"w"}]}}`, Object{UID: "u", Owners: []Owner{{"web", "w"}}}},
+		"encrypted":        {"k8s:enc:kms:v2:vault:cipher:text", Object{EncryptedWith: "kms:v2:vault"}},
+		"cut off":          {pod[:len(pod)-1], Object{}},
+		"only a prefix":    {"k8s:enc:", Object{}},
+		"no object":        {`{"metadata":1}`, Object{}},
+	} {
+		if got := Parse([]byte(test.value)); !reflect.DeepEqual(got, test.want) {
+			t.Errorf("%s: %+v, want %+v", name, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package partial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"muster/provision/hint"
+)
+
+const (
+	// A transaction stays well below the default limits of 128 operations and 1.5 MiB, so that it
+	// delays other writes little.
+	txnKeys  = 64
+	txnBytes = 512 << 10
+
+	callTimeout = 30 * time.Second
+	// Every member is tried this often, which outlasts an election.
+	rounds     = 4
+	roundPause = time.Second
+)
+
+// Store is a running cluster. A request goes to the next member when one fails.
+type Store struct {
+	hosts   []string
+	members map[string]pb.KVClient
+	// clusterID is known after the first response.
+	clusterID string
+}
+
+// NewStore returns the store behind the clients of some members, by the name of their host.
+func NewStore(clients map[string]*clientv3.Client) *Store {
+	s := &Store{hosts: slices.Sorted(maps.Keys(clients)), members: map[string]pb.KVClient{}}
+	for host, client := range clients {
+		// etcd's client refuses values above 2 MiB, which a cluster may allow.
+		s.members[host] = pb.NewKVClient(client.ActiveConnection())
+	}
+	return s
+}
+
+// txn sends operations in one transaction. They must be safe to repeat.
+func (s *Store) txn(ctx context.Context, ops []*pb.RequestOp) ([]*pb.ResponseOp, error) {
+	for try := 1; ; try++ {
+		host := s.hosts[0]
+		call, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), callTimeout)
+		response, err := s.members[host].Txn(call, &pb.TxnRequest{Success: ops}, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+		cancel()
+		switch {
+		case err == nil:
+			s.clusterID = strconv.FormatUint(response.Header.ClusterId, 16)
+			return response.Responses, nil
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case !passes(err) || try == rounds*len(s.hosts):
+			return nil, explain(host, err)
+		}
+		s.hosts = append(s.hosts[1:], host)
+		if try%len(s.hosts) == 0 {
+			if err := pause(ctx, roundPause); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// passes reports whether another member, or the same one later, may succeed.
+func passes(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(rpctypes.Error(err), rpctypes.ErrTooManyRequests)
+}
+
+var errTooLarge = errors.New("the request is too large")
+
+func explain(host string, cause error) error {
+	err := fmt.Errorf("%s: %w", host, rpctypes.Error(cause))
+	switch {
+	case errors.Is(err, rpctypes.ErrNoSpace):
+		return hint.Add(err, "the quota is full: run muster status for the way to free space, then run the same command again")
+	case errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty):
+		return hint.Add(err, "authentication is on: give the role root to muster's user kube-etcd-healthcheck-client, then run the same command again")
+	case errors.Is(err, rpctypes.ErrRequestTooLarge), errors.Is(err, rpctypes.ErrTooManyOps), !passes(cause) && status.Code(cause) == codes.ResourceExhausted:
+		return hint.Add(fmt.Errorf("%w: %w", errTooLarge, err), "raise max-request-bytes or max-txn-ops in server.flags, run muster apply, then run the same command again")
+	}
+	return hint.Add(err, "run muster status; when the cluster works, run the same command again")
+}
+
+// send is txn that halves a transaction until the cluster accepts its size. After an error it
+// returns the responses to the first operations.
+func (s *Store) send(ctx context.Context, ops []*pb.RequestOp) ([]*pb.ResponseOp, error) {
+	responses, err := s.txn(ctx, ops)
+	if !errors.Is(err, errTooLarge) || len(ops) == 1 {
+		return responses, err
+	}
+	if responses, err = s.send(ctx, ops[:len(ops)/2]); err != nil {
+		return responses, err
+	}
+	rest, err := s.send(ctx, ops[len(ops)/2:])
+	return append(responses, rest...), err
+}
+
+func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
+}
+
+// get returns those of the keys that exist.
+func (s *Store) get(ctx context.Context, keys []string) (found []*mvccpb.KeyValue, err error) {
+	for chunk := range slices.Chunk(keys, txnKeys) {
+		var ops []*pb.RequestOp
+		for _, key := range chunk {
+			ops = append(ops, rangeOp(&pb.RangeRequest{Key: []byte(key)}))
+		}
+		responses, err := s.send(ctx, ops)
+		if err != nil {
+			return nil, fmt.Errorf("read the cluster: %w", err)
+		}
+		for _, r := range responses {
+			found = append(found, r.GetResponseRange().GetKvs()...)
+		}
+	}
+	return found, nil
+}
+
+// list returns the keys with a prefix.
+func (s *Store) list(ctx context.Context, prefix string) (found []*mvccpb.KeyValue, err error) {
+	const page = 500
+	for from := prefix; ; from = string(found[len(found)-1].Key) + "\x00" {
+		responses, err := s.txn(ctx, []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), Limit: page})})
+		if err != nil {
+			return nil, fmt.Errorf("read the cluster: %w", err)
+		}
+		r := responses[0].GetResponseRange()
+		if found = append(found, r.GetKvs()...); !r.GetMore() {
+			return found, nil
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}
