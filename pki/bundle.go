@@ -37,6 +37,9 @@ type Spec struct {
 	// PostponeRenewal makes Ensure and Examine keep a leaf that fits until it
 	// has expired, also in the last third of its lifetime.
 	PostponeRenewal bool
+	// Recipients are the public keys, as ParseRecipient reads them, for which all keys of a new
+	// directory are encrypted. Only Share changes those of a directory that has keys.
+	Recipients []string
 }
 
 // Host is one machine that gets a server and a peer certificate.
@@ -122,5 +125,5 @@ func (h Host) sans() []string {
 // tidy reports whether a file name is one that muster puts, or leaves behind,
 // in a PKI directory that has no CA yet.
 func tidy(entry os.DirEntry) bool {
-	return entry.Name() == hostsDir || entry.Name() == gitignore || entry.Name() == lockFile || isTemporary(entry.Name())
+	return entry.Name() == hostsDir || entry.Name() == gitignore || entry.Name() == lockFile || entry.Name() == caRecipients || isTemporary(entry.Name())
 }

@@ -21,6 +21,7 @@ const (
 type directory struct {
 	root       string
 	checkpoint func(step string) error
+	ring       *keyring
 	lookOnly   bool // nothing is changed, not even a mode
 }
 
@@ -33,7 +34,7 @@ func (d directory) open() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("open the certificate directory: %w", err)
 	}
-	hasCA := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == caCert || e.Name() == caKey })
+	hasCA := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == caCert || slices.Contains(forms(caKey), e.Name()) })
 	foreign := slices.IndexFunc(entries, func(e os.DirEntry) bool { return !tidy(e) })
 	if !hasCA && foreign >= 0 {
 		return &Error{
@@ -55,11 +56,11 @@ func (d directory) open() error {
 	return syncDir(filepath.Dir(d.root))
 }
 
-// read returns the content of a file. A private key that others can read is
+// readFile returns the bytes of a file. A private key that others can read is
 // closed to them.
-func (d directory) read(name string) ([]byte, error) {
+func (d directory) readFile(name string) ([]byte, error) {
 	path := d.path(name)
-	if filepath.Ext(name) == ".key" && !d.lookOnly {
+	if isKey(name) && !d.lookOnly {
 		info, err := os.Stat(path)
 		if err != nil {
 			return nil, err
@@ -73,10 +74,10 @@ func (d directory) read(name string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// write replaces a file so that, whatever happens, it holds either the old
+// writeFile replaces a file so that, whatever happens, it holds either the old
 // content or the new. The temporary name is fixed: what a killed run left
 // there is overwritten by the run that completes its work.
-func (d directory) write(name string, content []byte, mode fs.FileMode) error {
+func (d directory) writeFile(name string, content []byte, mode fs.FileMode) error {
 	path := d.path(name)
 	if err := d.makeParents(filepath.Dir(name)); err != nil {
 		return err
@@ -100,8 +101,8 @@ func (d directory) write(name string, content []byte, mode fs.FileMode) error {
 	return d.checkpoint(name + " kept")
 }
 
-// remove removes a file, which need not be there.
-func (d directory) remove(name string) error {
+// removeFile removes a file, which need not be there.
+func (d directory) removeFile(name string) error {
 	err := os.Remove(d.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -115,8 +116,7 @@ func (d directory) remove(name string) error {
 	return d.checkpoint(name + " removed")
 }
 
-// rename gives a file another name, replacing what has it.
-func (d directory) rename(from, to string) error {
+func (d directory) renameFile(from, to string) error {
 	if err := os.Rename(d.path(from), d.path(to)); err != nil {
 		return err
 	}
@@ -124,14 +124,6 @@ func (d directory) rename(from, to string) error {
 		return err
 	}
 	return d.checkpoint(to + " named")
-}
-
-func (d directory) exists(name string) (bool, error) {
-	_, err := os.Lstat(d.path(name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 // makeParents makes a directory below the root that is not there yet.

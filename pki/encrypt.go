@@ -23,6 +23,9 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 		}
 	}
 	return s.locked(ctx, func(d directory) error {
+		if all, _ := d.recipients(); len(all) > 0 || len(d.sealedKeys()) > 0 {
+			return &Error{fmt.Errorf("all keys in %s are already encrypted for pki.recipients", s.dir), "to change who can decrypt them, edit that list and run muster apply"}
+		}
 		keys, err := s.openKeys(d)
 		if err != nil {
 			return err
@@ -58,9 +61,19 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 	})
 }
 
-// DecryptKey removes the encryption of the CA key.
+// DecryptKey removes the encryption of the CA key, and that which Share has given to all keys.
 func (s *Store) DecryptKey(ctx context.Context) error {
 	return s.locked(ctx, func(d directory) error {
+		wasShared, err := d.recipients()
+		if err == nil {
+			err = s.unshare(d)
+		}
+		if err != nil {
+			return err
+		}
+		if len(wasShared) > 0 && !d.has(caKey) { // an external CA
+			return d.remove(caRecipients)
+		}
 		keys, err := s.openKeys(d)
 		if err != nil {
 			return err

@@ -22,6 +22,7 @@ type Store struct {
 	dir   string
 	turn  chan struct{} // holds one value while somebody is at work
 	vault vault
+	ring  *keyring
 	now   func() time.Time
 	// checkpoint is called after each step that reaches the disk; its error
 	// ends the run there, as a kill would.
@@ -30,8 +31,12 @@ type Store struct {
 
 // Open returns the store in a directory, which need not exist yet.
 func Open(dir string, keys Keys) *Store {
-	return &Store{dir: dir, turn: make(chan struct{}, 1), vault: vault{keys: keys}, now: time.Now, checkpoint: func(string) error { return nil }}
+	ring := &keyring{keys: keys}
+	return &Store{dir: dir, turn: make(chan struct{}, 1), vault: vault{keys: keys}, ring: ring, now: time.Now, checkpoint: func(string) error { return nil }}
 }
+
+// look returns the directory for reading without a lock.
+func (s *Store) look() directory { return directory{root: s.dir, ring: s.ring, lookOnly: true} }
 
 // Ensure is the Ensure of a Store whose CA's key is not encrypted.
 func Ensure(ctx context.Context, dir string, spec Spec) (Bundle, []Change, error) {
@@ -67,6 +72,9 @@ func (s *Store) issue(ctx context.Context, spec Spec, due func(string, time.Time
 	var bundle Bundle
 	err := s.locked(ctx, func(d directory) error {
 		run.dir, run.now = d, s.now()
+		if err := s.shareNew(d, spec); err != nil {
+			return err
+		}
 		if err := run.loadCA(); err != nil {
 			return err
 		}
@@ -89,7 +97,7 @@ func (s *Store) locked(ctx context.Context, do func(directory) error) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	d := directory{root: s.dir, checkpoint: s.checkpoint}
+	d := directory{root: s.dir, ring: s.ring, checkpoint: s.checkpoint}
 	if err := d.open(); err != nil {
 		return err
 	}

@@ -4,21 +4,21 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"time"
 )
 
 // Examine says what Ensure would make, and returns what there is meanwhile: a
 // certificate that Ensure would make is empty in the Bundle. It writes nothing
 // and needs no CA key; a directory that does not exist holds nothing.
 func Examine(dir string, spec Spec) (Bundle, []Change, error) {
-	return examine(dir, spec, time.Now())
+	return Open(dir, Keys{}).Examine(spec)
 }
 
-func examine(dir string, spec Spec, now time.Time) (Bundle, []Change, error) {
+// Examine is the function Examine for a directory whose keys may be encrypted for recipients.
+func (s *Store) Examine(spec Spec) (Bundle, []Change, error) {
 	if err := spec.check(); err != nil {
 		return Bundle{}, nil, err
 	}
-	run := &issuing{spec: spec, dir: directory{root: dir, lookOnly: true}, now: now}
+	run := &issuing{spec: spec, dir: s.look(), now: s.now()}
 	bundle := Bundle{Hosts: map[string]HostPairs{}, Clients: map[string]Pair{}}
 	cert, err := run.dir.read(caCert)
 	noCA := errors.Is(err, fs.ErrNotExist)
@@ -33,7 +33,7 @@ func examine(dir string, spec Spec, now time.Time) (Bundle, []Change, error) {
 	} else {
 		if run.ca, err = parseAuthority(cert, nil); err != nil {
 			return Bundle{}, nil, &Error{
-				err:  fmt.Errorf("use the CA in %s: %w", dir, err),
+				err:  fmt.Errorf("use the CA in %s: %w", s.dir, err),
 				hint: "restore the ca.crt and ca.key that belong together, or set pki.dir to another directory",
 			}
 		}

@@ -45,6 +45,11 @@ func (s *Store) Export(dir string, files []File) (changed []string, err error) {
 		}
 	}
 	for _, f := range files {
+		if isKey(f.Name) {
+			if err := ignoreExported(dir, f.Name); err != nil {
+				return changed, err
+			}
+		}
 		path := filepath.Join(dir, f.Name)
 		have, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -96,6 +96,9 @@ func (s *Store) Requests(ctx context.Context, spec Spec, due func(path string, e
 	err := s.locked(ctx, func(d directory) error {
 		run := &issuing{spec: spec, dir: d, now: s.now(), due: due}
 		run.spec.External = true
+		if err := s.shareNew(d, spec); err != nil {
+			return err
+		}
 		var noCA *Error
 		if err := run.loadCA(); err != nil && !errors.As(err, &noCA) {
 			return err

@@ -5,9 +5,23 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
-const gitignore = ".gitignore"
+const (
+	gitignore = ".gitignore"
+	ignoreAll = "# Secrets of a cluster.\n*\n"
+	// ignoreSecrets names the files that git may take: any other one may be a secret of the user.
+	ignoreSecrets = `# Only certificates and encrypted keys may be committed.
+*
+!*/
+!.gitignore
+!ca.recipients
+!*.crt
+!*.csr
+!*.key.age
+`
+)
 
 // KeepOutOfGit makes git ignore everything in a directory of secrets. A .gitignore that
 // exists is not changed.
@@ -19,6 +33,48 @@ func KeepOutOfGit(dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteString("# Secrets of a cluster.\n*\n")
+	_, err = file.WriteString(ignoreAll)
 	return errors.Join(err, file.Close())
+}
+
+func (d directory) gitRules() string {
+	text, _ := d.readFile(gitignore) // it need not exist
+	return string(withUnixLines(text))
+}
+
+func (d directory) admitsGit() bool { return strings.Contains(d.gitRules(), ignoreSecrets) }
+
+// admitGit lets git take the certificates and the encrypted keys. Rules of the user stay.
+func (d directory) admitGit() error {
+	if d.admitsGit() {
+		return nil
+	}
+	return d.appendGitRules(strings.Replace(d.gitRules(), ignoreAll, "", 1), ignoreSecrets)
+}
+
+func (d directory) appendGitRules(rules, more string) error {
+	if rules != "" {
+		rules = string(withNewline([]byte(rules)))
+	}
+	return d.writeFile(gitignore, []byte(rules+more), publicMode)
+}
+
+// ignoreExported makes git ignore a key that is exported into a repository.
+func ignoreExported(dir, name string) error {
+	d := directory{root: dir, checkpoint: func(string) error { return nil }}
+	rule := "/" + name + "\n"
+	if !inRepository(dir) || strings.Contains("\n"+d.gitRules(), "\n"+rule) {
+		return nil
+	}
+	return d.appendGitRules(d.gitRules(), rule)
+}
+
+func inRepository(dir string) bool {
+	dir, err := filepath.Abs(dir)
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil {
+			return true
+		}
+	}
+	return false
 }

@@ -11,7 +11,12 @@ import (
 // OpenClient reads what is needed to talk to the cluster as muster itself: the
 // CA's certificate and the healthcheck client's pair. It changes nothing.
 func OpenClient(dir string) (ca []byte, client Pair, err error) {
-	d := directory{root: dir, lookOnly: true}
+	return Open(dir, Keys{}).OpenClient()
+}
+
+// OpenClient is the function OpenClient for a directory whose keys may be encrypted for recipients.
+func (s *Store) OpenClient() (ca []byte, client Pair, err error) {
+	d, dir := s.look(), s.dir
 	for _, file := range []struct {
 		name string
 		into *[]byte
@@ -27,6 +32,9 @@ func OpenClient(dir string) (ca []byte, client Pair, err error) {
 				hint: "run muster apply to create them; if the cluster exists, set pki.dir to the directory that it was created with, or run muster certs recover",
 			}
 		}
+		if explained := (*Error)(nil); errors.As(err, &explained) {
+			return nil, Pair{}, err
+		}
 		if err != nil {
 			return nil, Pair{}, fmt.Errorf("read the certificates in %s: %w", dir, err)
 		}
@@ -37,8 +45,11 @@ func OpenClient(dir string) (ca []byte, client Pair, err error) {
 
 // ValidClient returns the healthcheck client's pair, or why no member can accept
 // it. Unlike Examine, it also returns a pair that Ensure would replace.
-func ValidClient(dir string) (Pair, error) {
-	_, client, err := OpenClient(dir)
+func ValidClient(dir string) (Pair, error) { return Open(dir, Keys{}).ValidClient() }
+
+// ValidClient is the function ValidClient for a directory whose keys may be encrypted for recipients.
+func (s *Store) ValidClient() (Pair, error) {
+	_, client, err := s.OpenClient()
 	if err != nil {
 		return Pair{}, err
 	}
@@ -47,7 +58,7 @@ func ValidClient(dir string) (Pair, error) {
 		err = fmt.Errorf("it expired on %s", cert.NotAfter.Format(time.DateOnly))
 	}
 	if err != nil {
-		return Pair{}, fmt.Errorf("use %s: %w", filepath.Join(dir, healthcheckClient+".crt"), err)
+		return Pair{}, fmt.Errorf("use %s: %w", filepath.Join(s.dir, healthcheckClient+".crt"), err)
 	}
 	return client, nil
 }

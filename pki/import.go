@@ -68,4 +68,4 @@ func signerFirst(bundle, key []byte) ([]byte, error) {
 
 // HasKey says whether the directory holds the CA key, in clear or
 // encrypted.
-func (s *Store) HasKey() (bool, error) { return directory{root: s.dir}.exists(caKey) }
+func (s *Store) HasKey() (bool, error) { return s.look().exists(caKey) }

@@ -49,7 +49,7 @@ type Inspection struct {
 // lock and changes nothing; an error means that the directory cannot be read.
 func (s *Store) Inspect(spec Spec) (*Inspection, error) {
 	in := &Inspection{Phase: Settled, CAKey: "missing", spec: spec, now: s.now(), Bundle: Bundle{Hosts: map[string]HostPairs{}, Clients: map[string]Pair{}}}
-	d := directory{root: s.dir, lookOnly: true}
+	d := s.look()
 	read := func(name string) ([]byte, error) {
 		text, err := d.read(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -94,7 +94,7 @@ func (s *Store) Inspect(spec Spec) (*Inspection, error) {
 func (in *Inspection) addCA(d directory, bundle, key []byte) error {
 	in.Bundle.CA = bundle
 	switch {
-	case isSealed(key):
+	case isSealed(key), d.has(caKey + sealedSuffix):
 		in.CAKey = "encrypted"
 	case key != nil:
 		in.CAKey = "in clear"

@@ -19,8 +19,13 @@ type Keys struct {
 	// Passphrase returns the passphrase. It is called once at most, and only
 	// when something is to be signed; nil when nobody can be asked.
 	Passphrase func(question string) ([]byte, error)
-	// IdentityFile is a file of age identities; empty for none.
+	// IdentityFile is a file of age identities; empty for none. For a directory with recipients
+	// it can also be a private SSH key.
 	IdentityFile string
+	// DefaultIdentityFiles are tried for such a directory if IdentityFile is empty. They need not exist.
+	DefaultIdentityFiles []string
+	// IdentityPassphrase returns the passphrase of a private SSH key; nil when nobody can be asked.
+	IdentityPassphrase func(file string) ([]byte, error)
 
 	// workFactor is scrypt's, as a power of two; 0 for age's own choice.
 	workFactor int
@@ -132,6 +137,9 @@ func seal(key []byte, recipients ...age.Recipient) ([]byte, error) {
 // directory lists, or by the same passphrase. A key whose predecessor is not
 // encrypted, or is lost, stays as it is.
 func (v *vault) like(d directory, key []byte) ([]byte, error) {
+	if all, err := d.recipients(); err != nil || len(all) > 0 {
+		return key, err // it is encrypted when it is written
+	}
 	text, err := d.read(caRecipients)
 	if err == nil {
 		recipients, err := age.ParseRecipients(bytes.NewReader(text))

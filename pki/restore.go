@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 )
 
 // Found is what the hosts of a cluster still have of its certificates.
@@ -49,13 +50,14 @@ func (f Found) inUse() ([]byte, error) {
 }
 
 // Restore writes what the hosts have, and the directory lacks, into the
-// directory. What the directory has is never replaced. The CA key and the
+// directory. Only a certificate that the hosts have renewed is replaced. The CA key and the
 // certificates of further clients are on no host: what of the spec is still
 // missing afterwards is returned, by path.
 func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []Change, missing []string, err error) {
 	if err := spec.check(); err != nil {
 		return nil, nil, err
 	}
+	trusted := found.CA
 	found.CA, err = found.inUse()
 	if err != nil {
 		return nil, nil, err
@@ -64,7 +66,7 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 	if err != nil {
 		return nil, nil, fmt.Errorf("use the CA of the hosts: %w", err)
 	}
-	d := directory{root: s.dir, checkpoint: s.checkpoint}
+	d := directory{root: s.dir, ring: s.ring, checkpoint: s.checkpoint}
 	if err := d.adopt(spec); err != nil {
 		return nil, nil, err
 	}
@@ -73,10 +75,16 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 		return nil, nil, err
 	}
 	defer unlock()
+	if err := s.shareNew(d, spec); err != nil {
+		return nil, nil, err
+	}
 	// The CA comes first: a directory that has it is recognized as ours.
 	have, err := d.read(caCert)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		if err := d.archiveUnused(trusted, ca.trusted); err != nil {
+			return nil, nil, err
+		}
 		if err := d.write(caCert, found.CA, publicMode); err != nil {
 			return nil, nil, err
 		}
@@ -88,6 +96,9 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 		if err != nil || !holds(certs, found.CA) {
 			return nil, nil, &Error{fmt.Errorf("the hosts trust a different CA than %s", d.path(caCert)),
 				"set pki.dir to another directory to rebuild this cluster's certificates there"}
+		}
+		if err := d.currentCA(spec, Installed{"a host", map[string][]byte{caCert: trusted}}); err != nil {
+			return nil, nil, err
 		}
 	}
 	bundle := Bundle{Hosts: found.Hosts, HealthcheckClient: found.HealthcheckClient}
@@ -111,7 +122,19 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 	return append(changes, run.changes...), missing, nil
 }
 
-// restore writes one pair unless there is one, and says why not if it cannot.
+// archiveUnused remembers the CAs that the hosts trust but do not use, so that the rebuilt
+// directory does not count as outdated.
+func (d directory) archiveUnused(trusted []byte, used []*x509.Certificate) error {
+	all, err := parseCAs(trusted)
+	for _, ca := range all {
+		if err == nil && !among(used, ca) {
+			err = d.write(archiveName(ca), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw}), publicMode)
+		}
+	}
+	return err
+}
+
+// restore writes one pair unless there is a current one, and says why not if it cannot.
 func (r *issuing) restore(want leaf, pair Pair) (reason string, err error) {
 	for _, name := range []string{want.certPath(), want.keyPath()} {
 		there, err := r.dir.exists(name)
@@ -123,6 +146,10 @@ func (r *issuing) restore(want leaf, pair Pair) (reason string, err error) {
 		}
 	}
 	if reason == "" {
+		ours, _ := r.dir.read(want.certPath()) // one that cannot be read stays
+		if _, unfit := parseLeaf(pair); unfit == nil && renews(r.spec, pair.Cert, ours, r.now) {
+			return "", r.keep(want, pair, "renewed")
+		}
 		return "", nil
 	}
 	if len(pair.Cert) == 0 || len(pair.Key) == 0 {
@@ -147,7 +174,7 @@ func (d directory) adopt(spec Spec) error {
 		return err
 	}
 	for _, e := range entries {
-		if !tidy(e) && !slices.Contains(known, e.Name()) {
+		if !tidy(e) && !slices.Contains(known, strings.TrimSuffix(e.Name(), sealedSuffix)) {
 			return &Error{fmt.Errorf("store certificates in %s: it contains %s, which muster did not create", d.root, e.Name()), "set pki.dir to a directory that is used for nothing else"}
 		}
 	}

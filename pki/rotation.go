@@ -226,7 +226,7 @@ func (s *Store) EndRotation(ctx context.Context) ([]Change, error) {
 		if err != nil {
 			return fmt.Errorf("read %s: %w", d.path(retiredCert), err)
 		}
-		name := fmt.Sprintf("%s/ca-%s-%.8x.crt", archiveDir, old.NotBefore.Format(time.DateOnly), sha256.Sum256(old.Raw))
+		name := archiveName(old)
 		if err := d.write(name, now.OldCA, publicMode); err != nil {
 			return err
 		}
@@ -239,6 +239,10 @@ func (s *Store) EndRotation(ctx context.Context) ([]Change, error) {
 		return nil
 	})
 	return changes, err
+}
+
+func archiveName(ca *x509.Certificate) string {
+	return fmt.Sprintf("%s/ca-%s-%.8x.crt", archiveDir, ca.NotBefore.Format(time.DateOnly), sha256.Sum256(ca.Raw))
 }
 
 // FormerCAs returns the certificates that EndRotation has archived in a directory, as far as they

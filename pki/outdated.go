@@ -1,0 +1,110 @@
+package pki
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// ErrOutdated is wrapped when the hosts have certificates from a later state of the directory.
+var ErrOutdated = errors.New("is outdated")
+
+// Installed is the certificates of one machine, in PEM by file name: ca.crt, server.crt, ...
+type Installed struct {
+	Host  string
+	Files map[string][]byte
+}
+
+// Current returns an error that wraps ErrOutdated if another copy of the directory has changed the
+// machine since this copy was made. A machine that is behind the directory is no error. It reads
+// no key and changes nothing.
+func (s *Store) Current(spec Spec, on Installed) error {
+	d := s.look()
+	if err := d.currentCA(spec, on); err != nil {
+		return err
+	}
+	for _, want := range spec.leaves() {
+		if want.host != "" && want.host != on.Host {
+			continue
+		}
+		ours, _ := d.read(want.certPath()) // a missing one is issued again
+		if theirs := on.Files[filepath.Base(want.certPath())]; renews(spec, theirs, ours, s.now()) {
+			return d.outdated(fmt.Sprintf("%s has a newer certificate than %s", on.Host, want.certPath()), "run muster certs recover")
+		}
+	}
+	return nil
+}
+
+func (d directory) outdated(evidence, otherwise string) error {
+	return &Error{fmt.Errorf("%s %w: %s", d.root, ErrOutdated, evidence),
+		"get the current directory, for example with git pull; if it is lost, " + otherwise}
+}
+
+// currentCA compares the phase of a rotation that a machine has reached with that of the directory.
+func (d directory) currentCA(spec Spec, on Installed) error {
+	theirs, _ := parseCAs(on.Files[caCert])
+	ours := d.cas(caCert)
+	if len(theirs) == 0 || len(ours) == 0 { // other checks report a missing or damaged file
+		return nil
+	}
+	const again = "move this one away, run muster certs recover and then muster certs rotate-ca"
+	next, retired := d.cas(nextCert), d.cas(retiredCert)
+	former, _ := parseCAs(FormerCAs(d.root))
+	for _, ca := range theirs {
+		switch age := ca.NotBefore.Compare(ours[0].NotBefore); {
+		case among(slices.Concat(ours, retired, former), ca):
+		case spec.External && age > 0:
+			return d.outdated(on.Host+" trusts a newer CA that is not in ca.crt", fmt.Sprintf("add that CA to ca.crt, or to %s if you have removed it on purpose", d.path(archiveDir+"/ca-removed.crt")))
+		case !spec.External && age >= 0:
+			return d.outdated(on.Host+" trusts a newer CA that is not in ca.crt", again)
+		}
+	}
+	switch {
+	case among(next, theirs[0]) && !among(next, ours[0]):
+		return d.outdated("the replacement of the CA has gone further, and "+on.Host+" uses the new CA already", again)
+	case len(retired) > 0 && among(ours[1:], retired[0]) && among(theirs, ours[0]) && !among(theirs, retired[0]):
+		return d.outdated("the replacement of the CA has gone further, and "+on.Host+" no longer trusts the old CA", again)
+	}
+	return nil
+}
+
+// cas returns the certificates in a file; none if it cannot be read.
+func (d directory) cas(name string) []*x509.Certificate {
+	text, _ := d.read(name)
+	certs, _ := parseCAs(text)
+	return certs
+}
+
+// among compares keys: the certificate of a CA can be issued again.
+func among(all []*x509.Certificate, ca *x509.Certificate) bool {
+	return slices.ContainsFunc(all, func(c *x509.Certificate) bool { return samePublicKey(c.PublicKey, ca.PublicKey) })
+}
+
+// kubeadmSerialBits is the length of the serial numbers of kubeadm, which renews certificates on
+// the hosts by itself. Those of muster have 159 bits.
+const kubeadmSerialBits = 64
+
+// renews reports whether a certificate was issued in place of ours, by another copy of the
+// directory. One that has expired is never installed again, and must not keep anybody from renewing it.
+func renews(spec Spec, theirs, ours []byte, now time.Time) bool {
+	installed, kept := firstCertificate(theirs), firstCertificate(ours)
+	if installed == nil || kept == nil || now.After(kept.NotAfter) {
+		return false
+	}
+	sameCA := bytes.Equal(installed.RawIssuer, kept.RawIssuer) && bytes.Equal(installed.AuthorityKeyId, kept.AuthorityKeyId)
+	return sameCA && installed.NotBefore.After(kept.NotBefore) && (spec.External || installed.SerialNumber.BitLen() > kubeadmSerialBits)
+}
+
+func firstCertificate(text []byte) *x509.Certificate {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil
+	}
+	cert, _ := x509.ParseCertificate(block.Bytes) // nil then
+	return cert
+}
