@@ -41,7 +41,12 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("compare", s.CheckApproved(o.Approved)),
 		engine.Together("show", s.Show(o.Show)),
 		engine.Together("remember", forgetEnded(s)),
-		engine.Together("certificates", s.MakeCertificates),
+		engine.Together("certificates", func(ctx context.Context) error {
+			if err := s.Share(ctx); err != nil {
+				return err
+			}
+			return s.MakeCertificates(ctx)
+		}),
 		engine.EachHost("account", install.Account),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),

@@ -48,7 +48,7 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 func withReachable(ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*converge.State) error) error {
 	o = o.withDefaults()
 	o.Reporter = nobody{}
-	s, err := begin(operation, cluster, o)
+	s, err := beginWithoutKeys(operation, cluster, o)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/ledger"
@@ -41,11 +40,12 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 // beginAsking prepares a run that changes nothing and asks whoever can be
 // reached. The errors say, in the order of the hosts, who cannot and why.
 func beginAsking(ctx context.Context, operation string, cluster *inventory.Cluster, o Options) (*converge.State, []error, error) {
-	ca, client, err := pki.OpenClient(cluster.PKI.Dir)
+	store := Certificates(cluster, o)
+	ca, client, err := store.OpenClient()
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err := begin(operation, cluster, o)
+	r, err := beginWith(store, operation, cluster, o)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -247,7 +247,7 @@ type Recovery struct {
 }
 
 // RecoverCertificates rebuilds the directory on the workstation from what the
-// hosts have. Nothing that is in the directory is replaced, and no host is
+// hosts have. Only certificates that the hosts have renewed are replaced, and no host is
 // changed. The CA key is not copied. Hosts that cannot be reached are warned
 // about: what only they have stays missing.
 func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Options) (*Recovery, error) {

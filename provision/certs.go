@@ -3,8 +3,6 @@ package provision
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -34,8 +32,8 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 // members are lost: replace needs valid certificates, and installs them on those hosts.
 func leaveOutLost(ctx context.Context, s *converge.State) {
 	findCauses(ctx, s)
-	_, err := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.key"))
-	if noKey := err != nil && !s.Cluster.PKI.External; !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
+	hasKey, _ := s.PKI.HasKey()
+	if noKey := !hasKey && !s.Cluster.PKI.External; !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
 		return
 	}
 	for _, h := range s.Hosts {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/desired"
@@ -90,7 +89,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 		return nil, err
 	}
 	defer finish(r, o)
-	ca, client, pkiErr := pki.OpenClient(cluster.PKI.Dir)
+	ca, client, pkiErr := r.PKI.OpenClient()
 	r.Members.CA, r.Members.Client = ca, client
 	d := &doctor{run: r, checkup: Checkup{Cluster: cluster.Name, Findings: []Finding{}}}
 	d.diagnose(ctx, d.reach(ctx))

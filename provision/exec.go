@@ -44,7 +44,7 @@ type ExecResult struct {
 // soon as a host has ended.
 func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecOptions, each func(ExecResult)) error {
 	o = o.withDefaults()
-	r, err := begin("exec", cluster, o)
+	r, err := beginWithoutKeys("exec", cluster, o)
 	if err != nil {
 		return err
 	}

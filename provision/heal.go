@@ -56,7 +56,7 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 		}
 		healing.Replaced = append(healing.Replaced, damaged)
 	}
-	due, err := certificatesDue(cluster)
+	due, err := certificatesDue(cluster, o)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +92,8 @@ func replacesOnly(p *plan.Plan, host string) error {
 
 // certificatesDue reports whether a certificate expires soon or does not fit any more. The CA is
 // left to a person: other clients must learn of a new one.
-func certificatesDue(cluster *inventory.Cluster) (bool, error) {
-	found, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Inspect(desired.Certificates(cluster))
+func certificatesDue(cluster *inventory.Cluster, o Options) (bool, error) {
+	found, err := Certificates(cluster, o).Inspect(desired.Certificates(cluster))
 	if err != nil {
 		return false, err
 	}

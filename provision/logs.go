@@ -37,7 +37,7 @@ const followHold = 2 * followPoll
 // error then names it.
 func Logs(ctx context.Context, cluster *inventory.Cluster, o Options, logs LogOptions, emit func(journal.Entry) error) error {
 	o = o.withDefaults()
-	r, err := begin("logs", cluster, o)
+	r, err := beginWithoutKeys("logs", cluster, o)
 	if err != nil {
 		return err
 	}

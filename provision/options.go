@@ -1,12 +1,17 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/pki"
 	"muster/provision/converge"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -27,7 +32,7 @@ const (
 // Options of an operation.
 type Options struct {
 	SSH remote.Options
-	// CAKeys opens the CA key when something has to be signed.
+	// CAKeys opens the CA key when something has to be signed, and all keys with pki.recipients.
 	CAKeys pki.Keys
 	// BinaryDir holds the programs to install; empty to look for them beside
 	// muster and then to make them from the checkout.
@@ -87,17 +92,50 @@ type nobody struct{}
 
 func (nobody) Report(engine.Event) {}
 
-// begin prepares an operation. It does not connect to a host yet.
+// Certificates opens the certificate directory of a cluster. Unless CAKeys names an identity,
+// keys that are encrypted for pki.recipients are decrypted with the user's SSH keys.
+func Certificates(cluster *inventory.Cluster, o Options) *pki.Store {
+	keys := o.CAKeys
+	keys.DefaultIdentityFiles = slices.Clone(keys.DefaultIdentityFiles)
+	for _, h := range cluster.Hosts {
+		if file := h.SSH.IdentityFile; file != "" {
+			keys.DefaultIdentityFiles = append(keys.DefaultIdentityFiles, strings.TrimSuffix(file, ".pub"))
+		}
+	}
+	if dir := cmp.Or(o.SSH.SSHDir, remote.DefaultSSHDir()); dir != "" {
+		keys.DefaultIdentityFiles = append(keys.DefaultIdentityFiles, filepath.Join(dir, "id_ed25519"), filepath.Join(dir, "id_rsa"))
+	}
+	if o.Fleet != nil {
+		return o.Fleet.store(cluster.PKI.Dir, keys)
+	}
+	return pki.Open(cluster.PKI.Dir, keys)
+}
+
+// begin prepares an operation that uses the keys in the certificate directory. It does not connect
+// to a host yet.
 func begin(operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
+	store := Certificates(cluster, o)
+	if err := store.Unlock(desired.Certificates(cluster)); err != nil {
+		return nil, err
+	}
+	return beginWith(store, operation, cluster, o)
+}
+
+// beginWithoutKeys prepares an operation that needs only SSH.
+func beginWithoutKeys(operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
+	return beginWith(Certificates(cluster, o), operation, cluster, o)
+}
+
+func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
 	r := &engine.Run{Operation: operation, Cluster: cluster, Reporter: o.Reporter, Log: o.Log, Concurrency: o.Concurrency}
 	if o.Fleet != nil {
 		r.Dialer = o.Fleet.dialer
-		return converge.New(r, o.Fleet.store(cluster.PKI.Dir, o.CAKeys), o.Fleet.programs, o.readyTimeout(cluster))
+		return converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster))
 	}
 	dialer, err := remote.NewDialer(o.SSH)
 	if err != nil {
 		return nil, err
 	}
 	r.Dialer = dialer
-	return converge.New(r, pki.Open(cluster.PKI.Dir, o.CAKeys), newPrograms(o), o.readyTimeout(cluster))
+	return converge.New(r, store, newPrograms(o), o.readyTimeout(cluster))
 }

@@ -9,6 +9,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
+	"muster/provision/preflight"
 	"muster/provision/recovery"
 	"muster/provision/restore"
 )
@@ -55,7 +56,12 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 		engine.EachHost("connect", connectAll),
 		engine.Together("lock", r.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("resume", r.Resume),
+		engine.Together("resume", func(ctx context.Context) error {
+			if err := checkWorkstation(s); err != nil {
+				return err
+			}
+			return r.Resume(ctx)
+		}),
 	)
 	if err == nil && !r.Resumed {
 		err = r.DoWithin(ctx,
@@ -84,6 +90,18 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 		return nil, diagnose(ctx, r.Run, err)
 	}
 	return r, nil
+}
+
+// checkWorkstation finds what the restore would miss on the workstation, before members are stopped for it.
+func checkWorkstation(s *converge.State) error {
+	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
+		return err
+	}
+	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.AsRoot(preflight.StoreKeys))
+	if err != nil {
+		return err
+	}
+	return found.OrNil()
 }
 
 // connectAll is engine.Connect for an operation that rebuilds the cluster on every host.

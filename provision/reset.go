@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -63,7 +62,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		return 0, err
 	}
 	defer finish(s, o)
-	if ca, client, err := pki.OpenClient(cluster.PKI.Dir); err == nil { // else no member can be asked
+	if ca, client, err := s.PKI.OpenClient(); err == nil { // else no member can be asked
 		s.Members.CA, s.Members.Client = ca, client
 	}
 	r := &removal.Removal{State: s, Data: reset.Data}
@@ -101,7 +100,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		return 0, err
 	}
 	defer finish(s, o)
-	ca, client, err := pki.OpenClient(cluster.PKI.Dir)
+	ca, client, err := s.PKI.OpenClient()
 	if err != nil {
 		return 0, err
 	}

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -161,7 +160,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 
 // useClient lets an operation ask the members, if the workstation has the certificates for that.
 func useClient(s *converge.State) {
-	if ca, client, err := pki.OpenClient(s.Cluster.PKI.Dir); err == nil {
+	if ca, client, err := s.PKI.OpenClient(); err == nil {
 		s.Members.CA, s.Members.Client = ca, client
 	}
 }

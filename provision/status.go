@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/checkup"
@@ -79,7 +78,7 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	}
 	defer finish(s, o)
 	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true})
-	if _, _, err := pki.OpenClient(cluster.PKI.Dir); err != nil && !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" {
+	if _, _, err := s.PKI.OpenClient(); err != nil && !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" {
 		return nil, err
 	}
 	checkLastResort(ctx, cluster, o, found)

@@ -53,8 +53,10 @@ type app struct {
 	// eventsFile receives the events, "-" for standard output.
 	eventsFile     string
 	connectTimeout time.Duration
-	// caIdentity is the age identity file that decrypts the CA key.
+	// caIdentity is the identity file that decrypts the keys in the certificate directory.
 	caIdentity string
+	// identityPassphrases has a function for each SSH key that asks for its passphrase once.
+	identityPassphrases sync.Map
 
 	started bool // the command line is valid
 	// screen is locked during a prompt and during each write of the live

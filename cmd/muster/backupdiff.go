@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
 
@@ -76,7 +77,7 @@ func (a *app) backupNamed(ctx context.Context, name string, source backups.Sourc
 	if _, err := backups.ParseTime(name); errors.Is(err, backups.ErrNoTime) {
 		return backups.Opened{}, usage.Error(fmt.Errorf("%s is neither a file nor a time", name), "pass snapshots, or times such as 2026-12-18T14:05")
 	}
-	cluster, err := a.loadInventory()
+	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return backups.Opened{}, err
 	}

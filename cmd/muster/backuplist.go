@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/internal/output"
 	"muster/provision"
 	"muster/provision/archive"
+	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
 
@@ -48,7 +49,7 @@ type backupList struct {
 }
 
 func (a *app) listBackups(ctx context.Context, source backups.Source) error {
-	cluster, err := a.loadInventory()
+	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}

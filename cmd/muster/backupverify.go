@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/output"
+	"muster/provision/inventory"
 )
 
 func newBackupVerifyCommand(a *app) *cobra.Command {
@@ -39,7 +40,7 @@ etcd instead, and compares the hash in the same way.`,
 }
 
 func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source backups.Source) error {
-	cluster, err := a.loadInventory()
+	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}

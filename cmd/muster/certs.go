@@ -36,7 +36,11 @@ never leaves the workstation.
 
 If the CA key is encrypted, muster decrypts it only to sign certificates. It asks
 for the passphrase on the terminal or reads it from MUSTER_CA_PASSPHRASE. It
-reads an age identity from the file in --ca-identity or MUSTER_CA_IDENTITY.`,
+reads an age identity from the file in --ca-identity or MUSTER_CA_IDENTITY.
+
+With pki.recipients in the inventory all keys are encrypted. muster decrypts them
+with that identity, which can also be a private SSH key, or else with your keys
+in ~/.ssh.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -161,7 +165,8 @@ func newCertsRecoverCommand(c certs) *cobra.Command {
 		Use:   "recover",
 		Short: "restore lost certificates on this workstation from the hosts",
 		Long: `recover copies the certificates and keys that are missing on this workstation
-from the hosts. It keeps existing files and changes no host. It does not copy the
+from the hosts, and those that another copy of the directory has renewed. It
+keeps all other files and changes no host. It does not copy the
 CA key: if that is lost, muster certs rotate-ca replaces the CA without downtime.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.recover(cmd.Context()) },
@@ -222,14 +227,14 @@ none. Then:
 }
 
 func (c certs) csr(ctx context.Context, all bool, within time.Duration) error {
-	cluster, err := c.loadInventory()
+	cluster, err := c.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
 	if !cluster.PKI.External {
 		return usage.Error(errors.New("muster manages the CA of this cluster and needs no requests"), "run muster certs renew for new certificates; for your own CA, set external: true under pki: in the inventory")
 	}
-	paths, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Requests(ctx, desired.Certificates(cluster), func(_ string, expires time.Time) bool {
+	paths, err := c.certificates(ctx, cluster).Requests(ctx, desired.Certificates(cluster), func(_ string, expires time.Time) bool {
 		return all || time.Until(expires) < within
 	})
 	if err != nil {
@@ -275,7 +280,10 @@ func newCertsDecryptCommand(c certs) *cobra.Command {
 	return &cobra.Command{
 		Use:   "decrypt-key",
 		Short: "remove the encryption of the CA key",
-		Args:  noArguments,
+		Long: `decrypt-key removes the encryption of the CA key. If the keys are encrypted for
+pki.recipients, remove that list from the inventory first: all keys are then
+stored without encryption, and git ignores them.`,
+		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.key(cmd.Context(), func(ctx context.Context, s *pki.Store) error { return s.DecryptKey(ctx) }, keyState{"the CA key is not encrypted", "the CA's key is in clear"})
 		},
@@ -287,11 +295,14 @@ func newCertsDecryptCommand(c certs) *cobra.Command {
 type keyState struct{ text, json string }
 
 func (c certs) key(ctx context.Context, do func(context.Context, *pki.Store) error, done keyState) error {
-	cluster, err := c.loadInventory()
+	cluster, err := c.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	if err := do(ctx, pki.Open(cluster.PKI.Dir, c.caKeys(ctx))); err != nil {
+	if len(cluster.PKI.Recipients) > 0 {
+		return usage.Error(errors.New("the inventory has pki.recipients, for which muster apply encrypts all keys"), "edit that list and run muster apply, or remove the list first")
+	}
+	if err := do(ctx, c.certificates(ctx, cluster)); err != nil {
 		return err
 	}
 	return c.print.Line(map[string]any{"time": time.Now(), "kind": "result", "text": done.json}, output.Textf("%s\n", done.text))

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,16 +22,17 @@ import (
 	"muster/provision/inventory"
 )
 
-// The environment variables for an encrypted CA key.
+// The environment variables for encrypted keys.
 const (
-	passphraseVariable    = "MUSTER_CA_PASSPHRASE" //nolint:gosec // a name
-	newPassphraseVariable = "MUSTER_CA_NEW_PASSPHRASE"
-	identityVariable      = "MUSTER_CA_IDENTITY"
+	passphraseVariable         = "MUSTER_CA_PASSPHRASE" //nolint:gosec // a name
+	newPassphraseVariable      = "MUSTER_CA_NEW_PASSPHRASE"
+	identityVariable           = "MUSTER_CA_IDENTITY"
+	identityPassphraseVariable = "MUSTER_CA_IDENTITY_PASSPHRASE"
 )
 
-// caKeys returns how to decrypt the CA key. It asks for a passphrase only once.
+// caKeys returns how to decrypt the keys in the certificate directory. It asks for a passphrase only once.
 func (a *app) caKeys(ctx context.Context) pki.Keys {
-	keys := pki.Keys{IdentityFile: a.caIdentity}
+	keys := pki.Keys{IdentityFile: a.caIdentity, IdentityPassphrase: a.identityPassphrase(ctx)}
 	if keys.IdentityFile == "" {
 		keys.IdentityFile = os.Getenv(identityVariable)
 	}
@@ -46,6 +48,27 @@ func (a *app) caKeys(ctx context.Context) pki.Keys {
 		}
 	}
 	return keys
+}
+
+// identityPassphrase returns the source of the passphrases of SSH keys; nil if there is none.
+func (a *app) identityPassphrase(ctx context.Context) func(string) ([]byte, error) {
+	if given := os.Getenv(identityPassphraseVariable); given != "" {
+		return func(string) ([]byte, error) { return []byte(given), nil }
+	}
+	if !a.canPrompt() {
+		return nil
+	}
+	return func(file string) ([]byte, error) {
+		ask, _ := a.identityPassphrases.LoadOrStore(file, sync.OnceValues(func() ([]byte, error) {
+			return a.askSecret(ctx, "passphrase of "+file+", to decrypt the certificate directory")
+		}))
+		return ask.(func() ([]byte, error))()
+	}
+}
+
+// certificates opens the certificate directory of a cluster.
+func (a *app) certificates(ctx context.Context, cluster *inventory.Cluster) *pki.Store {
+	return provision.Certificates(cluster, provision.Options{CAKeys: a.caKeys(ctx)})
 }
 
 // newPassphrase asks for a new passphrase, twice.
@@ -317,11 +340,12 @@ func (c certs) export(ctx context.Context, purpose, client, to string) error {
 	if to == standardInput && isTerminal(c.out) {
 		return usage.Error(errors.New("refusing to write a tar archive with a private key to a terminal"), "pass a directory, or redirect the output")
 	}
-	cluster, err := c.loadInventory()
+	cluster, err := c.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	store, files, err := certificates.ClientFiles(ctx, cluster, c.caKeys(ctx), client)
+	store := c.certificates(ctx, cluster)
+	files, err := certificates.ClientFiles(ctx, cluster, store, client)
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/usage"
-	"muster/pki"
 	"muster/provision/inventory"
 )
 
@@ -42,19 +42,21 @@ code is that of the client.`,
 }
 
 func (a *app) ctl(ctx context.Context, args []string) error {
-	cluster, err := a.loadInventory()
+	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	if _, _, err := pki.OpenClient(cluster.PKI.Dir); err != nil {
+	key, remove, err := certificates.ClientKeyFile(cluster, a.certificates(ctx, cluster))
+	if err != nil {
 		return err
 	}
+	defer remove()
 	words := program("musterctl")
 	if _, err := exec.LookPath(words[0]); err != nil {
 		words = []string{"etcdctl"}
 	}
 	client := exec.CommandContext(ctx, words[0], append(words[1:], args...)...) //nolint:gosec // the operator's own command
-	client.Env = clientEnvironment(os.Environ(), cluster, args)
+	client.Env = clientEnvironment(os.Environ(), cluster, key, args)
 	client.Stdin, client.Stdout, client.Stderr = a.in, raw(a.out), raw(a.err)
 	client.Cancel = func() error { return client.Process.Signal(os.Interrupt) }
 	err = client.Run()
@@ -77,13 +79,13 @@ func (e *clientError) Error() string {
 
 // clientEnvironment adds the endpoints and certificates of the cluster to the environment.
 // The client refuses a variable whose flag is given too.
-func clientEnvironment(environment []string, cluster *inventory.Cluster, args []string) []string {
+func clientEnvironment(environment []string, cluster *inventory.Cluster, key string, args []string) []string {
 	in := func(file string) string { return filepath.Join(cluster.PKI.Dir, file) }
 	for _, v := range [][2]string{
 		{"endpoints", strings.Join(clientURLs(cluster), ",")},
 		{"cacert", in("ca.crt")},
 		{"cert", in("healthcheck-client.crt")},
-		{"key", in("healthcheck-client.key")},
+		{"key", key},
 	} {
 		flag, variable := "--"+v[0], "ETCDCTL_"+strings.ToUpper(v[0])+"="
 		environment = slices.DeleteFunc(environment, func(pair string) bool { return strings.HasPrefix(pair, variable) })

@@ -44,7 +44,7 @@ func printWarnings(w io.Writer, warnings []inventory.Warning) {
 }
 
 func (a *app) readInventories(opts ...inventory.Option) ([]*inventory.Cluster, []inventory.Warning, error) {
-	opts = append(opts, inventory.CheckFlags(), inventory.CheckFiles())
+	opts = append(opts, inventory.CheckFlags(), inventory.CheckFiles(), inventory.OptionalStoreKeys())
 	if a.canPrompt() {
 		opts = append(opts, inventory.CanPrompt())
 	}

@@ -85,7 +85,7 @@ func (a *app) kubeadmConfig(version, architecture string) error {
 
 // mainStore returns the cluster that kubeadm knows as its etcd.
 func (a *app) mainStore() (*inventory.Cluster, error) {
-	clusters, err := a.loadInventories()
+	clusters, err := a.loadInventories(inventory.WithoutSSH())
 	if err != nil {
 		return nil, err
 	}

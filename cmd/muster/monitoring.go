@@ -57,7 +57,7 @@ muster certs rotate-ca, and then this command again.`,
 }
 
 func (a *app) monitoring(ctx context.Context, dir string) error {
-	clusters, err := a.loadInventories()
+	clusters, err := a.loadInventories(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
@@ -92,13 +92,14 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 
 // monitoringFiles returns the certificates for Prometheus, and warns where its key is not restricted.
 func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (*pki.Store, []pki.File, error) {
+	store := a.certificates(ctx, cluster)
 	if i := slices.IndexFunc(cluster.Hosts, runsAnotherServer); i >= 0 {
 		fmt.Fprintf(a.err, "warning: the key of Prometheus can read and delete all data of cluster %s, because %s cannot restrict it\nhint: protect the key, or scrape %s/metrics on each host instead\n",
 			cluster.Name, cluster.Hosts[i].Server.Binary, cluster.Hosts[i].MetricsURL())
-		return certificates.ClientFiles(ctx, cluster, a.caKeys(ctx), monitoringClient)
+		files, err := certificates.ClientFiles(ctx, cluster, store, monitoringClient)
+		return store, files, err
 	}
-	store, err := certificates.OpenExisting(cluster, a.caKeys(ctx))
-	if err != nil {
+	if err := certificates.CheckExisting(cluster, store); err != nil {
 		return nil, nil, err
 	}
 	pair, _, err := store.Monitoring(ctx, desired.Certificates(cluster))

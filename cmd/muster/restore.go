@@ -167,7 +167,7 @@ func newRestoreResult(r *provision.RestoreReport) restoreResult {
 func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport, several bool) {
 	text := movesText(r.Moves)
 	if r.NewCA {
-		text += "the CA is new: every client needs new certificate files from " + cluster.PKI.Dir + "\n"
+		text += "the CA is new: every client needs new certificate files from " + restore.ClientFilesFrom(cluster) + "\n"
 	}
 	if r.Before != "" {
 		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))

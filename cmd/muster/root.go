@@ -123,7 +123,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes to mak
 	flags.StringVar(&a.logLevel, "log-level", "warn", "minimum severity of the log messages to print: debug, info, warn or error")
 	flags.StringVar(&a.logFile, "log-file", "", "append all log messages, including debug, to this file as JSON lines")
 	flags.StringVar(&a.eventsFile, "events", "", `append the events of the command to this file as JSON lines; "-" writes to standard output`)
-	flags.StringVar(&a.caIdentity, "ca-identity", "", "age identity file that decrypts the CA key (environment: MUSTER_CA_IDENTITY)")
+	flags.StringVar(&a.caIdentity, "ca-identity", "", "age identity or private SSH key that decrypts the certificate directory (environment: MUSTER_CA_IDENTITY)")
 	flags.Var(newDuration(&a.connectTimeout, remote.DefaultConnectTimeout), "connect-timeout", "SSH connection timeout per host")
 	flags.BoolVar(&a.noColor, "no-color", false, "disable colors (environment: NO_COLOR)")
 

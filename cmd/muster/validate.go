@@ -34,6 +34,11 @@ type validation struct {
 
 func (a *app) validate() error {
 	clusters, warnings, err := a.readInventories()
+	for _, cluster := range clusters {
+		if missing := cluster.Backup.MissingKeys(); missing != nil {
+			warnings = append(warnings, *missing)
+		}
+	}
 	_ = a.print.Notice(nil, func(w io.Writer) { printWarnings(w, warnings) })
 	var problems inventory.Problems
 	if err != nil && !errors.As(err, &problems) {

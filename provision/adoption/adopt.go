@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
@@ -18,6 +17,7 @@ import (
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/plan"
+	"muster/provision/preflight"
 	"muster/provision/restore"
 )
 
@@ -106,7 +106,10 @@ func (a *Adoption) begun() bool {
 // Survey asks the members who they are, with the certificates of the
 // workstation, or as long as there are none with those of a host.
 func (a *Adoption) Survey(ctx context.Context) error {
-	bundle, _, err := pki.Examine(a.Cluster.PKI.Dir, desired.Certificates(a.Cluster))
+	if err := preflight.Outdated(a.Run, a.PKI); err != nil {
+		return err
+	}
+	bundle, _, err := a.PKI.Examine(desired.Certificates(a.Cluster))
 	if err != nil {
 		return engine.Local(err)
 	}

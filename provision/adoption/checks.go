@@ -9,7 +9,6 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
-	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/observed"
@@ -66,7 +65,7 @@ func (a *Adoption) Examine(context.Context) error {
 	closes := preflight.PortsExcept(func(s observed.Socket) bool { return strings.Contains(s.Process, "etcd") })
 	problems, err := preflight.Examiner{Run: a.Run, Store: a.PKI}.Examine(a.Hosts,
 		preflight.Returning, preflight.Privilege, preflight.Machine, preflight.Kubelet, preflight.Clock,
-		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, a.checkData, a.checkIdentity)),
+		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.checkData, a.checkIdentity)),
 	)
 	if err != nil {
 		return err
@@ -176,7 +175,7 @@ func (a *Adoption) checkMembers(problems *preflight.Error) {
 	if alive <= len(members)/2 {
 		problems.Add(cluster, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, so the cluster cannot be taken over", alive, max(len(members), len(a.Hosts))), "start etcd on the other hosts first")
 	}
-	key, err := pki.Open(a.Cluster.PKI.Dir, pki.Keys{}).HasKey()
+	key, err := a.PKI.HasKey()
 	switch {
 	case err != nil:
 		problems.Add(cluster, err.Error(), "")

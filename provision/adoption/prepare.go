@@ -136,6 +136,9 @@ func (a *Adoption) ImportCA(ctx context.Context) error {
 			break
 		}
 	}
+	if err := a.Share(ctx); err != nil {
+		return err
+	}
 	made, err := a.PKI.Import(ctx, cert, key)
 	if err != nil {
 		return engine.Local(err)

@@ -55,7 +55,7 @@ func (s *State) certificateSpec() pki.Spec {
 
 // warnOfPostponed reports the certificates that are still due for renewal.
 func (s *State) warnOfPostponed() error {
-	_, due, err := pki.Examine(s.Cluster.PKI.Dir, desired.Certificates(s.Cluster))
+	_, due, err := s.PKI.Examine(desired.Certificates(s.Cluster))
 	if len(due) > 0 {
 		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("certificates are due for renewal (%s %s); run muster certs renew after the replacement", due[0].Path, due[0].Reason))
 	}
@@ -75,6 +75,6 @@ func (s *State) keepRenewed(h *engine.Host) {
 		}
 	}
 	for i := range h.Want.Files {
-		h.Want.Files[i].Kept = kept[h.Want.Files[i].Path]
+		h.Want.Files[i].Kept = h.Want.Files[i].Kept || kept[h.Want.Files[i].Path]
 	}
 }

@@ -17,6 +17,9 @@ import (
 
 // Preflight refuses to begin when the operation cannot succeed, and prepares the programs.
 func (s *State) Preflight(ctx context.Context) error {
+	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
+		return err
+	}
 	found, err := s.Examine(s.Hosts)
 	if err != nil {
 		return err
@@ -26,6 +29,9 @@ func (s *State) Preflight(ctx context.Context) error {
 	}
 	if err := s.Refuse(found); err != nil {
 		return err
+	}
+	if missing := s.Cluster.Backup.MissingKeys(); missing != nil {
+		s.Report(engine.Warning, "preflight", "", "the hosts keep their keys of the continuous backup, because this workstation has none: "+missing.Text)
 	}
 	if _, err := s.Roster.Members.Moves(s.Members.Wanted()); err != nil {
 		return err
@@ -71,7 +77,7 @@ func (s *State) Refuse(found *preflight.Error) error {
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock,
-		preflight.AsRoot(preflight.Ports, s.checkData, preflight.Record, preflight.Interrupted),
+		preflight.AsRoot(preflight.Ports, s.checkData, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
 		return nil, err

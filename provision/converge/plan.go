@@ -16,6 +16,9 @@ import (
 // decides what changes.
 func (s *State) MakePlan(ctx context.Context) error {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Changes: []plan.Change{}}
+	if err := s.planSharing(p); err != nil {
+		return err
+	}
 	for _, c := range s.toMake {
 		p.Changes = append(p.Changes, plan.Change{Action: plan.Create, Kind: plan.Certificate, Name: c.Path, Details: []string{c.Reason}})
 	}
@@ -122,7 +125,7 @@ func (s *State) markShared(p *plan.Plan) {
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		own := path.Base(c.Name) == "server.crt" || path.Base(c.Name) == "peer.crt"
-		c.Shared = c.Kind == plan.Certificate && !own
+		c.Shared = c.Shared || c.Kind == plan.Certificate && !own
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/membership"
@@ -15,7 +14,7 @@ import (
 // Survey determines what each host should have from the facts of all hosts, the certificates
 // on the workstation and the answers of the members. It changes nothing.
 func (s *State) Survey(ctx context.Context) error {
-	bundle, toMake, err := pki.Examine(s.Cluster.PKI.Dir, s.certificateSpec())
+	bundle, toMake, err := s.PKI.Examine(s.certificateSpec())
 	if err != nil {
 		return engine.Local(err)
 	}
@@ -39,7 +38,7 @@ func (s *State) askRunning(ctx context.Context) error {
 	if len(running) == 0 {
 		return nil
 	}
-	client, err := pki.ValidClient(s.Cluster.PKI.Dir)
+	client, err := s.PKI.ValidClient()
 	switch {
 	case err == nil:
 		s.Members.Client = client

@@ -12,6 +12,9 @@ import (
 // among the certificates, because a static pod sees no other configuration.
 const archiveKeys = "backup.credentials"
 
+// StoreKeys is the path of that file on the hosts.
+func StoreKeys(cluster *inventory.Cluster) string { return path.Join(PKIDir(cluster), archiveKeys) }
+
 // archiveCA is the file beside it with the private CA of the store.
 const archiveCA = "backup-ca.pem"
 
@@ -58,7 +61,7 @@ func shownFlags(cluster *inventory.Cluster, h inventory.Host) map[string]string 
 func archiveFiles(cluster *inventory.Cluster, pkiDir, group string) (files []File) {
 	b := cluster.Backup
 	if b != nil && b.Credentials != "" {
-		files = append(files, File{Path: path.Join(pkiDir, archiveKeys), Mode: serverKeyMode, Owner: root, Group: group, Content: b.Keys(), Secret: true})
+		files = append(files, File{Path: path.Join(pkiDir, archiveKeys), Mode: serverKeyMode, Owner: root, Group: group, Content: b.Keys(), Secret: true, Kept: b.MissingKeys() != nil})
 	}
 	if b != nil && b.CA != "" {
 		files = append(files, File{Path: path.Join(pkiDir, archiveCA), Mode: publicMode, Owner: root, Group: root, Content: b.Roots()})

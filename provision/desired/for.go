@@ -148,6 +148,7 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 		CALifetime:   cluster.PKI.CALifetime.Duration(),
 		LeafLifetime: cluster.PKI.LeafLifetime.Duration(),
 		External:     cluster.PKI.External,
+		Recipients:   cluster.PKI.Recipients,
 	}
 	for _, h := range cluster.Hosts {
 		sans := append([]string{h.InternalAddress, h.Address}, cluster.PKI.ExtraSANs...)

@@ -65,6 +65,16 @@ type Backup struct {
 	Recipient string `yaml:"recipient,omitempty" json:"recipient,omitempty"`
 
 	keys, roots string // not slices: programs compare values of this type
+	missing     *Problem
+}
+
+// MissingKeys says why this workstation does not have the keys that Credentials names; nil if it
+// has them, or if none are named. See OptionalStoreKeys.
+func (b *Backup) MissingKeys() *Problem {
+	if b == nil {
+		return nil
+	}
+	return b.missing
 }
 
 // Roots are the certificates in the file CA, in PEM format.

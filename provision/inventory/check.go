@@ -30,6 +30,7 @@ func (d *document) check(c *Cluster) {
 	d.checkServer("server", c.Server)
 	d.checkMetricsAddresses(c)
 	d.checkPKI(c.PKI)
+	d.checkRecipients(c.PKI.Recipients)
 	if d.checkFiles {
 		d.checkPKIFiles(c.PKI)
 	}

@@ -98,6 +98,9 @@ func (d *document) checkIdentityFile(field, path string) {
 		d.problem(field, "contains a private key", "write the path of the key file, and create a new key, because this one is no longer secret")
 		return
 	}
+	if d.withoutSSH {
+		return
+	}
 	name := printable(path)
 	if fault := regularFileFault(path); fault != "" {
 		d.problem(field, name+" "+fault, "write the path of a private key")

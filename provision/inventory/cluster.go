@@ -210,6 +210,10 @@ type PKI struct {
 	// ExtraSANs are IP addresses and DNS names to add to the server and peer
 	// certificates of every host.
 	ExtraSANs []string `yaml:"extraSANs,omitempty" json:"extraSANs,omitempty"`
+	// Recipients are the public keys (age, ssh-ed25519 or ssh-rsa) for which
+	// all private keys in the directory are encrypted, so that it can be
+	// committed. Defaults to no encryption.
+	Recipients []string `yaml:"recipients,omitempty" json:"recipients,omitempty"`
 }
 
 // ClientURL is the URL the host's member advertises to clients.

@@ -22,6 +22,8 @@ type settings struct {
 	canPrompt     bool
 	checkFlags    bool
 	checkFiles    bool
+	optionalKeys  bool
+	withoutSSH    bool
 	lookupEnv     func(string) (string, bool)
 }
 
@@ -40,6 +42,13 @@ func CheckFlags() Option { return func(s *settings) { s.checkFlags = true } }
 // CheckFiles refuses server programs that no host can run, and warns of certificates and
 // keys in the PKI directory that muster cannot read.
 func CheckFiles() Option { return func(s *settings) { s.checkFiles = true } }
+
+// OptionalStoreKeys accepts backup.credentials whose file or profile this workstation does not
+// have. Backup.MissingKeys reports that to the operations that need the keys.
+func OptionalStoreKeys() Option { return func(s *settings) { s.optionalKeys = true } }
+
+// WithoutSSH leaves the private SSH keys unchecked, for a command that can work without a login.
+func WithoutSSH() Option { return func(s *settings) { s.withoutSSH = true } }
 
 // LookupEnv replaces os.LookupEnv as the source of ${NAME}, of the home
 // directory (HOME) and of the ssh-agent's socket (SSH_AUTH_SOCK).

@@ -22,7 +22,7 @@ func (d *document) readStoreKeys(b *Backup) {
 	b.Credentials = d.expandPath(b.Credentials)
 	text, err := os.ReadFile(b.Credentials)
 	if err != nil {
-		d.problem(f, err.Error(), "write the path of a file with the keys for the store")
+		d.keysMissing(b, f, err.Error(), "write the path of a file with the keys for the store")
 		return
 	}
 	values, ok := d.chooseProfile(b, profilesIn(decoded(text)))
@@ -51,6 +51,14 @@ func (d *document) readStoreKeys(b *Backup) {
 	if !d.given("backup.ca") && values["ca_bundle"] != "" && strings.HasPrefix(b.To, "s3://") {
 		b.CA = values["ca_bundle"]
 		d.readStoreCA(b, f)
+	}
+}
+
+func (d *document) keysMissing(b *Backup, field, text, hint string) {
+	if d.optionalKeys {
+		b.missing = new(d.note(field, text, hint))
+	} else {
+		d.problem(field, text, hint)
 	}
 }
 
@@ -85,7 +93,7 @@ func (d *document) chooseProfile(b *Backup, profiles map[string]map[string]strin
 	case len(names) == 0:
 		d.problem("backup.credentials", b.Credentials+" has no aws_access_key_id", credentialsShape)
 	case !found:
-		d.problem("backup.profile", fmt.Sprintf("%s has no profile %q", b.Credentials, printable(name)), "write one of these: "+printable(strings.Join(names, ", ")))
+		d.keysMissing(b, "backup.profile", fmt.Sprintf("%s has no profile %q", b.Credentials, printable(name)), "write one of these: "+printable(strings.Join(names, ", ")))
 	}
 	return values, found
 }

@@ -42,6 +42,7 @@ const (
 	Image       Kind = "image"
 	Manifest    Kind = "manifest"  // of a static pod
 	ConfigMap   Kind = "configmap" // in Kubernetes
+	Recipient   Kind = "recipient" // of the keys on the workstation
 )
 
 // Change is one thing that is not as it should be, and what is done about it.
@@ -72,6 +73,9 @@ type Plan struct {
 	Cluster string   `json:"cluster"`
 	Hosts   []string `json:"hosts"` // all of them
 	Changes []Change `json:"changes"`
+	// Recipients are those of the inventory. They are part of what a person agrees to, also if the
+	// run for another cluster with the same certificates adds them first.
+	Recipients []string `json:"-"`
 }
 
 // Empty says that nothing is to be done.
@@ -104,6 +108,9 @@ func (p *Plan) Of(host string) []Change {
 func (p *Plan) Fingerprint() string {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q\n", p.Cluster, p.Hosts)
+	for _, r := range p.Recipients {
+		fmt.Fprintln(sum, r)
+	}
 	for _, c := range p.agreed() {
 		fmt.Fprintln(sum, c.agreement())
 	}

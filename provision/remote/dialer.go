@@ -68,14 +68,19 @@ type bastion struct {
 	err    error
 }
 
+// DefaultSSHDir returns the default of Options.SSHDir; empty if the user has no home directory.
+func DefaultSSHDir() string {
+	_, passwdHome := account() // ssh uses this one
+	return sshDir(os.Getenv("HOME"), passwdHome)
+}
+
 // NewDialer returns a Dialer for the user's SSH configuration.
 func NewDialer(opts Options) (*Dialer, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
 	if opts.SSHDir == "" {
-		_, passwdHome := account() // ssh uses this one
-		if opts.SSHDir = sshDir(os.Getenv("HOME"), passwdHome); opts.SSHDir == "" {
+		if opts.SSHDir = DefaultSSHDir(); opts.SSHDir == "" {
 			return nil, hint.Add(errors.New("the directory ~/.ssh is unknown"), "set HOME to your home directory")
 		}
 	}

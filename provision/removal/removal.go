@@ -137,6 +137,9 @@ func installed(h *engine.Host) []string {
 // Preflight refuses hosts on which something else than the cluster of the inventory may be
 // installed.
 func (r *Removal) Preflight(context.Context) error {
+	if err := preflight.Outdated(r.Run, r.PKI); err != nil {
+		return err
+	}
 	found, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(r.Hosts, preflight.Privilege, r.checkOwner)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/inventory"
 	"muster/provision/observed"
 )
 
@@ -39,7 +40,15 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 
 func (s *Restore) warnOfNewCA() {
 	s.NewCA = true
-	s.Report(engine.Warning, "certificates", "", "the CA is new: every client needs new certificate files from "+s.Cluster.PKI.Dir)
+	s.Report(engine.Warning, "certificates", "", "the CA is new: every client needs new certificate files from "+ClientFilesFrom(s.Cluster))
+}
+
+// ClientFilesFrom names where clients get their certificates and unencrypted keys.
+func ClientFilesFrom(cluster *inventory.Cluster) string {
+	if len(cluster.PKI.Recipients) > 0 {
+		return "muster certs export"
+	}
+	return cluster.PKI.Dir
 }
 
 // replaceCA goes through all phases of a rotation at once, because muster certs rotate-ca needs

@@ -118,9 +118,12 @@ func Room(size int64) int64 { return storedCopies*size + preflight.DataMinimum }
 // Preflight refuses to begin when the restore cannot succeed. Existing data is moved aside if it
 // belongs to this cluster.
 func (s *Restore) Preflight(ctx context.Context) error {
+	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
+		return err
+	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkRoom,
-		preflight.AsRoot(preflight.Ports, preflight.Mounted, preflight.OwnData, preflight.Record),
+		preflight.AsRoot(preflight.Ports, preflight.Mounted, preflight.OwnData, preflight.Record, preflight.StoreKeys),
 	)
 	if err != nil {
 		return err

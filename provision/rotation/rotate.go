@@ -32,6 +32,9 @@ type Rotation struct {
 // CheckMembers refuses hosts that are not installed members of the inventory's cluster, before
 // anything is changed.
 func (r *Rotation) CheckMembers(context.Context) error {
+	if err := preflight.Outdated(r.Run, r.PKI); err != nil {
+		return err
+	}
 	found, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(r.Hosts, preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
 	if err != nil {
 		return err
@@ -143,6 +146,13 @@ func serialOf(pair pki.Pair) string {
 // StartRotation makes the new CA, or finds how far its introduction has come.
 func (r *Rotation) StartRotation(ctx context.Context) error {
 	spec := desired.Certificates(r.Cluster)
+	change, err := r.PKI.Sharing(spec)
+	if err == nil && len(change.Added)+len(change.Removed) > 0 { // a removed person could decrypt the new CA
+		err = hint.Add(fmt.Errorf("the keys in %s are not yet encrypted for the pki.recipients of the inventory", r.Cluster.PKI.Dir), "run muster apply first")
+	}
+	if err != nil {
+		return engine.Local(err)
+	}
 	made, err := r.PKI.StartRotation(ctx, spec)
 	if err != nil {
 		return engine.Local(err)

@@ -49,6 +49,9 @@ func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
 // Here calls do with a reader that runs on the workstation. In place of the files that the backup
 // of an inventory names, it gets the same keys and certificates as the hosts. backup may be nil.
 func Here(ctx context.Context, programs install.Source, backup *inventory.Backup, place archive.Place, do func(archive.Reader) error) error {
+	if missing := backup.MissingKeys(); missing != nil && place.Credentials == backup.Credentials && !path.IsAbs(place.URL) {
+		return hint.Add(fmt.Errorf("reading %s needs the keys of the store: %s", place.URL, missing.Text), "get the keys that backup.credentials names")
+	}
 	platform, err := platformOf(runtime.GOOS, runtime.GOARCH)
 	if err != nil {
 		return err

@@ -114,7 +114,9 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 // the inventory, which may not be installed yet, and those of a running member.
 func Probe(ctx context.Context, s *converge.State, tools *copies.Reader, h *engine.Host) error {
 	inBucket := strings.HasPrefix(s.Cluster.Backup.To, "s3://")
-	if inBucket { // a test of a directory as root would prove nothing
+	// A test of a directory as root would prove nothing.
+	testsInventory := inBucket && s.Cluster.Backup.MissingKeys() == nil
+	if testsInventory {
 		if err := probeInventory(ctx, s, tools, h); err != nil {
 			return err
 		}
@@ -125,7 +127,7 @@ func Probe(ctx context.Context, s *converge.State, tools *copies.Reader, h *engi
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
 	if result, err := askMember(ctx, s, h, ""); err == nil && result.Error != "" { // other checks report a member that does not answer
-		if inBucket {
+		if testsInventory {
 			result.Hint = "the settings of the inventory work, so run muster apply; if that changes nothing, " + cmp.Or(result.Hint, "read muster logs")
 		}
 		return result.failure(s)

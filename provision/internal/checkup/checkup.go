@@ -15,6 +15,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/member"
+	"muster/provision/preflight"
 )
 
 // Options say how much is observed.
@@ -81,6 +82,9 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 		readFacts(seen, h)
 		c.ask(ctx, h, seen, &c.Answers[i])
 	})
+	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
+		c.Workstation.Outdated, c.Workstation.OutdatedHint = err.Error(), hint.Of(err)
+	}
 	c.listMembers()
 	if o.Compare {
 		c.awaitFirstBackup(ctx)

@@ -3,11 +3,8 @@ package checkup
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"os"
-	"path/filepath"
 	"time"
 
-	"muster/pki"
 	"muster/provision/internal/ledger"
 	"muster/provision/member"
 	"muster/provision/observed"
@@ -26,7 +23,7 @@ func (c *checkup) workstation() {
 	if saved, _ := snapshot.List(ledger.Dir(c.Cluster), c.Cluster.Name); len(saved) > 0 { // an error means none
 		w.Snapshot = saved[0].Path
 	}
-	ca, pair, err := pki.OpenClient(dir)
+	ca, pair, err := c.PKI.OpenClient()
 	if err == nil {
 		w.CAs, err = observed.Fingerprints(ca)
 	}
@@ -37,8 +34,8 @@ func (c *checkup) workstation() {
 		w.PKIError = err.Error()
 		return
 	}
-	_, err = os.Stat(filepath.Join(dir, "ca.key"))
-	w.CanSign, w.CAExpires, w.ClientExpires = err == nil, lastEnd(ca), Expiry(pair.Cert)
+	w.CanSign, _ = c.PKI.HasKey()
+	w.CAExpires, w.ClientExpires = lastEnd(ca), Expiry(pair.Cert)
 	if c.Now.After(w.ClientExpires) || c.Now.After(w.CAExpires) {
 		c.client = nil
 	}

@@ -27,6 +27,16 @@ func (d *diagnosis) workstation() {
 	}
 }
 
+// behindHosts reports an outdated directory with which the members can still be asked. It hides no
+// other finding, but comes first: every command that repairs refuses that directory.
+func (d *diagnosis) behindHosts() {
+	if w := d.Workstation; w.Outdated != "" && !d.has(PKIMissing, PKIOutdated) {
+		d.found = slices.Insert(d.found, 0, Finding{
+			Where: Cluster, Code: PKIOutdated, Warning: true, Needs: PKI, Next: "muster certs recover", What: w.Outdated, Remedy: w.OutdatedHint,
+		})
+	}
+}
+
 func (d *diagnosis) expired(t time.Time) bool { return !t.IsZero() && d.Now.After(t) }
 
 func (d *diagnosis) certificates() {

@@ -35,6 +35,7 @@ func Of(o Observation) Findings {
 		}
 	}
 	d.backups()
+	d.behindHosts()
 	return d.found
 }
 

@@ -41,6 +41,8 @@ type Workstation struct {
 	PKIDir string
 	// PKIError says why the certificates cannot be read; the other fields about them are empty then.
 	PKIError string
+	// Outdated says how the hosts are ahead of the directory, and OutdatedHint what to do.
+	Outdated, OutdatedHint string
 	// CAs are the fingerprints of the CAs, and CAExpires is when the last one expires.
 	CAs           []string
 	CAExpires     time.Time

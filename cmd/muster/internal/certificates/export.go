@@ -15,36 +15,34 @@ import (
 
 // ClientFiles are what a client of the cluster with this name needs, a kube-apiserver
 // when there is none. They are created when they are missing.
-func ClientFiles(ctx context.Context, cluster *inventory.Cluster, keys pki.Keys, client string) (*pki.Store, []pki.File, error) {
-	store, err := OpenExisting(cluster, keys)
-	if err != nil {
-		return nil, nil, err
+func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, client string) ([]pki.File, error) {
+	if err := CheckExisting(cluster, store); err != nil {
+		return nil, err
 	}
 	spec := desired.Certificates(cluster)
 	if client != "" {
 		if _, _, err := store.Client(ctx, spec, client); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	bundle, _, err := store.Ensure(ctx, spec)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if client == "" {
-		return store, pki.ExportOf(bundle.CA, pki.APIServerName, bundle.APIServerEtcdClient), nil
+		return pki.ExportOf(bundle.CA, pki.APIServerName, bundle.APIServerEtcdClient), nil
 	}
-	return store, pki.ExportOf(bundle.CA, client, bundle.Clients[client]), nil
+	return pki.ExportOf(bundle.CA, client, bundle.Clients[client]), nil
 }
 
-// OpenExisting opens the certificates of a cluster that has a CA.
-func OpenExisting(cluster *inventory.Cluster, keys pki.Keys) (*pki.Store, error) {
-	store := pki.Open(cluster.PKI.Dir, keys)
+// CheckExisting returns an error unless the cluster has a CA.
+func CheckExisting(cluster *inventory.Cluster, store *pki.Store) error {
 	if in, err := store.Inspect(desired.Certificates(cluster)); err != nil {
-		return nil, err
+		return err
 	} else if len(in.Bundle.CA) == 0 {
-		return nil, usage.Error(fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts")
+		return usage.Error(fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts")
 	}
-	return store, nil
+	return nil
 }
 
 // WriteTar writes files as a tar archive.
