@@ -37,6 +37,9 @@ type Spec struct {
 	// PostponeRenewal makes Ensure and Examine keep a leaf that fits until it
 	// has expired, also in the last third of its lifetime.
 	PostponeRenewal bool
+	// RenewedOnHosts says that kubeadm may renew certificates on the hosts, which makes no
+	// directory outdated.
+	RenewedOnHosts bool
 	// Recipients are the public keys, as ParseRecipient reads them, for which all keys of a new
 	// directory are encrypted. Only Share changes those of a directory that has keys.
 	Recipients []string

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 // the first key is needed.
 type keyring struct {
 	keys Keys
+	dir  string
 
 	mu         sync.Mutex
 	identities []age.Identity
@@ -71,12 +73,16 @@ func (k *keyring) load() error {
 	files := k.keys.DefaultIdentityFiles
 	if k.keys.IdentityFile != "" {
 		files = []string{k.keys.IdentityFile}
+		// That identity may be for a CA key of EncryptKey, in a directory that is being converted.
+		if key, _ := os.ReadFile(filepath.Join(k.dir, caKey)); isSealed(key) {
+			files = append(files, k.keys.DefaultIdentityFiles...)
+		}
 	}
 	var locked []age.Identity // last: another one may need no passphrase
 	for _, file := range files {
 		found, needsPassphrase, err := k.read(file)
 		switch {
-		case err != nil && k.keys.IdentityFile != "":
+		case err != nil && file == k.keys.IdentityFile:
 			return err
 		case err != nil || slices.Contains(k.files, file):
 			continue

@@ -85,8 +85,7 @@ func among(all []*x509.Certificate, ca *x509.Certificate) bool {
 	return slices.ContainsFunc(all, func(c *x509.Certificate) bool { return samePublicKey(c.PublicKey, ca.PublicKey) })
 }
 
-// kubeadmSerialBits is the length of the serial numbers of kubeadm, which renews certificates on
-// the hosts by itself. Those of muster have 159 bits.
+// kubeadmSerialBits is the length of the serial numbers of kubeadm. Those of muster have 159 bits.
 const kubeadmSerialBits = 64
 
 // renews reports whether a certificate was issued in place of ours, by another copy of the
@@ -97,7 +96,8 @@ func renews(spec Spec, theirs, ours []byte, now time.Time) bool {
 		return false
 	}
 	sameCA := bytes.Equal(installed.RawIssuer, kept.RawIssuer) && bytes.Equal(installed.AuthorityKeyId, kept.AuthorityKeyId)
-	return sameCA && installed.NotBefore.After(kept.NotBefore) && (spec.External || installed.SerialNumber.BitLen() > kubeadmSerialBits)
+	likeOurs := installed.SerialNumber.BitLen() > kubeadmSerialBits && spec.Algorithm.of(installed.PublicKey)
+	return sameCA && installed.NotBefore.After(kept.NotBefore) && (likeOurs || !spec.RenewedOnHosts)
 }
 
 func firstCertificate(text []byte) *x509.Certificate {

@@ -43,10 +43,10 @@ func (d directory) sharing(spec Spec) (change Sharing, want recipients, err erro
 	}
 	change.Added, change.Removed = want.without(have), have.without(want)
 	for _, name := range d.keys() {
-		if err := d.checkForms(name); err != nil {
+		if err := d.checkForms(name, nil); err != nil {
 			return change, nil, err
 		}
-		if sealed, _ := d.readFile(name + sealedSuffix); d.has(name) || labelOf(withUnixLines(sealed)) != want.label() {
+		if d.has(name) || !d.sealedFor(name, want) {
 			change.Keys = append(change.Keys, name)
 		}
 	}
@@ -57,19 +57,31 @@ func (d directory) sharing(spec Spec) (change Sharing, want recipients, err erro
 	return change, want, err
 }
 
+func (d directory) sealedFor(name string, want recipients) bool {
+	sealed, _ := d.readFile(name + sealedSuffix) // a missing file has no label
+	return labelOf(withUnixLines(sealed)) == want.label()
+}
+
 // checkForms refuses a key whose two forms differ, because either may be the only copy. git leaves
-// the keys from before the conversion in every other checkout.
-func (d directory) checkForms(name string) error {
+// the keys from before the conversion in every other checkout. Without a vault, a key that
+// EncryptKey has encrypted is not compared.
+func (d directory) checkForms(name string, v *vault) error {
 	plain, err := d.readFile(name)
 	if err != nil || !d.has(name+sealedSuffix) {
 		return nil //nolint:nilerr // there is one form
 	}
 	key, err := d.read(name)
-	if err != nil || bytes.Equal(key, plain) || isSealed(plain) {
+	if err == nil && isSealed(plain) {
+		if v == nil {
+			return nil
+		}
+		plain, err = v.open(name, plain)
+	}
+	if err != nil || bytes.Equal(key, plain) {
 		return err
 	}
 	return &Error{fmt.Errorf("%s is not the key in %s, which muster uses", d.path(name), name+sealedSuffix),
-		"move the unencrypted .key files out of the directory, and delete them when muster certs check finds no problem"}
+		"move the .key files out of the directory, and delete them when muster certs check finds no problem"}
 }
 
 // checkAccess refuses recipients among which the user is not.
@@ -120,7 +132,12 @@ func (s *Store) share(d directory, spec Spec) (Sharing, error) {
 		}
 	}
 	for i, name := range change.Keys {
-		if err := d.writeKey(name, keys[i], want); err != nil {
+		if d.sealedFor(name, want) { // writing it again would be a change for git
+			err = d.removeFile(name)
+		} else {
+			err = d.writeKey(name, keys[i], want)
+		}
+		if err != nil {
 			return change, fmt.Errorf("encrypt %s: %w", d.path(name), err)
 		}
 	}
@@ -143,6 +160,9 @@ func (s *Store) shareNew(d directory, spec Spec) error {
 func (s *Store) decrypted(d directory, names []string) ([][]byte, error) {
 	keys := make([][]byte, len(names))
 	for i, name := range names {
+		if err := d.checkForms(name, &s.vault); err != nil {
+			return nil, err
+		}
 		key, err := d.read(name)
 		if err == nil && isSealed(key) {
 			key, err = s.vault.open(name, key)
@@ -171,11 +191,6 @@ func (d directory) removeTemporary() error {
 // unshare stores every key that is encrypted for recipients without encryption. git keeps ignoring them.
 func (s *Store) unshare(d directory) error {
 	names := d.sealedKeys()
-	for _, name := range names {
-		if err := d.checkForms(name); err != nil {
-			return err
-		}
-	}
 	keys, err := s.decrypted(d, names)
 	if err != nil {
 		return err

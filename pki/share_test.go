@@ -149,7 +149,8 @@ func TestShareKilledAnywhere(t *testing.T) {
 	must(t, err)
 	spec, killed := specFor(alice, carol), errors.New("killed")
 	for _, from := range []string{plain, shared} {
-		for kill, ended := 1, false; !ended; kill += 2 {
+		// A key takes three or four steps, so every fifth one meets each kind of step.
+		for kill, ended := 1, false; !ended; kill += 5 {
 			dir, steps := copyOf(t, from), 0
 			s := alice.open(dir)
 			s.checkpoint = func(string) error {
@@ -184,10 +185,10 @@ func TestShareKilledAnywhere(t *testing.T) {
 }
 
 func TestShareEncryptedCAKeyAndBack(t *testing.T) {
-	alice := agePerson(t)
-	for _, recipients := range [][]string{nil, {alice.public}} {
+	alice, former := sshPerson(t, ed25519Key(t), ""), agePerson(t)
+	for _, recipients := range [][]string{nil, {former.public}} {
 		dir, asked := usedDirectory(t), 0
-		keys := Keys{IdentityFile: alice.file, Passphrase: answers("secret", &asked), workFactor: 2}
+		keys := Keys{IdentityFile: former.file, DefaultIdentityFiles: []string{alice.file}, Passphrase: answers("secret", &asked), workFactor: 2}
 		want := keysOf(t, Open(dir, keys))
 		must(t, Open(dir, keys).EncryptKey(t.Context(), recipients, keys.Passphrase))
 		_, err := Open(dir, keys).Share(t.Context(), specFor(alice))
@@ -265,7 +266,7 @@ func TestShareRefuses(t *testing.T) {
 		{t.TempDir(), specFor(bob), "would lock you out", "add your public key"},
 		{plain, specFor(bob), "would lock you out", "add your public key"},
 		{shared, specFor(bob), "would lock you out", "let another recipient"},
-		{with(caKey, contents(t, plain)[nextKey]), specFor(alice), "is not the key in ca.key.age", "move the unencrypted"},
+		{with(caKey, contents(t, plain)[nextKey]), specFor(alice), "is not the key in ca.key.age", "move the .key files"},
 		{with(caKey+sealedSuffix, "<<<<<<< HEAD\n"), specFor(alice), "merge conflict", "version control"},
 		{with(caRecipients, listHeader+"\n<<<<<<< HEAD\n"), specFor(alice), "merge conflict", "version control"},
 		{with(caRecipients, "format 3\n"), specFor(alice), "has format 3", "use the muster version"},
@@ -337,4 +338,30 @@ func TestSharedDirectoryInGit(t *testing.T) {
 		t.Errorf("inspection: %q", got)
 	}
 	must(t, rotate(t, s, spec))
+}
+
+// git leaves the ignored keys in a checkout when it brings the converted directory.
+func TestShareRemovesKeysFromBeforeTheConversion(t *testing.T) {
+	alice, plain := agePerson(t), usedDirectory(t)
+	dir := copyOf(t, plain)
+	_, err := alice.open(dir).Share(t.Context(), specFor(alice))
+	must(t, err)
+	want := contents(t, dir)
+	copyFile(t, filepath.Join(plain, caKey), filepath.Join(dir, caKey))
+	_, err = alice.open(dir).Share(t.Context(), specFor(alice))
+	if err != nil || !maps.Equal(contents(t, dir), want) {
+		t.Errorf("the directory differs from the converted one: %v", err)
+	}
+}
+
+func TestSharedDirectoryOfAnExternalCA(t *testing.T) {
+	alice, dir := agePerson(t), filepath.Join(t.TempDir(), "pki")
+	spec := specFor(alice)
+	spec.External = true
+	requests, err := alice.open(dir).Requests(t.Context(), spec, nil)
+	must(t, err)
+	checkNoPlainKey(t, dir)
+	if keys := keysOf(t, alice.open(dir)); len(keys) != 4 || len(requests) != 4 {
+		t.Errorf("%d keys for the requests %q", len(keys), requests)
+	}
 }

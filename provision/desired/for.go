@@ -149,6 +149,8 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 		LeafLifetime: cluster.PKI.LeafLifetime.Duration(),
 		External:     cluster.PKI.External,
 		Recipients:   cluster.PKI.Recipients,
+
+		RenewedOnHosts: cluster.Topology == inventory.Stacked,
 	}
 	for _, h := range cluster.Hosts {
 		sans := append([]string{h.InternalAddress, h.Address}, cluster.PKI.ExtraSANs...)
