@@ -59,7 +59,7 @@ func TopOfEndpoints(ctx context.Context, endpoints []UsageEndpoint, how TopOptio
 // enough. If the workstation has no certificates of the cluster, it looks on the hosts for an etcd
 // that another tool has installed.
 func Top(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions) error {
-	ca, client, unmanaged := pki.OpenClient(cluster.PKI.Dir)
+	ca, client, unmanaged := Certificates(cluster, o).OpenClient()
 	if errors.Is(unmanaged, fs.ErrNotExist) {
 		if err := TopOfEtcd(ctx, cluster, o, how); !errors.Is(err, found.ErrNothing) {
 			return err
@@ -111,7 +111,7 @@ func quotaOf(flags map[string]string) int64 {
 
 func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions, describe func(*engine.Host) (census.Member, error)) error {
 	o = o.withDefaults()
-	s, err := begin("top", cluster, o)
+	s, err := beginWithoutKeys("top", cluster, o)
 	if err != nil {
 		return err
 	}
