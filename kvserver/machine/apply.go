@@ -109,7 +109,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	s := newStep(g.store.NewWriter(), *m.state.Load(), wanted)
 	s.refused = refused
 	if m.observer != nil {
-		s.w.Record()
+		m.record(s.w)
 	}
 	for _, e := range entries {
 		if err := s.entry(e); err != nil {
@@ -130,6 +130,9 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	}
 	m.state.Store(&s.state)
 	m.observer.tell(events)
+	if s.w.EventsDropped() {
+		m.observer(g.store.Head().Current, nil)
+	}
 	if m.tokenObserver != nil && len(s.tokens) > 0 {
 		m.tokenObserver(s.tokens)
 	}
@@ -163,6 +166,7 @@ type counted struct{ puts, deletes, txns int64 }
 
 func newStep(w *mvcc.Writer, current state, wanted func(id uint64) bool) *step {
 	s := &step{w: w, state: current, wanted: wanted, leases: leaseWriter{batch: w.Batch(), charge: w.Charge}}
+	s.leases.checked = &s.state.checkedLease
 	w.OnLease(s.leases.move)
 	return s
 }
@@ -263,7 +267,7 @@ func (s *step) dispatch(r *pb.InternalRaftRequest, want bool) (proto.Message, er
 
 func (s *step) keyRequest(r *pb.InternalRaftRequest, who auth.Identity, want bool) (proto.Message, error) {
 	ctx := context.Background()
-	t := txnWriter{w: s.w, leases: s.leases.table(), want: want, counted: &s.counted}
+	t := txnWriter{w: s.w, leases: &s.leases, want: want, counted: &s.counted}
 	if err := s.admit(r.Put != nil || hasPut(r.Txn)); err != nil {
 		return nil, err
 	}

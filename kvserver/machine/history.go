@@ -69,6 +69,27 @@ type Observer func(rev int64, events []*mvccpb.Event)
 // replaces the previous one; nil removes it. Observe waits for an Apply that is running.
 // The error is ErrClosed.
 func (h History) Observe(fn Observer) (rev int64, err error) {
+	return h.observe(fn, (*mvcc.Writer).Record)
+}
+
+// ObserveLazily is Observe without reads or large allocations in Apply. The observer calls
+// AddPrevious for the events whose previous version it needs. After a very large step it receives the
+// current revision without events, as after a checkpoint.
+func (h History) ObserveLazily(fn Observer) (rev int64, err error) {
+	return h.observe(fn, (*mvcc.Writer).RecordLazily)
+}
+
+// AddPrevious is mvcc.Store.AddPrevious. The error can be ErrClosed, too.
+func (h History) AddPrevious(ctx context.Context, e *mvccpb.Event) error {
+	g, err := h.m.stores.acquire()
+	if err != nil {
+		return err
+	}
+	defer g.release()
+	return g.store.AddPrevious(ctx, e)
+}
+
+func (h History) observe(fn Observer, record func(*mvcc.Writer)) (rev int64, err error) {
 	m := h.m
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -77,7 +98,7 @@ func (h History) Observe(fn Observer) (rev int64, err error) {
 		return 0, err
 	}
 	defer g.release()
-	m.observer = fn
+	m.observer, m.record = fn, record
 	return g.store.Head().Current, nil
 }
 

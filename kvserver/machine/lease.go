@@ -183,6 +183,7 @@ type leaseWriter struct {
 	batch   *pebble.Batch
 	charge  func(bytes int64) // for what the store has in use
 	changes []LeaseChange
+	checked *int64 // state.checkedLease
 }
 
 const (
@@ -194,6 +195,18 @@ const (
 func (w *leaseWriter) add(l Lease) error {
 	w.charge(leaseSize)
 	return w.put(l)
+}
+
+// check returns ErrLeaseNotFound unless the lease exists.
+func (w *leaseWriter) check(id int64) error {
+	if id == *w.checked {
+		return nil
+	}
+	_, err := w.table().get(id)
+	if err == nil {
+		*w.checked = id
+	}
+	return err
 }
 
 func (w *leaseWriter) table() leaseTable { return leaseTable{w.batch} }
@@ -213,6 +226,7 @@ func (w *leaseWriter) remove(l Lease) error {
 	if err := w.batch.Delete(leaseKey(l.ID), nil); err != nil {
 		return fmt.Errorf("remove lease %x: %w", l.ID, err)
 	}
+	*w.checked = 0
 	w.charge(-leaseSize)
 	w.changes = append(w.changes, LeaseChange{Lease: l, Gone: true})
 	return nil

@@ -46,6 +46,7 @@ type Machine struct {
 	applying      sync.Mutex            // held by Apply, Install, Membership.Seed and Close
 	closed        bool                  // guarded by applying
 	observer      Observer              // guarded by applying; nil when nobody observes
+	record        func(*mvcc.Writer)    // guarded by applying; how the events of the observer are recorded
 	leaseObserver func([]LeaseChange)   // guarded by applying; nil when nobody observes
 	tokenObserver func([]TokenChange)   // guarded by applying; nil when nobody observes
 	v2Observer    func([]v2tree.Change) // guarded by applying; nil when nobody observes

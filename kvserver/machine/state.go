@@ -59,6 +59,9 @@ type state struct {
 	// pastUnsaved reports that the store lacks the present lineage.Past.
 	pastUnsaved bool
 	replaces    []uint64 // cluster IDs
+
+	// checkedLease is the lease of the last put that had one, or 0. It exists, and is not stored.
+	checkedLease int64
 }
 
 // loadState reads the state of a store that is at a revision.

@@ -56,7 +56,11 @@ func chooseBranch(ctx context.Context, view mvcc.View, r *pb.TxnRequest) (*branc
 // any key, a comparison of values fails and all others compare with zero.
 func holds(ctx context.Context, view mvcc.View, c *pb.Compare) (bool, error) {
 	found, ok := false, true
-	err := view.Visit(ctx, c.Key, c.RangeEnd, func(r mvcc.Record) (bool, error) {
+	visit := view.VisitNumbers
+	if c.Target == pb.Compare_VALUE {
+		visit = view.Visit
+	}
+	err := visit(ctx, c.Key, c.RangeEnd, func(r mvcc.Record) (bool, error) {
 		found = true
 		ok = passes(c, r)
 		return ok, nil
@@ -99,7 +103,7 @@ func passes(c *pb.Compare, r mvcc.Record) bool {
 
 // checkBranch makes sure that nothing in b can fail, on the state before the
 // transaction: once the first operation has written there is no way back.
-func checkBranch(ctx context.Context, view mvcc.View, leases leaseTable, b *branch) error {
+func checkBranch(ctx context.Context, view mvcc.View, leases *leaseWriter, b *branch) error {
 	for i, op := range b.ops {
 		var err error
 		switch o := op.GetRequest().(type) {
@@ -120,9 +124,9 @@ func checkBranch(ctx context.Context, view mvcc.View, leases leaseTable, b *bran
 // previousOf returns the previous version of a key if the put needs it, otherwise nil.
 // The error is ErrLeaseNotFound, or ErrKeyNotFound if the put keeps the value or lease
 // of a key that does not exist.
-func previousOf(ctx context.Context, view mvcc.View, leases leaseTable, p *pb.PutRequest, want bool) (*mvccpb.KeyValue, error) {
+func previousOf(ctx context.Context, view mvcc.View, leases *leaseWriter, p *pb.PutRequest, want bool) (*mvccpb.KeyValue, error) {
 	if p.Lease != 0 {
-		if _, err := leases.get(p.Lease); err != nil {
+		if err := leases.check(p.Lease); err != nil {
 			return nil, err
 		}
 	}
@@ -147,7 +151,7 @@ func previousOf(ctx context.Context, view mvcc.View, leases leaseTable, p *pb.Pu
 // txnWriter carries out the operations of transactions.
 type txnWriter struct {
 	w      *mvcc.Writer
-	leases leaseTable
+	leases *leaseWriter
 	// want tells whether somebody waits for the response; without, nothing is
 	// read that is not needed to write.
 	want bool
@@ -284,7 +288,7 @@ func readTxn(ctx context.Context, view mvcc.View, r *pb.TxnRequest) (*pb.TxnResp
 	if err != nil {
 		return nil, err
 	}
-	if err := checkBranch(ctx, view, leaseTable{}, b); err != nil { // there is no put
+	if err := checkBranch(ctx, view, nil, b); err != nil { // there is no put
 		return nil, err
 	}
 	resp := &pb.TxnResponse{

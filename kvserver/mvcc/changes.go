@@ -30,7 +30,7 @@ func (s *Store) PinAll() (*PinnedView, error) {
 		_ = snapshot.Close() // always nil
 		return nil, err
 	}
-	return &PinnedView{View: View{reader: snapshot, head: head}, snapshot: snapshot}, nil
+	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot}, nil
 }
 
 // Reader reads everything in the view, the keys of the store's owner included.

@@ -26,7 +26,7 @@ type Chunk struct {
 func (s *Store) Chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (Chunk, error) {
 	for {
 		head := s.Head()
-		chunk, err := View{reader: s.reads, head: head}.chunk(ctx, r, maxBytes)
+		chunk, err := s.view(s.reads, head).chunk(ctx, r, maxBytes)
 		if s.Head().Compacted == head.Compacted {
 			return chunk, err
 		}

@@ -99,43 +99,44 @@ func (c *compactions) settle(h KVHash) {
 // closed. Those that were not needed yet are computed.
 func (s *Store) CompactionHashes(ctx context.Context) ([]KVHash, error) {
 	defer s.cache.beginScan()()
-	if err := s.compactions.compute(ctx, s.reads, func(int64) bool { return true }); err != nil {
+	if err := s.hashCompactions(ctx, func(int64) bool { return true }); err != nil {
 		return nil, err
 	}
 	return s.compactions.all(), nil
 }
 
-// compute computes the hashes of the waiting compactions that are
-// wanted.
-func (c *compactions) compute(ctx context.Context, reads source, wanted func(rev int64) bool) error {
+// hashCompactions computes the hashes of the waiting compactions that are wanted.
+func (s *Store) hashCompactions(ctx context.Context, wanted func(rev int64) bool) error {
 	for {
-		next, snapshot := c.pin(reads, wanted)
+		next, snapshot := s.compactions.pin(s.reads, wanted)
 		if snapshot == nil {
 			return nil
 		}
 		// The snapshot may show a later head, but the keys are all there.
-		view := PinnedView{View: View{reader: snapshot, head: Head{Current: next.rev, Compacted: next.before}}, snapshot: snapshot}
-		h, err := view.hashCompaction(ctx, next.rev)
+		view := PinnedView{View: s.view(snapshot, Head{Current: next.rev, Compacted: next.before}), snapshot: snapshot}
+		h, err := view.hashCompaction(ctx, next.rev, &s.sums)
 		if closeErr := view.Close(); err == nil {
 			err = closeErr
 		}
 		if err != nil {
 			return fmt.Errorf("hash the keys at compaction %d: %w", next.rev, err)
 		}
-		c.settle(h)
+		s.compactions.settle(h)
 	}
 }
 
 // hashCompaction is the hash of a compaction at rev of what the view has.
-func (v *PinnedView) hashCompaction(ctx context.Context, rev int64) (KVHash, error) {
+func (v *PinnedView) hashCompaction(ctx context.Context, rev int64, sums *sums) (KVHash, error) {
 	keptAt, err := v.keptByCompaction(ctx, rev)
 	if err != nil {
 		return KVHash{}, err
 	}
 	hash := newHasher(v)
+	hash.known = new(sums.known())
 	if err := hash.addHistory(ctx, rev, keptAt); err != nil {
 		return KVHash{}, err
 	}
+	sums.replace(rev, hash.used)
 	return KVHash{Hash: hash.sum, Revision: rev, Compacted: v.head.Compacted}, nil
 }
 

@@ -134,7 +134,7 @@ func (v View) countOver(ctx context.Context, k counted, start, end []byte, rev i
 		edges = append(edges, edge{k.end, end, +1})
 	}
 	for _, edge := range edges {
-		err := v.scan(ctx, edge.start, edge.end, rev, func([]byte) (bool, error) {
+		err := v.scanKeys(ctx, edge.start, edge.end, rev, func([]byte) (bool, error) {
 			c.count += edge.by
 			most--
 			return most >= 0, nil

@@ -12,6 +12,24 @@ import (
 	"muster/kvserver/hint"
 )
 
+// damage reports damaged blob files, which Pebble itself only returns as an error.
+type damage struct {
+	dir     string
+	onFatal func(error) // may be nil
+}
+
+// report stops the member, and returns the error for the reader.
+func (d *damage) report(cause error) error {
+	if d == nil {
+		return cause
+	}
+	err := disk.Damaged(d.dir, cause)
+	if d.onFatal != nil {
+		d.onFatal(err)
+	}
+	return err
+}
+
 // openError returns the error for files in dir that Pebble cannot open, with what to
 // do if they are damaged or have a newer format.
 func openError(dir string, err error) error {

@@ -25,7 +25,8 @@ func TestDamagedFiles(t *testing.T) {
 	tier.Slow(t)
 	fs := vfs.NewMem()
 	s := openStore(t, fs)
-	fill(t, s, "k", 100)
+	fill(t, s, "k", 90)
+	fillWith(t, s, "large", 10, 2*blobValue)
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +48,7 @@ func TestDamagedFiles(t *testing.T) {
 			}
 		}
 	}
-	if refused["MANIFEST-"] == 0 || refused[".sst"] == 0 {
+	if refused["MANIFEST-"] == 0 || refused[".sst"] == 0 || refused[".blob"] == 0 {
 		t.Errorf("refused were %v", refused)
 	}
 }

@@ -135,36 +135,18 @@ func deleteEvent(key []byte, rev int64) *mvccpb.Event {
 	return &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: key, ModRevision: rev}}
 }
 
-// recorder collects the events of what a Writer does.
-type recorder struct{ events []*mvccpb.Event }
-
-// put records a put over previous, which is empty when there is none.
-func (r *recorder) put(record, previous Record) {
-	e := &mvccpb.Event{Type: mvccpb.Event_PUT, Kv: record.KeyValue()}
-	if !IsCreate(e) {
-		e.PrevKv = r.before(record.ModRevision, previous)
+// AddPrevious gives a committed event of RecordLazily the version before it, unless it has one or
+// there is none. As in etcd, the version is missing if a compaction has removed it meanwhile.
+func (s *Store) AddPrevious(ctx context.Context, e *mvccpb.Event) error {
+	if e.PrevKv != nil || IsCreate(e) {
+		return nil
 	}
-	r.events = append(r.events, e)
-}
-
-// remove records the deletion of previous at revision rev.
-func (r *recorder) remove(rev int64, previous Record) {
-	e := deleteEvent(bytes.Clone(previous.Key), rev)
-	e.PrevKv = r.before(rev, previous)
-	r.events = append(r.events, e)
-}
-
-// before is the version of a key at the revision before rev. That is previous,
-// unless the same transaction wrote it.
-func (r *recorder) before(rev int64, previous Record) *mvccpb.KeyValue {
-	if previous.ModRevision < rev {
-		return previous.KeyValue()
-	}
-	var first *mvccpb.KeyValue
-	for i := len(r.events) - 1; i >= 0 && r.events[i].Kv.ModRevision == rev; i-- {
-		if bytes.Equal(r.events[i].Kv.Key, previous.Key) {
-			first = r.events[i].PrevKv
+	// The versions of a key are removed from the oldest one on, so this finds no older one instead.
+	return s.present().visit(ctx, e.Kv.Key, nil, e.Kv.ModRevision-1, func(raw []byte) (bool, error) {
+		r, err := decodeRecord(raw)
+		if err == nil {
+			e.PrevKv = r.KeyValue()
 		}
-	}
-	return first
+		return false, err
+	})
 }

@@ -63,8 +63,8 @@ func (s *Store) startFilter() {
 	view := s.Pin()
 	f.scan.Go(func() {
 		defer s.cache.beginScan()()
-		err := view.Visit(ctx, lowestKey, noUpperEnd, func(r Record) (bool, error) {
-			first.add(maphash.Bytes(f.seed, r.Key))
+		err := view.scanKeys(ctx, lowestKey, noUpperEnd, view.head.Current, func(key []byte) (bool, error) {
+			first.add(maphash.Bytes(f.seed, key))
 			return true, nil
 		})
 		_ = view.Close() // always nil

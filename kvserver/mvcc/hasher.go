@@ -31,6 +31,10 @@ type hasher struct {
 	sum     uint32
 	joiner  crcJoiner
 	buf     []byte
+
+	// known is nil if all values are read. Otherwise used gets the sums of the large versions.
+	known *knownSums
+	used  []versionSum
 }
 
 // hashPortion takes 24 MiB.
@@ -89,6 +93,9 @@ func (h *hasher) join(changes []hashedChange) {
 	slices.SortFunc(changes, func(a, b hashedChange) int { return compareRevisions(a.rev, b.rev) })
 	for _, change := range changes {
 		h.sum = h.joiner.join(h.sum, change.sum, change.size)
+		if h.known != nil && change.size >= hashedRevisionLen+blobValue {
+			h.used = append(h.used, versionSum{change.rev.Main, change.rev.Sub, change.sum})
+		}
 	}
 }
 
@@ -148,16 +155,18 @@ func (h *hasher) changes(ctx context.Context, from, to Revision, keptAt int64, m
 		if compareRevisions(rev, from) < 0 || compareRevisions(rev, to) > 0 {
 			continue
 		}
-		raw, err := it.ValueAndErr()
+		stored := version{it: it, damage: h.view.damage}
+		if rev.Main <= compacted && (!newest || isTombstone(key, stored.size())) {
+			continue
+		}
+		if len(changes) == most {
+			return nil, errManyChanges
+		}
+		change, err := h.change(rev, key, stored)
 		if err != nil {
-			return nil, fmt.Errorf("read versions: %w", err)
+			return nil, err
 		}
-		if rev.Main > compacted || newest && !isTombstone(key, raw) {
-			if len(changes) == most {
-				return nil, errManyChanges
-			}
-			changes = append(changes, h.change(rev, key, raw))
-		}
+		changes = append(changes, change)
 	}
 	return changes, nil
 }
@@ -165,18 +174,36 @@ func (h *hasher) changes(ctx context.Context, from, to Revision, keptAt int64, m
 // isTombstone tells whether a version, under an encoded key, is a deletion. A
 // snapshot whose revision was bumped by etcdutl has a put of nothing, under the
 // empty key, which nobody else can use.
-func isTombstone(key, raw []byte) bool { return len(raw) == 0 && len(userKey(key)) > 0 }
+func isTombstone(key []byte, size int) bool { return size == 0 && len(userKey(key)) > 0 }
 
 // change hashes what a change wrote.
-func (h *hasher) change(rev Revision, key, raw []byte) hashedChange {
-	b := binary.BigEndian.AppendUint64(h.buf[:0], uint64(rev.Main))
-	b = append(b, '_')
-	b = binary.BigEndian.AppendUint64(b, uint64(rev.Sub))
-	if isTombstone(key, raw) {
-		b = append(b, 't')
-		b = appendBytes(b, fieldKey, userKey(key))
+//
+//nolint:gosec // the largest request is far below 4 GiB
+func (h *hasher) change(rev Revision, key []byte, stored version) (hashedChange, error) {
+	size := stored.size()
+	if h.known != nil && size >= blobValue {
+		if sum, ok := h.known.find(rev); ok {
+			return hashedChange{rev: rev, sum: sum, size: uint32(hashedRevisionLen + size)}, nil
+		}
 	}
-	h.buf = b
-	sum := crc32.Update(crc32.Update(0, castagnoli, b), castagnoli, raw)
-	return hashedChange{rev: rev, sum: sum, size: uint32(len(b) + len(raw))} //nolint:gosec // the largest request is far below
+	raw, err := stored.raw()
+	if err != nil {
+		return hashedChange{}, err
+	}
+	h.buf = appendHashedRevision(h.buf[:0], rev)
+	if isTombstone(key, size) {
+		h.buf = appendBytes(append(h.buf, 't'), fieldKey, userKey(key))
+	}
+	return hashedChange{rev: rev, sum: sumOf(h.buf, raw), size: uint32(len(h.buf) + size)}, nil
+}
+
+const hashedRevisionLen = 8 + 1 + 8
+
+func appendHashedRevision(b []byte, rev Revision) []byte {
+	b = append(binary.BigEndian.AppendUint64(b, uint64(rev.Main)), '_')
+	return binary.BigEndian.AppendUint64(b, uint64(rev.Sub))
+}
+
+func sumOf(revision, raw []byte) uint32 {
+	return crc32.Update(crc32.Update(0, castagnoli, revision), castagnoli, raw)
 }

@@ -60,7 +60,7 @@ func (r *historyReader) next() (historyRecord, bool, error) {
 // versionReader looks up versions of keys. What it returns is valid until the
 // next call.
 type versionReader struct {
-	it   *pebble.Iterator
+	version
 	seek []byte
 }
 
@@ -69,7 +69,7 @@ func (v View) openVersions(ctx context.Context) (*versionReader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read versions: %w", err)
 	}
-	return &versionReader{it: it}, nil
+	return &versionReader{version: version{it: it, damage: v.damage}}, nil
 }
 
 // at returns what a change wrote, empty for a deletion.
@@ -84,11 +84,7 @@ func (r *versionReader) at(c historyRecord) ([]byte, error) {
 		}
 		return nil, fmt.Errorf("%w: the version that the history lists at revision %d is missing", ErrDamaged, c.rev.Main)
 	}
-	raw, err := r.it.ValueAndErr()
-	if err != nil {
-		return nil, fmt.Errorf("read a version: %w", err)
-	}
-	return raw, nil
+	return r.raw()
 }
 
 // newest returns the newest version of key at or before revision main, empty
@@ -106,9 +102,6 @@ func (r *versionReader) newest(key []byte, main int64) (Revision, []byte, error)
 	if err != nil {
 		return Revision{}, nil, err
 	}
-	raw, err := r.it.ValueAndErr()
-	if err != nil {
-		return Revision{}, nil, fmt.Errorf("read a version: %w", err)
-	}
-	return rev, raw, nil
+	raw, err := r.raw()
+	return rev, raw, err
 }

@@ -84,6 +84,9 @@ func (g generator) end() []byte {
 }
 
 func (g generator) value() []byte {
+	if g.IntN(12) == 0 { // in a blob file, or just too small for one
+		return bytes.Repeat([]byte{byte(g.IntN(3))}, blobValue-40+g.IntN(80))
+	}
 	value := make([]byte, g.IntN(4))
 	for i := range value {
 		value[i] = byte(g.IntN(3))
@@ -198,6 +201,7 @@ func TestLikeEtcd(t *testing.T) {
 // sameChanges makes the same one to three transactions in both stores, ours in
 // one step, with reads in between.
 func sameChanges(ctx context.Context, g generator, judge etcdmvcc.KV, store *Store) error {
+	store.aheadAfter = []int64{1, 2, 3, aheadAfter, aheadAfter, aheadAfter}[g.IntN(6)]
 	w := store.NewWriter()
 	for range 1 + g.IntN(3) {
 		tx := judge.Write(traceutil.TODO())

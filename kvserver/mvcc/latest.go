@@ -3,14 +3,14 @@ package mvcc
 import "hash/maphash"
 
 const (
-	// latestSlots is how many keys are remembered at most. A slot has 40 bytes.
+	// latestSlots is how many keys are remembered at most. A slot has 48 bytes.
 	leastLatestSlots, latestSlots = 1 << 10, 1 << 18
 	// latestProbes is how many slots a key can be in. They are fewer in a table that does not grow any more,
 	// because most slots are taken then.
 	latestProbes, latestProbesFull = 32, 8
 )
 
-// latest remembers of the keys that were written last what the next put of them needs: whether they
+// latest remembers of the keys that were written last what a comparison and the next put need: whether they
 // exist, and the numbers of their newest version. It takes much less memory than their values. Keys
 // are identified by 128 bits of hashes with random seeds. Like rowCache it is for the goroutine of the
 // Writers.
@@ -21,8 +21,8 @@ type latest struct {
 }
 
 type latestSlot struct {
-	key                    [2]uint64
-	create, version, lease int64
+	key                         [2]uint64
+	create, mod, version, lease int64
 }
 
 // noVersion marks a key that does not exist.
@@ -46,7 +46,7 @@ func (l *latest) get(key []byte) (r Record, exists, ok bool) {
 	if slot.version == noVersion {
 		return Record{}, false, true
 	}
-	return Record{CreateRevision: slot.create, Version: slot.version, Lease: slot.lease}, true, true
+	return Record{CreateRevision: slot.create, ModRevision: slot.mod, Version: slot.version, Lease: slot.lease}, true, true
 }
 
 // find returns the slot of a key, or else a free one that it can have, or nil.
@@ -78,7 +78,7 @@ func (l *latest) set(key string, raw []byte) error {
 	}
 	l.put(latestSlot{
 		key:    [2]uint64{maphash.String(l.seeds[0], key), maphash.String(l.seeds[1], key)},
-		create: r.CreateRevision, version: r.Version, lease: r.Lease,
+		create: r.CreateRevision, mod: r.ModRevision, version: r.Version, lease: r.Lease,
 	})
 	return nil
 }

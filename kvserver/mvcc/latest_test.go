@@ -14,7 +14,7 @@ func TestLatest(t *testing.T) {
 		random := rand.New(rand.NewPCG(3, 4))
 		for i := range 50_000 {
 			key := fmt.Sprint("key-", random.IntN(keys))
-			r := Record{CreateRevision: int64(i), Version: int64(1 + random.IntN(9)), Lease: int64(random.IntN(2))}
+			r := Record{CreateRevision: int64(i), ModRevision: int64(i + 1), Version: int64(1 + random.IntN(9)), Lease: int64(random.IntN(2))}
 			raw := r.append(nil)
 			if random.IntN(4) == 0 {
 				r, raw = Record{}, nil
@@ -37,7 +37,7 @@ func TestLatest(t *testing.T) {
 				continue
 			}
 			known++
-			if exists != (want.Version != 0) || got.CreateRevision != want.CreateRevision || got.Version != want.Version || got.Lease != want.Lease {
+			if exists != (want.Version != 0) || got.CreateRevision != want.CreateRevision || got.ModRevision != want.ModRevision || got.Version != want.Version || got.Lease != want.Lease {
 				t.Errorf("%s: %+v, exists: %t; want %+v", key, got, exists, want)
 			}
 		}

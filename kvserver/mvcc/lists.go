@@ -146,12 +146,12 @@ func (l *lists) complete(added *list, rows []row, ok bool) {
 	l.trim()
 }
 
-// commit makes a head with its changes visible.
-func (l *lists) commit(head *Head, published *atomic.Pointer[Head], written map[string][]byte) {
+// commit makes a head with its changes visible. If they are not complete, it drops all lists.
+func (l *lists) commit(head *Head, published *atomic.Pointer[Head], written map[string][]byte, complete bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	published.Store(head)
-	if len(written) > largeCommit {
+	if !complete || len(written) > largeCommit {
 		l.kept, l.bytes = nil, 0
 	}
 	if len(l.kept) == 0 {
@@ -231,7 +231,7 @@ func (s *Store) keepList(ctx context.Context, key, end []byte) {
 	added, head := s.lists.begin(key, end, &s.head)
 	var rows []row
 	size := 0
-	err := View{reader: s.reads, head: head}.visit(ctx, key, end, head.Current, func(raw []byte) (bool, error) {
+	err := s.view(s.reads, head).visit(ctx, key, end, head.Current, func(raw []byte) (bool, error) {
 		record, err := decodeRecord(raw)
 		if err != nil {
 			return false, err

@@ -159,7 +159,7 @@ func TestTooLargeListLeavesNothing(t *testing.T) {
 	for i := range 10 {
 		written[fmt.Sprintf("a-new-%d", i)] = []byte("v")
 	}
-	l.commit(&Head{Current: 2}, &head, written)
+	l.commit(&Head{Current: 2}, &head, written, true)
 	var rows []row
 	for i := range listRows {
 		rows = append(rows, row{fmt.Sprintf("a%06d", i), []byte("v")})

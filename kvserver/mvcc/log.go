@@ -35,13 +35,24 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 
 // newPebbleListener stops the member when Pebble finds a damaged file. Pebble itself
 // would continue, and find the damage again at every read and every compaction.
-func newPebbleListener(onFatal func(error)) *pebble.EventListener {
-	if onFatal == nil {
-		return nil
+func newPebbleListener(log pebbleLogger, files *files) *pebble.EventListener {
+	listener := &pebble.EventListener{
+		BackgroundError: func(err error) {
+			if pebble.IsCorruptionError(err) {
+				err = files.damage.report(err)
+			}
+			log.Errorf("background error: %s", err)
+		},
+		BlobFileRewriteBegin: files.check.begin,
+		BlobFileCreated:      files.check.created,
+		BlobFileRewriteEnd:   func(pebble.BlobFileRewriteInfo) { files.blobs.rewriteEnded() },
 	}
-	return &pebble.EventListener{DataCorruption: func(found pebble.DataCorruptionInfo) {
-		onFatal(disk.Damaged(found.Path, found.Details))
-	}}
+	if log.onFatal != nil {
+		listener.DataCorruption = func(found pebble.DataCorruptionInfo) {
+			log.onFatal(disk.Damaged(found.Path, found.Details))
+		}
+	}
+	return listener
 }
 
 // errFatal is a failure after which Pebble cannot continue, for example a failed

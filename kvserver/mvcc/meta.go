@@ -8,9 +8,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// formatVersion is the layout described in DESIGN.md. A build reads the
-// formats it knows and refuses all others.
-const formatVersion = 1
+// A build reads the formats it knows and refuses all others.
+const (
+	// formatVersion is the layout described in DESIGN.md.
+	formatVersion = 1
+	// formatAhead is that layout with deletions above the head; see ahead.
+	formatAhead = 2
+)
 
 const (
 	metaFormat = "format" // uint32
@@ -32,6 +36,13 @@ type Head struct {
 }
 
 func metaKey(name string) []byte { return append([]byte{metaPrefix}, name...) }
+
+func putFormat(w pebble.Writer, format uint32) error {
+	if err := w.Set(metaKey(metaFormat), binary.BigEndian.AppendUint32(nil, format), pebble.NoSync); err != nil {
+		return fmt.Errorf("write the format version: %w", err)
+	}
+	return nil
+}
 
 func (h Head) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(h.Current))

@@ -19,7 +19,7 @@ import (
 // time.
 //
 // The first step after a compaction computes its hash before anything is deleted,
-// which takes as long as reading all keys. If ctx ends it, the next step starts the
+// which takes as long as reading all keys and small values. If ctx ends it, the next step starts the
 // computation again.
 func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error) {
 	state := s.purge
@@ -29,7 +29,7 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 			return true, nil
 		}
 		endScan := s.cache.beginScan()
-		err := s.compactions.compute(ctx, s.reads, func(rev int64) bool { return rev <= compacted })
+		err := s.hashCompactions(ctx, func(rev int64) bool { return rev <= compacted })
 		endScan()
 		if err != nil {
 			return false, err

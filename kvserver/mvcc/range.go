@@ -56,7 +56,7 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 	}
 	meter := meterOf(ctx)
 	take, taken := takeLimit(r), int64(0)
-	err = v.visit(ctx, r.Key, r.RangeEnd, rev, func(raw []byte) (bool, error) {
+	err = v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
 		count.count++
 		if r.CountOnly || taken >= take {
 			if counts == nil {
@@ -69,6 +69,10 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 			}
 			counts = nil
 			return !ok, err
+		}
+		raw, err := found.raw()
+		if err != nil {
+			return false, err
 		}
 		if encode {
 			if taken++; r.Limit <= 0 || taken <= r.Limit {

@@ -3,6 +3,8 @@ package mvcc
 import (
 	"context"
 	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // reclaimSlack is how much unused disk space is left alone.
@@ -20,8 +22,15 @@ func (s *Store) DiskUsage() int64 {
 // meantime.
 func (s *Store) Reclaim(ctx context.Context) error {
 	removed := s.removed.Load()
-	// Every key begins with a letter.
-	if err := s.db.Compact(ctx, []byte{0}, []byte{0xff}, true); err != nil {
+	merge := func() error {
+		// Deleting a key that never exists gives the merge something to flush.
+		if err := s.db.Delete(metaKey(""), pebble.NoSync); err != nil {
+			return err
+		}
+		// Every key begins with a letter.
+		return s.db.Compact(ctx, []byte{0}, []byte{0xff}, true)
+	}
+	if err := s.files.blobs.reclaim(ctx, s.db, merge); err != nil {
 		return fmt.Errorf("free unused disk space: %w", err)
 	}
 	s.points.clear()

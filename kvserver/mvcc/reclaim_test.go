@@ -12,10 +12,15 @@ import (
 // fill puts count keys with 1 KiB that cannot be compressed.
 func fill(t *testing.T, s *Store, prefix string, count int) {
 	t.Helper()
+	fillWith(t, s, prefix, count, 1<<10)
+}
+
+func fillWith(t *testing.T, s *Store, prefix string, count, size int) {
+	t.Helper()
 	random := rand.NewChaCha8([32]byte{})
 	w := s.NewWriter()
 	for i := range count {
-		value := make([]byte, 1<<10)
+		value := make([]byte, size)
 		_, _ = random.Read(value)
 		if err := w.Put(fmt.Appendf(nil, "%s%05d", prefix, i), value, 0); err != nil {
 			t.Fatal(err)

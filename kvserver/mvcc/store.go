@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -33,7 +32,7 @@ type Options struct {
 	// RowCacheBytes is about how much is kept of what was written last, for
 	// writing it again; 0 is 16 MiB.
 	RowCacheBytes int64
-	// MemTableBytes is how much is written before a flush; 0 is 4 MiB.
+	// MemTableBytes is how much is written before a flush; 0 is 8 MiB.
 	MemTableBytes uint64
 	// StepBytes is how much a Writer may write; 0 is as much as Pebble can take.
 	StepBytes int
@@ -50,7 +49,7 @@ type Options struct {
 // run beside each other.
 type Store struct {
 	db     *pebble.DB
-	tables *tables
+	files  *files
 	cache  *blockCache
 	reads  source // db, except in tests that come between two steps of a read
 	head   atomic.Pointer[Head]
@@ -66,13 +65,15 @@ type Store struct {
 	points points
 
 	compactions      compactions
+	sums             sums
 	written, removed atomic.Int64 // bytes; see InUse
 
 	reclaimed   atomic.Int64 // removed, when the disk space was last looked at
 	compactSize atomic.Int64 // of the files after the last Reclaim
 	slack       int64        // reclaimSlack, except in tests
 
-	stepBytes int
+	stepBytes  int
+	aheadAfter int64 // the constant, except in tests
 }
 
 // source is what reads need of Pebble.
@@ -90,17 +91,17 @@ type source interface {
 func Open(dir string, opts Options) (*Store, error) {
 	opts.CacheBytes = cmp.Or(opts.CacheBytes, 64<<20)
 	opts.RowCacheBytes = cmp.Or(opts.RowCacheBytes, 16<<20)
-	opts.MemTableBytes = cmp.Or(opts.MemTableBytes, 4<<20)
+	opts.MemTableBytes = cmp.Or(opts.MemTableBytes, 8<<20)
 	cache := newBlockCache(opts)
 	defer cache.cache.Unref() // the database keeps it
-	tables := new(tables)
-	db, err := pebble.Open(dir, pebbleOptions(opts, cache.cache, tables))
+	files := newFiles(dir, opts)
+	db, err := pebble.Open(dir, pebbleOptions(opts, cache.cache, files))
 	if err != nil {
 		return nil, openError(dir, err)
 	}
 	s := &Store{
 		db:     db,
-		tables: tables,
+		files:  files,
 		cache:  cache,
 		reads:  db,
 		rows:   newRowCache(opts.RowCacheBytes),
@@ -109,43 +110,16 @@ func Open(dir string, opts Options) (*Store, error) {
 		tally:  tally{db: db, split: tallySplit, merge: tallyMerge},
 		slack:  reclaimSlack,
 
-		stepBytes: cmp.Or(opts.StepBytes, maxStepBytes),
+		stepBytes:  cmp.Or(opts.StepBytes, maxStepBytes),
+		aheadAfter: aheadAfter,
 	}
 	if err := s.load(opts); err != nil {
-		return nil, errors.Join(fmt.Errorf("open the store in %s: %w", dir, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("open the store in %s: %w", dir, err), files.close(db))
 	}
 	if !opts.ReadOnly {
 		s.startFilter()
 	}
 	return s, nil
-}
-
-func pebbleOptions(opts Options, cache *pebble.Cache, tables *tables) *pebble.Options {
-	o := &pebble.Options{
-		Comparer:           newComparer(),
-		FS:                 opts.FS,
-		Cache:              cache,
-		MemTableSize:       opts.MemTableBytes,
-		DisableWAL:         true,
-		ReadOnly:           opts.ReadOnly,
-		ErrorIfNotExists:   opts.MustExist || opts.ReadOnly,
-		FormatMajorVersion: pebble.FormatTableFormatV6,
-		Logger:             newPebbleLogger(opts.Logger, opts.OnFatal),
-		EventListener:      newPebbleListener(opts.OnFatal),
-	}
-	// Keys that are written again and again are in every new table. More tables are merged at once than by
-	// default, and neither because of their deletions (see Reclaim) nor because they are read: that would
-	// merge the whole store after every flush.
-	o.L0CompactionThreshold, o.L0StopWritesThreshold = 16, 48
-	o.Experimental.TombstoneDenseCompactionThreshold = -1
-	o.Experimental.ReadSamplingMultiplier = -1
-	o.Experimental.SpanPolicyFunc = tables.policy
-	for i := range o.Levels {
-		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
-		// Merges and scans have a cost for each block, and Pebble's 4 KiB hold few versions.
-		o.Levels[i].BlockSize = 16 << 10
-	}
-	return o
 }
 
 // load checks the format and reads where the store stands.
@@ -154,14 +128,19 @@ func (s *Store) load(opts Options) error {
 	if err != nil {
 		return err
 	}
-	if format == nil {
-		if err := create(s.db, opts.MustExist || opts.ReadOnly); err != nil {
-			return err
-		}
-	} else if v := binary.BigEndian.Uint32(format); v != formatVersion {
-		return hint.Add(fmt.Errorf("%w: the data has format %d, this musterd reads %d", ErrFormat, v, formatVersion), "run the version that wrote it")
+	number := uint32(formatVersion)
+	if format != nil {
+		number = binary.BigEndian.Uint32(format)
+	} else if err := create(s.db, opts.MustExist || opts.ReadOnly); err != nil {
+		return err
+	}
+	if number != formatVersion && number != formatAhead {
+		return hint.Add(fmt.Errorf("%w: the data has format %d, this musterd reads %d", ErrFormat, number, formatAhead), "run the version that wrote it")
 	}
 	head, err := readHead(s.db)
+	if err == nil && number == formatAhead && !opts.ReadOnly {
+		err = removeAhead(s.db, head)
+	}
 	if err != nil {
 		return err
 	}
@@ -192,8 +171,8 @@ func create(db *pebble.DB, mustExist bool) (err error) {
 	if !empty || mustExist {
 		return hint.Add(fmt.Errorf("%w: the directory contains data without a format version", ErrFormat), "use another data directory")
 	}
-	if err := db.Set(metaKey(metaFormat), binary.BigEndian.AppendUint32(nil, formatVersion), pebble.NoSync); err != nil {
-		return fmt.Errorf("write the format version: %w", err)
+	if err := putFormat(db, formatVersion); err != nil {
+		return err
 	}
 	if err := db.Set(metaKey(metaWritten), binary.BigEndian.AppendUint64(nil, 0), pebble.NoSync); err != nil {
 		return fmt.Errorf("write how many bytes are in use: %w", err)
@@ -228,9 +207,8 @@ func (s *Store) rangeInto(ctx context.Context, r *pb.RangeRequest, encoded Field
 	}
 	for {
 		counts := s.counts.knownFor(r, &s.tally) // of a moment that the head is not before
-		at := s.head.Load()
-		head := *at
-		view := View{reader: s.reads, head: head, points: &s.points, at: at}
+		view := s.present()
+		head := view.head
 		if len(r.RangeEnd) > 0 {
 			view.gaps = s.tally.gaps(r.Key, r.RangeEnd)
 		}
@@ -249,6 +227,18 @@ func (s *Store) rangeInto(ctx context.Context, r *pb.RangeRequest, encoded Field
 	}
 }
 
+// present returns a view that is not pinned: a compaction can remove its versions.
+func (s *Store) present() View {
+	at := s.head.Load()
+	view := s.view(s.reads, *at)
+	view.points, view.at = &s.points, at
+	return view
+}
+
+func (s *Store) view(reader pebble.Reader, head Head) View {
+	return View{reader: reader, head: head, damage: &s.files.damage}
+}
+
 // Pin returns a view of the store that does not change. Close it soon: it
 // keeps deleted data on disk.
 func (s *Store) Pin() *PinnedView {
@@ -256,7 +246,7 @@ func (s *Store) Pin() *PinnedView {
 		head := s.Head()
 		snapshot := s.reads.NewSnapshot()
 		if s.Head().Compacted == head.Compacted {
-			return &PinnedView{View: View{reader: snapshot, head: head}, snapshot: snapshot}
+			return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot}
 		}
 		// Compacted versions may already be missing from the snapshot.
 		_ = snapshot.Close() // always nil
@@ -278,18 +268,21 @@ func (s *Store) Commit(w *Writer) error {
 	if err := s.db.Apply(w.batch, pebble.NoSync); err != nil {
 		return errors.Join(fmt.Errorf("commit to the store: %w", err), w.Discard())
 	}
+	complete := !w.ahead.begun() // written has all changed keys
+	w.ahead = ahead{}
 	s.written.Add(w.bytes)
-	s.tables.measure(w.bytes, w.versions)
+	s.files.tables.measure(w.bytes, w.versions)
+	s.sums.add(w.sums)
 	s.filter.resize(w.grown)
 	// First, because the hash must be computed before the compaction is purged.
 	s.compactions.add(w.compacted)
-	s.tally.advance(grown, head.Current, func() { s.lists.commit(&head, &s.head, w.written) })
+	s.tally.advance(grown, head.Current, func() { s.lists.commit(&head, &s.head, w.written, complete) })
 	s.points.reset(&head)
 	for key, raw := range w.written {
 		if err := s.latest.set(key, raw); err != nil {
 			return errors.Join(err, w.Discard())
 		}
-		if w.record != nil || s.rows.has(key) {
+		if w.record.wantsRow(raw) || s.rows.has(key) {
 			s.rows.set(key, raw)
 		}
 	}
@@ -324,7 +317,7 @@ func (s *Store) Checkpoint(dir string) error {
 func (s *Store) Close() error {
 	s.filter.close()
 	s.points.reset(nil)
-	if err := s.db.Close(); err != nil {
+	if err := s.files.close(s.db); err != nil {
 		return fmt.Errorf("close the store: %w", err)
 	}
 	return nil

@@ -331,7 +331,7 @@ func TestReadInterruptedByPurge(t *testing.T) {
 func TestFormat(t *testing.T) {
 	set := func(t *testing.T, fs vfs.FS, key, value []byte) {
 		t.Helper()
-		db, err := pebble.Open(testDir, pebbleOptions(Options{FS: fs}, nil, new(tables)))
+		db, err := pebble.Open(testDir, pebbleOptions(Options{FS: fs}, nil, newFiles(testDir, Options{FS: fs})))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -341,9 +341,9 @@ func TestFormat(t *testing.T) {
 	}
 	t.Run("newer", func(t *testing.T) {
 		fs := vfs.NewMem()
-		set(t, fs, metaKey(metaFormat), binary.BigEndian.AppendUint32(nil, formatVersion+1))
+		set(t, fs, metaKey(metaFormat), binary.BigEndian.AppendUint32(nil, formatAhead+1))
 		_, err := Open(testDir, Options{FS: fs})
-		if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "format 2") {
+		if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "format 3") {
 			t.Errorf("error %v", err)
 		}
 	})
@@ -450,7 +450,7 @@ func TestOldVersionsCostNothing(t *testing.T) {
 	}{{s.Head().Current, 2}, {10_000, 1}} {
 		reader := &watchedReader{Reader: s.DB()}
 		keys, steps := 0, 0
-		err := View{reader: reader, head: s.Head()}.scan(context.Background(), []byte("a"), []byte("c"), c.rev, func([]byte) (bool, error) {
+		err := View{reader: reader, head: s.Head()}.scanKeys(context.Background(), []byte("a"), []byte("c"), c.rev, func([]byte) (bool, error) {
 			keys++
 			stats := reader.it.Stats()
 			steps = stats.ForwardStepCount[pebble.InternalIterCall] + stats.ForwardSeekCount[pebble.InternalIterCall]

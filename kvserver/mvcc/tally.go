@@ -55,6 +55,8 @@ var noUpperEnd = []byte{0}
 type growth struct {
 	key string
 	by  int64
+	// ahead is set if it stands for several deletions in the interval of the key.
+	ahead bool
 }
 
 func tallyKey(start []byte) []byte { return append([]byte{tallyPrefix}, start...) }
@@ -93,10 +95,10 @@ func readTally(r pebble.Reader) (intervals []tallied, err error) {
 // countAll counts everything in the view into intervals of size keys.
 func (v View) countAll(ctx context.Context, size int64) ([]tallied, error) {
 	intervals := []tallied{{start: lowestKey}}
-	err := v.Visit(ctx, lowestKey, noUpperEnd, func(r Record) (bool, error) {
+	err := v.scanKeys(ctx, lowestKey, noUpperEnd, v.head.Current, func(key []byte) (bool, error) {
 		last := &intervals[len(intervals)-1]
 		if last.keys == size {
-			intervals = append(intervals, tallied{start: bytes.Clone(r.Key)})
+			intervals = append(intervals, tallied{start: bytes.Clone(key)})
 			last = &intervals[len(intervals)-1]
 		}
 		last.keys++
@@ -239,14 +241,10 @@ func (t *tally) divide(i int) error {
 	size := (large.keys + pieces - 1) / pieces
 	parts := []tallied{{start: large.start, since: t.rev}}
 	var n int64
-	err := View{reader: t.db}.scan(context.Background(), large.start, t.end(i), t.rev, func(raw []byte) (bool, error) {
+	err := View{reader: t.db}.scanKeys(context.Background(), large.start, t.end(i), t.rev, func(key []byte) (bool, error) {
 		last := &parts[len(parts)-1]
 		if last.keys == size {
-			record, err := decodeRecord(raw)
-			if err != nil {
-				return false, err
-			}
-			parts = append(parts, tallied{start: bytes.Clone(record.Key), since: t.rev})
+			parts = append(parts, tallied{start: bytes.Clone(key), since: t.rev})
 			last = &parts[len(parts)-1]
 			if large.keys-n <= size { // the rest is the last part
 				last.keys = large.keys - n
@@ -284,10 +282,9 @@ func (t *tally) cut(i int, grown int64) (rest int, err error) {
 		return i, nil
 	}
 	first := old.start
-	err = View{reader: t.db}.scan(context.Background(), old.start, t.end(i), t.rev, func(raw []byte) (bool, error) {
-		record, err := decodeRecord(raw)
-		first = bytes.Clone(record.Key)
-		return false, err
+	err = View{reader: t.db}.scanKeys(context.Background(), old.start, t.end(i), t.rev, func(key []byte) (bool, error) {
+		first = bytes.Clone(key)
+		return false, nil
 	})
 	if err != nil || bytes.Equal(first, old.start) {
 		return i, err

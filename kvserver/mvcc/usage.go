@@ -34,7 +34,7 @@ func (s *Store) Usage(ctx context.Context, begin func(Head), each func(KeyUsage)
 	}
 	defer func() { err = closeIter(it, err) }()
 	begin(view.head)
-	walk := usageWalk{ctx: ctx, pause: pausesOf(ctx), it: it, compacted: view.head.Compacted}
+	walk := usageWalk{ctx: ctx, pause: pausesOf(ctx), version: version{it: it, damage: view.damage}, head: view.head}
 	for it.First(); it.Valid(); {
 		usage, err := walk.key()
 		if err == nil && len(usage.Key) > 0 && usage.LiveBytes+usage.OldVersions > 0 { // see isTombstone for the empty key
@@ -48,12 +48,12 @@ func (s *Store) Usage(ctx context.Context, begin func(Head), each func(KeyUsage)
 }
 
 type usageWalk struct {
-	ctx       context.Context
-	pause     func()
-	it        *pebble.Iterator
-	compacted int64
-	prefix    []byte
-	steps     int
+	ctx   context.Context
+	pause func()
+	version
+	head   Head
+	prefix []byte
+	steps  int
 }
 
 // key reads the versions of the key at which the iterator is, newest first, and moves to the next key.
@@ -73,6 +73,9 @@ func (w *usageWalk) key() (KeyUsage, error) {
 		if err != nil {
 			return usage, err
 		}
+		if rev.Main > w.head.Current { // see ahead
+			continue
+		}
 		record, deleted, err := w.record()
 		if err != nil {
 			return usage, err
@@ -80,19 +83,19 @@ func (w *usageWalk) key() (KeyUsage, error) {
 		switch size := int64(len(usage.Key) + len(record.Value)); {
 		case newest && !deleted:
 			usage.LiveBytes, usage.Version = size, record.Version
-		case !deleted || rev.Main >= w.compacted:
+		case !deleted || rev.Main >= w.head.Compacted:
 			usage.OldVersions++
 			usage.OldBytes += size
 		}
-		newest, ended = false, rev.Main <= w.compacted
+		newest, ended = false, rev.Main <= w.head.Compacted
 	}
 	return usage, nil
 }
 
 func (w *usageWalk) record() (_ Record, deleted bool, _ error) {
-	raw, err := w.it.ValueAndErr()
+	raw, err := w.raw()
 	if err != nil {
-		return Record{}, false, fmt.Errorf("read versions: %w", err)
+		return Record{}, false, err
 	}
 	if len(raw) == 0 {
 		return Record{}, true, nil

@@ -16,6 +16,7 @@ type View struct {
 	gaps   []gap   // intervals that need not be read, in their order
 	rows   []row   // of a list that is kept, if listed
 	listed bool
+	damage *damage
 
 	points *points // nil if it opens an iterator for each read
 	at     *Head   // for the points
@@ -60,9 +61,33 @@ func (v View) Visit(ctx context.Context, key, end []byte, fn func(Record) (bool,
 // visit is Visit at a revision that is known to be readable, on encoded
 // records.
 func (v View) visit(ctx context.Context, key, end []byte, rev int64, fn func(raw []byte) (bool, error)) error {
+	return v.walk(ctx, key, end, rev, func(found version) (bool, error) {
+		raw, err := found.raw()
+		if err != nil {
+			return false, err
+		}
+		return fn(raw)
+	})
+}
+
+// VisitNumbers is Visit for a caller that needs only the revisions, the version and the lease. Key
+// and Value of the record may be missing.
+func (v View) VisitNumbers(ctx context.Context, key, end []byte, fn func(Record) (bool, error)) error {
+	if v.writer == nil || len(end) != 0 {
+		return v.Visit(ctx, key, end, fn)
+	}
+	r, exists, err := v.writer.numbers(key)
+	if err == nil && exists {
+		_, err = fn(r)
+	}
+	return err
+}
+
+// walk is visit that leaves it to fn to read the values.
+func (v View) walk(ctx context.Context, key, end []byte, rev int64, fn func(version) (bool, error)) error {
 	if v.listed {
 		for _, r := range v.rows {
-			if more, err := fn(r.raw); err != nil || !more {
+			if more, err := fn(version{record: r.raw}); err != nil || !more {
 				return err
 			}
 		}
@@ -76,13 +101,13 @@ func (v View) visit(ctx context.Context, key, end []byte, rev int64, fn func(raw
 		if err != nil || len(raw) == 0 {
 			return err
 		}
-		_, err = fn(raw)
+		_, err = fn(version{record: raw})
 		return err
 	}
 	return v.point(ctx, key, rev, fn)
 }
 
-func (v View) point(ctx context.Context, key []byte, rev int64, fn func(raw []byte) (bool, error)) (err error) {
+func (v View) point(ctx context.Context, key []byte, rev int64, fn func(version) (bool, error)) (err error) {
 	it, err := v.points.take(ctx, v.reader, v.at)
 	if err != nil {
 		return fmt.Errorf("read a key: %w", err)
@@ -90,24 +115,21 @@ func (v View) point(ctx context.Context, key []byte, rev int64, fn func(raw []by
 	defer func() { err = v.points.release(it, v.at, err) }()
 	seek := appendPrefix(make([]byte, 0, prefixLen(key)+suffixLen), key)
 	seek = appendSuffix(seek, newestAt(rev))
-	if !it.SeekPrefixGE(seek) {
-		return nil
+	if found := (version{it: it, damage: v.damage}); it.SeekPrefixGE(seek) && found.size() > 0 {
+		_, err = fn(found)
 	}
-	raw, err := it.ValueAndErr()
-	if err != nil {
-		return fmt.Errorf("read a key: %w", err)
-	}
-	if len(raw) == 0 {
-		return nil
-	}
-	_, err = fn(raw)
 	return err
+}
+
+// scanKeys is scan for the keys alone.
+func (v View) scanKeys(ctx context.Context, key, end []byte, rev int64, fn func(key []byte) (bool, error)) error {
+	return v.scan(ctx, key, end, rev, func(found version) (bool, error) { return fn(found.key()) })
 }
 
 // scan visits a range. Its cost is one step per key plus one seek per key
 // whose newest version is above rev; how many versions a key has does not
 // matter. It does not read the gaps of the view.
-func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(raw []byte) (bool, error)) (err error) {
+func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(version) (bool, error)) (err error) {
 	lower, upper := bounds(key, end)
 	pieces := v.pieces(lower, upper, rev)
 	if len(pieces) == 0 {
@@ -122,7 +144,7 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(raw 
 		if i > 0 {
 			it.SetBounds(piece.lower, piece.upper)
 		}
-		if more, err := scanPiece(ctx, it, rev, fn); err != nil || !more {
+		if more, err := v.scanPiece(ctx, it, rev, fn); err != nil || !more {
 			return err
 		}
 	}
@@ -156,7 +178,7 @@ func (v View) pieces(lower, upper []byte, rev int64) (pieces []piece) {
 }
 
 // scanPiece visits what is between the bounds of the iterator. It reports whether fn wants more.
-func scanPiece(ctx context.Context, it *pebble.Iterator, rev int64, fn func(raw []byte) (bool, error)) (more bool, err error) {
+func (v View) scanPiece(ctx context.Context, it *pebble.Iterator, rev int64, fn func(version) (bool, error)) (more bool, err error) {
 	var seek []byte
 	steps := 0
 	for valid := it.First(); valid; {
@@ -165,23 +187,19 @@ func scanPiece(ctx context.Context, it *pebble.Iterator, rev int64, fn func(raw 
 		}
 		k := it.Key()
 		n := split(k)
-		version, err := decodeSuffix(k[n:])
+		written, err := decodeSuffix(k[n:])
 		if err != nil {
 			return false, err
 		}
-		if version.Main > rev {
+		if written.Main > rev {
 			// This lands on the version sought, or on the next key when there
 			// is none that old.
 			seek = appendSuffix(append(seek[:0], k[:n]...), newestAt(rev))
 			valid = it.SeekGE(seek)
 			continue
 		}
-		raw, err := it.ValueAndErr()
-		if err != nil {
-			return false, fmt.Errorf("read a range: %w", err)
-		}
-		if len(raw) != 0 {
-			if more, err := fn(raw); err != nil || !more {
+		if found := (version{it: it, damage: v.damage}); found.size() > 0 {
+			if more, err := fn(found); err != nil || !more {
 				return false, err
 			}
 		}

@@ -27,19 +27,21 @@ type Writer struct {
 	batch   *pebble.Batch
 	before  *pebble.Iterator // over what was committed before; opened when first needed
 	store   *Store
-	rows    *rowCache
 	begin   Head // as committed
 	head    Head // after the last complete transaction
 	changes uint32
 
 	bytes     int64        // more than before in use
 	versions  int64        // written
+	deletions int64        // of these
 	compacted []compaction // in order
 
 	// written has the newest version of every key changed here, so that the
 	// next change of the key need not seek. The values lie in the batch.
 	written map[string][]byte
-	grown   []growth // keys that came and went
+	grown   []growth     // keys that came and went
+	sums    []versionSum // of the large versions
+	ahead   ahead
 
 	record  *recorder   // nil unless Record was called
 	onLease LeaseChange // nil unless OnLease was called
@@ -58,7 +60,6 @@ func (s *Store) NewWriter() *Writer {
 	return &Writer{
 		batch:   s.db.NewIndexedBatch(),
 		store:   s,
-		rows:    s.rows,
 		begin:   head,
 		head:    head,
 		written: make(map[string][]byte),
@@ -77,6 +78,13 @@ func (w *Writer) OnLease(fn LeaseChange) { w.onLease = fn }
 // Record has the events of what is written from now on collected, for those
 // who watch the present. Without it they cost nothing.
 func (w *Writer) Record() { w.record = &recorder{} }
+
+// RecordLazily is Record at a bounded cost. An event has its previous version only if that needed no
+// read; Store.AddPrevious adds the others. The events of a very large step are dropped.
+func (w *Writer) RecordLazily() { w.record = &recorder{lazy: true} }
+
+// EventsDropped reports whether the events of the step have to be read from the history.
+func (w *Writer) EventsDropped() bool { return w.record != nil && w.record.dropped }
 
 // Events returns what was recorded, in order, as Store.Events would return it
 // with the previous versions; all events of a revision follow each other.
@@ -97,7 +105,9 @@ func (w *Writer) View() View {
 	if w.changes > 0 {
 		head.Current++
 	}
-	return View{reader: w.batch, head: head, writer: w}
+	view := w.store.view(w.batch, head)
+	view.writer = w
+	return view
 }
 
 // EndTxn completes a transaction and returns the revision the store is at
@@ -142,16 +152,44 @@ func (w *Writer) Put(key, value []byte, lease int64) error {
 
 // Delete removes the keys in [key, end), with the meaning of an end that
 // View.Visit has, and returns how many there were. When previous is not nil it
-// is called with what is removed, in key order, before anything is.
+// is called with what is removed, in key order.
 func (w *Writer) Delete(ctx context.Context, key, end []byte, previous func(Record)) (int64, error) {
-	type leased struct {
-		key   []byte
-		lease int64
+	var deleted int64
+	for {
+		chunk, next, err := w.findDeleted(ctx, key, end, previous)
+		if err != nil {
+			return 0, err
+		}
+		for _, k := range chunk {
+			if err := w.write(w.nextRevision(), kindTombstone, Record{Key: k.key}); err != nil {
+				return 0, err
+			}
+			if err := w.leaseChanged(k.key, k.lease, 0); err != nil {
+				return 0, err
+			}
+		}
+		deleted += int64(len(chunk))
+		if err := w.writeAhead(); err != nil || next == nil {
+			return deleted, err
+		}
+		key = next
 	}
-	var removed []leased
-	rev := w.nextRevision().Main
-	err := w.View().Visit(ctx, key, end, func(r Record) (bool, error) {
-		removed = append(removed, leased{key: bytes.Clone(r.Key), lease: r.Lease})
+}
+
+type leasedKey struct {
+	key   []byte
+	lease int64
+}
+
+// findDeleted returns the first keys of a deletion, and the key after them if there is one.
+func (w *Writer) findDeleted(ctx context.Context, key, end []byte, previous func(Record)) (chunk []leasedKey, next []byte, err error) {
+	rev, size := w.nextRevision().Main, int(min(deleteChunk, w.store.aheadAfter))
+	err = w.View().Visit(ctx, key, end, func(r Record) (bool, error) {
+		if len(chunk) == size {
+			next = bytes.Clone(r.Key)
+			return false, nil
+		}
+		chunk = append(chunk, leasedKey{key: bytes.Clone(r.Key), lease: r.Lease})
 		if previous != nil {
 			previous(r)
 		}
@@ -160,18 +198,7 @@ func (w *Writer) Delete(ctx context.Context, key, end []byte, previous func(Reco
 		}
 		return true, nil
 	})
-	if err != nil {
-		return 0, err
-	}
-	for _, k := range removed {
-		if err := w.write(w.nextRevision(), kindTombstone, Record{Key: k.key}); err != nil {
-			return 0, err
-		}
-		if err := w.leaseChanged(k.key, k.lease, 0); err != nil {
-			return 0, err
-		}
-	}
-	return int64(len(removed)), nil
+	return chunk, next, err
 }
 
 func (w *Writer) leaseChanged(key []byte, before, after int64) error {
@@ -198,11 +225,7 @@ func (w *Writer) Compact(rev int64) error {
 
 // Discard releases the writer; what it wrote and did not commit is gone.
 func (w *Writer) Discard() error {
-	var err error
-	if w.before != nil {
-		err = closeIter(w.before, nil)
-		w.before = nil
-	}
+	err := errors.Join(w.closeBefore(), w.takeBack())
 	if w.batch != nil {
 		err = errors.Join(err, w.batch.Close())
 		w.batch = nil
@@ -210,10 +233,23 @@ func (w *Writer) Discard() error {
 	return err
 }
 
+func (w *Writer) closeBefore() error {
+	it := w.before
+	if w.before, w.hasLast = nil, false; it == nil {
+		return nil
+	}
+	return closeIter(it, nil)
+}
+
 // finish completes the batch.
 func (w *Writer) finish() (Head, error) {
 	if w.changes > 0 {
 		return Head{}, errors.New("commit to the store: the last transaction was not ended")
+	}
+	if w.ahead.begun() {
+		if err := putFormat(w.batch, formatVersion); err != nil {
+			return Head{}, err
+		}
 	}
 	if w.bytes != 0 {
 		if err := putTotal(w.batch, metaWritten, w.store.written.Load()+w.bytes); err != nil {
@@ -233,53 +269,88 @@ func (w *Writer) nextRevision() Revision {
 	return Revision{Main: w.head.Current + 1, Sub: w.changes}
 }
 
-// write adds one version and its history record to the batch.
+// write adds one version and its history record to the step.
 func (w *Writer) write(rev Revision, kind byte, record Record) error {
 	size := 0
 	if kind != kindTombstone {
 		size = record.size()
 	}
-	if w.batch.Len()+int(versionSize(record.Key, size)) > w.store.stepBytes || w.batch.Count() >= maxStepRecords {
+	stored := versionSize(record.Key, size)
+	if w.batch.Len()+w.ahead.bytes+int(stored) > w.store.stepBytes || int(w.batch.Count())+w.ahead.records >= maxStepRecords {
 		return ErrTooLarge
 	}
-	op := w.batch.SetDeferred(prefixLen(record.Key)+suffixLen, size)
+	w.bytes += stored
+	w.versions++
+	w.changes++
+	if kind == kindTombstone {
+		if w.deletions++; w.deletions > w.store.aheadAfter {
+			w.record.limit()
+			return w.deleteAhead(rev, record.Key)
+		}
+	}
+	raw, err := putVersion(w.batch, rev, kind, record, size)
+	if err != nil {
+		return err
+	}
+	name := string(record.Key)
+	w.written[name] = raw
+	switch kind {
+	case kindCreate:
+		w.store.filter.add(record.Key)
+		w.grown = append(w.grown, growth{key: name, by: +1})
+	case kindTombstone:
+		w.grown = append(w.grown, growth{key: name, by: -1})
+	}
+	if size >= blobValue {
+		w.seek = appendHashedRevision(w.seek[:0], rev)
+		w.sums = append(w.sums, versionSum{rev.Main, rev.Sub, sumOf(w.seek, raw)})
+	}
+	return nil
+}
+
+// putVersion adds a version of the given size and its history record to a batch, and returns the
+// encoded record there.
+func putVersion(batch *pebble.Batch, rev Revision, kind byte, record Record, size int) (raw []byte, err error) {
+	op := batch.SetDeferred(prefixLen(record.Key)+suffixLen, size)
 	appendSuffix(appendPrefix(op.Key[:0], record.Key), rev)
 	if kind != kindTombstone {
 		record.append(op.Value[:0])
 	}
-	name := string(record.Key)
-	w.written[name] = op.Value
-	switch kind {
-	case kindCreate:
-		w.store.filter.add(record.Key)
-		w.grown = append(w.grown, growth{name, +1})
-	case kindTombstone:
-		w.grown = append(w.grown, growth{name, -1})
-	}
-	w.bytes += versionSize(record.Key, size)
-	w.versions++
+	raw = op.Value
 	if err := op.Finish(); err != nil {
-		return fmt.Errorf("write a version: %w", err)
+		return nil, fmt.Errorf("write a version: %w", err)
 	}
 
-	op = w.batch.SetDeferred(1+suffixLen, 1+len(record.Key))
+	op = batch.SetDeferred(1+suffixLen, 1+len(record.Key))
 	appendHistoryKey(op.Key[:0], rev)
 	op.Value[0] = kind
 	copy(op.Value[1:], record.Key)
 	if err := op.Finish(); err != nil {
-		return fmt.Errorf("write a history record: %w", err)
+		return nil, fmt.Errorf("write a history record: %w", err)
 	}
-	w.changes++
-	return nil
+	return raw, nil
 }
 
-// previous returns the newest version of a key for the next one. It has a value only if events are recorded.
+// previous returns the newest version of a key for the next one. It has key and value only if the
+// events need them.
 func (w *Writer) previous(key []byte) (r Record, exists bool, err error) {
-	if _, changed := w.written[string(key)]; !changed && w.record == nil {
+	if w.record == nil || w.record.lazy && !w.store.rows.has(string(key)) {
+		return w.numbers(key)
+	}
+	return w.decodeNewest(key)
+}
+
+// numbers returns the newest version of a key, without key and value if that saves a read.
+func (w *Writer) numbers(key []byte) (r Record, exists bool, err error) {
+	if _, changed := w.written[string(key)]; !changed {
 		if r, exists, ok := w.store.latest.get(key); ok {
 			return r, exists, nil
 		}
 	}
+	return w.decodeNewest(key)
+}
+
+func (w *Writer) decodeNewest(key []byte) (r Record, exists bool, err error) {
 	raw, err := w.newest(key)
 	if err != nil {
 		return Record{}, false, err
@@ -294,7 +365,7 @@ func (w *Writer) newest(key []byte) ([]byte, error) {
 	if raw, ok := w.written[string(key)]; ok {
 		return raw, nil
 	}
-	if raw, ok := w.rows.get(key); ok {
+	if raw, ok := w.store.rows.get(key); ok {
 		return raw, nil
 	}
 	return w.stored(key)
@@ -303,8 +374,8 @@ func (w *Writer) newest(key []byte) ([]byte, error) {
 // read is newest for a key that is likely to be read again.
 func (w *Writer) read(key []byte) ([]byte, error) {
 	raw, err := w.newest(key)
-	if _, changed := w.written[string(key)]; err == nil && !changed && !w.rows.has(string(key)) {
-		w.rows.set(string(key), raw)
+	if _, changed := w.written[string(key)]; err == nil && !changed && !w.store.rows.has(string(key)) {
+		w.store.rows.set(string(key), raw)
 	}
 	return raw, err
 }
@@ -329,8 +400,8 @@ func (w *Writer) stored(key []byte) ([]byte, error) {
 	var raw []byte
 	if w.before.SeekPrefixGE(w.seek) {
 		var err error
-		if raw, err = w.before.ValueAndErr(); err != nil {
-			return nil, fmt.Errorf("look up a key: %w", err)
+		if raw, err = (version{it: w.before, damage: &w.store.files.damage}).raw(); err != nil {
+			return nil, err
 		}
 	} else if err := w.before.Error(); err != nil {
 		return nil, fmt.Errorf("look up a key: %w", err)
