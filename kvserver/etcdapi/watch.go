@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/machine/auth"
+	"muster/kvserver/rpcserver"
 	"muster/kvserver/token"
 	"muster/kvserver/watch"
 )
@@ -126,20 +127,27 @@ func (s *watchService) send(ctx context.Context, client pb.Watch_WatchServer, st
 		if err != nil {
 			return err
 		}
-		header := s.header()
-		for i := range responses {
-			message := watchResponse(header, &responses[i])
-			if !responses[i].Fragment {
-				err = client.Send(message)
-			} else {
-				err = sendFragments(message, s.limits.MaxRequestBytes+MessageOverhead, client.Send)
-			}
-			if err != nil {
-				return err
-			}
-			responses[i] = watch.Response{} // a slow client holds on to no more than it has to
+		if err := rpcserver.SendTogether(ctx, func() error { return s.sendResponses(client, responses) }); err != nil {
+			return err
 		}
 	}
+}
+
+func (s *watchService) sendResponses(client pb.Watch_WatchServer, responses []watch.Response) (err error) {
+	header := s.header()
+	for i := range responses {
+		message := watchResponse(header, &responses[i])
+		if !responses[i].Fragment {
+			err = client.Send(message)
+		} else {
+			err = sendFragments(message, s.limits.MaxRequestBytes+MessageOverhead, client.Send)
+		}
+		if err != nil {
+			return err
+		}
+		responses[i] = watch.Response{} // a slow client holds on to no more than it has to
+	}
+	return nil
 }
 
 // notify reports progress at intervals, which differ a little between streams

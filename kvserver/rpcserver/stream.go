@@ -41,14 +41,15 @@ type stream struct {
 	hold    *budget.Hold // of a large response
 	untaken int64        // counted in conn.untaken
 
-	window  int64                      // what the client accepts
-	data    []byte                     // waits for the window
-	part    []byte                     // contains data, if that is a part of a large response
-	rest    [][]byte                   // the parts that follow data
-	queued  bool                       // in output.waiting
-	done    bool                       // no more data follows
-	last    func(*fieldEncoder) []byte // the fields after the data; nil is success
-	written *sync.Cond                 // signals that data was sent
+	window   int64                      // what the client accepts
+	data     []byte                     // waits for the window
+	part     []byte                     // contains data, if that is a part of a large response
+	rest     [][]byte                   // the parts that follow data
+	together bool                       // see SendTogether
+	queued   bool                       // in output.waiting
+	done     bool                       // no more data follows
+	last     func(*fieldEncoder) []byte // the fields after the data; nil is success
+	written  *sync.Cond                 // signals that data was sent
 }
 
 // message is a gRPC message with its prefix.

@@ -69,7 +69,35 @@ func (s *serverStream) SendHeader(metadata.MD) error { return errNoMetadata }
 func (s *serverStream) SetTrailer(metadata.MD) {}
 
 // Context implements grpc.ServerStream.
-func (s *serverStream) Context() context.Context { return s.stream }
+func (s *serverStream) Context() context.Context { return s }
+
+type streamKey struct{}
+
+// Value implements context.Context.
+func (s *serverStream) Value(key any) any {
+	if key == (streamKey{}) {
+		return s
+	}
+	return s.stream.Value(key)
+}
+
+// SendTogether calls send. The messages that it sends on the stream with this context are written with
+// as few system calls as possible, if the stream belongs to this server.
+func SendTogether(ctx context.Context, send func() error) error {
+	s, ok := ctx.Value(streamKey{}).(*serverStream)
+	if !ok {
+		return send()
+	}
+	s.conn.mu.Lock()
+	s.together = true
+	s.conn.mu.Unlock()
+	err := send()
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	s.together = false
+	s.conn.flush()
+	return err
+}
 
 // SendMsg implements grpc.ServerStream. It waits while the client has not taken enough of the
 // earlier messages.
@@ -94,8 +122,9 @@ func (s *serverStream) SendMsg(m any) error {
 		return status.Error(codes.Unavailable, errEnded.Error())
 	}
 	s.start()
-	s.send(data)
-	c.flush()
+	if s.send(data); !s.together || len(c.output.buffer)+len(s.data) >= unsentBody {
+		c.flush()
+	}
 	return nil
 }
 

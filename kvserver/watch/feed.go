@@ -4,13 +4,15 @@ import (
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"muster/kvserver/mvcc"
 )
 
 // revision contains the events of one revision. Without events it stands for all
 // revisions up to there that were dropped: watchers must read them from the history.
 type revision struct {
 	rev    int64
-	events []*mvccpb.Event // with the previous versions
+	events []*mvccpb.Event // the dispatcher adds missing previous versions
 	size   int             // approximate bytes in memory
 }
 
@@ -60,10 +62,10 @@ func eventsSize(events []*mvccpb.Event) (size int) {
 	return size
 }
 
-// withoutPrevious copies the event for those who did not ask for the previous
-// version.
+// withoutPrevious copies the event for watchers that did not ask for the previous
+// version, which the original has or may still get.
 func withoutPrevious(e *mvccpb.Event) *mvccpb.Event {
-	if e.PrevKv == nil {
+	if mvcc.IsCreate(e) {
 		return e
 	}
 	return &mvccpb.Event{Type: e.Type, Kv: e.Kv}

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"muster/kvserver/machine"
+	"muster/kvserver/mvcc"
 )
 
 // ErrClosed is returned when the registry, the stream or the state machine is
@@ -21,7 +23,8 @@ type Options struct {
 	// history at once; 1 MiB. A single revision may be larger.
 	StreamBytes int
 	// FeedBytes bounds the events that wait to be dispatched; 16 MiB. If it is
-	// exceeded, all watchers catch up from the history.
+	// exceeded, all watchers catch up from the history. All streams together
+	// may exceed their StreamBytes by as much.
 	FeedBytes int
 	// Scans is how many streams may read the history at the same time; twice
 	// the number of processors.
@@ -35,6 +38,7 @@ type Registry struct {
 	feed        *feed
 	scans       chan struct{} // holds a token for every scan under way
 	streams     atomic.Int64  // open ones
+	reserve     atomic.Int64  // see queue
 	delivered   atomic.Int64  // events
 	stopped     chan struct{}
 	dispatcher  sync.WaitGroup
@@ -68,6 +72,7 @@ func Start(m *machine.Machine, opts Options) *Registry {
 		stopped:     make(chan struct{}),
 		synced:      newGroup(),
 	}
+	r.reserve.Store(int64(opts.FeedBytes))
 	r.dispatcher.Go(r.run)
 	return r
 }
@@ -92,21 +97,32 @@ func (r *Registry) isClosed() bool {
 	}
 }
 
+// wakeAfter is how many revisions are dispatched before their streams send them.
+const wakeAfter = 64
+
 func (r *Registry) run() {
+	offered := map[*Stream]struct{}{}
 	for {
 		select {
 		case <-r.feed.wake:
 		case <-r.stopped:
 			return
 		}
-		for _, revision := range r.feed.take() {
-			r.dispatch(revision)
+		for revisions := range slices.Chunk(r.feed.take(), wakeAfter) {
+			for i := range revisions {
+				r.dispatch(revisions[i], offered)
+				revisions[i] = revision{} // its previous versions do not count in the feed
+			}
+			for s := range offered {
+				signal(s.wake)
+			}
+			clear(offered)
 		}
 	}
 }
 
-// dispatch hands one revision to the synced watchers.
-func (r *Registry) dispatch(revision revision) {
+// dispatch hands one revision to the synced watchers, and adds their streams to offered.
+func (r *Registry) dispatch(revision revision, offered map[*Stream]struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if revision.rev <= r.dispatched {
@@ -115,12 +131,32 @@ func (r *Registry) dispatch(revision revision) {
 	if revision.events == nil {
 		r.resync(revision.rev)
 	}
-	for _, w := range r.synced.match(revision.rev, delivered(revision)) {
-		if !w.stream.offer(w, revision) {
+	matched := r.synced.match(revision.rev, delivered(revision))
+	err := r.addPrevious(matched) // a watcher that reads the history gets the error
+	revision.size = eventsSize(revision.events)
+	for _, w := range matched {
+		offered[w.stream] = struct{}{}
+		if err != nil || !w.stream.offer(w, revision) {
+			w.matched = nil
 			r.fallBehind(w, revision.rev)
 		}
 	}
 	r.reach(revision.rev)
+}
+
+// addPrevious reads the previous versions that the matched watchers have asked for.
+func (r *Registry) addPrevious(matched []*watcher) error {
+	for _, w := range matched {
+		for _, e := range w.matched {
+			if !w.PrevKV || e.PrevKv != nil || mvcc.IsCreate(e) {
+				continue
+			}
+			if err := r.machine.History().AddPrevious(context.Background(), e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // resync makes every watcher that has not seen rev catch up.
@@ -200,7 +236,7 @@ func (r *Registry) leave(w *watcher) {
 // observe starts or stops observing the machine. That slows down writes, so it is on
 // only while there are watchers.
 func (r *Registry) observe(observer machine.Observer) error {
-	rev, err := r.machine.History().Observe(observer)
+	rev, err := r.machine.History().ObserveLazily(observer)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrClosed, err)
 	}

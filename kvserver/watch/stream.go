@@ -39,7 +39,7 @@ func (r *Registry) NewStream() *Stream {
 		registry: r,
 		wake:     make(chan struct{}, 1),
 		watchers: map[int64]*watcher{},
-		queue:    queue{limit: r.streamBytes},
+		queue:    queue{limit: r.streamBytes, reserve: &r.reserve},
 	}
 }
 
@@ -50,7 +50,7 @@ func (s *Stream) say(r Response) {
 }
 
 // offer gives a synced watcher what it was matched with, unless there is no
-// room.
+// room. The caller wakes the stream afterwards.
 func (s *Stream) offer(w *watcher, revision revision) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +58,6 @@ func (s *Stream) offer(w *watcher, revision revision) bool {
 		return false
 	}
 	w.active = true
-	signal(s.wake)
 	return true
 }
 

@@ -180,6 +180,7 @@ func TestCompaction(t *testing.T) {
 // A watcher that could not follow ends only when the history it needs is gone.
 func TestCompactionWhileBehind(t *testing.T) {
 	b := newBed(t, Options{StreamBytes: 2000})
+	b.registry.reserve.Store(0)
 	s := b.stream()
 	s.create(key("a"))
 	s.create(key("b"))
@@ -260,6 +261,7 @@ func TestNotifyProgress(t *testing.T) {
 func TestSlowStream(t *testing.T) {
 	const limit = 4000
 	b := newBed(t, Options{StreamBytes: limit})
+	b.registry.reserve.Store(0)
 	slow, quick := b.stream(), b.stream()
 	for range 3 {
 		slow.create(everything)
@@ -301,6 +303,71 @@ func TestSlowStream(t *testing.T) {
 	}
 	if largest > limit+1000 {
 		t.Errorf("a response of %d bytes", largest)
+	}
+}
+
+// A burst may exceed the limit of a stream, but only by its share of the reserve.
+func TestBurstUsesTheReserve(t *testing.T) {
+	const limit, reserve = 4000, 40_000
+	b := newBed(t, Options{StreamBytes: limit, FeedBytes: reserve})
+	first, second, quick := b.stream(), b.stream(), b.stream()
+	first.create(key("a"))
+	second.create(key("b"))
+	quick.create(everything)
+	quick.expect("0 @1 created")
+	value, revision := strings.Repeat("x", 1000), 1
+	burst := func(s *reader, key string) (queued int) {
+		for range 50 {
+			revision++
+			b.apply("put " + key + " " + value)
+			quick.expect(fmt.Sprintf("0 @%d %s=%s", revision, key, value))
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.queue.size
+	}
+	one, other := burst(first, "a"), burst(second, "b")
+	if one < reserveFactor*limit || one > (reserveFactor+1)*limit || one+other > 2*limit+reserve {
+		t.Errorf("%d and %d bytes wait", one, other)
+	}
+	first.collect(50)
+	second.Close()
+	if left := b.registry.reserve.Load(); left != reserve {
+		t.Errorf("%d of %d bytes are back in the reserve", left, reserve)
+	}
+}
+
+// The previous versions of large values are read after the write, and only for watchers that want them.
+func TestPreviousOfLargeValues(t *testing.T) {
+	b := newBed(t, Options{})
+	one, two := strings.Repeat("1", 5000), strings.Repeat("2", 5000)
+	b.apply("put a " + one)
+	if err := b.machine.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	plain, previous := b.stream(), b.stream()
+	plain.create(key("a"))
+	previous.create(Request{Key: []byte("a"), PrevKV: true})
+	b.apply("put a "+two, "del a", "put a 3")
+	previous.expect("0 @2 created", "0 @3 a="+two+"("+one+")", "0 @4 a-("+two+")", "0 @5 a=3")
+	plain.expect("0 @2 created", "0 @3 a="+two, "0 @4 a-", "0 @5 a=3")
+}
+
+// The events of a very large deletion are not recorded, but read from the history.
+func TestVeryLargeDeletion(t *testing.T) {
+	const keys = 60_000
+	b := newBed(t, Options{})
+	puts := make([]string, keys)
+	for i := range puts {
+		puts[i] = fmt.Sprintf("put k%05d v", i)
+	}
+	b.apply(strings.Join(puts, ";"))
+	s := b.stream()
+	s.create(Request{Key: []byte("k00000"), PrevKV: true})
+	s.create(Request{Key: []byte("k59999"), PrevKV: true})
+	b.apply("del k l", "put k59999 again")
+	if got := s.collect(3); got[0] != "k00000-(v)" || got[1] != "k59999-(v) k59999=again" {
+		t.Errorf("the watchers got %v", got)
 	}
 }
 
