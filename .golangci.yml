@@ -230,6 +230,7 @@ linters:
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -249,6 +250,7 @@ linters:
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -268,6 +270,7 @@ linters:
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -287,6 +290,7 @@ linters:
             "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go", "**/kvserver/clientport/*.go",
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go", "**/kvserver/tlsfiles/*.go",
             "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -307,6 +311,7 @@ linters:
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -326,6 +331,7 @@ linters:
             "**/kvserver/mvcc/*.go", "**/kvserver/v2tree/*.go", "**/kvserver/v2tree/v2pb/*.go", "**/kvserver/internal/lineage/*.go",
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"
@@ -339,6 +345,7 @@ linters:
           files: [
             "**/kvserver/internal/boltfile/*.go",
             "**/kvserver/internal/objectstore/*.go",
+            "**/kvserver/internal/progress/*.go",
             "**/kvserver/clientport/*.go", "**/kvserver/peerport/*.go", "**/kvserver/rpcserver/*.go", "**/kvserver/sockets/*.go",
             "**/kvserver/tlsfiles/*.go", "**/kvserver/disk/*.go", "**/kvserver/membership/*.go", "**/kvserver/hint/*.go",
             "**/kvserver/internal/budget/*.go"

@@ -39,7 +39,7 @@ const (
 	notifyInterval = 2 * time.Millisecond
 	// notifyDelay is how long raft's next message may take. Notifying at once, as
 	// etcd does, costs one more message per write and follower.
-	notifyDelay = 3 * time.Millisecond
+	notifyDelay = longestGather + time.Millisecond
 	// A removed member may be a little behind.
 	removalTries    = 50
 	removalInterval = 20 * time.Millisecond

@@ -50,7 +50,7 @@ func TestCallsDoNotWaitForADeposedLeader(t *testing.T) {
 }
 
 // holdSnapshot sends the beginning of a snapshot, and returns when raft waits for the rest.
-func holdSnapshot(t *testing.T, from, to *testMember) {
+func holdSnapshot(t *testing.T, from, to *testMember) (end func() error) {
 	data, source := io.Pipe()
 	t.Cleanup(func() { _ = source.Close() })
 	id, sender := raftconfig.ServerID(to.Member()), []byte(raftconfig.ServerID(from.Member()))
@@ -65,6 +65,7 @@ func holdSnapshot(t *testing.T, from, to *testMember) {
 		_, err := os.Stat(filepath.Join(to.config.Dir, "snapshots", "incoming"))
 		return err
 	})
+	return source.Close
 }
 
 func TestUnfinishedSnapshotDelaysNoElection(t *testing.T) {
@@ -79,6 +80,26 @@ func TestUnfinishedSnapshotDelaysNoElection(t *testing.T) {
 	}
 	c.put(receiver, "k", "v")
 	wait.Eventually(t, "the reason in the log", func() bool { return log.contain("a later term has begun") })
+}
+
+func TestLogIsKeptWhileASnapshotIsSent(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, func(config *Config) { config.SnapshotEntries = 10 })
+	leader := c.leader()
+	sender, receiver, other := c.members[leader], c.followers(leader)[0], c.members[c.followers(leader)[1]]
+	end := holdSnapshot(t, sender, c.members[receiver])
+	held := sender.currentRaft().LastIndex()
+	for range 2 {
+		from := sender.currentRaft().LastIndex()
+		c.fill(leader, 12, "v")
+		wait.Eventually(t, "another member to cut its log", func() bool { return other.snapshots.Index() > from })
+	}
+	if index := sender.snapshots.Index(); index > held && sender.transport.MemberCatchesUp() {
+		t.Errorf("the leader has cut its log at %d, during a snapshot that began at %d", index, held)
+	}
+	c.stop(receiver)
+	_ = end()
+	wait.Eventually(t, "the leader to cut its log", func() bool { return sender.snapshots.Index() > held })
 }
 
 func TestUnfinishedSnapshotDelaysNoStop(t *testing.T) {

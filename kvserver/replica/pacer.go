@@ -2,56 +2,115 @@ package replica
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// slowCommit is the shortest commit for which the disks count as slow.
-	slowCommit = 100 * time.Millisecond
-	// slowRoundTrips is how many round trips a commit takes at least if the disks are slow, and
-	// not the network.
-	slowRoundTrips = 4
-	// gatherShare is the part of a slow commit for which the next batch waits for requests, up to
-	// maxGather. Clients that got their answer from the last batch can then join it.
-	gatherShare = 20
-	maxGather   = 50 * time.Millisecond
+	// A batch of fullRequests or fullBytes gains little from more requests.
+	fullRequests, fullBytes = 64, 256 << 10
+	// After a commit the next batch waits for requests up to gatherFactor times as long as the
+	// commit took, and at most for longestGather.
+	gatherFactor  = 2
+	longestGather = 5 * time.Millisecond
+	// After a slow commit it waits up to one slowGatherShare of it, and at most for longestSlowGather.
+	slowCommit        = 100 * time.Millisecond
+	slowGatherShare   = 20
+	longestSlowGather = 50 * time.Millisecond
+	// The network, and not the disks, decides the time of a commit if a round trip takes at least
+	// distantRoundTrip, and the commit less than slowRoundTrips of them.
+	distantRoundTrip = 10 * time.Millisecond
+	slowRoundTrips   = 4
 )
 
-// pacer lets the leader append only one batch at a time while the disks are slow. A slow disk needs
-// the same time to sync one request as to sync many, and syncs one batch after the other. Requests
-// in two alternating batches would wait for two syncs each.
+// pacer decides when the leader appends the next batch. A batch costs every member a sync and
+// several messages, however many requests it has. The leader therefore appends one batch at a time,
+// and waits a moment for the clients of the last one. A single client never waits.
 type pacer struct {
 	roundTrip atomic.Int64  // the longest one to another member
-	slow      atomic.Int64  // duration of the last commit if the disks were slow, otherwise 0
-	turn      chan struct{} // holds one element while a batch is appended alone
+	turn      chan struct{} // holds one element while a sender waits in begin
+	changed   chan struct{}
+
+	mu              sync.Mutex
+	requests, bytes int // in the queue
+	appended        int // batches that are not committed yet
+	slow, distant   bool
+	// The next batch waits until it has the expected number of requests, or until the time.
+	expected int
+	until    time.Time
 }
 
-func newPacer() *pacer { return &pacer{turn: make(chan struct{}, 1)} }
+func newPacer() *pacer { return &pacer{turn: make(chan struct{}, 1), changed: make(chan struct{}, 1)} }
 
-// begin waits until the next batch may be collected. Call end when the batch is committed.
-func (p *pacer) begin(ctx context.Context) (end func()) {
-	if p.slow.Load() == 0 {
-		return func() {}
+// queued records the size of the queue.
+func (p *pacer) queued(requests, bytes int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.requests, p.bytes = requests, bytes; p.completeLocked() {
+		p.signal()
 	}
-	select {
-	case p.turn <- struct{}{}:
-	case <-ctx.Done():
-		return func() {}
-	}
-	gather := time.NewTimer(min(time.Duration(p.slow.Load())/gatherShare, maxGather))
-	defer gather.Stop()
-	select {
-	case <-gather.C:
-	case <-ctx.Done():
-	}
-	return func() { <-p.turn }
 }
 
-// committed records how long a commit took.
-func (p *pacer) committed(took time.Duration) {
-	if took < slowCommit || took < slowRoundTrips*time.Duration(p.roundTrip.Load()) {
-		took = 0
+func (p *pacer) signal() {
+	select {
+	case p.changed <- struct{}{}:
+	default:
 	}
-	p.slow.Store(int64(took))
+}
+
+// completeLocked reports whether the next batch need not wait for more requests.
+func (p *pacer) completeLocked() bool {
+	full := p.requests >= fullRequests || p.bytes >= fullBytes
+	// Requests in two alternating batches would wait for two slow syncs each.
+	return p.distant || full && !p.slow || p.appended == 0 && p.requests >= p.expected
+}
+
+// begin waits until the next batch is due, and returns what take returns then. Call end afterwards.
+func (p *pacer) begin(ctx context.Context, take func() []proposal) []proposal {
+	p.turn <- struct{}{} // its holder ends with ctx
+	defer func() { <-p.turn }()
+	for ctx.Err() == nil {
+		p.mu.Lock()
+		complete, idle, wait := p.completeLocked(), p.appended == 0, time.Until(p.until)
+		p.mu.Unlock()
+		if complete || idle && wait <= 0 {
+			break
+		}
+		var due <-chan time.Time
+		if idle {
+			due = time.After(wait)
+		}
+		select {
+		case <-p.changed:
+		case <-due:
+		case <-ctx.Done():
+		}
+	}
+	p.mu.Lock()
+	p.appended++
+	p.mu.Unlock()
+	return take()
+}
+
+// end is called when a batch is committed, or has failed.
+func (p *pacer) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.appended--
+	p.signal()
+}
+
+// committed records the size of a batch, and how long its commit took.
+func (p *pacer) committed(requests int, took time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	roundTrip := time.Duration(p.roundTrip.Load())
+	p.distant = roundTrip >= distantRoundTrip && took < slowRoundTrips*roundTrip
+	p.slow = took >= slowCommit && !p.distant
+	gather := min(gatherFactor*took, longestGather)
+	if p.slow {
+		gather = min(took/slowGatherShare, longestSlowGather)
+	}
+	p.expected, p.until = requests+p.requests, time.Now().Add(gather)
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,37 +19,61 @@ func TestPacerKnowsSlowDisks(t *testing.T) {
 	} {
 		p := newPacer()
 		p.roundTrip.Store(int64(test.roundTrip))
-		p.committed(test.commit)
-		if slow := p.slow.Load() != 0; slow != test.slow {
-			t.Errorf("%s: slow is %v, want %v", name, slow, test.slow)
+		p.committed(1, test.commit)
+		if p.slow != test.slow {
+			t.Errorf("%s: slow is %v, want %v", name, p.slow, test.slow)
 		}
 	}
 }
 
-func TestSlowDisksGetOneBatchAtATime(t *testing.T) {
-	for _, commit := range []time.Duration{time.Millisecond, time.Second} {
+// TestWhenABatchBegins runs on the clock of synctest.
+func TestWhenABatchBegins(t *testing.T) {
+	const ms, never = time.Millisecond, time.Hour
+	for name, test := range map[string]struct {
+		commit, roundTrip time.Duration // of the last batch
+		clients           int           // in the last batch
+		uncommitted       bool          // another batch is in the log
+		requests, bytes   int           // in the queue
+		want              time.Duration
+	}{
+		"a single client":                {commit: ms, clients: 1, requests: 1},
+		"all clients are back":           {commit: ms, clients: 5, requests: 5},
+		"some clients are missing":       {commit: ms, clients: 5, requests: 4, want: 2 * ms},
+		"the wait is bounded":            {commit: 20 * ms, clients: 5, requests: 4, want: longestGather},
+		"slow disks are worth more":      {commit: 400 * ms, clients: 5, requests: 4, want: 20 * ms},
+		"one batch at a time":            {commit: ms, clients: 1, uncommitted: true, requests: 2, want: never},
+		"many requests do not wait":      {commit: ms, clients: 500, uncommitted: true, requests: fullRequests},
+		"large requests do not wait":     {commit: ms, clients: 5, uncommitted: true, requests: 1, bytes: fullBytes},
+		"slow disks get only one batch":  {commit: time.Second, clients: 1, uncommitted: true, requests: fullRequests, want: never},
+		"distant members get two":        {commit: 55 * ms, roundTrip: 50 * ms, clients: 5, uncommitted: true, requests: 1},
+		"distant members with slow disk": {commit: time.Second, roundTrip: 50 * ms, clients: 1, uncommitted: true, requests: 1, want: never},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newPacer()
-			p.committed(commit)
-			end, second := p.begin(t.Context()), make(chan struct{})
-			go func() {
-				p.begin(t.Context())()
-				close(second)
-			}()
-			<-time.After(commit)
-			synctest.Wait()
-			select {
-			case <-second:
-				if commit >= slowCommit {
-					t.Error("a second batch began while the first one was synced")
-				}
-			default:
-				if commit < slowCommit {
-					t.Error("a second batch waits although the disks are fast")
-				}
+			ctx, cancel := context.WithTimeout(t.Context(), never)
+			defer cancel()
+			p, nothing := newPacer(), func() []proposal { return nil }
+			p.roundTrip.Store(int64(test.roundTrip))
+			if test.uncommitted {
+				p.begin(ctx, nothing)
 			}
-			end()
-			<-second
+			p.committed(test.clients, test.commit)
+			p.queued(test.requests, test.bytes)
+			began := time.Now()
+			if p.begin(ctx, nothing); time.Since(began) != test.want {
+				t.Errorf("%s: the batch begins after %v, want %v", name, time.Since(began), test.want)
+			}
 		})
 	}
+}
+
+func TestWaitingBatchBeginsWhenTheLastOneEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, nothing := newPacer(), func() []proposal { return nil }
+		p.begin(t.Context(), nothing)
+		began := time.Now()
+		time.AfterFunc(time.Second, p.end)
+		if p.begin(t.Context(), nothing); time.Since(began) != time.Second {
+			t.Errorf("the batch begins after %v", time.Since(began))
+		}
+	})
 }

@@ -18,8 +18,7 @@ const (
 	// maxQueueBytes bounds what waits for the log; past it a request is
 	// refused at once, as etcd refuses when it falls behind.
 	maxQueueBytes = 256 << 20
-	// window is how many batches may be in progress at a time: while one is synced,
-	// the next is collected.
+	// window is how many batches may be in progress at a time; see pacer.
 	window = 2
 	// idleRetry is how long a batch waits for a leader before it is tried again. A
 	// leadership change ends the wait earlier.
@@ -101,6 +100,7 @@ func (p *proposer) add(items ...proposal) error {
 	}
 	p.queue = append(p.queue, items...)
 	p.bytes += size
+	p.pacer.queued(len(p.queue), p.bytes)
 	p.mu.Unlock()
 	p.wakeUp()
 	return nil
@@ -120,6 +120,7 @@ func (p *proposer) requeue(items []proposal) {
 	for _, item := range items {
 		p.bytes += len(item.request)
 	}
+	p.pacer.queued(len(p.queue), p.bytes)
 	p.mu.Unlock()
 	p.wakeUp()
 }
@@ -147,6 +148,7 @@ func (p *proposer) take() []proposal {
 		batch = append(batch, item)
 		size += len(item.request)
 	}
+	p.pacer.queued(len(p.queue), p.bytes)
 	return batch
 }
 
@@ -186,9 +188,8 @@ func (p *proposer) send(ctx context.Context) {
 			p.forward(ctx, leader, p.next())
 			continue
 		}
-		end := p.pacer.begin(ctx)
-		p.append(ctx, p.next())
-		end()
+		p.append(ctx, p.pacer.begin(ctx, p.next))
+		p.pacer.end()
 	}
 }
 
@@ -209,6 +210,7 @@ func (p *proposer) rejectForwarded() {
 	for _, item := range foreign {
 		p.bytes -= len(item.request)
 	}
+	p.pacer.queued(len(p.queue), p.bytes)
 	p.mu.Unlock()
 	settle(foreign, errNotLeader)
 }
@@ -230,7 +232,7 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	err := future.Error()
 	switch {
 	case err == nil:
-		p.pacer.committed(time.Since(began))
+		p.pacer.committed(len(batch), time.Since(began))
 		for _, item := range batch {
 			item.settle(future.Index(), nil)
 		}

@@ -21,7 +21,9 @@ const (
 	// minTrailing entries are always kept: a checkpoint that is sent ends at an
 	// entry of the state machine, which may be a few of raft's own entries
 	// below the snapshot, and raft continues behind it.
-	minTrailing    = 64
+	minTrailing = 64
+	// catchUpBytes bounds the growth of the log while a member gets a snapshot.
+	catchUpBytes   = 2 << 30
 	upkeepInterval = 100 * time.Millisecond
 	removalBatch   = 20_000
 )
@@ -45,6 +47,10 @@ func (u *upkeep) keepSnapshots(ctx context.Context) {
 		entries := last - min(last, recorded)
 		grown := u.log.BytesWritten() - bytesAt
 		if entries < u.config.SnapshotEntries && grown < u.config.SnapshotBytes {
+			continue
+		}
+		// Without the entries after its snapshot a member would need another one, and so on.
+		if u.transport.MemberCatchesUp() && grown < catchUpBytes {
 			continue
 		}
 		bytesAt += grown

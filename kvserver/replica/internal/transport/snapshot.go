@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/kvserver/internal/progress"
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica/internal/raftconfig"
 )
@@ -25,9 +26,10 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	}
 	t.CloseStreams() // on a new connection the members compare their histories first
 	t.Events.Info("sending a snapshot", "to", metrics.ID(member), "index", args.LastLogIndex, "bytes", args.Size)
-	done := t.Metrics.Peers.SendingSnapshot(member)
+	done, end := t.Metrics.Peers.SendingSnapshot(member), t.catchUps.begin()
 	err = t.NetworkTransport.InstallSnapshot(id, raftconfig.Route(id, target), args, resp, data)
 	done(err)
+	end(err == nil && resp.Success)
 	if err != nil {
 		// raft would pause longer after each failure, so it gets the error when the member is back.
 		// The checkpoint must not hold disk space until then.
@@ -101,6 +103,7 @@ func (t *Transport) superviseArrival(a *arrival, request *raft.InstallSnapshotRe
 	from := metrics.ID(member)
 	log := t.Events.With("from", from, "index", request.LastLogIndex, "bytes", request.Size)
 	log.Info("receiving a snapshot")
+	meter := progress.New(t.Events.With("from", from), "receiving a snapshot", request.Size)
 	ticker := time.NewTicker(arrivalCheck)
 	defer ticker.Stop()
 	var interrupted error
@@ -122,6 +125,7 @@ func (t *Transport) superviseArrival(a *arrival, request *raft.InstallSnapshotRe
 		case <-ticker.C:
 		}
 		left := a.left.Load()
+		meter.Add(before - left)
 		if idle += arrivalCheck; left != before || !a.waiting.Load() {
 			idle, before = 0, left
 		}

@@ -57,6 +57,7 @@ type Transport struct {
 	// before raft starts.
 	OnCommitSent func(member, index uint64)
 
+	catchUps  catchUps
 	arrivals  []*arrival // belongs to receive
 	incoming  chan raft.RPC
 	consuming sync.Once
