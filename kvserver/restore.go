@@ -14,6 +14,7 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/progress"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica"
 )
@@ -61,7 +62,7 @@ func (c *Config) origin(ctx context.Context) (*origin, error) {
 		if c.InitialClusterState != stateNew {
 			return nil, hint.Add(fmt.Errorf("--restore-snapshot creates a new cluster, but --initial-cluster-state is %s", c.InitialClusterState), "remove one of the two flags")
 		}
-		if o.file, err = etcdsnap.Open(ctx, c.RestoreSnapshot); err == nil {
+		if o.file, err = etcdsnap.Open(progress.WithLogger(ctx, c.Logger), c.RestoreSnapshot); err == nil {
 			o.digest = c.restored(o.file.Digest())
 		}
 	default:
@@ -138,7 +139,7 @@ func (o *origin) apply(config *replica.Config) {
 	config.Cluster = config.Cluster.FromSnapshot(o.digest)
 	config.Restore = &replica.Restore{Snapshot: o.digest, Replaces: o.replaces, Build: func(ctx context.Context, dir string, options machine.Options) error {
 		options.CacheBytes = restoreCacheBytes
-		return o.file.Restore(ctx, dir, options)
+		return o.file.Restore(progress.WithLogger(ctx, options.Logger), dir, options)
 	}}
 }
 

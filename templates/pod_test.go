@@ -48,6 +48,8 @@ func TestPodIsKubeadms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// With kubeadm's four minutes the kubelet would kill a member that restores a large database.
+	theirs = []byte(strings.Replace(string(theirs), "failureThreshold: 24", "failureThreshold: 360", 1))
 	if diff := cmp.Diff(fields(t, theirs), fields(t, text)); diff != "" {
 		t.Errorf("(-kubeadm +muster):\n%s", diff)
 	}

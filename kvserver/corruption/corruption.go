@@ -56,8 +56,12 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// hashTimeout is how long a reachable member may take to read its keys.
-const hashTimeout = time.Minute
+// A reachable member may take hashTimeout to read its keys, and hashFactor times as long as this
+// member took.
+const (
+	hashTimeout = time.Minute
+	hashFactor  = 4
+)
 
 // Checker compares this member with the others. Its methods are for one
 // goroutine, except that Watch and WatchCompactions may run beside each other.
@@ -99,16 +103,26 @@ func (c *Checker) every(ctx context.Context, interval time.Duration, check func(
 	}
 }
 
+// hashPresent returns the hash of this member, and the question for the others.
+func (c *Checker) hashPresent(ctx context.Context) (mvcc.KVHash, question, error) {
+	began := c.Clock.Now()
+	own, err := c.Keys.HashAt(ctx, 0)
+	if err != nil {
+		return own, question{}, fmt.Errorf("hash the keys: %w", err)
+	}
+	return own, question{revision: own.Revision, took: c.Clock.Since(began)}, nil
+}
+
 // CheckSelf compares the data of this member with the other members before it serves
 // clients. It returns ErrCorrupt unless most of the compared members, including this
 // one, have the same data.
 func (c *Checker) CheckSelf(ctx context.Context) error {
-	own, err := c.Keys.HashAt(ctx, 0)
+	own, q, err := c.hashPresent(ctx)
 	if err != nil {
-		return fmt.Errorf("hash the keys: %w", err)
+		return err
 	}
 	differing := 0
-	compared := matching(own, c.ask(ctx, question{revision: own.Revision}))
+	compared := matching(own, c.ask(ctx, q))
 	for _, each := range compared {
 		if each.hash.Hash != own.Hash {
 			differing++
@@ -126,11 +140,10 @@ func (c *Checker) CheckSelf(ctx context.Context) error {
 // Check compares the present data of all members and raises the alarm for
 // those that differ from most.
 func (c *Checker) Check(ctx context.Context) error {
-	own, err := c.Keys.HashAt(ctx, 0)
+	own, q, err := c.hashPresent(ctx)
 	if err != nil {
-		return fmt.Errorf("hash the keys: %w", err)
+		return err
 	}
-	q := question{revision: own.Revision}
 	answers := c.ask(ctx, q)
 	if err := c.linearize(ctx); err != nil {
 		return err
@@ -232,6 +245,7 @@ func (c *Checker) judge(ctx context.Context, own mvcc.KVHash, q question, answer
 type question struct {
 	revision   int64
 	compaction bool
+	took       time.Duration // this member's own answer
 }
 
 // answer is that of one member.
@@ -269,7 +283,7 @@ func (c *Checker) askMember(ctx context.Context, member uint64, q question) (mvc
 	if err != nil {
 		return mvcc.KVHash{}, err
 	}
-	ctx, cancel = context.WithTimeout(ctx, hashTimeout)
+	ctx, cancel = context.WithTimeout(ctx, hashTimeout+hashFactor*q.took)
 	defer cancel()
 	return ask(ctx, conn, q)
 }

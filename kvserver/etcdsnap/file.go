@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/progress"
 )
 
 // sector is what the size of every database is a multiple of, by which etcd
@@ -83,12 +84,14 @@ func verify(ctx context.Context, path string) (digest string, err error) {
 		return "", err
 	}
 	sum := sha256.New()
-	content := io.LimitReader(file, size)
+	content, meter := io.LimitReader(file, size), progress.Begin(ctx, "verifying the snapshot", size)
 	buffered := bufio.NewReaderSize(readerFunc(func(p []byte) (int, error) {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
-		return content.Read(p)
+		n, err := content.Read(p)
+		meter.Add(int64(n))
+		return n, err
 	}), 1<<20)
 	if _, err := io.Copy(sum, buffered); err != nil {
 		return "", fmt.Errorf("read %s: %w", path, err)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/progress"
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
 )
@@ -139,7 +140,9 @@ func (r *reader) history() error {
 	if _, err := r.required(schema.Key); err != nil {
 		return err
 	}
+	meter := progress.Begin(r.ctx, "restoring the snapshot", r.tx.Size())
 	return r.each(schema.Key, func(key, value []byte) error {
+		meter.Add(int64(len(key) + len(value)))
 		rev, tombstone, err := parseRevision(key)
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"io"
+	"math"
 	"sync"
 	"time"
 
@@ -17,19 +18,36 @@ const progressInterval = time.Second
 // bytes that are done and of all bytes, from any goroutine.
 func (h *Host) Progress(what string) func(done, total int64) {
 	var mu sync.Mutex
-	begun, name := time.Now(), h.step
-	last := begun
+	var begun, last time.Time
+	var first int64 // bytes at the first call
+	name := h.step
 	return func(done, total int64) {
 		mu.Lock()
 		defer mu.Unlock()
 		now := time.Now()
+		h.run.progressed.Store(&now)
+		if begun.IsZero() || done < first {
+			begun, last, first = now, now, done
+		}
 		if now.Sub(last) < progressInterval {
 			return
 		}
 		last = now
-		rate := float64(done) / now.Sub(begun).Seconds()
-		h.run.Report(Progress, name, h.Name, fmt.Sprintf("%s: %s of %s, %s/s", what, size(done), size(total), size(int64(rate))))
+		rate := float64(done-first) / now.Sub(begun).Seconds()
+		text := fmt.Sprintf("%s: %s of %s, %s/s", what, size(done), size(total), size(int64(rate)))
+		if rate > 0 && done < total {
+			text += fmt.Sprintf(", %v left", time.Duration(math.Ceil(float64(total-done)/rate))*time.Second)
+		}
+		h.run.Report(Progress, name, h.Name, text)
 	}
+}
+
+// LastProgress returns when a transfer of any host in the run has last advanced; zero if none has.
+func (h *Host) LastProgress() time.Time {
+	if last := h.run.progressed.Load(); last != nil {
+		return *last
+	}
+	return time.Time{}
 }
 
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative

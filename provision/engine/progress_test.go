@@ -27,7 +27,7 @@ func TestProgress(t *testing.T) {
 		if _, err := io.Copy(io.Discard, quick); err != nil {
 			t.Fatal(err)
 		}
-		want := []string{"musterd: 4.0 MiB of 20 MiB, 4.0 MiB/s", "musterd: 8.0 MiB of 20 MiB, 4.0 MiB/s", "musterd: 12 MiB of 20 MiB, 4.0 MiB/s", "musterd: 16 MiB of 20 MiB, 4.0 MiB/s"}
+		want := []string{"musterd: 4.0 MiB of 20 MiB, 4.0 MiB/s, 4s left", "musterd: 8.0 MiB of 20 MiB, 4.0 MiB/s, 3s left", "musterd: 12 MiB of 20 MiB, 4.0 MiB/s, 2s left", "musterd: 16 MiB of 20 MiB, 4.0 MiB/s, 1s left"}
 		var got []string
 		for _, e := range seen {
 			if e.Kind != Progress || e.Step != "programs" || e.Host != "controller-0" {

@@ -27,8 +27,9 @@ type Run struct {
 	// Concurrency is the number of hosts that are changed at the same time.
 	Concurrency int
 
-	changes atomic.Int64
-	hooks   hookState
+	changes    atomic.Int64
+	progressed atomic.Pointer[time.Time]
+	hooks      hookState
 }
 
 // AddHosts adds a Host for each controller and each machine with a kube-apiserver.

@@ -37,13 +37,13 @@ type Readiness struct {
 
 // Await waits until the member is ready. A member that keeps crashing ends the wait at once.
 func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	ctx, cancel := r.patience(ctx, h)
 	defer cancel()
 	client := httpClient(h)
 	defer client.CloseIdleConnections()
 	tick := time.NewTicker(Poll)
 	defer tick.Stop()
-	nextLook := time.Now().Add(unitPoll)
+	nextLook, data := time.Now().Add(unitPoll), loading{host: h}
 	for {
 		err := r.ask(ctx, client, h)
 		if err == nil {
@@ -54,9 +54,10 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 		}
 		if time.Now().After(nextLook) {
 			nextLook = time.Now().Add(unitPoll)
-			if err := checkUnit(ctx, h); err != nil {
+			if err := checkUnit(ctx, h); err != nil && ctx.Err() == nil {
 				return err
 			}
+			data.read(Journal(ctx, h))
 		}
 		select {
 		case <-h.Remote.Lost():
@@ -66,6 +67,23 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 		case <-tick.C:
 		}
 	}
+}
+
+// patience returns a context that ends after the timeout. The time counts from the last progress of
+// any member, because a large database takes minutes, and a member waits for its quorum.
+func (r Readiness) patience(ctx context.Context, h *engine.Host) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for left := r.Timeout; left > 0; left = time.Until(h.LastProgress().Add(r.Timeout)) {
+			select {
+			case <-time.After(left):
+			case <-ctx.Done():
+				return
+			}
+		}
+		cancel(context.DeadlineExceeded)
+	}()
+	return ctx, func() { cancel(nil) }
 }
 
 // Within reports whether the member becomes ready before the context ends.

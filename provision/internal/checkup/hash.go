@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// hashTimeout is enough to read a store of the largest usual size.
-	hashTimeout = 2 * time.Minute
+	// The hashes may take hashTimeout, and hashTimePerGiB more for a large database.
+	hashTimeout, hashTimePerGiB = 2 * time.Minute, time.Minute
 	// hashTries allows for compactions, which make hashes incomparable.
 	hashTries = 4
 )
@@ -27,6 +27,7 @@ const (
 func (c *checkup) compareKeys(ctx context.Context) {
 	var clients []*clientv3.Client
 	var hosts []int
+	timeout := hashTimeout
 	for i, h := range c.hosts {
 		if m := &c.Observation.Hosts[i].Member; m.Serves && m.ID != "" {
 			client, err := member.Connect(h.Serving.ClientURL, c.client, h.Remote.DialContext)
@@ -36,12 +37,13 @@ func (c *checkup) compareKeys(ctx context.Context) {
 			}
 			defer client.Close() //nolint:errcheck // nothing is lost
 			clients, hosts = append(clients, client), append(hosts, i)
+			timeout = max(timeout, hashTimeout+time.Duration(m.InUse>>30)*hashTimePerGiB)
 		}
 	}
 	if len(clients) < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var hashes []uint32
 	var errs []error
@@ -53,7 +55,7 @@ func (c *checkup) compareKeys(ctx context.Context) {
 	for at, i := range hosts {
 		switch m := &c.Observation.Hosts[i].Member; {
 		case errs[at] != nil && ctx.Err() != nil:
-			m.HashError = fmt.Sprintf("no answer within %v", hashTimeout)
+			m.HashError = fmt.Sprintf("no answer within %v", timeout)
 		case errs[at] != nil:
 			m.HashError = errs[at].Error()
 		case hashes != nil:
