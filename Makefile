@@ -234,6 +234,16 @@ bench: ## compare musterd with etcd on this machine (half an hour): medians of t
 bench-real: ## compare musterd with etcd under the requests of Kubernetes (10 minutes); BENCHFLAGS="-pods 150000"
 	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
 
+.PHONY: bench-variants bench-size
+bench-variants: ## bench-real once with lists of all Pods, with syncs of 5 ms, and with ten times the Pods (15 minutes)
+	examples/lab/require strace:strace
+	cd kvserver/test/benchmark && for variant in '-parts lists' '-parts apiserver -sync-delay 5ms' '-parts apiserver -pods 150000'; do \
+	  $(GO) run . $$variant $(BENCHFLAGS); \
+	done
+
+bench-size: ## measure musterd with 1 and 10 GiB, and a deletion of 10 million keys (30 minutes, 40 GB of disk)
+	cd kvserver/test/benchmark && for part in 'size -gib 1' 'size -gib 10' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
+
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
 

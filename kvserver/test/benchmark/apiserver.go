@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,16 +17,8 @@ const steadyRate = 600
 
 // measureKubernetes puts the load of one kube-apiserver on each member, in turn with the other server.
 func (o options) measureKubernetes(ctx context.Context, c *cluster, _ *clientv3.Client, results table, pass func() error) error {
-	var clients []*clientv3.Client
-	for _, endpoint := range c.endpoints() {
-		client, err := connect(endpoint)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = client.Close() }()
-		clients = append(clients, client)
-	}
-	load, err := kubeload.Create(ctx, clients, o.pods)
+	load, clients, err := c.createObjects(ctx, kubeload.Create, o.pods)
+	defer closeAll(clients)
 	if err != nil {
 		return err
 	}
@@ -49,6 +42,62 @@ func (o options) measureKubernetes(ctx context.Context, c *cluster, _ *clientv3.
 		return err
 	}
 	results.add("Kubernetes: return of a killed follower", "s", lowerIsBetter, c.kind.name, took.Seconds())
+	return c.checkWrites(ctx, load.Writes())
+}
+
+type creator func(ctx context.Context, clients []*clientv3.Client, pods int) (*kubeload.Load, error)
+
+// createObjects also returns a client for each member, even with an error.
+func (c *cluster) createObjects(ctx context.Context, create creator, pods int) (*kubeload.Load, []*clientv3.Client, error) {
+	var clients []*clientv3.Client
+	for _, endpoint := range c.endpoints() {
+		client, err := connect(endpoint)
+		if err != nil {
+			return nil, clients, err
+		}
+		clients = append(clients, client)
+	}
+	load, err := create(ctx, clients, pods)
+	return load, clients, err
+}
+
+func closeAll(clients []*clientv3.Client) {
+	for _, client := range clients {
+		_ = client.Close()
+	}
+}
+
+// measureLists lists all Pods again and again, beside the steady load.
+func (o options) measureLists(ctx context.Context, c *cluster, _ *clientv3.Client, results table, pass func() error) error {
+	load, clients, err := c.createObjects(ctx, kubeload.Create, o.pods)
+	defer closeAll(clients)
+	if err != nil {
+		return err
+	}
+	for _, call := range []string{"Range", "RangeStream"} {
+		name := "Kubernetes, with lists by " + call + ": "
+		var lists []float64
+		_, err := c.measurePhase(ctx, name, results, pass, func() (kubeload.Result, error) {
+			listing, stop := context.WithCancel(ctx)
+			listed := make(chan error, 1)
+			go func() {
+				var err error
+				for err == nil && listing.Err() == nil { // the last list is completed
+					began := time.Now()
+					err = load.ListPods(ctx, call == "RangeStream")
+					lists = append(lists, time.Since(began).Seconds())
+				}
+				listed <- err
+			}()
+			result, err := load.Steady(ctx, steadyRate/2, o.phase/2)
+			stop()
+			return result, errors.Join(err, <-listed)
+		})
+		if err != nil {
+			return err
+		}
+		results.add(name+"a list of all Pods", "s", lowerIsBetter, c.kind.name, median(lists))
+	}
 	return c.checkWrites(ctx, load.Writes())
 }
 
@@ -84,18 +133,37 @@ func (c *cluster) measurePhase(ctx context.Context, name string, results table, 
 
 // restartFollower returns the time from SIGKILL to the first linearizable read.
 func (c *cluster) restartFollower(ctx context.Context) (time.Duration, error) {
-	leader, err := c.leader(ctx)
+	m, err := c.follower(ctx)
 	if err != nil {
 		return 0, err
 	}
-	m, began := c.members[(slices.Index(c.members, leader)+1)%len(c.members)], time.Now()
-	if err := m.process.Process.Kill(); err != nil {
+	return c.restart(ctx, m)
+}
+
+func (c *cluster) follower(ctx context.Context) (*member, error) {
+	leader, err := c.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.members[(slices.Index(c.members, leader)+1)%len(c.members)], nil
+}
+
+func (c *cluster) restart(ctx context.Context, m *member) (time.Duration, error) {
+	began := time.Now()
+	if err := m.kill(); err != nil {
 		return 0, err
 	}
-	<-m.exited
 	if err := c.run(m); err != nil {
 		return 0, err
 	}
-	err = m.await(ctx)
+	err := m.await(ctx)
 	return time.Since(began), err
+}
+
+func (m *member) kill() error {
+	err := m.process.Process.Kill()
+	if err == nil {
+		<-m.exited
+	}
+	return err
 }

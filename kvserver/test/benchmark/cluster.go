@@ -20,11 +20,13 @@ import (
 // architecture Go runs on.
 const clockTicks = 100
 
-const startTimeout = time.Minute
+// startTimeout allows for the restore of a large store.
+const startTimeout = 30 * time.Minute
 
 type member struct {
 	name, dir          string
 	enter              []string // begins the command line
+	flags              []string // end the command line
 	clientURL, peerURL string
 	process            *exec.Cmd
 	exited             chan struct{}
@@ -113,12 +115,12 @@ func (c *cluster) run(m *member) error {
 	if err != nil {
 		return err
 	}
-	command := append(slices.Clone(m.enter), c.kind.binary, "--name", m.name, "--data-dir", m.dir,
+	command := append(slices.Concat(m.enter, c.kind.under), c.kind.binary, "--name", m.name, "--data-dir", m.dir,
 		"--listen-client-urls", m.clientURL, "--advertise-client-urls", m.clientURL,
 		"--listen-peer-urls", m.peerURL, "--initial-advertise-peer-urls", m.peerURL,
 		"--initial-cluster", c.initial, "--initial-cluster-token", c.kind.name,
-		"--log-level", "warn", "--quota-backend-bytes", strconv.Itoa(8<<30))
-	process := exec.Command(command[0], append(command[1:], c.kind.flags...)...)
+		"--log-level", "warn", "--quota-backend-bytes", strconv.Itoa(c.kind.quota))
+	process := exec.Command(command[0], slices.Concat(command[1:], c.kind.flags, m.flags)...)
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {
@@ -252,6 +254,12 @@ func (c *cluster) inTurn(ctx context.Context, pass, load func() error) (time.Dur
 // memory is the resident memory of all members in bytes.
 func (c *cluster) memory() (float64, error) {
 	kib, err := c.sum("status", "VmRSS: %f kB")
+	return kib * 1024, err
+}
+
+// peakMemory is the sum of the highest resident memory that each member has had, in bytes.
+func (c *cluster) peakMemory() (float64, error) {
+	kib, err := c.sum("status", "VmHWM: %f kB")
 	return kib * 1024, err
 }
 

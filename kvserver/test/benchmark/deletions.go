@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -54,4 +56,30 @@ func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, 
 		}
 	}
 	return c.checkWrites(ctx, writes)
+}
+
+// measureLargeDeletion deletes ten million keys with one request.
+func measureLargeDeletion(ctx context.Context, c *cluster, client *clientv3.Client, results table, _ func() error) error {
+	const keys, name = 10_000_000, "deletion of 10 million keys: "
+	if err := fill(ctx, client, "/", 0, keys); err != nil {
+		return err
+	}
+	began := time.Now()
+	if _, err := client.Delete(ctx, "/", clientv3.WithPrefix()); err != nil && !errors.Is(err, rpctypes.ErrTimeout) {
+		return err
+	}
+	for left := int64(keys); left > 0; { // the deletion continues after a timeout
+		list, err := client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+		if err := errors.Join(err, wait(ctx, 200*time.Millisecond)); err != nil {
+			return err
+		}
+		left = list.Count
+	}
+	results.add(name+"duration", "s", lowerIsBetter, c.kind.name, time.Since(began).Seconds())
+	peak, err := c.peakMemory()
+	if err != nil {
+		return err
+	}
+	results.add(name+"peak memory since the start", "MiB", lowerIsBetter, c.kind.name, peak/(1<<20))
+	return c.checkWrites(ctx, fillWrites(keys)+1)
 }

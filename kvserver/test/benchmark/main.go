@@ -36,10 +36,11 @@ type options struct {
 	ranges               int
 	single               int
 	workDir              string
-	musterd              string
+	musterd, only        string
 	chart                string
 	kills, pods          int
-	phase                time.Duration
+	phase, syncDelay     time.Duration
+	gib                  int
 }
 
 const mostMembers = 9
@@ -47,7 +48,7 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,growth", "what to measure, separated by commas; faults need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,growth", "what to measure, separated by commas; there are also lists, size, large-deletion, and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -56,9 +57,12 @@ func main() {
 	flag.StringVar(&o.chart, "chart", "", "write an SVG chart of the ratios to this file")
 	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
+	flag.StringVar(&o.only, "only", "", "measure only etcd or only musterd")
 	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader")
 	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its two phases")
+	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
+	flag.IntVar(&o.gib, "gib", 1, "size of the store in the part size, in GiB")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -81,6 +85,10 @@ func run(ctx context.Context, o options) error {
 	tools, err := build(ctx, dir, o.musterd)
 	if err != nil {
 		return err
+	}
+	if o.syncDelay > 0 {
+		tools.etcd.under = delaySyncs(o.syncDelay)
+		tools.muster.under = tools.etcd.under
 	}
 	sizes, err := numbers("members", o.members, mostMembers)
 	if err != nil {
@@ -108,11 +116,14 @@ func run(ctx context.Context, o options) error {
 	}
 	rewritten := step{"rewritten keys", with(3, measureRewrites)}
 	steps := map[string][]step{
-		"faults":    {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, o.kills, results) }}},
-		"rewrites":  {rewritten, rewritten},
-		"deletions": {{"deleted keys", with(1, measureDeletions)}},
-		"apiserver": {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
-		"growth":    {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
+		"faults":         {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, o.kills, results) }}},
+		"rewrites":       {rewritten, rewritten},
+		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
+		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
+		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
+		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},
+		"size":           {{"a large store", func(k kind, _ func() error) error { return o.measureLargeStore(ctx, tools.dir, k, results) }}},
+		"growth":         {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
 	}
 	for _, size := range sizes {
 		steps["requests"] = append(steps["requests"], step{fmt.Sprintf("requests, %d member(s)", size), func(k kind, pass func() error) error { return measureRequests(ctx, tools, k, size, o, results, pass) }})
@@ -126,6 +137,9 @@ func run(ctx context.Context, o options) error {
 			for i, step := range steps[part] {
 				var measurements []func(func() error) error
 				for _, kind := range tools.inTurn(round + i) {
+					if o.only != "" && o.only != kind.name {
+						continue
+					}
 					measurements = append(measurements, func(pass func() error) error {
 						fmt.Fprintf(os.Stderr, "%6.1fs  round %d  %s  %s\n", time.Since(begun).Seconds(), round+1, step.name, kind.name)
 						if err := step.measure(kind, pass); err != nil {
@@ -157,6 +171,15 @@ func run(ctx context.Context, o options) error {
 	return growth.printGrowth(os.Stdout, keys)
 }
 
+// delaySyncs returns a command that runs a program in its own process, and stops it only at syncs.
+func delaySyncs(delay time.Duration) []string {
+	const calls = "fsync,fdatasync"
+	return []string{
+		"strace", "--daemonize", "--follow-forks", "--seccomp-bpf", "--output=/dev/null",
+		"--trace=" + calls, fmt.Sprintf("--inject=%s:delay_exit=%d", calls, delay.Microseconds()),
+	}
+}
+
 // step is a measurement of one server. It calls pass to let the other server continue with its own.
 type step struct {
 	name    string
@@ -178,6 +201,8 @@ func numbers(name, list string, most int) (found []int, err error) {
 type kind struct {
 	name, binary string
 	flags        []string
+	under        []string // begins the command line
+	quota        int      // bytes
 }
 
 // tools are the programs of a run, built from the versions that go.mod pins.
@@ -202,8 +227,9 @@ func build(ctx context.Context, dir, musterd string) (tools, error) {
 	if t.cert, t.key, err = saveIdentity(dir); err != nil {
 		return t, err
 	}
-	t.etcd = kind{"etcd", filepath.Join(dir, "etcd"), mutualTLS(t.cert, t.key)}
-	t.muster = kind{"musterd", filepath.Join(dir, "musterd"), t.etcd.flags}
+	t.etcd = kind{name: "etcd", binary: filepath.Join(dir, "etcd"), flags: mutualTLS(t.cert, t.key), quota: 8 << 30}
+	t.muster = t.etcd
+	t.muster.name, t.muster.binary = "musterd", filepath.Join(dir, "musterd")
 	type target struct{ output, from, pkg string }
 	targets := []target{
 		{t.benchmark, ".", "go.etcd.io/etcd/v3/tools/benchmark"},

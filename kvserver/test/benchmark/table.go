@@ -36,6 +36,9 @@ func (t table) add(name, unit string, better direction, kind string, value float
 }
 
 func median(values []float64) float64 {
+	if len(values) == 0 {
+		return 0
+	}
 	sorted := slices.Sorted(slices.Values(values))
 	middle := len(sorted) / 2
 	if len(sorted)%2 == 0 {
@@ -46,13 +49,13 @@ func median(values []float64) float64 {
 
 // print writes a Markdown table.
 func (t table) print(w io.Writer) error {
-	lines := [][]string{{"what", "etcd", "musterd", "unit", "ratio"}, {"---", "---:", "---:", "---", "---:"}}
+	lines := [][]string{{"what", "etcd", "musterd", "unit", "ratio", "rounds"}, {"---", "---:", "---:", "---", "---:", "---"}}
 	for _, r := range *t.rows {
 		compared := "-"
 		if ratio, ok := r.ratio(); ok {
 			compared = fmt.Sprintf("%.2f", ratio)
 		}
-		lines = append(lines, []string{r.name, format(median(r.seen["etcd"])), format(median(r.seen["musterd"])), r.unit, compared})
+		lines = append(lines, []string{r.name, format(median(r.seen["etcd"])), format(median(r.seen["musterd"])), r.unit, compared, r.spread()})
 	}
 	return printLines(w, lines)
 }
@@ -67,6 +70,21 @@ func (r *row) ratio() (ratio float64, ok bool) {
 		return etcd / musterd, true
 	}
 	return musterd / etcd, true
+}
+
+// spread is the lowest and the highest ratio of the measurements that followed each other.
+func (r *row) spread() string {
+	var ratios []float64
+	for i := range min(len(r.seen["etcd"]), len(r.seen["musterd"])) {
+		one := row{better: r.better, seen: map[string][]float64{"etcd": r.seen["etcd"][i : i+1], "musterd": r.seen["musterd"][i : i+1]}}
+		if ratio, ok := one.ratio(); ok {
+			ratios = append(ratios, ratio)
+		}
+	}
+	if len(ratios) < 2 {
+		return "-"
+	}
+	return fmt.Sprintf("%.2f to %.2f", slices.Min(ratios), slices.Max(ratios))
 }
 
 // growthName begins the name of a row that is measured for several numbers of keys.

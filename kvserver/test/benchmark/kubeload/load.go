@@ -4,6 +4,7 @@ package kubeload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -21,6 +22,10 @@ const (
 	// changedBytes is the part of an object that an update changes.
 	changedBytes = 64
 	eventBytes   = 700
+	// createdAtOnce is the number of Pods in a transaction of CreateLarge.
+	createdAtOnce = 64
+	// PodBytes is the mean size of a Pod.
+	PodBytes = 8000
 	// eventsPerLease and eventTTL, in seconds, are the defaults of kube-apiserver.
 	eventsPerLease, eventTTL = 1000, 3600
 )
@@ -43,7 +48,8 @@ func (r *resource) key(i int) string {
 // object is the entry in the cache of a kube-apiserver. It is locked during an update.
 type object struct {
 	sync.Mutex
-	value    []byte
+	value    []byte // nil if it is not kept
+	size     int
 	revision int64
 }
 
@@ -61,6 +67,16 @@ type Load struct {
 
 // Create writes the objects. Each client stands for one kube-apiserver.
 func Create(ctx context.Context, clients []*clientv3.Client, pods int) (*Load, error) {
+	return create(ctx, clients, pods, false)
+}
+
+// CreateLarge is Create for more Pods than fit into the memory of the clients. It writes many in one
+// transaction, and an update replaces all bytes of one.
+func CreateLarge(ctx context.Context, clients []*clientv3.Client, pods int) (*Load, error) {
+	return create(ctx, clients, pods, true)
+}
+
+func create(ctx context.Context, clients []*clientv3.Client, pods int, large bool) (*Load, error) {
 	l := &Load{clients: clients, resources: []*resource{
 		{name: "leases", count: 1000, smallest: 500, largest: 500, updates: 35},
 		{name: "pods", count: pods, smallest: 4000, largest: 12_000, updates: 28, gets: 15},
@@ -72,12 +88,50 @@ func Create(ctx context.Context, clients []*clientv3.Client, pods int) (*Load, e
 	for _, r := range l.resources {
 		r.objects = make([]object, r.count)
 		for i := range r.objects {
-			r.objects[i].value = AppendValue(nil, r.smallest+rand.N(r.largest-r.smallest+1))
+			r.objects[i].size = r.smallest + rand.N(r.largest-r.smallest+1)
+		}
+		if large && r.name == "pods" {
+			if err := l.createMany(ctx, r); err != nil {
+				return nil, errors.Join(err, writing.Wait())
+			}
+			continue
+		}
+		for i := range r.objects {
+			r.objects[i].value = AppendValue(nil, r.objects[i].size)
 			writing.Go(func() error { return l.update(ctx, r, i) })
 		}
 	}
 	return l, writing.Wait()
 }
+
+func (l *Load) createMany(ctx context.Context, r *resource) error {
+	const writers = 12
+	writing, ctx := errgroup.WithContext(ctx)
+	writing.SetLimit(writers)
+	for first := 0; first < r.count && ctx.Err() == nil; first += createdAtOnce {
+		writing.Go(func() error {
+			objects := r.objects[first:min(first+createdAtOnce, r.count)]
+			puts, value := make([]clientv3.Op, len(objects)), []byte(nil)
+			for i := range objects {
+				value = AppendValue(value[:0], objects[i].size)
+				puts[i] = clientv3.OpPut(r.key(first+i), string(value))
+			}
+			answer, err := l.client().Txn(ctx).Then(puts...).Commit()
+			if err != nil {
+				return err
+			}
+			for i := range objects {
+				objects[i].revision = answer.Header.Revision
+			}
+			l.writes.Add(1)
+			return nil
+		})
+	}
+	return writing.Wait()
+}
+
+// Through replaces the clients between two phases.
+func (l *Load) Through(clients []*clientv3.Client) { l.clients = clients }
 
 // Writes is the number of acknowledged writes.
 func (l *Load) Writes() int { return int(l.writes.Load()) }
@@ -108,14 +162,18 @@ func (l *Load) update(ctx context.Context, r *resource, i int) (err error) {
 	}
 	o := &r.objects[i]
 	defer o.Unlock()
-	if r.encrypted {
-		randomize(o.value)
-	} else {
-		copy(o.value[rand.N(len(o.value)-changedBytes):], AppendValue(nil, changedBytes))
+	value := o.value
+	switch {
+	case value == nil:
+		value = AppendValue(nil, o.size)
+	case r.encrypted:
+		randomize(value)
+	default:
+		copy(value[rand.N(len(value)-changedBytes):], AppendValue(nil, changedBytes))
 	}
-	stamp(o.value, time.Now())
+	stamp(value, time.Now())
 	l.updates.Add(1)
-	o.revision, err = l.write(ctx, r.key(i), o.value, o.revision, clientv3.NoLease)
+	o.revision, err = l.write(ctx, r.key(i), value, o.revision, clientv3.NoLease)
 	return err
 }
 

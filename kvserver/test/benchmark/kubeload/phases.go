@@ -66,6 +66,12 @@ func (l *Load) Saturate(ctx context.Context, length time.Duration) (Result, erro
 	})
 }
 
+// Compact compacts the history up to the last acknowledged write. Call it between two phases.
+func (l *Load) Compact(ctx context.Context) error {
+	_, err := l.client().Compact(ctx, l.writes.Load())
+	return err
+}
+
 // eventPatience is how long the last watch events may take.
 const eventPatience = time.Minute
 
