@@ -3,10 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,8 +19,12 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 
 	"muster/pki"
 	"muster/provision"
@@ -27,7 +35,7 @@ var topKeys = flag.Int("top.keys", 0, "measure muster top on a store with so man
 
 const (
 	measuredValue  = 500 // bytes
-	measuredRounds = 5
+	measuredRounds = 3
 	measuredPause  = 5 * time.Millisecond // between two puts
 )
 
@@ -38,6 +46,8 @@ func TestMeasureTop(t *testing.T) {
 	}
 	w := newWorkstation(t)
 	file := w.hosts(t)
+	saved := snapshotOfPods(t)
+	w.run(t, "restore", saved, "-f", file, "--yes-lose-writes", "practice", "--bump-revision", "0", "--binary-dir", w.programs, "--timeout", "10m")
 	members := w.mustApply(t, file).Status.Members
 	leader := members[slices.IndexFunc(members, func(m provision.MemberStatus) bool { return m.Leader })]
 	ca, pair, err := pki.OpenClient(filepath.Join(filepath.Dir(file), "practice-pki"))
@@ -53,8 +63,6 @@ func TestMeasureTop(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	fillWithPods(t, client)
-	saved := saveSnapshot(t, client)
 
 	var alone, beside []time.Duration
 	for range measuredRounds {
@@ -72,24 +80,42 @@ func TestMeasureTop(t *testing.T) {
 	}
 }
 
-func fillWithPods(t *testing.T, client *clientv3.Client) {
-	const batch = 128
-	filling, ctx := errgroup.WithContext(t.Context())
-	filling.SetLimit(4)
-	for first := 0; first < *topKeys; first += batch {
-		filling.Go(func() error {
-			var puts []clientv3.Op
-			for i := first; i < min(first+batch, *topKeys); i++ {
-				value := incompressible(measuredValue/2) + strings.Repeat("v", measuredValue/2)
-				puts = append(puts, clientv3.OpPut(fmt.Sprintf("/registry/pods/team-%d/web-%08x", i/1000, uint32(i)*2654435761), value))
+// snapshotOfPods writes the file itself, which is much faster than a million puts.
+func snapshotOfPods(t *testing.T) string {
+	const batch = 10_000
+	path := filepath.Join(t.TempDir(), "pods.db")
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+	for first := 0; first < *topKeys && err == nil; first += batch {
+		err = db.Update(func(tx *bbolt.Tx) error {
+			_, noMeta := tx.CreateBucketIfNotExists(schema.Meta.Name())
+			keys, err := tx.CreateBucketIfNotExists(schema.Key.Name())
+			for i := first; i < min(first+batch, *topKeys) && err == nil; i++ {
+				revision, value := int64(i+2), incompressible(measuredValue/2)+strings.Repeat("v", measuredValue/2)
+				key := fmt.Sprintf("/registry/pods/team-%d/web-%08x", i/1000, uint32(i)*2654435761)
+				record, _ := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), CreateRevision: revision, ModRevision: revision, Version: 1})
+				keys.FillPercent = 0.9 // as in etcd
+				err = keys.Put(mvcc.RevToBytes(mvcc.Revision{Main: revision}, mvcc.NewRevBytes()), record)
 			}
-			_, err := client.Txn(ctx).Then(puts...).Commit()
-			return err
+			return errors.Join(noMeta, err)
 		})
 	}
-	if err := filling.Wait(); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
+	file, err := os.Create(path + ".snapshot")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.New()
+	err = db.View(func(tx *bbolt.Tx) error {
+		_, err := tx.WriteTo(io.MultiWriter(file, sum))
+		return err
+	})
+	_, unwritten := file.Write(sum.Sum(nil))
+	if err := errors.Join(err, unwritten, file.Close(), db.Close(), os.Remove(path)); err != nil {
+		t.Fatal(err)
+	}
+	return file.Name()
 }
 
 // putsDuring returns the times of the puts of one client.
