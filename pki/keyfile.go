@@ -25,6 +25,7 @@ func forms(name string) []string {
 
 // read returns the content of a file. A key is decrypted if it is encrypted for the recipients.
 func (d directory) read(name string) ([]byte, error) {
+	text, err := d.readFile(name) // first: the run for another cluster may be encrypting the key
 	if isKey(name) {
 		sealed, err := d.readFile(name + sealedSuffix)
 		if err == nil {
@@ -34,7 +35,6 @@ func (d directory) read(name string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	text, err := d.readFile(name)
 	if list, _ := d.readFile(caRecipients); strings.HasPrefix(string(list), listPrefix) {
 		text = withUnixLines(text) // every checkout must install the same bytes
 	}
@@ -97,7 +97,7 @@ func (d directory) exists(name string) (bool, error) {
 	return false, nil
 }
 
-// has is exists for a file whose name is known to be valid.
+// has reports whether exactly this file exists, in no other form.
 func (d directory) has(file string) bool {
 	_, err := os.Lstat(d.path(file))
 	return err == nil
