@@ -170,6 +170,9 @@ func TestFindings(t *testing.T) {
 		"CA expired":                 {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CAExpires = yesterday })}, "cluster certificates-expired: certs rotate-ca"},
 		"pki missing":                {3, []accident{workstation(func(w *Workstation) { w.PKIError = "no such file" })}, "cluster pki-missing: certs recover"},
 		"pki outdated":               {3, []accident{workstation(func(w *Workstation) { w.CAs = []string{"old"} })}, "cluster pki-outdated: certs recover (pki)"},
+		"pki from the middle of a rotation": {3, []accident{on("abc", waits), func(o *Observation) {
+			o.Listed, o.Workstation.Outdated, o.Workstation.OutdatedHint = false, "pki is outdated", "git pull, or run muster certs recover"
+		}}, "cluster pki-outdated: certs recover (pki)"},
 
 		"one new address":   {3, []accident{on("c", move)}, "c address-changed: apply"},
 		"all addresses new": {3, []accident{on("abc", exits()), on("abc", move)}, "cluster address-changed: recover blocks"},
