@@ -63,13 +63,14 @@ func (d directory) appendGitRules(rules, more string) error {
 func ignoreExported(dir, name string) error {
 	d := directory{root: dir, checkpoint: func(string) error { return nil }}
 	rule := "/" + name + "\n"
-	if !inRepository(dir) || strings.Contains("\n"+d.gitRules(), "\n"+rule) {
+	if !InRepository(dir) || strings.Contains("\n"+d.gitRules(), "\n"+rule) {
 		return nil
 	}
 	return d.appendGitRules(d.gitRules(), rule)
 }
 
-func inRepository(dir string) bool {
+// InRepository reports whether a directory is in the work tree of a git repository.
+func InRepository(dir string) bool {
 	dir, err := filepath.Abs(dir)
 	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil {

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/usage"
+	"muster/pki"
 	"muster/provision"
 	"muster/provision/snapshot"
 )
@@ -78,6 +80,9 @@ func (a *app) backup(ctx context.Context, args []string, keep int) error {
 		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
 		if saved.EncryptedSize == 0 && cluster.Backup.EncryptTo() != "" {
 			fmt.Fprintln(w, "  NOT ENCRYPTED: its name does not end in .age")
+		}
+		if saved.EncryptedSize == 0 && len(args) > 0 && pki.InRepository(filepath.Dir(saved.Path)) {
+			fmt.Fprintln(w, "  it has every secret of the cluster, and is in a git repository: do not commit it")
 		}
 		for _, path := range saved.Removed {
 			fmt.Fprintf(w, "removed %s\n", path)

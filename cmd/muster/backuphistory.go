@@ -100,9 +100,9 @@ func undeleteArgs(source backups.Source, h *backups.History) []string {
 		args = append(args, source.File)
 	}
 	args = append(args, "--at", h.BeforeDeletion.Time.Local().Format(time.RFC3339Nano))
-	selection := partial.Selection{Prefixes: []string{h.Key}, EtcdPrefix: keyname.Registry}
+	selection := partial.Selection{Keys: []string{h.Key}, EtcdPrefix: keyname.Registry}
 	if namespace, ok := strings.CutPrefix(h.Key, keyname.Registry+"namespaces/"); ok {
-		selection.Namespaces, selection.Prefixes = []string{namespace}, nil
+		selection.Namespaces, selection.Keys = []string{namespace}, nil
 	}
 	args = append(args, selection.Flags()...)
 	if source.History != "" || slices.ContainsFunc(h.Spans, func(s archive.KeyChanges) bool { return s.History != h.BeforeDeletion.History }) {

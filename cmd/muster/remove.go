@@ -24,7 +24,8 @@ the host. It lists what it will remove and asks for confirmation. Nothing is cha
 if the other members would lose the quorum.
 
 The data stays on the host unless --data is given. Remove the host from the inventory
-afterwards; otherwise the next apply refuses to continue.`,
+afterwards. Otherwise the next apply refuses to continue, or after --data adds the
+host again as a new member.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("remove needs the name of one host"), listHosts)

@@ -65,7 +65,7 @@ restart them. The margin is enough for 1500 writes per second for a week. With
 --bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
 the revisions after the snapshot are used again for other writes.
 
-With --namespace or --prefix, restore brings back only those keys, while the cluster
+With --namespace, --prefix or --key, restore brings back only a part, while the cluster
 runs. It lists what it will write and asks; scripts pass --yes. It creates the keys
 that are missing. With --overwrite it saves a snapshot, and also resets the keys that
 have changed. It deletes no key, and leaves a key alone that was written after the

@@ -32,9 +32,10 @@ type partFlags struct {
 func (p *partFlags) addTo(f *pflag.FlagSet) {
 	f.StringArrayVar(&p.Namespaces, "namespace", nil, "restore only this namespace of Kubernetes, while the cluster runs; can be repeated")
 	f.StringArrayVar(&p.Prefixes, "prefix", nil, "restore only the keys with this prefix, while the cluster runs; can be repeated")
-	f.BoolVar(&p.Overwrite, "overwrite", false, "with --namespace or --prefix: also reset the keys that have changed")
-	f.BoolVarP(&p.yes, "yes", "y", false, "with --namespace or --prefix: skip the confirmation")
-	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "/registry", "with --namespace or --prefix: the --etcd-prefix of the kube-apiserver")
+	f.StringArrayVar(&p.Keys, "key", nil, "restore only this key, while the cluster runs; can be repeated")
+	f.BoolVar(&p.Overwrite, "overwrite", false, "for a part: also reset the keys that have changed")
+	f.BoolVarP(&p.yes, "yes", "y", false, "for a part: skip the confirmation")
+	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "/registry", "for a part: the --etcd-prefix of the kube-apiserver")
 }
 
 // wanted reports whether a part is restored. A command line with flags of both kinds of restore,
@@ -46,18 +47,18 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		}
 		return ""
 	}
-	selects := given("namespace", "prefix")
+	selects := given("namespace", "prefix", "key")
 	if selects == "" {
 		if flag := given("overwrite", "yes", "etcd-prefix"); flag != "" {
-			return false, usage.Error(fmt.Errorf("%s needs --namespace or --prefix", flag), "add one of them; a restore of the whole cluster is confirmed with --yes-lose-writes CLUSTER")
+			return false, usage.Error(fmt.Errorf("%s needs --namespace, --prefix or --key", flag), "add one of them; a restore of the whole cluster is confirmed with --yes-lose-writes CLUSTER")
 		}
 		return false, nil
 	}
 	if flag := given("yes-lose-writes", "bump-revision", "new-ca", "concurrency", "timeout"); flag != "" {
 		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a part", flag, selects), "omit "+flag+"; a restore of a part is confirmed with --yes")
 	}
-	if slices.Contains(p.Namespaces, "") || slices.Contains(p.Prefixes, "") {
-		return false, usage.Error(errors.New("--namespace or --prefix is empty"), "pass a name such as bank, or a prefix such as /registry/secrets/bank/")
+	if slices.Contains(slices.Concat(p.Namespaces, p.Prefixes, p.Keys), "") {
+		return false, usage.Error(errors.New("--namespace, --prefix or --key is empty"), "pass a name such as bank, or a prefix such as /registry/secrets/bank/")
 	}
 	return true, nil
 }

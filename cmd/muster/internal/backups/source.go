@@ -48,7 +48,10 @@ func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
 		place.URL = s.File
 	}
 	if s.File != "" && !strings.Contains(s.File, "://") {
-		var err error
+		info, err := os.Stat(s.File)
+		if err == nil && info.Mode().IsRegular() {
+			return place, usage.Error(fmt.Errorf("%s is a file, not a continuous backup", s.File), "a snapshot has only one state: omit the time, or pass the directory or bucket of a continuous backup")
+		}
 		if place.URL, err = filepath.Abs(s.File); err != nil {
 			return place, err
 		}

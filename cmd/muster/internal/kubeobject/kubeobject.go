@@ -30,7 +30,7 @@ type Object struct {
 // Owner is an entry of ownerReferences.
 type Owner struct{ Name, UID string }
 
-// Parse reads a value. Built-in resources are stored as protobuf, custom ones as JSON.
+// Parse reads a value. Built-in resources are usually stored as protobuf, custom ones as JSON.
 func Parse(value []byte) Object {
 	if rest, ok := bytes.CutPrefix(value, []byte("k8s:enc:")); ok {
 		parts := bytes.SplitN(rest, []byte(":"), 4)
@@ -44,7 +44,9 @@ func Parse(value []byte) Object {
 
 func parseJSON(value []byte) Object {
 	var stored struct {
-		Metadata struct {
+		APIVersion, Kind string
+		Spec             json.RawMessage
+		Metadata         struct {
 			UID, DeletionTimestamp string
 			OwnerReferences        []Owner
 		}
@@ -52,7 +54,27 @@ func parseJSON(value []byte) Object {
 	if json.Unmarshal(value, &stored) != nil {
 		return Object{}
 	}
-	return Object{UID: stored.Metadata.UID, Owners: stored.Metadata.OwnerReferences, Deleting: stored.Metadata.DeletionTimestamp != ""}
+	o := Object{UID: stored.Metadata.UID, Owners: stored.Metadata.OwnerReferences, Deleting: stored.Metadata.DeletionTimestamp != ""}
+	var spec struct {
+		ClusterIP, VolumeName string
+		ClusterIPs            []string
+		HealthCheckNodePort   uint64
+		Ports                 []struct{ NodePort uint64 }
+	}
+	if stored.APIVersion != "v1" || json.Unmarshal(stored.Spec, &spec) != nil {
+		return o
+	}
+	switch stored.Kind {
+	case "Service":
+		ports := []uint64{spec.HealthCheckNodePort}
+		for _, port := range spec.Ports {
+			ports = append(ports, port.NodePort)
+		}
+		o.Addresses = addresses(spec.ClusterIP, spec.ClusterIPs, ports)
+	case "PersistentVolumeClaim":
+		o.Volume = spec.VolumeName
+	}
+	return o
 }
 
 // parseProtobuf reads a runtime.Unknown, which has the type and the object.
@@ -73,30 +95,38 @@ func parseProtobuf(envelope message) Object {
 	}
 	switch string(of.field(apiVersion)) + " " + string(of.field(kind)) {
 	case "v1 Service":
-		o.Addresses = addresses(object.field(spec))
+		o.Addresses = serviceAddresses(object.field(spec))
 	case "v1 PersistentVolumeClaim":
 		o.Volume = string(object.field(spec).field(volumeName))
 	}
 	return o
 }
 
-func addresses(spec message) (all []string) {
+func serviceAddresses(spec message) []string {
 	const ports, clusterIP, healthCheckNodePort, clusterIPs, nodePort = 1, 3, 12, 18, 5
-	ips := spec.fields(clusterIPs)
+	var ips []string
+	for _, ip := range spec.fields(clusterIPs) {
+		ips = append(ips, string(ip))
+	}
+	number := func(encoded message) uint64 { n, _ := protowire.ConsumeVarint(encoded); return n }
+	nodePorts := []uint64{number(spec.field(healthCheckNodePort))}
+	for _, port := range spec.fields(ports) {
+		nodePorts = append(nodePorts, number(port.field(nodePort)))
+	}
+	return addresses(string(spec.field(clusterIP)), ips, nodePorts)
+}
+
+func addresses(ip string, ips []string, nodePorts []uint64) (all []string) {
 	if len(ips) == 0 { // stored before Kubernetes 1.20
-		ips = spec.fields(clusterIP)
+		ips = []string{ip}
 	}
 	for _, ip := range ips {
-		if strings.ContainsAny(string(ip), ".:") { // not None
-			all = append(all, "cluster IP "+string(ip))
+		if strings.ContainsAny(ip, ".:") { // not None
+			all = append(all, "cluster IP "+ip)
 		}
 	}
-	numbers := spec.fields(healthCheckNodePort)
-	for _, port := range spec.fields(ports) {
-		numbers = append(numbers, port.field(nodePort))
-	}
-	for _, encoded := range numbers {
-		if port, _ := protowire.ConsumeVarint(encoded); port != 0 {
+	for _, port := range nodePorts {
+		if port != 0 {
 			all = append(all, "node port "+strconv.FormatUint(port, 10))
 		}
 	}

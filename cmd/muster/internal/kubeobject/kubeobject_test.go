@@ -34,10 +34,16 @@ func TestParse(t *testing.T) {
 		"headless service": {stored("Service", "", text(3, "None"), text(18, "None")), Object{UID: "u"}},
 		"claim":            {stored("PersistentVolumeClaim", "", text(3, "disk")), Object{UID: "u", Volume: "disk"}},
 		"JSON":             {`{"metadata":{"uid":"u","deletionTimestamp":null,"ownerReferences":[{"name":"web","uid":"w"}]}}`, Object{UID: "u", Owners: []Owner{{"web", "w"}}}},
-		"encrypted":        {"k8s:enc:kms:v2:vault:cipher:text", Object{EncryptedWith: "kms:v2:vault"}},
-		"cut off":          {pod[:len(pod)-1], Object{}},
-		"only a prefix":    {"k8s:enc:", Object{}},
-		"no object":        {`{"metadata":1}`, Object{}},
+		"service as JSON": {
+			`{"apiVersion":"v1","kind":"Service","spec":{"clusterIP":"10.0.0.1","ports":[{"nodePort":30080},{}]}}`,
+			Object{Addresses: []string{"cluster IP 10.0.0.1", "node port 30080"}},
+		},
+		"claim as JSON":  {`{"apiVersion":"v1","kind":"PersistentVolumeClaim","spec":{"volumeName":"disk"}}`, Object{Volume: "disk"}},
+		"custom Service": {`{"apiVersion":"example.com/v1","kind":"Service","metadata":{"uid":"u"},"spec":{"clusterIP":"10.0.0.1"}}`, Object{UID: "u"}},
+		"encrypted":      {"k8s:enc:kms:v2:vault:cipher:text", Object{EncryptedWith: "kms:v2:vault"}},
+		"cut off":        {pod[:len(pod)-1], Object{}},
+		"only a prefix":  {"k8s:enc:", Object{}},
+		"no object":      {`{"metadata":1}`, Object{}},
 	} {
 		if got := Parse([]byte(test.value)); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: %+v, want %+v", name, got, test.want)

@@ -35,7 +35,7 @@ func (p *Plan) addNotes(clusterID string) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(missing)) {
-		note("the cluster lacks %s, which restored objects need; it is in the backup: add --prefix with this key", keyname.Printable(key))
+		note("the cluster lacks %s, which restored objects need; it is in the backup: add it with --key", keyname.Printable(key))
 	}
 	for _, name := range slices.Sorted(maps.Keys(encryptions)) {
 		note("some values are encrypted with %s; a kube-apiserver without this key cannot list their resource", keyname.Printable(name))

@@ -211,7 +211,7 @@ func TestPlan(t *testing.T) {
 			name: "missing cluster-wide objects", selection: Selection{Prefixes: []string{"/registry/example.com/"}},
 			backup: keys{ns: object("bank"), "/registry/example.com/widgets/bank/a": "", "/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com": ""},
 			want: "create example.com/widgets/bank/a\n.\nthe cluster lacks apiextensions.k8s.io/customresourcedefinitions/widgets.example.com, which restored objects need;" +
-				" it is in the backup: add --prefix with this key\nthe cluster lacks namespaces/bank,",
+				" it is in the backup: add it with --key\nthe cluster lacks namespaces/bank,",
 		},
 		{
 			name: "another cluster", selection: secrets, backup: keys{system: object("1"), "/registry/secrets/bank/a": ""}, now: keys{system: object("2")},

@@ -75,7 +75,7 @@ func NewPlan(ctx context.Context, source *Source, store *Store) (p *Plan, err er
 	p.leaveOutOrphans(owners)
 	for _, left := range p.LeftOut {
 		if source.name(left.Key).Resource == namespaces && p.present[left.Key] == nil {
-			return nil, hint.Add(fmt.Errorf("namespace %s cannot be restored: %s", baseName(left.Key), left.Reason), "restore the owner too: add --prefix with its key")
+			return nil, hint.Add(fmt.Errorf("namespace %s cannot be restored: %s", baseName(left.Key), left.Reason), "restore the owner too: add it with --key")
 		}
 	}
 	p.order(owners)

@@ -9,9 +9,9 @@ import (
 	"muster/provision/keyname"
 )
 
-// Selection says which keys are restored: those of all its namespaces and prefixes.
+// Selection says which keys are restored: those of all its namespaces, prefixes and keys.
 type Selection struct {
-	Namespaces, Prefixes []string
+	Namespaces, Prefixes, Keys []string
 	// EtcdPrefix is the flag --etcd-prefix of the kube-apiserver.
 	EtcdPrefix string
 	// Overwrite also resets the keys that the cluster has with another value.
@@ -48,7 +48,7 @@ func (s Selection) namespaceOf(key string) string {
 }
 
 func (s Selection) has(key string) bool {
-	return slices.ContainsFunc(s.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) ||
+	return slices.Contains(s.Keys, key) || slices.ContainsFunc(s.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) ||
 		len(s.Namespaces) > 0 && slices.Contains(s.Namespaces, s.namespaceOf(key))
 }
 
@@ -59,6 +59,9 @@ func (s Selection) Flags() (flags []string) {
 	}
 	for _, prefix := range s.Prefixes {
 		flags = append(flags, "--prefix", prefix)
+	}
+	for _, key := range s.Keys {
+		flags = append(flags, "--key", key)
 	}
 	if s.root() != keyname.Registry {
 		flags = append(flags, "--etcd-prefix", s.EtcdPrefix)

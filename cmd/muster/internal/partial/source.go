@@ -36,7 +36,7 @@ type Source struct {
 }
 
 // ReadSource reads the selected keys of a snapshot. It is an error if a namespace or a prefix has
-// none.
+// none, or a key is missing.
 func ReadSource(ctx context.Context, file string, selection Selection) (s *Source, err error) {
 	if _, err := snapshot.Check(ctx, file); err != nil {
 		return nil, err
@@ -113,6 +113,11 @@ func (s *Source) check() error {
 		if !slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) }) {
 			return hint.Add(fmt.Errorf("the backup has no key that begins with %s", keyname.Printable(prefix)),
 				"check the prefix, or use an earlier backup; muster backup diff --keys FROM TO lists the keys that were deleted")
+		}
+	}
+	for _, key := range s.Keys {
+		if s.selected[key] == nil {
+			return hint.Add(fmt.Errorf("the backup has no key %s", keyname.Printable(key)), "check the key, or "+earlierHint(key))
 		}
 	}
 	for _, key := range keys {
