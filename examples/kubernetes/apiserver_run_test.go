@@ -46,6 +46,7 @@ func TestAPIServer(t *testing.T) {
 				{"events have ended", eventsEnd},
 				{"load", func(t *testing.T, a *apiserver) { a.whileBroken(t, func() { load(t, a) }) }},
 				{"restart", restartOfTheAPIServer},
+				{"lists by RangeStream", listsByRangeStream},
 			} {
 				if !t.Run(step.name, func(t *testing.T) { step.run(t, a) }) {
 					t.Fatalf("%s failed; kube-apiserver says:\n%s", step.name, a.tail())

@@ -29,12 +29,13 @@ const (
 	withCRIO       labKind = "crio"
 )
 
-// importImage is the command that imports an image from an archive.
+// importImage is the command that imports an image from an archive. No registry could send the
+// image again, so it is pinned. CRI-O has its pins in its configuration.
 func (k labKind) importImage() string {
 	if k == withCRIO {
 		return "podman load -q -i"
 	}
-	return "ctr -n k8s.io images import"
+	return "ctr -n k8s.io images import --label io.cri-containerd.pinned=pinned"
 }
 
 func (k labKind) listImages() string {
@@ -72,6 +73,9 @@ func startMachines(t *testing.T, kind labKind, n int) *machines {
 	if _, err := exec.LookPath("docker"); err != nil {
 		t.Fatalf("the machines are containers: %v; run: make setup", err)
 	}
+	if err := runtimes[kind].build(); err != nil {
+		t.Fatal(err)
+	}
 	m := &machines{t: t, kind: kind, dir: t.TempDir()}
 	for i := range n {
 		name := "controlplane"
@@ -103,17 +107,12 @@ func startMachines(t *testing.T, kind labKind, n int) *machines {
 			t.Fatal(err)
 		}
 	}
-	install := []string{"kubelet", "kubeadm", "kubectl"}
-	if kind == withCRIO {
-		install = append(install, "pinns", "crio")
-	}
+	install := append([]string{"kubelet", "kubeadm", "kubectl"}, runtimes[kind].programs...)
 	for _, name := range m.names {
 		for _, program := range install {
 			m.docker("cp", "--quiet", filepath.Join(programs, program), m.container(name)+":/usr/bin/")
 		}
-		if kind == withCRIO {
-			m.docker("exec", m.container(name), "systemctl", "enable", "--now", "crio")
-		}
+		m.docker("exec", m.container(name), "sh", "-c", `systemctl enable "$0" && systemctl restart "$0"`, runtimes[kind].unit)
 		m.load(name, filepath.Join(images, "pause.tar"))
 		m.load(name, filepath.Join(images, "kube-apiserver.tar"))
 	}
@@ -231,9 +230,9 @@ func (m *machines) types(limit time.Duration, script string) string {
 	return out
 }
 
-// on runs a command on a machine, as its root.
+// on runs a command on a machine, as its root. The command may wait for a pod.
 func (m *machines) on(name, script string) (string, error) {
-	return m.try(time.Minute, "", m.dir+"/bin/ssh", name, script)
+	return m.try(podsDelay+time.Minute, "", m.dir+"/bin/ssh", name, script)
 }
 
 // mustOn is on for what has to work.

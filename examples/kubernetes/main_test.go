@@ -23,10 +23,13 @@ var without = map[string]*bool{
 
 // kubernetesVersion is the release that go.mod requires. Kubernetes' own release
 // process tells its programs which they are; kubeadm refuses to work as none.
-const kubernetesVersion = "v1.36.3"
+const kubernetesVersion = "v1.37.3"
+
+// etcdVersion is the etcd that this release of Kubernetes comes with.
+const etcdVersion = "3.7.0"
 
 const ldflags = "-s -w -X k8s.io/component-base/version.gitVersion=" + kubernetesVersion +
-	" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=36"
+	" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37"
 
 // programs is where what is under test has been built.
 var programs string

@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/informers"
 )
 
-// TestRestoreToEtcd founds a cluster of the etcd that this Kubernetes has, which is
-// older than musterd's storage, from a snapshot of musterd's.
+// TestRestoreToEtcd creates a cluster of the etcd that this Kubernetes has from a
+// snapshot of musterd.
 func TestRestoreToEtcd(t *testing.T) {
 	s := startStore(t, "musterd")
 	if _, err := s.client.Put(t.Context(), "/registry/kept", "by musterd"); err != nil {
@@ -36,7 +36,7 @@ func TestRestoreToEtcd(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 	status, err := s.client.Status(t.Context(), s.endpoints[0])
-	if err != nil || !strings.HasPrefix(status.Version, "3.6.") {
+	if err != nil || status.Version != etcdVersion {
 		t.Errorf("the server is %v, %v", status, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -16,10 +17,7 @@ func TestRuntimes(t *testing.T) {
 		t.Skip("left out by -without-stacked")
 	}
 	t.Run("containerd", func(t *testing.T) { allItsLife(startMachines(t, withContainerd, 1)) })
-	t.Run("CRI-O", func(t *testing.T) {
-		buildCRIO(t)
-		allItsLife(startMachines(t, withCRIO, 1))
-	})
+	t.Run("CRI-O", func(t *testing.T) { allItsLife(startMachines(t, withCRIO, 1)) })
 }
 
 func allItsLife(m *machines) {
@@ -90,25 +88,49 @@ func (m *machines) images(name string) string {
 	return m.mustOn(name, m.kind.listImages()+" | grep ^muster.local/etcd || :")
 }
 
+// runtimes are the container runtimes that the tests build. Their programs replace those of Debian.
+var runtimes = map[labKind]struct {
+	unit     string
+	programs []string
+	build    func() error
+}{
+	withContainerd: {"containerd", containerdPrograms, sync.OnceValue(buildContainerd)},
+	withCRIO:       {"crio", []string{"pinns", "crio"}, sync.OnceValue(buildCRIO)},
+}
+
+// containerdRelease is the release that containerd/go.mod requires, as a node reports it.
+const containerdRelease = "containerd://2.3."
+
+var containerdPrograms = []string{"containerd", "containerd-shim-runc-v2", "ctr"}
+
+func buildContainerd() error {
+	for _, name := range containerdPrograms {
+		if err := build("containerd", name, "github.com/containerd/containerd/v2/cmd/"+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // buildCRIO builds CRI-O and the helper that it starts, which is in C.
-func buildCRIO(t *testing.T) {
-	t.Helper()
+func buildCRIO() error {
 	tags := "-tags=containers_image_openpgp,containers_image_ostree_stub,exclude_graphdriver_btrfs"
 	if err := build("crio", "crio", "github.com/cri-o/cri-o/cmd/crio", tags); err != nil {
-		t.Fatal(err)
+		return err
 	}
 	list := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/cri-o/cri-o")
 	list.Dir = "crio"
 	dir, err := list.Output()
 	if err != nil {
-		t.Fatal(err)
+		return fmt.Errorf("find the sources of CRI-O: %w", err)
 	}
 	sources, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(dir)), "pinns", "src", "*.c"))
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	args := append([]string{"-O2", "-static", "-o", filepath.Join(programs, "pinns")}, sources...)
 	if out, err := exec.Command("gcc", args...).CombinedOutput(); err != nil {
-		t.Fatalf("build pinns: %v\n%s", err, out)
+		return fmt.Errorf("build pinns: %w\n%s", err, out)
 	}
+	return nil
 }

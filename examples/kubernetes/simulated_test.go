@@ -1,13 +1,10 @@
 package kubernetes
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"golang.org/x/sync/errgroup"
 	"gonum.org/v1/gonum/stat"
 	appsv1 "k8s.io/api/apps/v1"
@@ -443,33 +439,10 @@ func waitFor(ctx context.Context, wait time.Duration) {
 // usage returns the processor time of all members in seconds, and their memory in bytes.
 func (s *store) usage(t *testing.T) (cpu, memory float64) {
 	t.Helper()
-	tls, err := transport.TLSInfo{
-		CertFile: s.path("pki/apiserver-etcd-client.crt"), KeyFile: s.path("pki/apiserver-etcd-client.key"), TrustedCAFile: s.path("pki/ca.crt"),
-	}.ClientConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: tls}, Timeout: time.Minute}
-	defer client.CloseIdleConnections()
-	for _, endpoint := range s.endpoints {
-		response, err := client.Get(endpoint + "/metrics")
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := 0
-		lines := bufio.NewScanner(response.Body)
-		for lines.Scan() {
-			var value float64
-			if _, err := fmt.Sscanf(lines.Text(), "process_cpu_seconds_total %g", &value); err == nil {
-				cpu, found = cpu+value, found+1
-			}
-			if _, err := fmt.Sscanf(lines.Text(), "process_resident_memory_bytes %g", &value); err == nil {
-				memory, found = memory+value, found+1
-			}
-		}
-		if err := errors.Join(lines.Err(), response.Body.Close()); err != nil || found != 2 {
-			t.Fatalf("the metrics of %s: %d of 2 figures, %v", endpoint, found, err)
-		}
+	metrics := s.metrics(t)
+	cpu, memory = sum(t, metrics, "process_cpu_seconds_total"), sum(t, metrics, "process_resident_memory_bytes")
+	if cpu == 0 || memory == 0 {
+		t.Fatalf("the members report %g seconds and %g bytes", cpu, memory)
 	}
 	return cpu, memory
 }

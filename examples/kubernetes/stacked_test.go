@@ -41,10 +41,12 @@ func TestStacked(t *testing.T) {
 	m.checkHint(said["etcd"])
 	m.checkPlan()
 	m.checkFiles()
+	m.checkVersions()
 	m.startControllers()
 	t.Run("a process ends", func(t *testing.T) { m.processEnds(t) })
 	t.Run("a machine is away", func(t *testing.T) { m.machineAway(t) })
 	t.Run("day two", func(t *testing.T) { m.dayTwo(t) })
+	t.Run("the kubelet collects images", func(t *testing.T) { m.collectsImages(t) })
 }
 
 var (
@@ -125,6 +127,16 @@ func (m *machines) checkFiles() {
 				m.t.Errorf("%s: %s", name, line)
 			}
 		}
+	}
+}
+
+// checkVersions verifies that the nodes run the kubelet and the containerd that the tests have built.
+func (m *machines) checkVersions() {
+	m.t.Helper()
+	out := m.mustOn(m.names[0], `kubectl get nodes -o jsonpath='{range .items[*].status.nodeInfo}{.kubeletVersion} {.containerRuntimeVersion}{"\n"}{end}'`)
+	m.t.Logf("the nodes run:\n%s", out)
+	if strings.Count(out, kubernetesVersion+" "+containerdRelease) != len(m.names) {
+		m.t.Errorf("want %s and %s on every node", kubernetesVersion, containerdRelease)
 	}
 }
 

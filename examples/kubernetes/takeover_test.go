@@ -12,7 +12,7 @@ import (
 )
 
 // etcdImage is the image that kubeadm's own manifest names.
-const etcdImage = "registry.k8s.io/etcd:3.6.8-0"
+const etcdImage = "registry.k8s.io/etcd:" + etcdVersion + "-0"
 
 // TestTakeOver has kubeadm make a control plane of one machine with real etcd,
 // hands its etcd to muster, and hands it back, with what is written meanwhile.
