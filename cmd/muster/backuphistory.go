@@ -17,6 +17,7 @@ import (
 	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/archive"
+	"muster/provision/inventory"
 	"muster/provision/keyname"
 	"muster/provision/shellword"
 )
@@ -58,7 +59,7 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 }
 
 func (a *app) keyHistory(ctx context.Context, source backups.Source, key string) error {
-	cluster, err := a.loadInventory()
+	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
