@@ -74,13 +74,15 @@ func (m *machines) startKubelet(page walkthrough) {
 		done`)
 }
 
-// imageChanged is a diff of kubeadm's manifest and muster's.
-var imageChanged = regexp.MustCompile(`^--- .*\n\+\+\+ .*\n@@ \S+ \S+ @@\n-    image: registry\.k8s\.io/etcd:\S+\n\+    image: muster\.local/etcd:\S+\n$`)
+// manifestChanges is a diff of kubeadm's manifest and muster's. muster's startup probe lets a member
+// load a large store.
+var manifestChanges = regexp.MustCompile(`^--- .*\n\+\+\+ .*\n@@ \S+ \S+ @@\n-    image: registry\.k8s\.io/etcd:\S+\n\+    image: muster\.local/etcd:\S+\n` +
+	`@@ \S+ \S+ @@\n-      failureThreshold: 24\n\+      failureThreshold: 360\n$`)
 
 // withoutGuard prints muster's manifest without the volume of the start guard.
 const withoutGuard = `sed -e '\|mountPath: /etc/muster/member-data|,+2d' -e '/# No container is created/,+4d' /etc/kubernetes/manifests/etcd.yaml`
 
-// compareManifests: the image and the start guard are all that differs.
+// compareManifests: the image, the startup probe and the start guard are all that differs.
 func (m *machines) compareManifests() {
 	m.t.Helper()
 	theirs := m.mustOn("controlplane", "cat dry-run/etcd.yaml")
@@ -89,8 +91,8 @@ func (m *machines) compareManifests() {
 	m.write("muster.manifest", ours, 0o600)
 	diff := m.types(time.Minute, "diff -U0 kubeadm.manifest muster.manifest || true")
 	m.t.Logf("diff of kubeadm's manifest and muster's:\n%s", diff)
-	if !imageChanged.MatchString(diff) {
-		m.t.Errorf("more than the image differs, or nothing does")
+	if !manifestChanges.MatchString(diff) {
+		m.t.Errorf("the difference is not the image and the startup probe")
 	}
 }
 

@@ -51,7 +51,7 @@ func TestTakeOver(t *testing.T) {
 	t.Log(m.types(time.Minute, "muster adopt root@"+m.address(0)+"; cat muster.yaml"))
 	t.Log(m.types(5*time.Minute, "muster adopt --yes"))
 	m.podRuns("muster.local/etcd:")
-	m.onlyImageDiffers()
+	m.checkAdoptedManifest()
 	m.sameObjects(before, "before-")
 	m.checkPlan()
 	m.mustOn("controlplane", "kubectl create configmap meanwhile --from-literal=a=b")
@@ -108,13 +108,14 @@ func (m *machines) podRuns(image string) {
 	})
 }
 
-// onlyImageDiffers: of kubeadm's manifest muster has changed the image, and added the start guard.
-func (m *machines) onlyImageDiffers() {
+// checkAdoptedManifest: of kubeadm's manifest muster has changed the image and the startup probe, and
+// added the start guard.
+func (m *machines) checkAdoptedManifest() {
 	m.t.Helper()
 	out := m.mustOn("controlplane", withoutGuard+" | diff -U0 kubeadms.yaml - || true")
 	m.t.Logf("what has become of kubeadm's manifest:\n%s", out)
-	if !imageChanged.MatchString(out) {
-		m.t.Error("more than the image is different, or nothing is")
+	if !manifestChanges.MatchString(out) {
+		m.t.Error("the difference is not the image and the startup probe")
 	}
 }
 
