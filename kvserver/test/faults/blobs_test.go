@@ -55,11 +55,16 @@ func readBlobFiles(t *testing.T, old string) {
 	c.Binary = old
 	c.Start(behind)
 	c.awaitRead(behind)
-	for _, m := range c.Members {
+	for _, m := range upgraded {
 		if !hasBlobFiles(m) {
 			t.Fatalf("%s has no blob files", m.Name)
 		}
 	}
+	// The receiver may have merged its blob files into tables already. A snapshot replaces the first store.
+	wait.Eventually(t, "the installation of a snapshot", func() bool {
+		first, _ := filepath.Glob(filepath.Join(behind.Dir, "kv", "store-000001")) // the pattern is valid
+		return len(first) == 0
+	})
 	restart(upgraded[1], old)
 
 	for _, m := range c.Members {
