@@ -122,15 +122,9 @@ func watchRequest(r *pb.WatchCreateRequest) watch.Request {
 }
 
 func (s *watchService) send(ctx context.Context, client pb.Watch_WatchServer, stream *watch.Stream) error {
-	for {
-		responses, err := stream.Next(ctx)
-		if err != nil {
-			return err
-		}
-		if err := rpcserver.SendTogether(ctx, func() error { return s.sendResponses(client, responses) }); err != nil {
-			return err
-		}
-	}
+	return stream.Serve(ctx, func(responses []watch.Response) error {
+		return rpcserver.SendTogether(ctx, func() error { return s.sendResponses(client, responses) })
+	})
 }
 
 func (s *watchService) sendResponses(client pb.Watch_WatchServer, responses []watch.Response) (err error) {

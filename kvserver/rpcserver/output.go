@@ -137,6 +137,15 @@ func (c *conn) flush() {
 	c.write(ownWrites)
 }
 
+// flushNow is flush for an output that fills a write. Waiting for other responses would save no system
+// call, and under load it would limit a stream to one write for each turn of the scheduler.
+func (c *conn) flushNow() {
+	if !c.output.writing {
+		c.output.writing = true
+		c.write(ownWrites)
+	}
+}
+
 // write writes until the output is empty. After the given number of writes a new goroutine takes
 // over. The lock is held, as in flush.
 func (c *conn) write(writes int) {
@@ -181,7 +190,11 @@ func (c *conn) flushLater() {
 	go func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.flush()
+		if len(c.output.waiting) > 0 { // they have waited for a window
+			c.flushNow()
+		} else {
+			c.flush()
+		}
 	}()
 }
 

@@ -122,7 +122,10 @@ func (s *serverStream) SendMsg(m any) error {
 		return status.Error(codes.Unavailable, errEnded.Error())
 	}
 	s.start()
-	if s.send(data); !s.together || len(c.output.buffer)+len(s.data) >= unsentBody {
+	switch s.send(data); {
+	case len(c.output.buffer)+len(s.data) >= unsentBody:
+		c.flushNow()
+	case !s.together:
 		c.flush()
 	}
 	return nil

@@ -8,7 +8,7 @@
 // stream, at the speed of that stream. So a client that does not read uses a limited
 // amount of memory, and delays neither other clients nor the state machine.
 //
-// A stream uses at most three times Options.StreamBytes: for waiting responses, for
-// responses that were returned by Next, and for events read from the history. A
-// single larger revision can exceed that.
+// A stream uses at most four times Options.StreamBytes: responses that waited and events
+// from the history, in the part that is sent and in the next one. A single larger revision
+// can exceed that, and so can a burst, by the reserve that all streams share.
 package watch

@@ -1,0 +1,45 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+)
+
+func TestServeReadsOnePartAhead(t *testing.T) {
+	const events = 3*batchRevisions + 3
+	b := newBed(t, Options{})
+	for i := range events {
+		b.apply(fmt.Sprintf("put a %d", i))
+	}
+	s := b.stream()
+	s.create(from(1, key("a")))
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	complete, sent := errors.New("all events were sent"), 0
+	err := s.Serve(ctx, func(responses []Response) error {
+		for _, r := range responses {
+			for _, e := range r.Events {
+				if sent++; e.Kv.Version != int64(sent) {
+					return fmt.Errorf("event %d has version %d", sent, e.Kv.Version)
+				}
+			}
+		}
+		want := int64(min(sent+batchRevisions, events))
+		for end := time.Now().Add(patience); b.registry.delivered.Load() != want; runtime.Gosched() {
+			if time.Now().After(end) {
+				return fmt.Errorf("%d events are read while %d are sent, want %d", b.registry.delivered.Load(), sent, want)
+			}
+		}
+		if sent == events {
+			return complete
+		}
+		return nil
+	})
+	if !errors.Is(err, complete) {
+		t.Fatal(err)
+	}
+}
