@@ -46,6 +46,14 @@ docker() {
   fi
 }
 
+# use_engine keeps other labs from stopping the engine, until this script ends or closes
+# descriptor 9. An engine that is stopped while it removes a network may not start again.
+use_engine() {
+  mkdir -p "$LAB_STATE"
+  exec 9>>"$LAB_STATE/engine.lock"
+  flock --shared 9
+}
+
 # wait_for SECONDS COMMAND... polls until the command succeeds. It fails when
 # the time is over.
 wait_for() {
