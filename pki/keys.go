@@ -24,7 +24,7 @@ type Keys struct {
 	IdentityFile string
 	// DefaultIdentityFiles are tried for such a directory if IdentityFile is empty. They need not exist.
 	DefaultIdentityFiles []string
-	// IdentityPassphrase returns the passphrase of a private SSH key; nil when nobody can be asked.
+	// IdentityPassphrase returns the passphrase of a private SSH key; nil if there is no way to ask.
 	IdentityPassphrase func(file string) ([]byte, error)
 
 	// workFactor is scrypt's, as a power of two; 0 for age's own choice.

@@ -13,7 +13,7 @@ import (
 const (
 	caCert              = "ca.crt" // every CA to trust; the first one signs
 	caKey               = "ca.key"
-	caRecipients        = "ca.recipients" // whom ca.key is encrypted for, or all keys
+	caRecipients        = "ca.recipients" // the recipients of ca.key, or of all keys
 	hostsDir            = "hosts"
 	clientsDir          = "clients"
 	serverName          = "server"

@@ -89,7 +89,7 @@ func among(all []*x509.Certificate, ca *x509.Certificate) bool {
 const kubeadmSerialBits = 64
 
 // renews reports whether a certificate was issued in place of ours, by another copy of the
-// directory. One that has expired is never installed again, and must not keep anybody from renewing it.
+// directory. One that has expired is never installed again, and must not prevent its renewal.
 func renews(spec Spec, theirs, ours []byte, now time.Time) bool {
 	installed, kept := firstCertificate(theirs), firstCertificate(ours)
 	if installed == nil || kept == nil || now.After(kept.NotAfter) {

@@ -95,8 +95,8 @@ func (all recipients) text() []byte {
 	return []byte(text)
 }
 
-// recipients returns whom new keys are encrypted for: nobody, unless all keys of the directory are
-// to be encrypted.
+// recipients returns the recipients of new keys. It returns none unless all keys of the directory
+// are to be encrypted.
 func (d directory) recipients() (recipients, error) {
 	text, err := d.read(caRecipients)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -101,8 +101,8 @@ func (d directory) checkAccess(want recipients) error {
 		"add your public key to pki.recipients, or pass your private key with --ca-identity; to leave, let another recipient run muster apply"}
 }
 
-// Share encrypts every key of the directory for the recipients of the spec and for nobody else, and
-// lets git take the directory. The user must be one of them. A run that is killed loses no key, and
+// Share encrypts every key of the directory for exactly the recipients of the spec, and lets git
+// track the directory. The user must be a recipient. A run that is killed loses no key, and
 // the next one completes it. Without recipients it changes nothing.
 func (s *Store) Share(ctx context.Context, spec Spec) (change Sharing, err error) {
 	if change, err = s.Sharing(spec); err != nil || !change.Pending {
@@ -125,7 +125,7 @@ func (s *Store) share(d directory, spec Spec) (Sharing, error) {
 		return change, err
 	}
 	// The first list comes before the keys, so that no later run writes one without encryption.
-	// A changed list comes after them, so that a repeated run still knows who was removed.
+	// A changed list comes after them, so that a repeated run still knows the removed recipients.
 	if have, _ := d.recipients(); len(have) == 0 {
 		if err := d.write(caRecipients, want.text(), publicMode); err != nil {
 			return change, err

@@ -17,7 +17,7 @@ type Options struct {
 	Prefix string
 	// Keys is the length of each list of keys.
 	Keys int
-	// Progress, unless nil, is told which share of an activity is done, from 0 to 1.
+	// Progress, unless nil, receives the completed share of an activity, from 0 to 1.
 	Progress func(activity string, share float64)
 }
 

@@ -1,5 +1,5 @@
 // Package partial restores some keys of a snapshot into a cluster that runs. NewPlan compares the
-// snapshot with the cluster, and Plan.Apply writes the keys that nobody has written since.
+// snapshot with the cluster, and Plan.Apply writes the keys that have not changed since then.
 package partial
 
 import (
