@@ -256,7 +256,7 @@ bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated
 	cd examples/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -simulated-nodes $(NODES) $(TESTFLAGS)
 
 .PHONY: bench-top
-bench-top: ## measure the time and the memory of muster top on a million keys, and how it delays puts (3 minutes)
+bench-top: ## measure the time and the memory of muster top on a million keys, and how it delays puts (2 minutes)
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
 
 bench-functions: ## run the benchmarks of single functions (BENCH=regexp selects)
