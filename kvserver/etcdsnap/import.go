@@ -43,6 +43,7 @@ func (f *File) Restore(ctx context.Context, dir string, opts machine.Options) er
 
 func (f *File) read(ctx context.Context, to *machine.Builder) (compacted int64, err error) {
 	err = view(f.db, func(tx *bbolt.Tx) error {
+		readAhead(tx)
 		r := &reader{ctx: ctx, tx: tx, to: to}
 		for _, step := range []func() error{r.meta, r.history, r.leases, r.alarms, r.auth, r.v2} {
 			if err := step(); err != nil {
