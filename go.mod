@@ -58,7 +58,7 @@ require (
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
 	golang.org/x/net v0.61.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
 	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
-	golang.org/x/sys v0.49.0 // disk space of practice hosts
+	golang.org/x/sys v0.49.0 // system calls that the standard library lacks
 	golang.org/x/term v0.47.0 // passphrases without echo; is this a terminal
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -39,7 +40,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 	log := newPebbleLogger(opts.Logger, opts.OnFatal)
 	o := &pebble.Options{
 		Comparer:         newComparer(),
-		FS:               opts.FS,
+		FS:               prefetching{cmp.Or(opts.FS, vfs.Default), time.Now},
 		Cache:            cache,
 		MemTableSize:     opts.MemTableBytes,
 		DisableWAL:       true,

@@ -25,6 +25,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // reading them in passing does. So they are hashed one by one as they come, and
 // the hashes put together in order, which a CRC allows. What is noted of each
 // change is bounded: of a long history a portion is hashed at a time.
+//
+// Large values are the exception. Blob files have them roughly in the order of
+// their revisions, so they are looked up in that order.
 type hasher struct {
 	view    *PinnedView
 	portion int // how many changes are noted at most
@@ -48,7 +51,7 @@ func newHasher(v *PinnedView) *hasher {
 type hashedChange struct {
 	rev  Revision
 	sum  uint32
-	size uint32
+	size uint32 // 0 for a large value that is not read yet
 }
 
 func compareRevisions(a, b Revision) int {
@@ -63,7 +66,7 @@ func (h *hasher) addHistory(ctx context.Context, rev, keptAt int64) error {
 	if rev-h.view.head.Compacted < int64(h.portion) { // probably everything can be noted at once
 		changes, err := h.changes(ctx, from, newestAt(rev), keptAt, h.portion)
 		if err == nil {
-			h.join(changes)
+			return h.join(ctx, changes)
 		}
 		if !errors.Is(err, errManyChanges) {
 			return err
@@ -82,21 +85,66 @@ func (h *hasher) addHistory(ctx context.Context, rev, keptAt int64) error {
 		if err != nil {
 			return err
 		}
-		h.join(changes)
+		if err := h.join(ctx, changes); err != nil {
+			return err
+		}
 		from = Revision{Main: to.Main, Sub: to.Sub + 1}
 	}
 	return nil
 }
 
 // join adds the hashes of changes that follow those before.
-func (h *hasher) join(changes []hashedChange) {
+func (h *hasher) join(ctx context.Context, changes []hashedChange) error {
 	slices.SortFunc(changes, func(a, b hashedChange) int { return compareRevisions(a.rev, b.rev) })
+	if err := h.readLarge(ctx, changes); err != nil {
+		return err
+	}
 	for _, change := range changes {
 		h.sum = h.joiner.join(h.sum, change.sum, change.size)
 		if h.known != nil && change.size >= hashedRevisionLen+blobValue {
 			h.used = append(h.used, versionSum{change.rev.Main, change.rev.Sub, change.sum})
 		}
 	}
+	return nil
+}
+
+// readLarge completes those of the sorted changes that are not read yet.
+func (h *hasher) readLarge(ctx context.Context, changes []hashedChange) (err error) {
+	if len(changes) == 0 {
+		return nil
+	}
+	history, err := h.view.openHistory(ctx, changes[0].rev.Main, changes[len(changes)-1].rev.Main)
+	if err != nil {
+		return err
+	}
+	defer func() { err = closeIter(history.it, err) }()
+	versions, err := h.view.openVersions(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = closeIter(versions.it, err) }()
+	steps, pause := 0, pausesOf(ctx)
+	for i, change := range changes {
+		if change.size > 0 {
+			continue
+		}
+		if steps++; steps%ctxCheckInterval == 0 {
+			if pause(); ctx.Err() != nil {
+				return fmt.Errorf("read versions: %w", ctx.Err())
+			}
+		}
+		record, err := history.at(change.rev)
+		if err != nil {
+			return err
+		}
+		raw, err := versions.at(record)
+		if err != nil {
+			return err
+		}
+		h.buf = appendHashedRevision(h.buf[:0], change.rev)
+		changes[i] = h.hashed(change.rev, raw)
+	}
+	return nil
 }
 
 // endOfPortion is the last change of a portion that begins at from; nil when
@@ -173,18 +221,19 @@ func (h *hasher) changes(ctx context.Context, from, to Revision, keptAt int64, m
 
 // isTombstone tells whether a version, under an encoded key, is a deletion. A
 // snapshot whose revision was bumped by etcdutl has a put of nothing, under the
-// empty key, which nobody else can use.
+// empty key, which clients cannot use.
 func isTombstone(key []byte, size int) bool { return size == 0 && len(userKey(key)) > 0 }
 
-// change hashes what a change wrote.
+// change hashes what a change wrote, unless that needs a large value.
 //
 //nolint:gosec // the largest request is far below 4 GiB
 func (h *hasher) change(rev Revision, key []byte, stored version) (hashedChange, error) {
 	size := stored.size()
-	if h.known != nil && size >= blobValue {
+	if size >= blobValue {
 		if sum, ok := h.known.find(rev); ok {
 			return hashedChange{rev: rev, sum: sum, size: uint32(hashedRevisionLen + size)}, nil
 		}
+		return hashedChange{rev: rev}, nil
 	}
 	raw, err := stored.raw()
 	if err != nil {
@@ -194,7 +243,12 @@ func (h *hasher) change(rev Revision, key []byte, stored version) (hashedChange,
 	if isTombstone(key, size) {
 		h.buf = appendBytes(append(h.buf, 't'), fieldKey, userKey(key))
 	}
-	return hashedChange{rev: rev, sum: sumOf(h.buf, raw), size: uint32(len(h.buf) + size)}, nil
+	return h.hashed(rev, raw), nil
+}
+
+// hashed hashes the buffer and a record.
+func (h *hasher) hashed(rev Revision, raw []byte) hashedChange {
+	return hashedChange{rev: rev, sum: sumOf(h.buf, raw), size: uint32(len(h.buf) + len(raw))} //nolint:gosec // as in change
 }
 
 const hashedRevisionLen = 8 + 1 + 8

@@ -21,6 +21,7 @@ type historyReader struct {
 	it      *pebble.Iterator
 	started bool
 	steps   int
+	seek    []byte
 }
 
 // openHistory reads the revisions from first to last, which must be positive.
@@ -48,13 +49,29 @@ func (r *historyReader) next() (historyRecord, bool, error) {
 	if !step() {
 		return historyRecord{}, false, r.it.Error()
 	}
+	c, err := r.current()
+	return c, err == nil, err
+}
+
+// at returns the record of a stored version.
+func (r *historyReader) at(rev Revision) (historyRecord, error) {
+	r.seek = appendHistoryKey(r.seek[:0], rev)
+	if r.it.SeekGE(r.seek) && bytes.Equal(r.it.Key(), r.seek) {
+		return r.current()
+	}
+	if err := r.it.Error(); err != nil {
+		return historyRecord{}, fmt.Errorf("read the history: %w", err)
+	}
+	return historyRecord{}, fmt.Errorf("%w: the history lacks the version of revision %d", ErrDamaged, rev.Main)
+}
+
+func (r *historyReader) current() (c historyRecord, err error) {
 	value, err := r.it.ValueAndErr()
 	if err != nil {
-		return historyRecord{}, false, fmt.Errorf("read the history: %w", err)
+		return c, fmt.Errorf("read the history: %w", err)
 	}
-	var c historyRecord
 	c.rev, c.kind, c.key, err = decodeHistory(r.it.Key(), value)
-	return c, err == nil, err
+	return c, err
 }
 
 // versionReader looks up versions of keys. What it returns is valid until the

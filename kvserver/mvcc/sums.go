@@ -54,8 +54,8 @@ func (s *sums) replace(upTo int64, used []versionSum) {
 	s.round++
 }
 
-func (k knownSums) find(rev Revision) (sum uint32, ok bool) {
-	if (rev.Main+k.round)%rereadEvery == 0 {
+func (k *knownSums) find(rev Revision) (sum uint32, ok bool) {
+	if k == nil || (rev.Main+k.round)%rereadEvery == 0 {
 		return 0, false
 	}
 	i, ok := slices.BinarySearchFunc(k.all, rev, versionSum.compare)
