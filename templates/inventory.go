@@ -13,6 +13,7 @@ type Inventory struct {
 	Port         int    // of every host; 0 for ssh's own choice
 	IdentityFile string // of every host; may be empty
 	Controllers  []Controller
+	QuotaBytes   int64 // 0 for the default of the server
 }
 
 // Controller is one host of a starter inventory.

@@ -18,7 +18,8 @@ func newInitCommand(a *app) *cobra.Command {
 		Short: "write a starter inventory",
 		Long: `init writes an inventory of the given hosts to the file given with --file, or to
 standard output with "--file -". It never overwrites a file and contacts no host.
-Put an IPv6 address in brackets if a port follows.`,
+Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
+8 GiB for the data.`,
 		Example: `  muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster init -f lab.yaml --cluster lab admin@[2001:db8::10]:2222`,
 		Args: func(cmd *cobra.Command, args []string) error {
