@@ -227,7 +227,7 @@ $(APIDIFF):
 $(LINT):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-bench: ## compare musterd with etcd on this machine (half an hour): medians of three rounds, and a chart for docs/performance.md
+bench: ## compare musterd with etcd on this machine (an hour): medians of three rounds, and a chart for docs/performance.md
 	cd kvserver/test/benchmark && $(GO) run . -rounds 3 -chart ../../../docs/performance.svg $(BENCHFLAGS)
 
 .PHONY: bench-real
@@ -241,7 +241,7 @@ bench-variants: ## bench-real once with lists of all Pods, with syncs of 5 ms, a
 	  $(GO) run . $$variant $(BENCHFLAGS); \
 	done
 
-bench-size: ## measure musterd with 1 and 10 GiB, and a deletion of 10 million keys (30 minutes, 40 GB of disk)
+bench-size: ## measure musterd with 1 and 10 GiB, and a deletion of 10 million keys (35 minutes, 40 GB of disk)
 	cd kvserver/test/benchmark && for part in 'size -gib 1' 'size -gib 10' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store

@@ -39,7 +39,8 @@ type Options struct {
 	BinaryDir string
 	// Concurrency is how many hosts are worked on at once.
 	Concurrency int
-	// ReadyTimeout bounds each wait for members to be ready. It defaults to
+	// ReadyTimeout bounds each wait for members to be ready, and counts again
+	// whenever a member that loads its data shows progress. It defaults to
 	// DefaultReadyTimeout or StackedReadyTimeout, by the cluster's topology.
 	ReadyTimeout time.Duration
 	// Confirm is shown the plan of an Apply that has something to do and says

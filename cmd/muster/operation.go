@@ -52,7 +52,7 @@ type readyTimeout struct {
 }
 
 func (p *readyTimeout) addTo(set *pflag.FlagSet) {
-	set.Var(p, "timeout", fmt.Sprintf("how long to wait until members are ready (default %v, %v for static pods)", provision.DefaultReadyTimeout, provision.StackedReadyTimeout))
+	set.Var(p, "timeout", fmt.Sprintf("how long to wait for members that show no progress (default %v, %v for static pods)", provision.DefaultReadyTimeout, provision.StackedReadyTimeout))
 }
 
 // Set implements pflag.Value, as Type does.
