@@ -83,6 +83,9 @@ func (g keyRequests) rangeStream() step {
 		r.SortOrder, r.SortTarget = pb.RangeRequest_SortOrder(g.IntN(2)), pb.RangeRequest_KEY
 		r.MinModRevision, r.MaxModRevision, r.MinCreateRevision, r.MaxCreateRevision = 0, 0, 0, 0
 	}
+	if r.SortOrder == pb.RangeRequest_NONE && r.SortTarget != pb.RangeRequest_KEY {
+		r.RangeEnd = nil // musterd refuses this for several keys, because etcd can omit or repeat them
+	}
 	return g.by("KV.RangeStream", r)
 }
 
