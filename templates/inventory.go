@@ -13,7 +13,9 @@ type Inventory struct {
 	Port         int    // of every host; 0 for ssh's own choice
 	IdentityFile string // of every host; may be empty
 	Controllers  []Controller
-	QuotaBytes   int64 // 0 for the default of the server
+	// LargeQuota sets a quota of 8 GiB. The default of the server stays that of etcd, so that an
+	// upgrade changes no existing cluster.
+	LargeQuota bool
 }
 
 // Controller is one host of a starter inventory.

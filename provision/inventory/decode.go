@@ -106,7 +106,7 @@ func (d *document) object(n *yaml.Node, field string, v reflect.Value, depth int
 			text, hint := unknownKey(field, key.Value, known)
 			d.problemAt(key, path, text, hint)
 		case repeated:
-			d.problemAt(key, path, fmt.Sprintf("appears twice, first on line %d", line), "remove one of the two")
+			d.problemAt(key, path, fmt.Sprintf("appears twice, first on line %d", line), "merge the two, or remove one")
 		default:
 			first[key.Value] = key.Line
 			d.value(value, path, v.Field(index), depth+1)

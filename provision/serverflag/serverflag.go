@@ -77,7 +77,7 @@ func table() map[string]func(value string) (hint string) {
 		{whole(63), `backend-batch-limit max-txn-ops max-request-bytes bcrypt-cost compaction-batch-limit experimental-compaction-batch-limit
 			max-learners experimental-max-learners distributed-tracing-sampling-rate experimental-distributed-tracing-sampling-rate`},
 		{whole(32), `max-concurrent-streams`},
-		{signed, `quota-backend-bytes response-budget-bytes`},
+		{byteCount, `quota-backend-bytes response-budget-bytes`},
 		{count("milliseconds"), `heartbeat-interval election-timeout`},
 		{count("seconds"), `auth-token-ttl`},
 		{duration, `backup-every backup-keep backend-batch-interval grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout raft-read-timeout raft-write-timeout

@@ -34,9 +34,9 @@ func whole(bits int) func(string) string {
 	}
 }
 
-func signed(value string) string {
+func byteCount(value string) string {
 	if _, err := strconv.ParseInt(value, 0, 64); err != nil {
-		return "write a whole number"
+		return "write a whole number of bytes, such as 1073741824 for 1 GiB"
 	}
 	return ""
 }

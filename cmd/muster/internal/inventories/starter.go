@@ -16,10 +16,6 @@ import (
 	"muster/templates"
 )
 
-// starterQuota is the quota of new clusters. The default of the server stays that of etcd, so that an
-// upgrade changes no existing cluster.
-const starterQuota = 8 << 30
-
 // Starter returns a valid inventory of at least one host, each written as [user@]address[:port].
 func Starter(name, identityFile string, hosts []string) ([]byte, error) {
 	starter, err := parseHosts(name, identityFile, hosts)
@@ -27,7 +23,7 @@ func Starter(name, identityFile string, hosts []string) ([]byte, error) {
 		return nil, err
 	}
 	shareLogin(&starter)
-	starter.QuotaBytes = starterQuota
+	starter.LargeQuota = true
 	return render(starter)
 }
 
