@@ -78,7 +78,9 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	}
 	defer finish(s, o)
 	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true})
-	if _, _, err := s.PKI.OpenClient(); err != nil && !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" {
+	// A host that does not answer may be installed.
+	isNew := !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" && len(found.Findings.With(diagnosis.HostUnreachable)) == 0
+	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, err
 	}
 	checkLastResort(ctx, cluster, o, found)

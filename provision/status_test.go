@@ -24,6 +24,11 @@ func TestStatus(t *testing.T) {
 	if _, err := GetStatus(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), l.cluster.PKI.Dir) {
 		t.Fatalf("without certificates: error %v", err)
 	}
+	l.hosts[0].Inject(simulated.Faults{RefuseConnections: true})
+	if s := l.status(); len(s.Findings) == 0 || s.Findings[0].Code != "host-unreachable" {
+		t.Fatalf("without certificates and with a host down: %+v", s.Findings)
+	}
+	l.hosts[0].Inject(simulated.Faults{})
 	applied := l.mustApply().Status
 	s := l.status()
 	if !s.Healthy || s.ClusterID != applied.ClusterID || s.Leader == "" || len(s.Members) != 3 {
