@@ -23,6 +23,10 @@ func (r *repair) checkData() {
 		r.fail(membersDiffer, "the cluster has a value that the client has not written")
 	}
 	m := r.model
+	// A killed restore may have announced the loss of writes that disks have forgotten afterwards.
+	if lost := m.announced.without(state).within(m.forgotten); len(lost) > 0 && len(lost.within(r.witnessed))+len(lost.within(r.backedUp)) == 0 {
+		m.unnoticed = true
+	}
 	r.acceptAnnouncedLoss(state)
 	missing := m.required().without(state)
 	if lost := missing.without(m.forgotten); len(lost) > 0 {

@@ -86,13 +86,18 @@ func (r *repair) step() (verdict, string) {
 			r.write(r.machines[:1])
 			return notServing, "the backup store is down"
 		}
-		r.finish()
+		r.finish(s)
 		return "", ""
 	}
 	if r.programs.onlyHints {
 		return r.followHints(s)
 	}
 	i := slices.IndexFunc(s.Findings, func(f finding) bool { return f.Next != "" || f.Needs != "" })
+	if args := r.suggestion(hints(s.text)); len(s.Findings) == 0 && args != nil { // no certificates and no member
+		r.note("muster status: %s", s.problem())
+		r.follow(args)
+		return "", ""
+	}
 	if i < 0 {
 		return noWayOut, "status fails and suggests nothing: " + s.problem() + describe(s.Findings...)
 	}
@@ -168,8 +173,10 @@ func (r *repair) follow(args []string) {
 }
 
 // finish ends a repair with a healthy cluster, which must take writes.
-func (r *repair) finish() {
-	r.healthy, r.workstation.pkiMissing = true, false
+func (r *repair) finish(s status) {
+	// A directory that has only missed a renewal is a warning, and stays outdated.
+	outdated := slices.ContainsFunc(s.Findings, func(f finding) bool { return f.Code == "pki-outdated" })
+	r.healthy, r.workstation.pkiMissing = true, r.workstation.pkiMissing && outdated
 	for _, m := range r.machines {
 		m.damaged = false
 		if m.disk != nil && !m.disk.mounted { // it has a new member on its root file system
