@@ -36,6 +36,6 @@ func release(file *os.File) {
 		return
 	}
 	for size := info.Size() - releaseStep; size > 0 && file.Truncate(size) == nil; size -= releaseStep {
-		time.Sleep(releasePause)
+		<-time.After(releasePause)
 	}
 }
