@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,8 +32,9 @@ var errLogFailed = errors.New("an earlier write to the raft log failed, and the 
 // write under way has been running.
 type Log struct {
 	entries
-	failed atomic.Bool
-	onFail func(error)
+	failed     atomic.Bool
+	onFail     func(error)
+	closeFiles func()
 	// OnWrite, unless nil, is called after each synced write. Set it before the first write.
 	OnWrite func(bytes int, took time.Duration)
 	started atomic.Pointer[time.Time] // of the write under way, nil when idle
@@ -52,27 +54,30 @@ type entries interface {
 // Open opens the log in dir, or makes a new one. A files of nil is the
 // operating system's.
 func Open(dir string, files Files, logger hclog.Logger, onFail func(error)) (*Log, error) {
+	l := &Log{onFail: onFail, closeFiles: func() {}}
 	if files == nil {
-		files = OSFiles()
+		own := newReleasingFiles()
+		files, l.closeFiles = own, sync.OnceFunc(own.close)
 	}
-	l := &Log{onFail: onFail}
 	w, err := wal.Open(dir, wal.WithLogger(logger), wal.WithSegmentSize(segmentBytes()),
 		wal.WithSegmentFiler(segment.NewFiler(dir, lateFS{files, &l.late, l.fail})),
 		wal.WithMetaStore(segmentList{files.SegmentList(), files, &l.late, l.fail}))
 	if err != nil {
+		l.closeFiles()
 		return nil, fmt.Errorf("open the raft log in %s: %w", dir, err)
 	}
+	l.entries = w
 	last, err := w.LastIndex()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("read the raft log in %s: %w", dir, err), w.Close())
+		return nil, errors.Join(fmt.Errorf("read the raft log in %s: %w", dir, err), l.Close())
 	}
-	l.entries = w
 	l.late.durable.Store(last)
 	return l, nil
 }
 
 // Close releases the log.
 func (l *Log) Close() error {
+	defer l.closeFiles()
 	l.late.settle()
 	return l.entries.Close()
 }

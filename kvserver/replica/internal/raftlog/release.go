@@ -3,6 +3,7 @@ package raftlog
 import (
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -13,20 +14,45 @@ const (
 	releasePause = 10 * time.Millisecond
 )
 
-// Delete implements types.VFS. The name is gone when it returns, and the blocks are freed in the
-// background. Freeing a segment at once can occupy the disk for 50 ms, during which raft-wal holds its
-// write lock, and all members do it at the same position in the log.
-func (f diskFiles) Delete(dir, name string) error {
-	file, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY, 0) //nolint:gosec // a segment
-	if err == nil {
-		defer func() { go release(file) }()
+// releasingFiles are the files of the operating system, with segments that are freed in the background.
+// Freeing a segment at once can occupy the disk for 50 ms, during which raft-wal holds its write lock,
+// and all members do it at the same position in the log.
+type releasingFiles struct {
+	Files
+	mu      sync.Mutex // orders the start of a release and close
+	closed  chan struct{}
+	running sync.WaitGroup
+}
+
+func newReleasingFiles() *releasingFiles {
+	return &releasingFiles{Files: OSFiles(), closed: make(chan struct{})}
+}
+
+// Delete implements types.VFS. The name is gone when it returns.
+func (f *releasingFiles) Delete(dir, name string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	select {
+	case <-f.closed:
+	default:
+		if file, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY, 0); err == nil { //nolint:gosec // a segment
+			defer f.running.Go(func() { f.release(file) })
+		}
 	}
-	return f.FS.Delete(dir, name)
+	return f.Files.Delete(dir, name)
+}
+
+// close frees the rest of the deleted segments at once.
+func (f *releasingFiles) close() {
+	f.mu.Lock()
+	close(f.closed)
+	f.mu.Unlock()
+	f.running.Wait()
 }
 
 // release shortens a file step by step, and closes it. A file that still has a name stays whole: it may
 // be a hard link in a copy of the data directory.
-func release(file *os.File) {
+func (f *releasingFiles) release(file *os.File) {
 	defer file.Close() //nolint:errcheck // it frees the rest
 	info, err := file.Stat()
 	if err != nil {
@@ -36,6 +62,10 @@ func release(file *os.File) {
 		return
 	}
 	for size := info.Size() - releaseStep; size > 0 && file.Truncate(size) == nil; size -= releaseStep {
-		<-time.After(releasePause)
+		select {
+		case <-time.After(releasePause):
+		case <-f.closed:
+			return
+		}
 	}
 }
