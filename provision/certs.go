@@ -3,12 +3,14 @@ package provision
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
@@ -23,24 +25,56 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 		engine.EachHost("facts", converge.Look),
 	}, look...)
 	return append(steps, engine.Together("preflight", func(ctx context.Context) error {
-		leaveOutLost(ctx, r.State)
+		if err := leaveOutLost(ctx, r.State); err != nil {
+			return err
+		}
 		return r.CheckMembers(ctx)
 	}))
 }
 
 // leaveOutLost lets expired certificates be renewed, and a CA without a key be replaced, although
 // members are lost: replace needs valid certificates, and installs them on those hosts.
-func leaveOutLost(ctx context.Context, s *converge.State) {
-	findCauses(ctx, s)
+func leaveOutLost(ctx context.Context, s *converge.State) error {
+	seen := findCauses(ctx, s)
 	hasKey, _ := s.PKI.HasKey()
-	if noKey := !hasKey && !s.Cluster.PKI.External; !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
-		return
+	noKey := !hasKey && !s.Cluster.PKI.External
+	if !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
+		return nil
+	}
+	if noKey {
+		if err := checkMoved(seen, s.Findings); err != nil {
+			return engine.Local(err)
+		}
 	}
 	for _, h := range s.Hosts {
-		if f, lost := s.Findings.Lost(h.Name); lost {
+		f, out := s.Findings.Lost(h.Name)
+		if !out && noKey { // apply needs a CA that can sign the new address
+			f, out = s.Findings.With(diagnosis.AddressChanged).About(h.Name)
+		}
+		if out {
 			s.LeaveOut(h, fmt.Sprintf("this host is left out: %s; afterwards %s", f.What, f.Remedy))
 		}
 	}
+	return nil
+}
+
+// checkMoved refuses the members with a new address that cannot be left out of the replacement of a
+// CA without a key.
+func checkMoved(seen diagnosis.Observation, findings diagnosis.Findings) error {
+	for _, f := range findings.With(diagnosis.AddressChanged) {
+		fix := f.Remedy
+		switch {
+		case f.Where == diagnosis.Cluster || f.Needs != "":
+		case slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Name == f.Where && h.Member.Serves }):
+			fix = "the member still serves: replace the CA with its old address in the inventory, and enter the new one afterwards"
+		case len(seen.Hosts) == 1:
+			fix = "put the CA key back; if it is lost, run muster recover --new-ca, which builds the cluster at the new address from the member's data"
+		default:
+			continue
+		}
+		return hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), fix)
+	}
+	return nil
 }
 
 // Renewal says which leaves are renewed. The zero value means those that

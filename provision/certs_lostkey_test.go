@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"muster/provision/hint"
+	"muster/provision/recovery"
 	"muster/provision/snapshot"
 )
 
@@ -55,4 +56,52 @@ func TestReplaceWithoutCAKey(t *testing.T) {
 	}
 	l.mustReplace("controller-2")
 	l.mustChangeNothing()
+}
+
+// apply needs a CA that can sign the new address, and rotate-ca needs members that are ready.
+func TestNewAddressWithoutCAKey(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name    string
+		members int
+		stopped bool
+		hint    string // of rotate-ca; empty if it works
+	}{
+		{"one of three is down", 3, true, ""},
+		{"the only member is down", 1, true, "muster recover --new-ca"},
+		{"the member serves", 1, false, "with its old address"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, c.members)
+			l.mustApply()
+			if c.stopped {
+				l.sh(0, "systemctl stop musterd")
+			}
+			if err := os.Remove(filepath.Join(l.cluster.PKI.Dir, "ca.key")); err != nil {
+				t.Fatal(err)
+			}
+			var ports []int
+			for _, h := range l.hosts {
+				ports = append(ports, h.Ports().Client)
+			}
+			l.loadAddresses(func(i int) string { return []string{"127.0.0.101", "127.0.0.1", "127.0.0.1"}[i] }, ports)
+			_, err := RotateCA(l.context(), l.cluster, l.opts, "")
+			if (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
+				t.Fatalf("error %v, hint %q", err, hint.Of(err))
+			}
+			switch {
+			case err == nil:
+				_, err = Apply(l.context(), l.cluster, l.opts)
+			case c.stopped:
+				_, err = Recover(l.context(), l.cluster, l.opts, RecoverOptions{NewCA: true, Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+			default:
+				return
+			}
+			if err != nil {
+				l.fatal(err)
+			}
+			l.mustBeDone()
+		})
+	}
 }

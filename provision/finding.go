@@ -36,9 +36,11 @@ func findingsOf(all diagnosis.Findings) []Finding {
 
 // findCauses gives an operation the diagnosis of a cluster that has been installed. The facts of
 // the hosts must be known. Only a replacement depends on a comparison of the keys.
-func findCauses(ctx context.Context, s *converge.State) {
+func findCauses(ctx context.Context, s *converge.State) (seen diagnosis.Observation) {
 	s.Findings = nil
 	if slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" }) {
-		s.Findings = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0}).Findings
+		found := checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0})
+		seen, s.Findings = found.Observation, found.Findings
 	}
+	return seen
 }
