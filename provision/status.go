@@ -96,10 +96,12 @@ func checkLastResort(ctx context.Context, cluster *inventory.Cluster, o Options,
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*lookTimeout)
 	defer cancel()
-	if spans, err := ListArchive(ctx, cluster, o, ArchivePlace(cluster)); err == nil && len(spans) == 0 {
-		found.Backup.Empty = true
-		found.Findings = diagnosis.Of(found.Observation)
+	spans, err := ListArchive(ctx, cluster, o, ArchivePlace(cluster))
+	if err != nil {
+		found.Backup.ReadError = err.Error()
 	}
+	found.Backup.Empty = err == nil && len(spans) == 0
+	found.Findings = diagnosis.Of(found.Observation)
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }

@@ -131,6 +131,8 @@ func TestFindings(t *testing.T) {
 			"c host-unreachable: status (machine); cluster majority-lost: status (machine)"},
 		"only member emptied":   {1, []accident{on("a", empties)}, "cluster data-lost: restore FILE (snapshot) blocks"},
 		"all lost, with backup": {3, []accident{on("abc", isNew), backup(func(*Backup) {})}, "cluster data-lost: restore blocks"},
+		"all lost, store down": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.ReadError = "connection refused" })},
+			"cluster data-lost: restore (backup-store) blocks"},
 		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Empty = true }), workstation(func(w *Workstation) { w.Snapshot = "s.db" })},
 			"cluster data-lost: restore s.db blocks"},
 		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshot = "my backups/s.db" })},

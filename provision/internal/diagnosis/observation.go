@@ -142,6 +142,8 @@ type Backup struct {
 	Failed, Damaged bool
 	// Empty reports that it is known to have no state that can be restored.
 	Empty bool
+	// ReadError says why the workstation could not list it, if that was tried.
+	ReadError string
 	// Missing is the number of revisions that the backup has and the cluster has lost.
 	Missing int64
 }

@@ -61,6 +61,10 @@ func (d *diagnosis) majority() {
 		}
 		f.Next, f.Needs = d.restoreCommand()
 		f.Remedy = "run " + f.Next + " with the last backup"
+		if d.Backup != nil && d.Backup.ReadError != "" {
+			f.What += "; the continuous backup cannot be read: " + d.Backup.ReadError
+			f.Needs, f.Remedy = BackupStore, "check the backup store, then run "+f.Next+"; if the store is lost, pass a snapshot file"
+		}
 		d.add(f)
 	}
 }
