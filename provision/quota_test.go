@@ -46,3 +46,22 @@ func TestFullQuotaEndsByItself(t *testing.T) {
 		})
 	}
 }
+
+func TestQuotaIsNotLoweredBelowTheData(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.load("quota: 8MiB\n")
+	l.mustApply()
+	for _, key := range []string{"a", "b"} {
+		l.put(0, key, strings.Repeat("v", 850_000))
+	}
+	l.load("quota: 1MiB\n")
+	if _, err := Apply(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "would refuse writes with a quota of 1.0 MiB") {
+		t.Fatalf("error %v", err)
+	}
+	l.put(0, "c", "still writable")
+	l.load("quota: 4MiB\n")
+	if got := l.mustApply().Status.Members[0].Quota; got != 4<<20 {
+		t.Errorf("the quota is %d", got)
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"muster/provision/internal/census"
 	"muster/provision/inventory"
 	"muster/provision/member"
+	"muster/provision/serverflag"
 )
 
 type (
@@ -79,7 +79,7 @@ func Top(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOpti
 				flags = entry.Server.Flags
 			}
 		}
-		return census.Member{URL: h.Serving.ClientURL, TLS: config, Musterd: cluster.Server.Binary == "", Quota: quotaOf(flags)}, nil
+		return census.Member{URL: h.Serving.ClientURL, TLS: config, Musterd: cluster.Server.Binary == "", Quota: serverflag.Quota(flags)}, nil
 	})
 }
 
@@ -95,18 +95,8 @@ func TopOfEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, how Top
 		if err != nil {
 			return census.Member{}, hint.Add(err, "pass a certificate with --endpoints, --cert and --key")
 		}
-		return census.Member{URL: old.ClientURL(), TLS: config, Quota: quotaOf(old.Flags)}, nil
+		return census.Member{URL: old.ClientURL(), TLS: config, Quota: serverflag.Quota(old.Flags)}, nil
 	})
-}
-
-// defaultQuota is that of etcd and musterd. etcd tells its quota since version 3.6.
-const defaultQuota = 2 << 30
-
-func quotaOf(flags map[string]string) int64 {
-	if bytes, _ := strconv.ParseInt(flags["quota-backend-bytes"], 0, 64); bytes != 0 {
-		return bytes
-	}
-	return defaultQuota
 }
 
 func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions, describe func(*engine.Host) (census.Member, error)) error {

@@ -76,7 +76,7 @@ func (s *State) Refuse(found *preflight.Error) error {
 // Examine returns every reason not to begin, for hosts whose facts are known.
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.examiner().Examine(hosts,
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock,
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkQuota,
 		preflight.AsRoot(preflight.Ports, s.checkData, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {

@@ -80,6 +80,10 @@ type Cluster struct {
 	SSH SSH `yaml:"ssh,omitempty" json:"ssh,omitzero"`
 	// Server has the server settings for all hosts.
 	Server Server `yaml:"server,omitempty" json:"server,omitzero"`
+	// Quota is the size of the data at which the cluster refuses writes, such
+	// as 8GiB. The flag quota-backend-bytes under server.flags takes
+	// precedence. Defaults to 2GiB, as in etcd.
+	Quota string `yaml:"quota,omitempty" json:"quota,omitempty"`
 	// PKI says where the certificates are stored and how they are created.
 	PKI PKI `yaml:"pki,omitempty" json:"pki,omitzero"`
 	// Backup makes every host save snapshots of the cluster.

@@ -42,6 +42,7 @@ func (d *document) fillDefaults(c *Cluster) {
 		d.completeServer(&h.Server)
 		h.SSH.inherit(c.SSH)
 		h.Server.inherit(c.Server)
+		h.Server.fillQuota(c.Quota)
 	}
 	d.fillKubernetes(c)
 }

@@ -122,7 +122,7 @@ func (d *diagnosis) consumer() string {
 }
 
 func freeQuota(m Member) string {
-	return fmt.Sprintf("run muster ctl -- compact %d; if that frees too little, delete keys and compact the new revision, or raise quota-backend-bytes under server.flags and run muster apply", m.Revision)
+	return fmt.Sprintf("run muster ctl -- compact %d; if that frees too little, delete keys and compact the new revision, or raise quota (or quota-backend-bytes under server.flags) in the inventory and run muster apply", m.Revision)
 }
 
 // quotaWarning is the percentage of the quota from which there is a warning, as in the alert

@@ -1,0 +1,32 @@
+package inventory
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestQuota(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                  "",
+		"quota: 8GiB":       "8589934592",
+		"quota: 8Gi":        "8589934592",
+		"quota: 1.5 GB":     "1500000000",
+		"quota: 2147483648": "2147483648",
+		"quota: 8GiB\nserver: {flags: {snapshot-count: 20000}}":   "8589934592",
+		"quota: 8GiB\nserver: {flags: {quota-backend-bytes: -1}}": "-1",
+		"quota: 8":    "refused",
+		"quota: -1":   "refused",
+		"quota: ''":   "refused",
+		"quota: much": "refused",
+		"quota: 9EiB": "refused",
+	} {
+		c, _, err := Load("muster.yaml", strings.NewReader("cluster: c\ncontrollers: [10.0.0.1]\n"+text))
+		got := "refused"
+		if err == nil {
+			got = c.Hosts[0].Server.Flags[quotaFlag]
+		}
+		if got != want {
+			t.Errorf("%q: got %q (%v), want %q", text, got, err, want)
+		}
+	}
+}

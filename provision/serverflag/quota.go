@@ -1,0 +1,14 @@
+package serverflag
+
+import "strconv"
+
+// defaultQuota is that of etcd and musterd. etcd tells its quota since version 3.6.
+const defaultQuota = 2 << 30
+
+// Quota returns the quota in bytes of a server with these flags; it is negative if there is none.
+func Quota(flags map[string]string) int64 {
+	if bytes, _ := strconv.ParseInt(flags["quota-backend-bytes"], 0, 64); bytes != 0 {
+		return bytes
+	}
+	return defaultQuota
+}
