@@ -52,6 +52,8 @@ type Options struct {
 	// NewCluster lets Apply create an empty cluster on hosts without data, although the workstation
 	// or the continuous backup shows that the cluster existed.
 	NewCluster bool
+	// Quick lets GetStatus omit the comparison of the members' keys, which reads all of their data.
+	Quick bool
 	// Show is given the plan that is carried out; nil for nobody.
 	Show func(*plan.Plan)
 	// Fleet is shared with the operations on other clusters; nil for an

@@ -1,6 +1,9 @@
 package provision
 
 import (
+	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -97,6 +100,27 @@ func (l *lab) mustSuggest(want ...string) *Status {
 		}
 		if time.Now().After(deadline) {
 			l.t.Fatalf("healthy: %v, findings %+v; want %q", s.Healthy, s.Findings, want)
+		}
+	}
+}
+
+func TestQuickStatusHashesNothing(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.mustApply()
+	for _, quick := range []bool{true, false} {
+		l.opts.Quick = quick
+		if s := l.status(); !s.Healthy {
+			t.Errorf("quick %v: %+v", quick, s)
+		}
+		response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", l.hosts[0].Ports().Metrics)) //nolint:noctx // loopback
+		if err != nil {
+			t.Fatal(err)
+		}
+		metrics, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if none := strings.Contains(string(metrics), "\netcd_mvcc_hash_rev_duration_seconds_count 0\n"); err != nil || none != quick {
+			t.Errorf("quick %v: no hash %v, %v", quick, none, err)
 		}
 	}
 }

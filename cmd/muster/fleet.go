@@ -231,11 +231,11 @@ func (f *fleet) printPlans(plans []*plan.Plan, failed []error) error {
 	return f.print.Document(list, nil)
 }
 
-func (a *app) statusFleet(ctx context.Context, clusters []*inventory.Cluster) error {
+func (a *app) statusFleet(ctx context.Context, flags operationFlags, clusters []*inventory.Cluster) error {
 	if a.output == outputHTML {
 		return usage.Error(fmt.Errorf("--output html shows one cluster, but the inventory has %d", len(clusters)), "choose one with --cluster")
 	}
-	f, err := a.newFleet(ctx, operationFlags{}, clusters)
+	f, err := a.newFleet(ctx, flags, clusters)
 	if err != nil {
 		return err
 	}

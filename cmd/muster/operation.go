@@ -27,6 +27,7 @@ type operationFlags struct {
 	timeout     readyTimeout
 	yes         bool
 	newCluster  bool
+	quick       bool
 	approved    string // the fingerprint of a plan
 }
 
@@ -82,6 +83,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		Concurrency:  f.concurrency,
 		ReadyTimeout: f.timeout.Duration,
 		NewCluster:   f.newCluster,
+		Quick:        f.quick,
 		Reporter:     a.reporter(r),
 		Log:          a.log,
 	}

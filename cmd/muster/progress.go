@@ -102,6 +102,15 @@ func (r *quietReporter) Report(e engine.Event) {
 	}
 }
 
+// noteReporter reports only the notes about the whole cluster.
+type noteReporter struct{ plainReporter }
+
+func (r *noteReporter) Report(e engine.Event) {
+	if e.Kind == engine.Note && e.Host == "" {
+		r.plainReporter.Report(e)
+	}
+}
+
 // lateReporter reports only warnings and failures until resume, so that prompts
 // are not disturbed, and then uses the reporter that begin returns.
 type lateReporter struct {

@@ -22,6 +22,7 @@ var errUnhealthy = errors.New("the cluster is not healthy")
 
 func newStatusCommand(a *app) *cobra.Command {
 	var watch bool
+	var flags operationFlags
 	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -45,24 +46,25 @@ inventory can have several.`,
 			if watch {
 				return a.watchStatus(cmd.Context(), interval)
 			}
-			return a.status(cmd.Context())
+			return a.status(cmd.Context(), flags)
 		},
 	}
+	cmd.Flags().BoolVar(&flags.quick, "quick", false, "omit the comparison of the keys, which takes minutes with a large database")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "repeat the query until interrupted")
 	cmd.Flags().Var(newDuration(&interval, 2*time.Second), "interval", "with --watch, time between two queries")
 	return cmd
 }
 
-func (a *app) status(ctx context.Context) error {
+func (a *app) status(ctx context.Context, flags operationFlags) error {
 	clusters, err := a.loadInventories()
 	switch {
 	case err != nil:
 		return err
 	case len(clusters) > 1:
-		return a.statusFleet(ctx, clusters)
+		return a.statusFleet(ctx, flags, clusters)
 	}
 	cluster := clusters[0]
-	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, operationFlags{}, nil))
+	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, flags, &noteReporter{plainReporter{out: a.err}}))
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ type Options struct {
 	// Compare has the members hash their keys, which reads all of their data. It also waits until
 	// a new leader has read the continuous backup, and finds what fills a quota that is almost full.
 	Compare bool
+	// NoHashes omits the hashes from Compare.
+	NoHashes bool
 }
 
 // Result is what was observed, and what follows from it.
@@ -93,7 +95,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 	var more sync.WaitGroup
 	more.Go(func() { c.findClosedPorts(ctx) })
 	more.Go(func() { c.findLeftBehind(ctx) })
-	if o.Compare {
+	if o.Compare && !o.NoHashes {
 		more.Go(func() { c.compareKeys(ctx) })
 	}
 	more.Wait()

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/provision/engine"
 	"muster/provision/member"
 	"muster/provision/membership"
 )
@@ -27,7 +28,7 @@ const (
 func (c *checkup) compareKeys(ctx context.Context) {
 	var clients []*clientv3.Client
 	var hosts []int
-	timeout := hashTimeout
+	var gib int64
 	for i, h := range c.hosts {
 		if m := &c.Observation.Hosts[i].Member; m.Serves && m.ID != "" {
 			client, err := member.Connect(h.Serving.ClientURL, c.client, h.Remote.DialContext)
@@ -37,12 +38,16 @@ func (c *checkup) compareKeys(ctx context.Context) {
 			}
 			defer client.Close() //nolint:errcheck // nothing is lost
 			clients, hosts = append(clients, client), append(hosts, i)
-			timeout = max(timeout, hashTimeout+time.Duration(m.InUse>>30)*hashTimePerGiB)
+			gib = max(gib, m.InUse>>30)
 		}
 	}
 	if len(clients) < 2 {
 		return
 	}
+	if gib > 0 {
+		c.Report(engine.Note, "compare keys", "", fmt.Sprintf("comparing the keys of the members, which reads more than %d GiB on each; muster status --quick omits that", gib))
+	}
+	timeout := hashTimeout + time.Duration(gib)*hashTimePerGiB
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var hashes []uint32
