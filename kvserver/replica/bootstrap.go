@@ -13,6 +13,7 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/replica/internal/raftlog"
 )
 
 // dataLossTimeout bounds the question to another initial member whether this member
@@ -175,18 +176,24 @@ func (b *bootstrapper) initialState() (configuration raft.Configuration, members
 // complete refuses to start if the log of the member is missing: a new log would
 // forget votes and acknowledged writes.
 func (b *bootstrapper) complete() error {
-	term, err := b.log.GetUint64(raftTermKey)
-	if err != nil {
-		return fmt.Errorf("read the raft log: %w", err)
-	}
-	last, err := b.log.LastIndex()
-	if err != nil {
-		return fmt.Errorf("read the raft log: %w", err)
-	}
-	if term == 0 || last == 0 && b.snapshots.Index() <= bootstrapIndex {
+	lost, err := isNew(b.log, b.snapshots.Index())
+	if lost {
 		return missingData(b.config.Dir, "raft log")
 	}
-	return nil
+	return err
+}
+
+// isNew reports whether a log cannot be that of a member with data and a snapshot at an index.
+func isNew(log *raftlog.Log, snapshot uint64) (bool, error) {
+	term, err := log.GetUint64(raftTermKey)
+	if err != nil {
+		return false, fmt.Errorf("read the raft log: %w", err)
+	}
+	last, err := log.LastIndex()
+	if err != nil {
+		return false, fmt.Errorf("read the raft log: %w", err)
+	}
+	return term == 0 || last == 0 && snapshot <= bootstrapIndex, nil
 }
 
 // missingData is the error for a member that has data but lacks a part of it.

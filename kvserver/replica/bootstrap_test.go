@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -138,6 +139,41 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 				t.Errorf("error %q does not say %q", err, test.saying)
 			}
 			c.members[0].config = original
+		})
+	}
+}
+
+// An operator who needs disk space deletes files of the log.
+func TestDeletedLogFilesAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, pattern := range []string{"*.wal", "wal-meta.db"} {
+		t.Run(pattern, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, 1)
+			c.put(0, "k", "old")
+			if err := c.members[0].currentRaft().Snapshot().Error(); err != nil {
+				t.Fatal(err)
+			}
+			c.put(0, "k", "new")
+			c.stop(0)
+			dir, aside := filepath.Join(c.members[0].config.Dir, "log"), t.TempDir()
+			names, err := fs.Glob(os.DirFS(dir), pattern)
+			if err != nil || len(names) != 1 {
+				t.Fatalf("the files are %q: %v", names, err)
+			}
+			if err := os.Rename(filepath.Join(dir, names[0]), filepath.Join(aside, names[0])); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 {
+				if err := c.tryStart(0); !errors.Is(err, ErrWiped) || !strings.Contains(err.Error(), names[0]) || hint.Of(err) == "" {
+					t.Fatalf("error %v", err)
+				}
+			}
+			if err := os.Rename(filepath.Join(aside, names[0]), filepath.Join(dir, names[0])); err != nil {
+				t.Fatal(err)
+			}
+			c.start(0)
+			c.put(0, "k", "after the file is back")
 		})
 	}
 }

@@ -127,19 +127,10 @@ func (r *Replica) open() error {
 	if r.identity.Founded && len(r.machine.Members()) == 0 {
 		return missingData(r.config.Dir, "store")
 	}
-	logDir, err := raftlog.OpenDir(r.config.Dir, r.config.LogDir, r.logger)
-	if err != nil {
-		return err
-	}
-	if r.log, err = raftlog.Open(logDir, r.config.files, hashicorpLogger("log", r.logger), r.fail); err != nil {
-		return err
-	}
-	r.log.Backlog.Dir, r.log.Backlog.Limit = logDir, r.config.BacklogBytes
-	r.log.OnWrite = func(bytes int, took time.Duration) {
-		r.config.Metrics.FsyncSeconds.Observe(took.Seconds())
-		r.config.Metrics.LogBytes.Add(float64(bytes))
-	}
 	if r.snapshots, err = snapshotstore.Open(r.config.disk, filepath.Join(r.config.Dir, "snapshots"), r.machine, r.logger); err != nil {
+		return err
+	}
+	if err := r.openLog(); err != nil {
 		return err
 	}
 	r.snapshots.OnReceive = func(took time.Duration) { r.config.Metrics.SnapshotSeconds.Observe(took.Seconds()) }
@@ -194,6 +185,32 @@ func (r *Replica) open() error {
 	r.progress.advance(applied)
 	r.wire()
 	return r.startRaft()
+}
+
+// openLog refuses a log whose files were deleted: the member would forget acknowledged writes, and
+// use their indexes again.
+func (r *Replica) openLog() error {
+	dir, err := raftlog.OpenDir(r.config.Dir, r.config.LogDir, r.logger)
+	if err != nil {
+		return err
+	}
+	had, _ := r.machine.Applied()
+	if had = max(had, readHistory(r.config.disk, r.config.Dir).Tip().Last); had <= r.snapshots.Index() || !r.identity.Founded {
+		had = 0 // the entries came with a snapshot
+	}
+	r.log, err = raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.fail)
+	if errors.Is(err, raftlog.ErrFileMissing) {
+		return fmt.Errorf("%w: %w", missingData(r.config.Dir, "raft log"), err)
+	}
+	if err != nil {
+		return err
+	}
+	r.log.Backlog.Dir, r.log.Backlog.Limit = dir, r.config.BacklogBytes
+	r.log.OnWrite = func(bytes int, took time.Duration) {
+		r.config.Metrics.FsyncSeconds.Observe(took.Seconds())
+		r.config.Metrics.LogBytes.Add(float64(bytes))
+	}
+	return nil
 }
 
 // stopCause returns why the start has ended, unless awaitOpen has the cause already.

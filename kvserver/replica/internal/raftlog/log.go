@@ -54,6 +54,11 @@ type entries interface {
 // Open opens the log in dir, or makes a new one. A files of nil is the
 // operating system's.
 func Open(dir string, files Files, logger hclog.Logger, onFail func(error)) (*Log, error) {
+	return Reopen(dir, files, 0, logger, onFail)
+}
+
+// Reopen is Open for a log that is known to have had the entry with index had.
+func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail func(error)) (*Log, error) {
 	l := &Log{onFail: onFail, closeFiles: func() {}}
 	if files == nil {
 		own := newReleasingFiles()
@@ -61,7 +66,7 @@ func Open(dir string, files Files, logger hclog.Logger, onFail func(error)) (*Lo
 	}
 	w, err := wal.Open(dir, wal.WithLogger(logger), wal.WithSegmentSize(segmentBytes()),
 		wal.WithSegmentFiler(segment.NewFiler(dir, lateFS{files, &l.late, l.fail})),
-		wal.WithMetaStore(segmentList{files.SegmentList(), files, &l.late, l.fail}))
+		wal.WithMetaStore(segmentList{files.SegmentList(), files, &l.late, l.fail, had}))
 	if err != nil {
 		l.closeFiles()
 		return nil, fmt.Errorf("open the raft log in %s: %w", dir, err)

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
 	"muster/kvserver/disk"
@@ -42,6 +44,30 @@ type segmentList struct {
 	files  Files
 	late   *lateSync
 	failed func(error) error // see lateFS
+	had    uint64            // see Reopen
+}
+
+// ErrFileMissing is wrapped when a file that had entries of the log was deleted.
+var ErrFileMissing = errors.New("a file is missing")
+
+// checkFiles finds deleted files before raft-wal opens the log. raft-wal would replace the newest
+// segment by an empty one, and delete all segments if their list is gone.
+func (l segmentList) checkFiles(dir string, state types.PersistentState) error {
+	names, err := l.files.ListDir(dir)
+	if err != nil {
+		return fmt.Errorf("list the raft log: %w", err)
+	}
+	if state.NextSegmentID == 0 && slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".wal" }) {
+		return fmt.Errorf("%w: %s", ErrFileMissing, metadb.FileName)
+	}
+	for _, s := range state.Segments {
+		// A new segment is listed before its file is created.
+		written := !s.SealTime.IsZero() || l.had >= s.BaseIndex
+		if name := segment.FileName(s); written && !slices.Contains(names, name) {
+			return fmt.Errorf("%w: %s", ErrFileMissing, name)
+		}
+	}
+	return nil
 }
 
 // Load implements types.MetaStore. After an error raft-wal does not close the
@@ -57,6 +83,9 @@ func (l segmentList) Load(dir string) (types.PersistentState, error) {
 func (l segmentList) load(dir string) (types.PersistentState, error) {
 	state, err := l.MetaStore.Load(dir)
 	if err != nil {
+		return state, err
+	}
+	if err := l.checkFiles(dir, state); err != nil {
 		return state, err
 	}
 	if err := syncSegments(l.files, dir); err != nil {
