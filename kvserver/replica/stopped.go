@@ -37,6 +37,9 @@ type Extent struct {
 	// Voters is the number of voting members, and Votes reports whether this is one.
 	Voters int
 	Votes  bool
+	// LogLost reports that the raft log lacks entries that the member had. The data may then end
+	// before Lineage does.
+	LogLost bool
 }
 
 // Stopped is a copy of the data of a member that does not run.
@@ -73,6 +76,9 @@ func OpenStopped(dir, copied string, logger *slog.Logger) (_ *Stopped, err error
 	if s.machine, err = machine.Open(filepath.Join(copied, "kv"), machine.Options{Logger: logger}); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the store: %w", err), s.Close())
 	}
+	if len(s.machine.Members()) == 0 {
+		return nil, errors.Join(missingData(dir, "store"), s.Close())
+	}
 	s.snapshots.Attach(s.machine)
 	if err := s.snapshots.Finish(); err != nil {
 		if errors.Is(err, snapshotstore.ErrDiscarded) { // the data ends before the index that Inspect has reported
@@ -104,13 +110,28 @@ func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopp
 	if err = copyParts(dir, copied, parts); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", dir, err)
 	}
-	if s.log, err = raftlog.Open(filepath.Join(copied, "log"), nil, hashicorpLogger("log", logger), func(error) {}); err != nil {
+	if s.log, err = openCopiedLog(filepath.Join(copied, "log"), logger); err != nil {
 		return nil, err
 	}
 	if s.snapshots, err = snapshotstore.Open(vfs.Default, filepath.Join(copied, "snapshots"), nil, logger); err != nil {
 		return nil, err
 	}
 	return s, s.measure()
+}
+
+// openCopiedLog returns an empty log in place of one that lacks files: the store may be the last copy.
+func openCopiedLog(dir string, logger *slog.Logger) (*raftlog.Log, error) {
+	open := func() (*raftlog.Log, error) {
+		return raftlog.Open(dir, nil, hashicorpLogger("log", logger), func(error) {})
+	}
+	log, err := open()
+	if !errors.Is(err, raftlog.ErrFileMissing) {
+		return log, err
+	}
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return nil, err
+	}
+	return open()
 }
 
 // measure determines the extent of the log, or of the snapshot behind which it is empty.
@@ -120,6 +141,10 @@ func (s *Stopped) measure() error {
 	if err != nil {
 		return fmt.Errorf("read the raft log: %w", err)
 	}
+	if s.LogLost, err = isNew(s.log, s.Index); err != nil {
+		return err
+	}
+	s.LogLost = s.LogLost || s.Lineage.Tip().Last > max(last, s.Index)
 	if last > s.Index {
 		var newest raft.Log
 		if err := s.log.GetLog(last, &newest); err != nil {

@@ -41,6 +41,10 @@ type State struct {
 	History  string `json:"history,omitempty"`
 	Lineage  string `json:"lineage,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
+	// LogLost reports that the raft log lacks entries that the member had, so the data may lack
+	// acknowledged writes. Revision is 0 then, and Reached is the one that the member had.
+	LogLost bool  `json:"logLost,omitempty"`
+	Reached int64 `json:"reached,omitempty"`
 	// Differs reports that the data and Options.Compare belong to different histories. Term and
 	// index do not say then which is more complete. CommonRevision is the last revision that both
 	// have; 0 if it is unknown.
@@ -117,6 +121,9 @@ func stateOf(e replica.Extent, other lineage.Lineage) *State {
 		text, _ := e.Lineage.MarshalText() // it never fails
 		fork, differ := lineage.Compare(e.Lineage, other)
 		state.Lineage, state.Revision, state.Differs, state.CommonRevision = string(text), e.Lineage.Tip().Revision, differ, fork.Revision
+	}
+	if e.LogLost {
+		state.LogLost, state.Reached, state.Revision = true, state.Revision, 0
 	}
 	if e.Lineage.ID != 0 {
 		state.History = replica.ID(e.Lineage.ID).String()

@@ -124,6 +124,33 @@ func TestMusterd(t *testing.T) {
 	mustHaveAll(t, file)
 }
 
+func TestLostLog(t *testing.T) {
+	for _, pattern := range []string{"log/*", "log/*.wal", "log/wal-meta.db", "kv/*"} {
+		t.Run(pattern, func(t *testing.T) {
+			dir, file := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "snapshot.db")
+			server, client := start(t, dir, "")
+			fill(t, client)
+			check(t, server.Close())
+			names, err := filepath.Glob(filepath.Join(dir, pattern))
+			check(t, err)
+			for _, name := range names {
+				check(t, os.RemoveAll(name))
+			}
+			state, err := Run(context.Background(), Options{Dir: dir, File: file, Logger: slog.New(slog.DiscardHandler)})
+			if pattern == "kv/*" {
+				if err == nil || !strings.Contains(err.Error(), "its store is missing") {
+					t.Errorf("error %v", err)
+				}
+				return
+			}
+			check(t, err)
+			if !state.LogLost || state.Revision != 0 || state.Reached < keys {
+				t.Errorf("state %+v", state)
+			}
+		})
+	}
+}
+
 func TestEtcd(t *testing.T) {
 	program := processes.Etcd(t)
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "snapshot.db")

@@ -66,16 +66,15 @@ func choose(cluster string, all []Copy, from string) (*Find, error) {
 		find.Copies = slices.Insert(slices.Delete(find.Copies, at, at+1), 0, wanted)
 		return find, nil
 	}
-	const fix = "choose one with --from HOST"
 	best, votes := find.Copies[0], 0
 	for i, c := range find.Copies {
 		clone := slices.ContainsFunc(find.Copies[:i], func(other Copy) bool { return c.Member != "" && other.Member == c.Member })
 		switch {
 		case c.Cluster != best.Cluster:
-			return nil, hint.Add(fmt.Errorf("%s has data of cluster %s, and %s has data of cluster %s", best.Host, best.Cluster, c.Host, c.Cluster), fix)
+			return nil, hint.Add(fmt.Errorf("%s has data of cluster %s, and %s has data of cluster %s", best.Host, best.Cluster, c.Host, c.Cluster), offer(best, c))
 		case c.Differs:
-			return nil, hint.Add(fmt.Errorf("%s (revision %d) and %s (revision %d) have different histories, and each may have writes that the other lacks", best.Host, best.Revision, c.Host, c.Revision), fix)
-		case c.Votes && !clone:
+			return nil, hint.Add(fmt.Errorf("%s (revision %d) and %s (revision %d) have different histories, and each may have writes that the other lacks", best.Host, best.Revision, c.Host, c.Revision), offer(best, c))
+		case c.Votes && !clone && !c.LogLost:
 			votes++
 		}
 	}
@@ -85,12 +84,23 @@ func choose(cluster string, all []Copy, from string) (*Find, error) {
 	return find, nil
 }
 
+// offer names the commands for two copies that contradict each other, the higher revision first.
+func offer(a, b Copy) string {
+	if b.Revision > a.Revision {
+		a, b = b, a
+	}
+	return fmt.Sprintf("choose one: muster recover --from %s, or muster recover --from %s; the other one is saved as a snapshot", a.Host, b.Host)
+}
+
 // doubt looks for signs that the cluster had more than the copy.
 func (r *Recovery) doubt(ctx context.Context, find *Find) error {
 	used := find.Copies[0]
 	known, _ := ledger.Read(r.Cluster) // the restore warns
 	if r.replaced(used) {
 		find.Doubts = append(find.Doubts, fmt.Sprintf("a restore has replaced cluster %s, and the copy has nothing that was written since", used.Cluster))
+	}
+	if used.LogLost {
+		find.Doubts = append(find.Doubts, "the raft log on "+used.Host+" has lost entries, and the copy lacks the newest writes unless its store has them")
 	}
 	if known.ClusterID == used.Cluster {
 		differs, err := r.tools.Differs(ctx, r.State, copies.Copy(used), known.Lineage)

@@ -13,7 +13,10 @@ func TestChoose(t *testing.T) {
 	c := Copy{Host: "c", Cluster: "1", Term: 5, Index: 99, Voters: 3, Votes: true}
 	learner := Copy{Host: "d", Cluster: "1", Term: 5, Index: 101, Voters: 3}
 	other := Copy{Host: "e", Cluster: "2", Term: 9, Index: 9, Voters: 1, Votes: true}
-	forked := Copy{Host: "f", Cluster: "1", Term: 4, Index: 200, Voters: 3, Votes: true, Differs: true}
+	forked := Copy{Host: "f", Cluster: "1", Term: 4, Index: 200, Revision: 150, Voters: 3, Votes: true, Differs: true}
+	const kept = "; the other one is saved as a snapshot"
+	withoutLog := c
+	withoutLog.LogLost = true
 	original, clone := a, c
 	original.Member, clone.Member = "7", "7"
 	for name, test := range map[string]struct {
@@ -28,9 +31,10 @@ func TestChoose(t *testing.T) {
 		"two of three have them all":              {[]Copy{b, a}, "", []string{"a", "b"}, true, ""},
 		"a learner is no part of the quorum":      {[]Copy{a, learner}, "", []string{"d", "a"}, false, ""},
 		"a copy that was named":                   {[]Copy{a, b, other}, "b", []string{"b", "e", "a"}, false, ""},
-		"two clusters":                            {[]Copy{a, other}, "", nil, false, "choose one with --from HOST"},
-		"two histories":                           {[]Copy{a, forked}, "", nil, false, "choose one with --from HOST"},
+		"two clusters":                            {[]Copy{a, other}, "", nil, false, "choose one: muster recover --from e, or muster recover --from a" + kept},
+		"two histories":                           {[]Copy{a, forked}, "", nil, false, "choose one: muster recover --from f, or muster recover --from a" + kept},
 		"a clone is no second vote":               {[]Copy{original, clone}, "", []string{"a", "c"}, false, ""},
+		"a lost log is no vote":                   {[]Copy{a, withoutLog}, "", []string{"a", "c"}, false, ""},
 		"no such copy":                            {[]Copy{a}, "b", nil, false, "choose one of the others, or omit --from"},
 		"no copy":                                 {nil, "", nil, false, "restore the last backup: muster restore FILE"},
 	} {

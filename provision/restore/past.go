@@ -62,7 +62,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy
 	}
 	for _, c := range found {
 		p.addClusters(c.Cluster)
-		p.saw(c.Revision)
+		p.saw(max(c.Revision, c.Reached))
 	}
 	p.askMembers(ctx, s)
 	for _, m := range known.Members {

@@ -38,6 +38,10 @@ type Copy struct {
 	History  string `json:"history,omitempty"`
 	Lineage  string `json:"lineage,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
+	// LogLost reports that the raft log lacks entries that the member had. Revision is 0 then, and
+	// Reached is the one that the member had.
+	LogLost bool  `json:"logLost,omitempty"`
+	Reached int64 `json:"reached,omitempty"`
 	// Differs reports that the copy belongs to another history than the one it was compared with.
 	Differs bool `json:"differs,omitempty"`
 }
