@@ -26,6 +26,8 @@ type data struct {
 	cause string
 	// fork is set for diverged.
 	fork *fork
+	// clone reports foreign data that is a copy of another member of this cluster.
+	clone bool
 }
 
 // lost reports whether the member cannot run with this data.
@@ -73,7 +75,8 @@ func dataOf(h Host) data {
 	case file.Diverged != nil:
 		return data{state: diverged, cause: "the history of this member differs from that of the cluster", fork: file.Diverged}
 	case file.Name != "" && file.Name != h.Name:
-		return data{state: foreign, cause: fmt.Sprintf("%s has a copy of the data of %s", h.DataDir, file.Name)}
+		clone := !file.Replaced && !file.Removed && file.Cluster == h.ClusterID
+		return data{state: foreign, clone: clone, cause: fmt.Sprintf("%s has a copy of the data of %s", h.DataDir, file.Name)}
 	case file.Replaced:
 		return data{state: foreign, cause: fmt.Sprintf("%s has the data of cluster %s, which a restore has replaced", h.DataDir, file.Cluster)}
 	case file.Removed:

@@ -131,6 +131,7 @@ func TestFindings(t *testing.T) {
 			"c host-unreachable: status (machine); cluster majority-lost: status (machine)"},
 		"only member emptied":   {1, []accident{on("a", empties)}, "cluster data-lost: restore FILE (snapshot) blocks"},
 		"all lost, with backup": {3, []accident{on("abc", isNew), backup(func(*Backup) {})}, "cluster data-lost: restore blocks"},
+		"only a clone is left":  {3, []accident{on("ab", empties), on("c", has(`{"cluster": "c1", "name": "a"}`))}, "cluster majority-lost: recover blocks"},
 		"all lost, store down": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.ReadError = "connection refused" })},
 			"cluster data-lost: restore (backup-store) blocks"},
 		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Empty = true }), workstation(func(w *Workstation) { w.Snapshot = "s.db" })},

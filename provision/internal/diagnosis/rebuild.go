@@ -22,7 +22,7 @@ func (d *diagnosis) needsRebuild() bool {
 // majority finds out whether a cluster that does not serve can get a majority again.
 func (d *diagnosis) majority() {
 	votes := func(h host) bool { _, listed := d.voter(h); return listed }
-	copies := d.only(func(h host) bool { return h.data.state == intact || h.data.state == diverged })
+	copies := d.only(func(h host) bool { return h.data.state == intact || h.data.state == diverged || h.data.clone })
 	away := d.only(func(h host) bool { return h.data.state == unknown && votes(h) })
 	usable := d.only(func(h host) bool { return h.data.state == intact && votes(h) })
 	// Members tell each other of a new address through the log, which needs a majority.
@@ -61,6 +61,9 @@ func (d *diagnosis) majority() {
 		}
 		f.Next, f.Needs = d.restoreCommand()
 		f.Remedy = "run " + f.Next + " with the last backup"
+		if f.Needs == Snapshot && len(d.only(func(h host) bool { return h.HasData })) > 0 {
+			f.Remedy += "; if there is none, muster recover saves what can still be read"
+		}
 		if d.Backup != nil && d.Backup.ReadError != "" {
 			f.What += "; the continuous backup cannot be read: " + d.Backup.ReadError
 			f.Needs, f.Remedy = BackupStore, "check the backup store, then run "+f.Next+"; if the store is lost, pass a snapshot file"
