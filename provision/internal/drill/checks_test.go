@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 )
@@ -81,6 +82,13 @@ func (r *repair) findWitnesses() {
 	if r.continuous && !r.store.incomplete {
 		r.backedUp = r.store.writes()
 	}
+}
+
+// hasNoTrace reports whether the cluster cannot be told from one that has never been installed.
+func (e *episode) hasNoTrace() bool {
+	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
+	installed := slices.ContainsFunc(e.machines, func(m *machine) bool { return exists(m.path("etc/muster")) })
+	return len(e.model.acknowledged) > 0 && !installed && !e.continuous && !exists(e.workstation.pki())
 }
 
 // acceptAnnouncedLoss excuses the announced writes that a state lacks. It is the second half of

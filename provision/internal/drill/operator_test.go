@@ -212,6 +212,10 @@ var lossWarning = regexp.MustCompile(`.*\bLOST\b.*`)
 
 // command runs a command that changes something, and checks that it deletes no last copy.
 func (e *episode) command(args ...string) result {
+	if args[0] == "apply" && e.hasNoTrace() {
+		e.note("no host, workstation or store knows that the cluster has existed")
+		e.model.forget(e.model.sent())
+	}
 	before := e.allCopies()
 	r := e.answer(args)
 	switch {
