@@ -162,14 +162,22 @@ func (r record) save(dir string) error {
 	if err != nil {
 		return fmt.Errorf("encode the record of the practice hosts: %w", err)
 	}
-	next := filepath.Join(dir, recordFile+".next")
-	if err := os.WriteFile(next, data, 0o600); err != nil {
+	if err := replaceFile(filepath.Join(dir, recordFile), data); err != nil {
 		return fmt.Errorf("save the record of the practice hosts: %w", err)
 	}
-	return os.Rename(next, filepath.Join(dir, recordFile))
+	return nil
 }
 
-// writeInventory replaces the inventory, unless it was edited.
+// replaceFile writes a file on the workstation, which no reader sees incomplete.
+func replaceFile(name string, data []byte) error {
+	next := name + ".next"
+	if err := os.WriteFile(next, data, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(next, name)
+}
+
+// writeInventory leaves an existing inventory alone, because it may have been edited.
 func (c *Cluster) writeInventory(r record) error {
 	if _, err := os.Stat(c.Inventory); err == nil {
 		return nil
@@ -190,7 +198,7 @@ func (c *Cluster) writeInventory(r record) error {
 		return fmt.Errorf("encode the inventory: %w", err)
 	}
 	text = append([]byte("# Practice hosts on this machine, written when they were first started.\n"), text...)
-	if err := os.WriteFile(c.Inventory, text, 0o600); err != nil {
+	if err := replaceFile(c.Inventory, text); err != nil {
 		return fmt.Errorf("write the inventory: %w", err)
 	}
 	return nil

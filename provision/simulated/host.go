@@ -261,7 +261,7 @@ func (h *Host) Close() error {
 func loadKey(file string) (ssh.Signer, error) {
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return newKey(func(pem []byte) error { return os.WriteFile(file, pem, 0o600) })
+		return newKey(func(pem []byte) error { return replaceFile(file, pem) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read a private key: %w", err)

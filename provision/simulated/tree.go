@@ -137,11 +137,10 @@ func (t *tree) changeOwners(change func(map[string]owner) bool) error {
 	if err != nil {
 		return fmt.Errorf("encode the table of file owners: %w", err)
 	}
-	next := t.table + ".next"
-	if err := os.WriteFile(next, data, 0o600); err != nil {
+	if err := replaceFile(t.table, data); err != nil {
 		return fmt.Errorf("save the table of file owners: %w", err)
 	}
-	return os.Rename(next, t.table)
+	return nil
 }
 
 // mapArgument replaces a path on the host in an argument, such as "/etc/x",
