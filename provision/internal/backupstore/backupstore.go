@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"runtime"
 	"strconv"
+	"syscall"
 	"time"
 
 	"muster/provision/archive"
@@ -66,7 +67,7 @@ func Here(ctx context.Context, programs install.Source, backup *inventory.Backup
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
 	program := filepath.Join(dir, "musterd")
-	if err := os.WriteFile(program, musterd.Content(), 0o700); err != nil { //nolint:gosec // it is run
+	if err := writeProgram(program, musterd.Content()); err != nil {
 		return err
 	}
 	substitute := func(file *string, named, name string, content []byte) error {
@@ -82,6 +83,14 @@ func Here(ctx context.Context, programs install.Source, backup *inventory.Backup
 		}
 	}
 	return do(archive.Reader{Program: program, Place: place})
+}
+
+// writeProgram writes a file that can be run at once. A process that is started during the write
+// would inherit the open file for a moment, and running it would fail with "text file busy".
+func writeProgram(path string, content []byte) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, 0o700) //nolint:gosec // it is run
 }
 
 // platformOf returns the platform of a workstation as install.Source takes it.
