@@ -58,14 +58,35 @@ func (r jsonReporter) Report(e engine.Event) { _ = r.print.Notice(jsonEvent(e), 
 
 func (jsonReporter) stop(bool) {}
 
-// plainReporter writes a line for every change, note, warning and failure. Above
-// them it writes a heading for each step of the whole cluster.
+// plainReporter writes a line for every change, note, warning and failure, and now and then
+// for a long transfer. Above them it writes a heading for each step of the whole cluster.
 type plainReporter struct {
 	mu  sync.Mutex
 	out io.Writer
 	// headings has the heading of the current step of each cluster until the step
 	// has output: steps without output get no heading.
 	headings map[string]string
+	// transfers has the time at which each transfer began or last had a line.
+	transfers map[transfer]time.Time
+}
+
+type transfer struct{ cluster, host, step string }
+
+// transferLineInterval keeps the logs of long transfers short, and free of quick ones.
+const transferLineInterval = 10 * time.Second
+
+// due reports whether an event about the progress of a transfer gets a line.
+func (r *plainReporter) due(e engine.Event) bool {
+	key := transfer{e.Cluster, e.Host, e.Step}
+	last, begun := r.transfers[key]
+	if begun && e.Time.Sub(last) < transferLineInterval {
+		return false
+	}
+	if r.transfers == nil {
+		r.transfers = map[transfer]time.Time{}
+	}
+	r.transfers[key] = e.Time
+	return begun
 }
 
 func (r *plainReporter) Report(e engine.Event) {
@@ -76,7 +97,7 @@ func (r *plainReporter) Report(e engine.Event) {
 	}
 	line, ok := plainLine(e)
 	switch {
-	case !ok:
+	case !ok, e.Kind == engine.Progress && !r.due(e):
 	case e.Kind == engine.Started && !silent(e.Step):
 		if r.headings == nil {
 			r.headings = map[string]string{}
@@ -162,7 +183,7 @@ func plainLine(e engine.Event) (string, bool) {
 		host = e.Cluster + "/" + host
 	}
 	switch e.Kind {
-	case engine.Changed, engine.Note:
+	case engine.Changed, engine.Note, engine.Progress:
 		return host + ": " + e.Text, true
 	case engine.Warning:
 		return host + ": warning: " + e.Text, true

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"muster/provision/engine"
 )
@@ -13,6 +15,28 @@ func TestLiveProgress(t *testing.T) {
 	r.Report(engine.Event{Kind: engine.Progress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s"})
 	out.wait(t)
 	r.stop(true)
+}
+
+// Without a terminal, a long transfer has a line every ten seconds, and a short one has none.
+func TestPlainProgress(t *testing.T) {
+	var out writer
+	r := &plainReporter{out: &out}
+	r.Report(engine.Event{Kind: engine.Started, Step: "roll"})
+	for second := range 25 {
+		e := engine.Event{Time: time.Unix(int64(second), 0), Kind: engine.Progress, Step: "roll", Host: "controller-0", Text: fmt.Sprintf("snapshot: %d MiB of 25 MiB", second)}
+		r.Report(e)
+		if second < 9 {
+			e.Host = "controller-1"
+			r.Report(e)
+		}
+	}
+	want := `cluster: restarting members one at a time
+controller-0: snapshot: 10 MiB of 25 MiB
+controller-0: snapshot: 20 MiB of 25 MiB
+`
+	if string(out) != want {
+		t.Errorf("got\n%swant\n%s", out, want)
+	}
 }
 
 // A step of the whole cluster has a heading only if it has output or can take long
