@@ -28,7 +28,7 @@ func (d *document) check(c *Cluster) {
 	d.checkInstance(c)
 	d.checkClusterSSH(c.SSH)
 	d.checkServer("server", c.Server)
-	d.checkQuota(c.Quota)
+	d.checkQuota(c)
 	d.checkMetricsAddresses(c)
 	d.checkPKI(c.PKI)
 	d.checkRecipients(c.PKI.Recipients)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 )
@@ -16,7 +17,8 @@ const (
 
 func parseQuota(text string) (bytes uint64, valid bool) {
 	bytes, err := humanize.ParseBytes(text)
-	return bytes, err == nil && bytes >= minQuota && bytes <= math.MaxInt64
+	// ParseBytes ignores commas, and would read 1,5GiB as 15 GiB.
+	return bytes, err == nil && !strings.Contains(text, ",") && bytes >= minQuota && bytes <= math.MaxInt64
 }
 
 // fillQuota passes the quota of the cluster to a server that has none in its flags.
@@ -31,8 +33,13 @@ func (s *Server) fillQuota(quota string) {
 	s.Flags[quotaFlag] = strconv.FormatUint(bytes, 10)
 }
 
-func (d *document) checkQuota(quota string) {
-	if _, valid := parseQuota(quota); d.given("quota") && !valid {
-		d.problem("quota", fmt.Sprintf("%q is not a size of at least 1 MiB", printable(quota)), "write a number and a unit, such as 8GiB")
+func (d *document) checkQuota(c *Cluster) {
+	bytes, valid := parseQuota(c.Quota)
+	switch flag, set := c.Server.Flags[quotaFlag]; {
+	case !d.given("quota"):
+	case !valid:
+		d.problem("quota", fmt.Sprintf("%q is not a size of at least 1 MiB", printable(c.Quota)), "write a number and a unit, such as 8GiB or 1.5GiB")
+	case set && flag != strconv.FormatUint(bytes, 10):
+		d.warn("quota", "has no effect, because "+quotaFlag+" under server.flags takes precedence", "remove one of the two")
 	}
 }

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,11 +15,12 @@ func TestQuota(t *testing.T) {
 		"quota: 2147483648": "2147483648",
 		"quota: 8GiB\nserver: {flags: {snapshot-count: 20000}}":   "8589934592",
 		"quota: 8GiB\nserver: {flags: {quota-backend-bytes: -1}}": "-1",
-		"quota: 8":    "refused",
-		"quota: -1":   "refused",
-		"quota: ''":   "refused",
-		"quota: much": "refused",
-		"quota: 9EiB": "refused",
+		"quota: 8":      "refused",
+		"quota: -1":     "refused",
+		"quota: ''":     "refused",
+		"quota: much":   "refused",
+		"quota: 9EiB":   "refused",
+		"quota: 1,5GiB": "refused",
 	} {
 		c, _, err := Load("muster.yaml", strings.NewReader("cluster: c\ncontrollers: [10.0.0.1]\n"+text))
 		got := "refused"
@@ -27,6 +29,20 @@ func TestQuota(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %q (%v), want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestOverriddenQuotaHasWarning(t *testing.T) {
+	for text, want := range map[string]bool{
+		"quota: 8GiB": false,
+		"server: {flags: {quota-backend-bytes: 2147483648}}":              false,
+		"quota: 8GiB\nserver: {flags: {quota-backend-bytes: 8589934592}}": false,
+		"quota: 8GiB\nserver: {flags: {quota-backend-bytes: 2147483648}}": true,
+	} {
+		_, warnings, err := Load("muster.yaml", strings.NewReader("cluster: c\ncontrollers: [10.0.0.1]\n"+text))
+		if got := slices.ContainsFunc(warnings, func(w Warning) bool { return w.Field == "quota" }); err != nil || got != want {
+			t.Errorf("%q: the warnings are %v (%v)", text, warnings, err)
 		}
 	}
 }
