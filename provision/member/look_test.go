@@ -31,7 +31,7 @@ func (e *electing) MemberList(context.Context, *pb.MemberListRequest) (*pb.Membe
 	return &pb.MemberListResponse{Header: e.after.Header, Members: []*pb.Member{{ID: 1}, {ID: 2}, {ID: 3}}}, nil
 }
 
-// A view has the leader that was elected while the member was asked.
+// A view has the leader that was elected, and no alarm that ended, while the member was asked.
 func TestLookDuringElection(t *testing.T) {
 	status := func(term, leader uint64) *pb.StatusResponse {
 		return &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: 9, MemberId: 1, RaftTerm: term}, RaftTerm: term, Leader: leader}
@@ -41,6 +41,7 @@ func TestLookDuringElection(t *testing.T) {
 		"no leader in the new term": status(3, 0),
 		"a leader that has ended":   status(2, 2),
 		"the same leader":           status(3, 3),
+		"an alarm that has ended":   {Header: status(3, 3).Header, RaftTerm: 3, Leader: 3, Errors: []string{"memberID:1 alarm:NOSPACE"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -39,8 +39,8 @@ func Look(ctx context.Context, client *clientv3.Client) (View, error) {
 	if err != nil {
 		return v, fmt.Errorf("get the member list from %s: %w", client.Endpoints()[0], err)
 	}
-	if v.Leader == 0 || v.RaftTerm != list.Header.RaftTerm {
-		// The list waited for an election. The status is from before it.
+	if v.Leader == 0 || v.RaftTerm != list.Header.RaftTerm || len(v.Errors) > 0 {
+		// The list waited for an election, or for the member to catch up. The status is from before that.
 		if v, err = askStatus(ctx, client); err != nil {
 			return v, err
 		}

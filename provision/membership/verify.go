@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 
 	"muster/provision/engine"
 	"muster/provision/member"
@@ -36,7 +37,16 @@ func (c *Cluster) Verify(ctx context.Context) (views map[string]member.View, err
 		if err := member.CallRoll(expected, views); err != nil {
 			return err
 		}
-		return conversation.writeAndRead(ctx, key)
+		if err := conversation.writeAndRead(ctx, key); err != nil {
+			return err
+		}
+		// An alarm may have ended just before the write. The views are then outdated.
+		for name, v := range views {
+			if len(v.Errors) > 0 {
+				return engine.OnHost(name, fmt.Errorf("%s reports %s", name, strings.Join(v.Errors, ", ")))
+			}
+		}
+		return nil
 	})
 	return views, err
 }
