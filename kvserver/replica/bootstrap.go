@@ -198,8 +198,17 @@ func isNew(log *raftlog.Log, snapshot uint64) (bool, error) {
 
 // missingData is the error for a member that has data but lacks a part of it.
 func missingData(dir, what string) error {
-	return hint.Add(fmt.Errorf("%w: according to %s in %s this member has data, but its %s is missing", ErrWiped, identityFile, dir, what), "restore it, or remove the member from the cluster and add it again")
+	return hint.Add(partlyWipedError{dir, what}, "restore it, or remove the member from the cluster and add it again, as `muster replace` does")
 }
+
+// partlyWipedError is an ErrWiped that does not call the data directory empty.
+type partlyWipedError struct{ dir, what string }
+
+func (e partlyWipedError) Error() string {
+	return fmt.Sprintf("according to %s in %s this member has data, but its %s is missing", identityFile, e.dir, e.what)
+}
+
+func (partlyWipedError) Unwrap() error { return ErrWiped }
 
 // restore builds the store from the snapshot. It replaces the whole store, including
 // what an interrupted start has left.

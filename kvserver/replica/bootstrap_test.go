@@ -167,6 +167,8 @@ func TestDeletedLogFilesAreRefused(t *testing.T) {
 			for range 2 {
 				if err := c.tryStart(0); !errors.Is(err, ErrWiped) || !strings.Contains(err.Error(), names[0]) || hint.Of(err) == "" {
 					t.Fatalf("error %v", err)
+				} else if strings.Contains(err.Error(), "empty") {
+					t.Fatalf("the data directory is called empty: %v", err)
 				}
 			}
 			if err := os.Rename(filepath.Join(aside, names[0]), filepath.Join(dir, names[0])); err != nil {

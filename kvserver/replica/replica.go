@@ -49,7 +49,7 @@ var (
 	// errDiskFailed is returned by Close after a failed write.
 	errDiskFailed = errors.New("a write to the disk failed, and the process must exit")
 	// ErrWiped is returned at start when the cluster already knows this member
-	// but its data directory is empty.
+	// but its data directory is empty, or lacks a part.
 	ErrWiped = errors.New("this member took part in the cluster before, and its data directory is empty now")
 )
 
