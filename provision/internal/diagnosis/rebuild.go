@@ -132,18 +132,28 @@ func (d *diagnosis) histories(serving []host) {
 			Remedy: fmt.Sprintf("run muster restore and choose the earlier history to get them back, or %s to keep the present data", recoverFrom(live)),
 		})
 	case seen.ClusterID != "" && seen.ClusterID != live.Member.ClusterID && slices.Contains(seen.Replaced, live.Member.ClusterID):
-		d.add(Finding{
+		d.addAfterBackupStore(Finding{
 			Where: Cluster, Code: SetBack, Blocks: true, Needs: Choice, Next: recoverFrom(live),
 			What:   fmt.Sprintf("the members were set back: they serve cluster %s, which a restore has replaced by cluster %s", live.Member.ClusterID, seen.ClusterID),
 			Remedy: fmt.Sprintf("run muster restore with a backup of the newer cluster, or %s to keep the present data", recoverFrom(live)),
 		})
 	case sameHistory && (live.Member.SetBack && live.Member.CommonRevision < seen.Revision || seen.History != "" && live.Member.Revision < seen.Revision):
-		d.add(Finding{
+		d.addAfterBackupStore(Finding{
 			Where: Cluster, Code: SetBack, Blocks: true, Needs: Choice, Next: recoverFrom(live),
 			What:   fmt.Sprintf("the members were set back: they have lost writes up to revision %d, which this workstation has seen", seen.Revision),
 			Remedy: fmt.Sprintf("run muster restore FILE with a backup that has them, or %s to keep the present data", recoverFrom(live)),
 		})
 	}
+}
+
+// addAfterBackupStore adds a finding about lost writes. If the leader could not read the continuous
+// backup, which may have them, the store comes before any choice.
+func (d *diagnosis) addAfterBackupStore(f Finding) {
+	if b := d.Backup; b != nil && b.Complete.IsZero() && b.Failed {
+		f.Needs, f.Next = BackupStore, status
+		f.Remedy = "check the backup store, which may have the lost writes, and run " + status + " again; if the store is lost, " + f.Remedy
+	}
+	d.add(f)
 }
 
 func describe(h host) string {
