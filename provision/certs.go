@@ -176,7 +176,7 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 		}
 		_, deliver := apiServerSteps(r.State)
 		healthy := []engine.Step{engine.Together("ready", r.Members.AwaitReady), engine.Together("verify", r.Verify)}
-		if !r.CA.Expired {
+		if !r.HasExpired() {
 			if err := r.Do(ctx, healthy...); err != nil {
 				return err
 			}
@@ -196,7 +196,7 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 			proved := r.CA.Phase == pki.Issuing && phase.phase == pki.Trusting || r.CA.Phase == pki.Dropping && phase.phase != pki.Dropping
 			if !proved { // by an earlier run
 				steps := phase.steps
-				if !r.CA.Expired || phase.phase != pki.Trusting {
+				if !r.HasExpired() || phase.phase != pki.Trusting {
 					steps = append(steps, healthy...)
 				}
 				if err := r.Do(ctx, append(steps, deliver...)...); err != nil {

@@ -131,6 +131,23 @@ func TestExpiredCertificatesAreRenewed(t *testing.T) {
 	l.mustChangeNothing()
 }
 
+// Without the CA key only a new CA helps, and the members cannot be healthy before they use it.
+func TestExpiredCertificatesWithoutTheCAKey(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	id := l.mustApply().Status.ClusterID
+	l.expire(false)
+	if err := os.Remove(filepath.Join(l.cluster.PKI.Dir, "ca.key")); err != nil {
+		t.Fatal(err)
+	}
+	l.mustSuggest("muster certs rotate-ca")
+	l.rotate(pki.Trusting) // the next run must continue
+	if report := l.rotate(""); report.Phase != pki.Settled || !report.Status.Healthy || report.Status.ClusterID != id {
+		t.Errorf("%+v, the cluster was %s", report, id)
+	}
+	l.mustChangeNothing()
+}
+
 // The error names the certificate and not the quorum, and its hint leads to a whole cluster.
 func TestReplaceWithExpiredCertificates(t *testing.T) {
 	t.Parallel()

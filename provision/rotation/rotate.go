@@ -15,6 +15,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/observed"
@@ -185,9 +186,15 @@ func (r *Rotation) readRotation(ctx context.Context, made []pki.Change) (err err
 	return r.Created(in.Bundle, made)
 }
 
+// HasExpired reports whether the old CA or some of its leaves had expired when the run began. The
+// cluster then cannot be healthy before it has leaves of the new CA.
+func (r *Rotation) HasExpired() bool {
+	return r.CA.Expired || len(r.Findings.With(diagnosis.CertificatesExpired)) > 0
+}
+
 // TrustNewCA installs the bundle of both CAs everywhere and proves that every
-// member admits clients of the new one. Where the old one has expired no member
-// need answer before it has leaves of the new one.
+// member admits clients of the new one. Members that are down because of expired
+// certificates are not asked: RollCertificates restarts them.
 func (r *Rotation) TrustNewCA(ctx context.Context) error {
 	if err := r.installBundle(ctx); err != nil {
 		return err
@@ -195,7 +202,11 @@ func (r *Rotation) TrustNewCA(ctx context.Context) error {
 	if r.CA.Expired {
 		return nil
 	}
-	return r.awaitLoaded(ctx, r.Hosts, trusts(r.CA.NewClient))
+	hosts := r.Hosts
+	if r.HasExpired() {
+		_, hosts = r.splitByHealth(ctx)
+	}
+	return r.awaitLoaded(ctx, hosts, trusts(r.CA.NewClient))
 }
 
 func (r *Rotation) installBundle(ctx context.Context) error {
