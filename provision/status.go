@@ -88,10 +88,10 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	return statusOf(s, found), nil
 }
 
-// checkLastResort reads the continuous backup before it is named as the fix. Reading it is slow, so
-// that happens only when no host has data. A store that does not answer may still have a state.
+// checkLastResort reads the continuous backup before a restore or a recovery is named as the fix.
+// Reading it is slow, so that happens only then. A store that does not answer may still have a state.
 func checkLastResort(ctx context.Context, cluster *inventory.Cluster, o Options, found *checkup.Result) {
-	if found.Backup == nil || len(found.Findings.With(diagnosis.DataLost)) == 0 {
+	if found.Backup == nil || !found.Findings.DependOnBackup() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*lookTimeout)

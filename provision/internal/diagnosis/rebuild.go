@@ -40,8 +40,8 @@ func (d *diagnosis) majority() {
 				names(away, ", "), map[bool]string{true: "muster recover", false: "muster restore"}[len(copies) > 0]),
 		})
 	case len(usable) >= need && len(inPlace) < need:
-		d.add(Finding{
-			Where: Cluster, Code: AddressChanged, Blocks: d.Listed, Next: "muster recover",
+		d.addRecovery(Finding{
+			Where: Cluster, Code: AddressChanged, Blocks: d.Listed, Next: recoverBest,
 			What:   "a majority of the members has new addresses, so they cannot find each other",
 			Remedy: "run muster recover: it builds the cluster at the new addresses from the data of its members",
 		})
@@ -50,8 +50,8 @@ func (d *diagnosis) majority() {
 		if len(usable) >= need {
 			what = "the members have different histories, and neither side has a majority"
 		}
-		d.add(Finding{
-			Where: Cluster, Code: MajorityLost, Blocks: certain, Next: "muster recover", What: what + d.losses(),
+		d.addRecovery(Finding{
+			Where: Cluster, Code: MajorityLost, Blocks: certain, Next: recoverBest, What: what + d.losses(),
 			Remedy: "run muster recover: it builds the cluster again from the data on " + names(copies, ", "),
 		})
 	case len(away) == 0:
@@ -70,6 +70,24 @@ func (d *diagnosis) majority() {
 		}
 		d.add(f)
 	}
+}
+
+const recoverBest = "muster recover"
+
+// addRecovery adds a finding that leads to a recovery from the best copy. That copy may lack writes
+// which the continuous backup has, and recover can tell only if it can read the store.
+func (d *diagnosis) addRecovery(f Finding) {
+	if d.Backup != nil && d.Backup.ReadError != "" {
+		f.What += "; the continuous backup cannot be read: " + d.Backup.ReadError
+		f.Needs, f.Remedy = BackupStore, "check the backup store first, which may have newer writes than the members; when it answers, or if it is lost, "+f.Remedy
+	}
+	d.add(f)
+}
+
+// DependOnBackup reports whether the findings change with what the continuous backup has, while no
+// member serves that could tell.
+func (all Findings) DependOnBackup() bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.Code == DataLost || f.Next == recoverBest })
 }
 
 // split reports whether members that refuse each other leave no majority.
