@@ -114,22 +114,38 @@ func (r *Recovery) doubt(ctx context.Context, find *Find) error {
 		}
 	}
 	spans := backupstore.Spans(ctx, r.State, &r.tools, "whether it has newer writes than the members")
-	find.Backup = further(spans, used, find.revision(), known.ClusterID)
+	r.spans, find.Backup = spans, further(spans, used, find.revision(), known.ClusterID)
 	// A recovery must not drop what a restore would keep, unless the operator has chosen the copy.
-	keep := fmt.Sprintf("or muster recover --from %s to drop them", used.Host)
 	switch names := branches(spans, used); {
 	case find.Backup != nil && r.From == "":
-		return hint.Add(fmt.Errorf("the continuous backup has newer writes than the data on %s", used.Host),
-			fmt.Sprintf("run muster restore --history %s to keep them, %s", find.Backup.Name(), keep))
+		return backupIsNewer(find.Backup, used)
 	case find.Backup == nil && len(names) > 1:
 		lacks := fmt.Sprintf("the continuous backup has the histories %s, and the data on %s lacks the writes of one", strings.Join(names, " and "), used.Host)
 		if r.From == "" {
-			return hint.Add(errors.New("the cluster was set back: "+lacks), "run muster restore to choose among them, "+keep)
+			return hint.Add(errors.New("the cluster was set back: "+lacks), "run muster restore to choose among them, "+orDrop(used))
 		}
 		find.Doubts = append(find.Doubts, "THE CLUSTER WAS SET BACK: "+lacks+"; muster restore lets you choose")
 	}
 	find.Complete = find.Complete && len(find.Doubts) == 0 && find.Backup == nil
 	return ctx.Err()
+}
+
+func backupIsNewer(s *archive.Span, c Copy) error {
+	return hint.Add(fmt.Errorf("the continuous backup has newer writes than the data on %s", c.Host),
+		fmt.Sprintf("run muster restore --history %s to keep them, %s", s.Name(), orDrop(c)))
+}
+
+func orDrop(c Copy) string { return fmt.Sprintf("or muster recover --from %s to drop them", c.Host) }
+
+// beyond returns the span of the continuous backup that restores a higher revision than the exact
+// one of a copy. The index does not show that if the copy was set back and has had elections since.
+func beyond(spans []archive.Span, c Copy, revision int64) (found *archive.Span) {
+	for _, s := range spans {
+		if s.Cluster == c.Cluster && s.Origin == c.History && !s.Broken && s.Revision > revision {
+			found, revision = &s, s.Revision
+		}
+	}
+	return found
 }
 
 // revision returns one that the copy has at least: what another member of its history has

@@ -64,6 +64,7 @@ type Recovery struct {
 	quorum error // the refusal that stands unless the histories differ
 	ask    func(Find) (bool, error)
 	chosen *Find
+	spans  []archive.Span // of the continuous backup
 
 	mu     sync.Mutex
 	copies []Copy

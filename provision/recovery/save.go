@@ -37,6 +37,12 @@ func (r *Recovery) Save(ctx context.Context) error {
 		if err == nil {
 			r.File = file
 			r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
+			// Only the snapshot tells the exact revision of the copy.
+			if newer := beyond(r.spans, used, contents.Revision); newer != nil && r.From == "" {
+				return backupIsNewer(newer, used)
+			} else if newer != nil && r.chosen.Backup == nil {
+				r.Report(engine.Warning, "save", "", fmt.Sprintf("the continuous backup has newer writes, up to revision %d; muster restore --history %s returns to them", newer.Revision, newer.Name()))
+			}
 			return r.saveOtherHistory(ctx)
 		}
 		switch {
