@@ -96,7 +96,7 @@ func (s *Restore) continues(h *engine.Host) bool {
 
 // Upload places the snapshot on the host. The members go on meanwhile.
 func (s *Restore) Upload(ctx context.Context, h *engine.Host) error {
-	if s.continues(h) && h.Facts.Unit.Running() {
+	if s.continues(h) && h.Facts.Unit.Running() && h.Facts.Data == observed.DataFilled {
 		return nil
 	}
 	name := Placed(h)
