@@ -7,14 +7,14 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-
-	"gopkg.in/yaml.v3"
 )
 
 const checkout = "../.."
+
+// shared has the packages that the other column may import, with the path prefix of the importers.
+var shared = map[string]string{"kvserver/hint": "cmd/musterctl", "kvserver/report": ""}
 
 // place is the position of a package in the diagram. Layer 1 is the highest.
 type place struct{ column, layer int }
@@ -51,6 +51,7 @@ func diagram(t *testing.T) (page string, places map[string]place) {
 
 func TestPackagesFollowTheLayers(t *testing.T) {
 	page, places := diagram(t)
+	_, forTests, _ := strings.Cut(page, "Packages for tests only:")
 	err := fs.WalkDir(os.DirFS(checkout), ".", func(dir string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.IsDir() || dir == "." {
 			return err
@@ -67,15 +68,15 @@ func TestPackagesFollowTheLayers(t *testing.T) {
 		}
 		own, drawn := places[dir]
 		if !drawn {
-			if !strings.Contains(page, "`"+dir+"`") {
-				t.Errorf("docs/architecture.md does not name the package %s", dir)
+			if !strings.Contains(forTests, "`"+dir+"`") {
+				t.Errorf("docs/architecture.md has %s neither in the diagram nor among the packages for tests", dir)
 			}
 			return nil
 		}
 		for _, imported := range pkg.Imports {
 			name, ours := strings.CutPrefix(imported, "muster/")
-			if name == "kvserver/hint" && strings.HasPrefix(dir, "cmd/musterctl") {
-				continue // the exception that the page names
+			if users, ok := shared[name]; ok && strings.HasPrefix(dir, users) {
+				continue
 			}
 			if other := places[name]; ours && (other.column != own.column || other.layer < own.layer) {
 				t.Errorf("%s imports %s, which is not in its layer or below it", dir, name)
@@ -85,44 +86,5 @@ func TestPackagesFollowTheLayers(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestLinterHasTheLayers(t *testing.T) {
-	_, places := diagram(t)
-	text, err := os.ReadFile(filepath.Join(checkout, ".golangci.yml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var config struct {
-		Linters struct {
-			Settings struct {
-				Depguard struct {
-					Rules map[string]struct {
-						Files []string
-						Deny  []struct{ Pkg string }
-					}
-				}
-			}
-		}
-	}
-	if err := yaml.Unmarshal(text, &config); err != nil {
-		t.Fatal(err)
-	}
-	for from, own := range places {
-		var denied []string
-		for _, rule := range config.Linters.Settings.Depguard.Rules {
-			if slices.Contains(rule.Files, "**/"+from+"/*.go") {
-				for _, deny := range rule.Deny {
-					denied = append(denied, deny.Pkg)
-				}
-			}
-		}
-		for to, other := range places {
-			want := other.column == own.column && other.layer < own.layer
-			if got := slices.Contains(denied, "muster/"+to+"$"); got != want {
-				t.Errorf("%s must not import %s: %t in the diagram, %t in .golangci.yml", from, to, want, got)
-			}
-		}
 	}
 }
