@@ -1,4 +1,4 @@
-# `make help` lists the targets: the text after ## is their help.
+# `make help` lists the targets: the text after ## is their help, and ##@ begins a group.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -22,7 +22,7 @@ PROGRAMS := muster musterd musterctl
 # Tools are no part of the product: they stay out of go.mod.
 LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
-# The modules beside the product's own. examples/kubernetes downloads Kubernetes, so only lint
+# The modules beside the product's own. examples/kubernetes needs the clients of Kubernetes, so only lint
 # and its own targets compile it.
 TESTED_MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance
 MODULES := $(TESTED_MODULES) examples/kubernetes
@@ -67,11 +67,13 @@ DRILL_SEEDS ?=
 DRILL_PROGRAMS ?=
 DRILL_LOGS ?= .cache/drill
 # The last release. lint compares the Go API with it, and test-upgrade starts from it.
-RELEASED := 191a3233d65c1e6df498e79de38fc4be43c74638
+RELEASED := 7ce39c2e06bf2e97ba2695f44eceff48c1b116bc
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
 
+##@ Build
+
 help: ## list these targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build muster, musterd and musterctl into bin/
 	@mkdir -p bin
@@ -89,21 +91,31 @@ install: build man ## install the programs, manual pages and completions into DE
 	  GOOS=linux $(GO) build -ldflags '$(LDFLAGS)' -o $(DESTDIR)$(PREFIX)/lib/muster/$$program-linux-$$($(GO) env GOARCH) ./cmd/$$program; \
 	done
 
+man: build ## write the manual pages into bin/man
+	bin/muster man bin/man
+
+dist: $(NFPM) $(SBOM) ## create archives, packages, SBOMs and checksums in dist/, for all or for PLATFORMS="linux/amd64 ..."
+	NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
+
+clean: ## remove what build, dist and lint created
+	rm -rf bin dist .cache
+
+##@ Before a commit (CI runs lint and test)
+
 check: ## vet and short tests of all packages; needs only Go (3 minutes)
 	$(GO) vet -tags lab,clients,grpcnotrace ./...
 	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
 	CI= $(GO) test -short $(TESTFLAGS) ./...
 	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
 
-test: setup test-unit ## what CI runs: test-unit, a minute of chaos, test-lab; installs what they need (root or sudo, Debian; 20 minutes)
-	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1
-	$(MAKE) test-lab
-
-test-all: test $(LONG_TESTS) ## run make test and the long tests (root or sudo, Debian; many hours)
-
-# The scheduled workflow makes a job of each.
-list-test-all:
-	@echo test $(LONG_TESTS)
+lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint and shellcheck (tools go into .cache)
+	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
+	$(LINT) run ./...
+	$(LINT) run --build-tags lab,grpcnotrace ./examples/lab
+	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
+	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
+	examples/lab/require shellcheck:shellcheck
+	shellcheck -x -P examples/lab $(SCRIPTS)
 
 setup: ## install what the tests need, Docker's engine included
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ssh:openssh-client \
@@ -112,14 +124,31 @@ setup: ## install what the tests need, Docker's engine included
 	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip
 	examples/lab/judge
 
-test-unit: ## run the tests that need neither root nor Docker
-	$(GO) vet ./...
-	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
-	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
-	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
-	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; $(GO) -C $$module test $(TESTFLAGS) ./...; done
+test: setup test-unit test-clusters test-chaos-short test-lab ## install what the tests need, and run the four parts below (root or sudo, Debian)
 
-test-repeated: ## run the tests of the installer with more kills, more members and every installer of etcd
+test-unit: ## run the tests of all packages but those of test-clusters
+	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
+	for module in $(TESTED_MODULES); do $(GO) -C $$module test $(TESTFLAGS) ./...; done
+
+test-clusters: ## run the tests that install clusters on simulated hosts
+	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
+
+test-chaos-short: ## cause faults in clusters under load for one minute
+	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1
+
+test-lab: build ## install a cluster on three systemd hosts in containers, and test it under faults
+	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 15m -v $(TESTFLAGS) -run TestLab ./examples/lab
+
+##@ Long tests
+
+test-all: test $(LONG_TESTS) ## run make test and the long tests (root or sudo, Debian; many hours)
+
+# The scheduled workflow makes a job of each.
+list-test-all:
+	@echo test $(LONG_TESTS)
+
+test-repeated: ## repeat tests with more kills, more members, every installer of etcd, and --client-front=grpc
+	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
 	$(GO) test -count=1 $(TESTFLAGS) -run TestSameAsSSH ./provision/remote -configurations 50
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnPracticeHosts ./cmd/muster -kills 30
@@ -127,7 +156,7 @@ test-repeated: ## run the tests of the installer with more kills, more members a
 test-crashes: ## simulate a crash after every file operation of a member, and start it again
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash
 
-test-race: ## run the tests of test-unit under the race detector
+test-race: ## run the tests of test-unit and test-clusters under the race detector
 	examples/lab/require gcc:build-essential
 	CGO_ENABLED=1 $(GO) test -race -p 1 -timeout 90m $(TESTFLAGS) ./...
 
@@ -152,38 +181,19 @@ test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with
 	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
-.PHONY: test-backup
 test-backup: .cache/s3-servers ## write the continuous backup to SeaweedFS and rclone under load, and to a faulty store with SEEDS (50)
 	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision -s3-servers $(abspath $<)/bin
 	$(GO) test -count=1 -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
-
-.cache/s3-servers:
-	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
-
-.cache/released-%:
-	rm -rf $@.source && mkdir -p $@.source
-	git archive $* | tar -x -C $@.source
-	cd $@.source && $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./cmd/%)
-	mv $@.source/bin $@ && rm -rf $@.source
-
-test-fleet: ## apply 50, 125, 250 and 500 practice hosts in one run each; time, memory, every step (an hour, 15 GB)
-	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
 
 test-differential: ## send the same REQUESTS (1000000) with SEEDS (50) to etcd and musterd, and compare the responses
 	examples/lab/judge
 	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
 	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
-test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and a flood of large writes, beside etcd (root, 16 GB)
-	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
-
 test-clients: ## compare other clients on etcd and on musterd: Patroni, CoreDNS, Traefik, libraries for Python and Node.js
 	examples/lab/judge
 	kvserver/test/otherclients/install
 	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/test/otherclients
-
-test-lab: build ## install a cluster on three systemd hosts in containers, and test it under faults
-	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 15m -v $(TESTFLAGS) -run TestLab ./examples/lab
 
 test-packages: ## build the Debian package for this machine, and use it in a new container
 	$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH)
@@ -195,10 +205,11 @@ test-lifecycle: build ## run all operations on a cluster of five hosts under loa
 test-recovery: build ## restore a cluster under load after the loss of machines and data (15 minutes)
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 30m -v $(TESTFLAGS) -run TestRecovery ./examples/lab -outage 5m
 
-test-kubernetes: ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (25 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
+test-kubernetes: $(LINT) ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (25 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
 	examples/lab/require docker:docker.io dockerd:docker.io debootstrap:debootstrap iptables:iptables \
 	  ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
-	cd examples/kubernetes && $(GO) vet . && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
+	cd examples/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
+	cd examples/kubernetes && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
 
 test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external or adopted selects)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
@@ -212,29 +223,29 @@ test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (
 	$(GO) test -count=1 -v -timeout 1h ./provision/internal/hardened $(TESTFLAGS) \
 	  -hosts.rootfs $(abspath .cache/hosts-rootfs) -hosts.programs $(abspath bin)
 
-lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint and shellcheck (tools go into .cache)
-	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
-	$(LINT) run ./...
-	$(LINT) run --build-tags lab,grpcnotrace ./examples/lab
-	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
-	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
-	examples/lab/require shellcheck:shellcheck
-	shellcheck -x -P examples/lab $(SCRIPTS)
+fuzz: ## run each fuzz target for FUZZTIME (1m)
+	@for package in $$($(GO) list ./...); do \
+	  tests=$$($(GO) test -list '^Fuzz' $$package); \
+	  for target in $$(grep '^Fuzz' <<<"$$tests" || true); do \
+	    echo "$$package $$target"; \
+	    $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
+	  done; \
+	done
 
-$(APIDIFF):
-	GOBIN=$(abspath $(@D)) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
+##@ Measurements
 
-$(LINT):
-	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
+test-fleet: ## apply 50, 125, 250 and 500 practice hosts in one run each; time, memory, every step (an hour, 15 GB)
+	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
+
+test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and a flood of large writes, beside etcd (root, 16 GB)
+	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
 
 bench: ## compare musterd with etcd on this machine (an hour): medians of three rounds, and a chart for docs/performance.md
 	cd kvserver/test/benchmark && $(GO) run . -rounds 3 -chart ../../../docs/performance.svg $(BENCHFLAGS)
 
-.PHONY: bench-real
 bench-real: ## compare musterd with etcd under the requests of Kubernetes (10 minutes); BENCHFLAGS="-pods 150000"
 	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
 
-.PHONY: bench-variants bench-size
 bench-variants: ## bench-real once with lists of all Pods, with syncs of 5 ms, and with ten times the Pods (15 minutes)
 	examples/lab/require strace:strace
 	cd kvserver/test/benchmark && for variant in '-parts lists' '-parts apiserver -sync-delay 5ms' '-parts apiserver -pods 150000'; do \
@@ -255,7 +266,6 @@ bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated
 	examples/lab/require ssh-keygen:openssh-client
 	cd examples/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -simulated-nodes $(NODES) $(TESTFLAGS)
 
-.PHONY: bench-top
 bench-top: ## measure the time and the memory of muster top on a million keys, and how it delays puts (2 minutes)
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
 
@@ -266,20 +276,22 @@ bench-provision: build ## time muster apply and an Ansible playbook on the lab's
 	examples/lab/require ansible-playbook:ansible openssl:openssl
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 60m -v -run TestProvisionSpeed ./examples/lab $(BENCHFLAGS)
 
-fuzz: ## run each fuzz target for FUZZTIME (1m)
-	@for package in $$($(GO) list ./...); do \
-	  tests=$$($(GO) test -list '^Fuzz' $$package); \
-	  for target in $$(grep '^Fuzz' <<<"$$tests" || true); do \
-	    echo "$$package $$target"; \
-	    $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
-	  done; \
-	done
+# Tools and programs that the targets above fetch.
 
-man: build ## write the manual pages into bin/man
-	bin/muster man bin/man
+.cache/s3-servers:
+	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
 
-dist: $(NFPM) $(SBOM) ## create archives, packages, SBOMs and checksums in dist/, for all or for PLATFORMS="linux/amd64 ..."
-	NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
+.cache/released-%:
+	rm -rf $@.source && mkdir -p $@.source
+	git archive $* | tar -x -C $@.source
+	cd $@.source && $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./cmd/%)
+	mv $@.source/bin $@ && rm -rf $@.source
+
+$(APIDIFF):
+	GOBIN=$(abspath $(@D)) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
+
+$(LINT):
+	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
 $(NFPM):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
@@ -287,8 +299,5 @@ $(NFPM):
 $(SBOM):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@$(SBOM_VERSION)
 
-clean: ## remove what build, dist and lint created
-	rm -rf bin dist .cache
-
 .NOTPARALLEL:
-.PHONY: help build install check test test-all list-test-all test-repeated setup test-unit test-crashes test-race test-faults test-chaos chaos chaos-plants drill test-upgrade test-fleet test-differential test-clients test-lab test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm test-hosts lint bench bench-functions bench-kubernetes bench-quick bench-faults bench-provision fuzz man dist clean
+.PHONY: $(shell awk -F : '/^[a-z-]+:/ { print $$1 }' $(MAKEFILE_LIST))

@@ -1,16 +1,40 @@
 name: ci
-on: [push, pull_request]
+on:
+  push:
+    branches: [main]
+  pull_request:
 permissions:
   contents: read
 jobs:
   test:
+    name: ${{ matrix.name }}
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {name: lint, targets: lint}
+          - {name: unit, targets: setup test-unit}
+          - {name: clusters, targets: setup test-clusters}
+          - {name: lab, targets: setup test-chaos-short test-lab}
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # make lint compares the Go API with a released commit
+          fetch-depth: 0 # lint and some tests compare with released commits
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: .ci/run
+          cache: false # its one key would be shared by jobs that compile different packages
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/golangci-lint
+            .cache/api*
+            .cache/golangci-lint-*
+            .cache/released-*
+          key: ${{ matrix.name }}-${{ hashFiles('**/go.sum', 'Makefile') }}
+          restore-keys: ${{ matrix.name }}-
+      - run: .ci/run ${{ matrix.targets }}

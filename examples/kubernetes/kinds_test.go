@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"sort"
 	"testing"
@@ -17,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/kubernetes/test/integration/etcd"
 )
 
 const namespace = "muster"
@@ -28,6 +29,29 @@ func (a *apiserver) makeNamespace(t *testing.T, name string) {
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		t.Fatal(err)
 	}
+}
+
+// storageSample is an object that the program in ./storagedata prints.
+type storageSample struct {
+	Resource      schema.GroupVersionResource
+	Stub, Key     string
+	Prerequisites []struct {
+		GvrData schema.GroupVersionResource
+		Stub    string
+	}
+}
+
+func storageSamples(t *testing.T, namespace string) (samples []storageSample) {
+	t.Helper()
+	text, err := exec.CommandContext(t.Context(), filepath.Join(programs, "storagedata"), namespace).Output()
+	if err == nil {
+		err = json.Unmarshal(text, &samples)
+	}
+	if err != nil {
+		t.Fatalf("storagedata: %v", err)
+	}
+	sort.Slice(samples, func(i, j int) bool { return samples[i].Resource.String() < samples[j].Resource.String() })
+	return samples
 }
 
 // everyKind creates, reads, finds in the store, changes, lists and deletes one
@@ -52,20 +76,15 @@ func everyKind(t *testing.T, a *apiserver) {
 			}
 		}
 	}
-	data := etcd.GetEtcdStorageDataForNamespace(namespace)
-	resources := make([]schema.GroupVersionResource, 0, len(data))
-	for gvr := range data {
-		resources = append(resources, gvr)
-	}
-	sort.Slice(resources, func(i, j int) bool { return resources[i].String() < resources[j].String() })
 	tried := 0
-	for _, gvr := range resources {
+	for _, data := range storageSamples(t, namespace) {
+		gvr := data.Resource
 		resource, ok := served[gvr]
 		if !ok || gvr.Resource == "namespaces" || gvr.Resource == "customresourcedefinitions" {
 			continue // of a feature that is off, or with a step of its own
 		}
 		tried++
-		if err := a.lifeOf(t.Context(), gvr, resource, namespace, data[gvr]); err != nil {
+		if err := a.lifeOf(t.Context(), gvr, resource, namespace, data); err != nil {
 			t.Errorf("%s: %v", gvr, err)
 		}
 	}
@@ -76,7 +95,7 @@ func everyKind(t *testing.T, a *apiserver) {
 }
 
 // lifeOf takes one object through its life.
-func (a *apiserver) lifeOf(ctx context.Context, gvr schema.GroupVersionResource, resource metav1.APIResource, namespace string, data etcd.StorageData) error {
+func (a *apiserver) lifeOf(ctx context.Context, gvr schema.GroupVersionResource, resource metav1.APIResource, namespace string, data storageSample) error {
 	for _, needed := range data.Prerequisites {
 		object, client, err := a.object(needed.GvrData, namespace, needed.Stub, served(a, needed.GvrData))
 		if err != nil {
@@ -94,8 +113,8 @@ func (a *apiserver) lifeOf(ctx context.Context, gvr schema.GroupVersionResource,
 	if err != nil {
 		return fmt.Errorf("create: %w", err)
 	}
-	if got, err := a.store.client.Get(ctx, data.ExpectedEtcdPath); err != nil || got.Count != 1 {
-		return fmt.Errorf("the key %s is not there: %v", data.ExpectedEtcdPath, err)
+	if got, err := a.store.client.Get(ctx, data.Key); err != nil || got.Count != 1 {
+		return fmt.Errorf("the key %s is not there: %v", data.Key, err)
 	}
 	if _, err := client.Get(ctx, made.GetName(), metav1.GetOptions{}); err != nil {
 		return fmt.Errorf("get: %w", err)

@@ -55,6 +55,7 @@ func run(m *testing.M) int {
 		{"../..", "musterd", "./cmd/musterd"},
 		{"../..", "musterctl", "./cmd/musterctl"},
 		{".", "pause", "./pause"},
+		{".", "storagedata", "./storagedata/main.go"}, // a file is built in spite of its tag
 		{".", "etcd", "go.etcd.io/etcd/server/v3"},
 		{".", "kube-apiserver", "k8s.io/kubernetes/cmd/kube-apiserver"},
 		{".", "kubeadm", "k8s.io/kubernetes/cmd/kubeadm"},
