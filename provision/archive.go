@@ -19,6 +19,7 @@ import (
 	"muster/provision/internal/copies"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
+	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
@@ -93,7 +94,7 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 // archive.Reader.Changes does. It uses the place, the history and the time of the request.
 func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, key string) (all []archive.KeyChanges, err error) {
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
-		all, err = r.Changes(ctx, key, want.History, want.At)
+		all, err = r.ChangesBeside(ctx, key, want.Related, want.History, want.At)
 		return err
 	})
 	return all, err
@@ -113,6 +114,8 @@ type ArchiveRequest struct {
 	At time.Time
 	// History is as for archive.Named; empty for any.
 	History string
+	// Related is for ArchivedChanges, as in archive.Reader.ChangesBeside.
+	Related string
 	// Choose returns the position of one of several histories that could have the state. If it is
 	// nil, the one that began last is taken, unless another one was written at the same time.
 	Choose func([]ArchivedState) (int, error)
@@ -216,17 +219,17 @@ const abandoned = 24 * time.Hour
 
 func download(ctx context.Context, r archive.Reader, span archive.Span, at time.Time, dir string) (ArchivedState, error) {
 	const prefix = ".incoming-"
-	entries, _ := os.ReadDir(dir) // MkdirTemp reports what is wrong with it
+	entries, _ := os.ReadDir(dir) // scratch.Dir reports what is wrong with it
 	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), prefix) }) {
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandoned {
 			_ = os.RemoveAll(filepath.Join(dir, e.Name())) // the next run tries again
 		}
 	}
-	work, err := os.MkdirTemp(dir, prefix)
+	work, remove, err := scratch.Dir(dir, prefix)
 	if err != nil {
 		return ArchivedState{}, err
 	}
-	defer os.RemoveAll(work) //nolint:errcheck // a later run removes it
+	defer remove()
 	incoming := filepath.Join(work, "state.db")
 	state, err := r.SaveOf(ctx, span, at, incoming)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"time"
 
 	"filippo.io/age"
@@ -31,6 +32,7 @@ small object. changes writes the changes of a key to FILE as JSON, with their va
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
   --history ID        the history, as list prints it, if several clusters have written here
   --key KEY           the key for changes
+  --related REGEXP    for changes: also say when other keys that match were created and deleted
   --endpoint URL      S3-compatible store (default AWS)
   --credentials FILE  keys for the store, in the format of ~/.aws/credentials
   --ca FILE           certificate of the store's CA
@@ -48,6 +50,11 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.StringVar(&at, "at", "", "")
 	flags.StringVar(&history, "history", "", "")
 	flags.StringVar(&key, "key", "", "")
+	var related *regexp.Regexp
+	flags.Func("related", "", func(pattern string) (err error) {
+		related, err = regexp.Compile(pattern)
+		return err
+	})
 	flags.StringVar(&place.Endpoint, "endpoint", "", "")
 	flags.StringVar(&place.Credentials, "credentials", "", "")
 	flags.StringVar(&place.CA, "ca", "", "")
@@ -92,7 +99,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 			err = hint.Add(errors.New(probe.Error), "%s", probe.Hint)
 		}
 	case "changes":
-		result, err = saveChanges(ctx, store, archive.Point{At: when, History: history}, key, flags.Arg(2), identities)
+		result, err = saveChanges(ctx, store, archive.Point{At: when, History: history}, key, related, flags.Arg(2), identities)
 	default:
 		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
 	}
@@ -103,8 +110,8 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 }
 
 // saveChanges writes a file, because the values are secret and can be large.
-func saveChanges(ctx context.Context, store archive.Store, from archive.Point, key, file string, identities []age.Identity) (any, error) {
-	spans, err := from.Changes(ctx, store, []byte(key), file+".work", identities)
+func saveChanges(ctx context.Context, store archive.Store, from archive.Point, key string, related *regexp.Regexp, file string, identities []age.Identity) (any, error) {
+	spans, err := from.ChangesBeside(ctx, store, []byte(key), related, file+".work", identities)
 	if err != nil {
 		return nil, err
 	}

@@ -2,9 +2,11 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"os"
+	"regexp"
 	"slices"
 	"time"
 
@@ -26,6 +28,15 @@ type Change struct {
 	Size int    `json:"size"`
 	// Value is left out for old changes when the later ones have keptValueBytes.
 	Value []byte `json:"value,omitempty"`
+	// Related is what happened to the related keys between this change and the next.
+	Related Activity `json:"related,omitzero"`
+}
+
+// Activity says when keys were created and deleted. A time is zero if none was.
+type Activity struct {
+	LastCreation  time.Time `json:"lastCreation,omitzero"`
+	FirstDeletion time.Time `json:"firstDeletion,omitzero"`
+	LastDeletion  time.Time `json:"lastDeletion,omitzero"`
 }
 
 // keptValueBytes bounds the memory for a large key that changes often.
@@ -38,6 +49,7 @@ type KeyChanges struct {
 	To      time.Time `json:"to"`
 	Changes []Change  `json:"changes"`
 
+	related                *regexp.Regexp
 	valueBytes, firstValue int
 }
 
@@ -46,6 +58,12 @@ type KeyChanges struct {
 // log, because a range or the end of a lease deletes a key without naming it. It needs a directory
 // for its files, which it creates and deletes.
 func (p Point) Changes(ctx context.Context, store Store, key []byte, dir string, identities []age.Identity) ([]KeyChanges, error) {
+	return p.ChangesBeside(ctx, store, key, nil, dir, identities)
+}
+
+// ChangesBeside is Changes that also sets Change.Related for the other keys that match a pattern,
+// unless that is nil.
+func (p Point) ChangesBeside(ctx context.Context, store Store, key []byte, related *regexp.Regexp, dir string, identities []age.Identity) ([]KeyChanges, error) {
 	spans, err := History(ctx, store)
 	if err != nil {
 		return nil, err
@@ -66,7 +84,7 @@ func (p Point) Changes(ctx context.Context, store Store, key []byte, dir string,
 		if p.At.After(s.From) {
 			objects = s.leadingTo(p.At)
 		}
-		found := KeyChanges{History: s.History, From: objects[0].time, To: s.To}
+		found := KeyChanges{History: s.History, From: objects[0].time, To: s.To, related: related}
 		err := withSnapshot(ctx, store, objects[0], dir, identities, func(m *machine.Machine) error {
 			return found.replay(ctx, store, objects, identities, m, key)
 		})
@@ -92,6 +110,7 @@ func (k *KeyChanges) replay(ctx context.Context, store Store, objects []object, 
 		for _, e := range events {
 			switch {
 			case !bytes.Equal(e.Kv.Key, key):
+				k.addRelated(now, e)
 			case e.Type == mvccpb.Event_DELETE:
 				k.add(now, "deleted", e.Kv)
 			case e.Kv.Version == 1:
@@ -124,5 +143,16 @@ func (k *KeyChanges) add(at time.Time, kind string, kv *mvccpb.KeyValue) {
 	for k.valueBytes += len(kv.Value); k.valueBytes > keptValueBytes; k.firstValue++ {
 		k.valueBytes -= k.Changes[k.firstValue].Size
 		k.Changes[k.firstValue].Value = nil
+	}
+}
+
+func (k *KeyChanges) addRelated(at time.Time, e *mvccpb.Event) {
+	if k.related == nil || len(k.Changes) == 0 || e.Kv.Version > 1 || !k.related.Match(e.Kv.Key) {
+		return
+	}
+	if a := &k.Changes[len(k.Changes)-1].Related; e.Type == mvccpb.Event_DELETE {
+		a.FirstDeletion, a.LastDeletion = cmp.Or(a.FirstDeletion, at), at
+	} else {
+		a.LastCreation = at
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/provision/hint"
+	"muster/provision/scratch"
 )
 
 // Place says where a continuous backup is.
@@ -158,6 +159,6 @@ func (workstation) Run(ctx context.Context, command []string, file string) (stri
 	musterd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // muster's own server
 	var stdout, stderr bytes.Buffer
 	musterd.Stdout, musterd.Stderr = &stdout, &stderr
-	err := musterd.Run()
+	err := scratch.Run(musterd)
 	return stdout.String(), stderr.String(), err
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"muster/provision/scratch"
 )
 
 // The kinds of a Change.
@@ -25,6 +27,15 @@ type Change struct {
 	Size     int       `json:"size"`
 	// Value is nil for the old changes of a large key that changes often.
 	Value []byte `json:"value,omitempty"`
+	// Related is what happened to the related keys between this change and the next.
+	Related Activity `json:"related,omitzero"`
+}
+
+// Activity says when keys were created and deleted. A time is zero if none was.
+type Activity struct {
+	LastCreation  time.Time `json:"lastCreation,omitzero"`
+	FirstDeletion time.Time `json:"firstDeletion,omitzero"`
+	LastDeletion  time.Time `json:"lastDeletion,omitzero"`
 }
 
 // KeyChanges are the changes of a key within one span.
@@ -37,13 +48,22 @@ type KeyChanges struct {
 
 // Changes returns the changes of a key in a history, or in all if that is empty. With a time, it
 // begins at the last snapshot before that time.
-func (r Reader) Changes(ctx context.Context, key, history string, since time.Time) (all []KeyChanges, err error) {
-	dir, err := os.MkdirTemp("", "muster-changes-")
+func (r Reader) Changes(ctx context.Context, key, history string, since time.Time) ([]KeyChanges, error) {
+	return r.ChangesBeside(ctx, key, "", history, since)
+}
+
+// ChangesBeside is Changes that also sets Change.Related for the other keys that match a regular
+// expression, unless that is empty.
+func (r Reader) ChangesBeside(ctx context.Context, key, related, history string, since time.Time) (all []KeyChanges, err error) {
+	dir, remove, err := scratch.Dir("", "muster-changes-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
+	defer remove()
 	flags := []string{"--key", key, "--history", history}
+	if related != "" {
+		flags = append(flags, "--related", related)
+	}
 	if !since.IsZero() {
 		flags = append(flags, "--at", since.Format(time.RFC3339Nano))
 	}

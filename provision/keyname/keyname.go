@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// Registry is the prefix of the keys of a kube-apiserver.
+// Registry is the default prefix of the keys of a kube-apiserver.
 const Registry = "/registry/"
 
 // Name is what a key belongs to. A key of Kubernetes has a Resource, and a Namespace unless it is
@@ -23,10 +23,11 @@ type Name struct {
 func Parse(key string) Name { return ParseBelow("", key) }
 
 // ParseBelow is Parse for a key that begins with parent. A Prefix then has one part more than parent.
-func ParseBelow(parent, key string) Name {
-	rest, ok := strings.CutPrefix(key, Registry)
-	resource, rest, _ := strings.Cut(rest, "/")
-	if !ok || resource == "" {
+func ParseBelow(parent, key string) Name { return Layout{}.ParseBelow(parent, key) }
+
+func parse(root, parent, key string) Name {
+	resource, rest, _ := strings.Cut(key[len(root):], "/")
+	if root == "" || resource == "" {
 		start := len(key) - len(strings.TrimPrefix(key[len(parent):], "/"))
 		if end := strings.IndexByte(key[start:], '/'); end >= 0 {
 			return Name{Prefix: key[:start+end+1]}
@@ -48,6 +49,8 @@ func ParseBelow(parent, key string) Name {
 // String returns a text such as "pods in default", "minions" or "/config/".
 func (n Name) String() string {
 	switch {
+	case n.Resource != "" && n.Prefix != "":
+		return Name{Resource: n.Resource, Namespace: n.Namespace}.String() + " (" + n.Prefix + ")"
 	case n.Namespace != "":
 		return n.Resource + " in " + n.Namespace
 	case n == Name{}:

@@ -65,7 +65,7 @@ type Restore struct {
 	id       string             // of this restore
 	replaces string             // as in observed.Record
 	begun    observed.Restoring // by the run that this one resumes
-	scratch  string             // directory of a File that Raise has made
+	scratch  *func()            // removes a File that Raise has made
 	known    *present           // see seen; a pointer, so that the released type stays comparable
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"syscall"
 
@@ -15,6 +14,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/ledger"
+	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
@@ -36,10 +36,12 @@ func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 }
 
 func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
-	if s.scratch, err = os.MkdirTemp("", "muster-restore-"); err != nil {
+	dir, remove, err := scratch.Dir("", "muster-restore-")
+	if err != nil {
 		return err
 	}
-	to := filepath.Join(s.scratch, "snapshot.db")
+	s.scratch = &remove
+	to := filepath.Join(dir, "snapshot.db")
 	if by == 0 {
 		err = snapshot.Disarm(ctx, s.File, s.Saved, to)
 	} else {
@@ -58,7 +60,9 @@ func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
 
 // RemoveScratch removes the file that Raise has made.
 func (s *Restore) RemoveScratch() {
-	_ = os.RemoveAll(s.scratch) // what is left is in the directory for temporary files
+	if s.scratch != nil {
+		(*s.scratch)()
+	}
 }
 
 // RaiseAboveKnown is Raise to the margin above every known revision, unless the file is settled.
@@ -111,11 +115,11 @@ func (s *Restore) recall(ctx context.Context, known ledger.Entry) {
 
 // readRevision restores a span of an earlier release, which does not record its revision.
 func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
-	dir, err := os.MkdirTemp("", "muster-restore-")
+	dir, remove, err := scratch.Dir("", "muster-restore-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
+	defer remove()
 	return backupstore.With(ctx, s.State, &s.seen().tools, backupstore.Place(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {

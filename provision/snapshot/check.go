@@ -167,6 +167,9 @@ func read(path string) (found traces, err error) {
 	}
 	defer db.Close() //nolint:errcheck // it was only read
 	err = db.View(func(tx *bbolt.Tx) error {
+		if err := checkPages(tx); err != nil {
+			return err
+		}
 		if !hasBuckets(tx) {
 			return errNoBuckets
 		}

@@ -13,7 +13,7 @@ type Difference struct {
 }
 
 // Diff calls do for each key whose value differs between two snapshots, in no order. Both
-// must have passed Check. It keeps a few bytes for each key in memory, and the key.
+// must have passed CheckReadable. It keeps a few bytes for each key in memory, and the key.
 func Diff(from, to string, do func(Difference)) error {
 	seed := maphash.MakeSeed()
 	before, err := values(from, seed)

@@ -12,6 +12,7 @@ import (
 	"filippo.io/age"
 
 	"muster/provision/hint"
+	"muster/provision/scratch"
 	"muster/provision/shellword"
 )
 
@@ -84,15 +85,14 @@ func Decrypted(ctx context.Context, file, identityFile string) (plain string, re
 	if err != nil {
 		return "", nil, hint.Add(fmt.Errorf("decrypt %s: %w", file, err), "pass the identity of the recipient that the inventory had when the snapshot was saved")
 	}
-	dir, err := os.MkdirTemp("", "muster-decrypted-")
-	if err != nil {
+	if plain, remove, err = scratch.File("muster-decrypted-"); err != nil {
 		return "", nil, err
 	}
-	plain = filepath.Join(dir, strings.TrimSuffix(filepath.Base(file), EncryptedSuffix))
 	if _, err := writeFile(plain, content); err != nil {
-		return "", nil, errors.Join(fmt.Errorf("decrypt %s: %w", file, err), os.RemoveAll(dir))
+		remove()
+		return "", nil, fmt.Errorf("decrypt %s: %w", file, err)
 	}
-	return plain, func() { _ = os.RemoveAll(dir) }, nil
+	return plain, remove, nil
 }
 
 const ageHeader = "age-encryption.org/"

@@ -40,7 +40,7 @@ const (
 const mappedBytes = 2 << 20
 
 // Records calls do with every record of a snapshot, in the order of the revisions: the last record
-// of a key is its state. It needs little memory, and does not verify the checksum. An error of do
+// of a key is its state. It needs little memory, and relies on CheckReadable. An error of do
 // ends the reading and is returned as it is.
 func Records(ctx context.Context, path string, do func(Record) error) error {
 	for next := []byte{}; next != nil; {
@@ -74,8 +74,18 @@ func Records(ctx context.Context, path string, do func(Record) error) error {
 	return nil
 }
 
-// view reads a database that has the buckets for keys. A damaged one makes bbolt panic or fault.
-func view(path string, read func(*bbolt.Tx) error) (err error) {
+// view reads a database that has the buckets for keys.
+func view(path string, read func(*bbolt.Tx) error) error {
+	return viewAny(path, func(tx *bbolt.Tx) error {
+		if !hasBuckets(tx) {
+			return errNoBuckets
+		}
+		return read(tx)
+	})
+}
+
+// viewAny reads a database. A damaged one makes bbolt panic or fault.
+func viewAny(path string, read func(*bbolt.Tx) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -92,12 +102,7 @@ func view(path string, read func(*bbolt.Tx) error) (err error) {
 		return err
 	}
 	defer db.Close() //nolint:errcheck // it was only read
-	return db.View(func(tx *bbolt.Tx) error {
-		if !hasBuckets(tx) {
-			return errNoBuckets
-		}
-		return read(tx)
-	})
+	return db.View(read)
 }
 
 // decodeRecord reads an mvccpb.KeyValue without copying its value.

@@ -25,6 +25,7 @@ import (
 	"muster/provision/internal/copies"
 	"muster/provision/inventory"
 	"muster/provision/remote"
+	"muster/provision/scratch"
 )
 
 // Place returns where the leader writes the continuous backup of a cluster. The URL is empty if
@@ -61,11 +62,11 @@ func Here(ctx context.Context, programs install.Source, backup *inventory.Backup
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "muster-archive-")
+	dir, remove, err := scratch.Dir("", "muster-archive-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // what is left is in the directory for temporary files
+	defer remove()
 	program := filepath.Join(dir, "musterd")
 	if err := writeProgram(program, musterd.Content()); err != nil {
 		return err

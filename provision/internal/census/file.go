@@ -7,9 +7,8 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"muster/provision/hint"
+	"muster/provision/keyname"
 	"muster/provision/snapshot"
 )
 
@@ -28,8 +27,9 @@ type Backup struct {
 func OfBackup(ctx context.Context, b Backup, o Options) (*Report, error) {
 	w := newWrites(o)
 	w.window = b.Window
-	s, err := readFile(ctx, b.File, o, func(r snapshot.Record) {
+	s, err := readFile(ctx, b.File, o, func(layout keyname.Layout, r snapshot.Record) {
 		if b.Window > 0 && r.Revision > b.Since {
+			w.layout = layout
 			w.add(string(r.Key), len(r.Value))
 		}
 	})
@@ -49,23 +49,18 @@ func OfBackup(ctx context.Context, b Backup, o Options) (*Report, error) {
 }
 
 // readFile calls also with every record.
-func readFile(ctx context.Context, file string, o Options, also func(snapshot.Record)) (*sizes, error) {
+func readFile(ctx context.Context, file string, o Options, also func(keyname.Layout, snapshot.Record)) (*sizes, error) {
 	info, err := os.Stat(file)
 	if err != nil {
 		return nil, hint.Add(err, "pass a snapshot; muster backup list shows those of the inventory")
 	}
 	s := newSizes(o)
-	unsummed := info.Size() > 0 && info.Size()%4096 == 0 // whole pages: etcd's own file has no checksum
-	var checking errgroup.Group
-	if unsummed {
+	if summed, err := snapshot.CheckReadable(ctx, file); err != nil {
+		return nil, err
+	} else if !summed {
 		s.notes = append(s.notes, "the file has no checksum, so damage can go unnoticed")
-	} else {
-		checking.Go(func() error { return snapshot.CheckSum(ctx, file) })
 	}
 	err = s.readRecords(ctx, file, info.Size(), also)
-	if wrong := checking.Wait(); wrong != nil { // it explains the other error
-		return nil, wrong
-	}
 	if errors.Is(err, snapshot.ErrDatabase) {
 		err = hint.Add(err, "use a complete file that muster backup or etcdctl snapshot save has written")
 	}
@@ -73,7 +68,7 @@ func readFile(ctx context.Context, file string, o Options, also func(snapshot.Re
 }
 
 // readRecords reads the file twice, so that it keeps a few bytes for each key, and no names.
-func (s *sizes) readRecords(ctx context.Context, file string, fileBytes int64, also func(snapshot.Record)) (err error) {
+func (s *sizes) readRecords(ctx context.Context, file string, fileBytes int64, also func(keyname.Layout, snapshot.Record)) (err error) {
 	const activity = "reading the snapshot"
 	if s.compacted, err = snapshot.CompactedRevision(file); err != nil {
 		return err
@@ -84,6 +79,7 @@ func (s *sizes) readRecords(ctx context.Context, file string, fileBytes int64, a
 		bytes       int64
 	}
 	seed, keys := maphash.MakeSeed(), map[uint64]versions{}
+	var detector keyname.Detector
 	var first, second int64 // bytes read
 	err = snapshot.Records(ctx, file, func(r snapshot.Record) error {
 		hash, size := maphash.Bytes(seed, r.Key), int64(len(r.Key)+len(r.Value))
@@ -92,13 +88,15 @@ func (s *sizes) readRecords(ctx context.Context, file string, fileBytes int64, a
 		first += size
 		s.revision = max(s.revision, r.Revision)
 		s.tell(activity, first, 2*fileBytes)
-		also(r)
+		detector.See(string(r.Key))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	s.layout = detector.Layout(s.EtcdPrefix)
 	return snapshot.Records(ctx, file, func(r snapshot.Record) error {
+		also(s.layout, r)
 		hash, size := maphash.Bytes(seed, r.Key), int64(len(r.Key)+len(r.Value))
 		second += size
 		s.tell(activity, first+second, 2*first)

@@ -54,15 +54,15 @@ func (o *Observer) Observe(ctx context.Context, members []Member) (*Report, erro
 	return r, nil
 }
 
-func (o *Observer) observe(ctx context.Context, c *connection) (*Report, error) {
-	before, err := c.status(ctx)
+func (o *Observer) observe(parent context.Context, c *connection) (*Report, error) {
+	before, err := c.status(parent)
 	if err != nil {
 		return nil, err
 	}
 	begun, w, end := time.Now(), newWrites(o.Options), make(chan int64, 1)
 	var after *clientv3.StatusResponse
 	var incomplete error
-	both, ctx := errgroup.WithContext(ctx)
+	both, ctx := errgroup.WithContext(parent)
 	both.Go(func() error {
 		incomplete = c.countWrites(ctx, before.Header.Revision, end, w)
 		return nil
@@ -83,6 +83,9 @@ func (o *Observer) observe(ctx context.Context, c *connection) (*Report, error) 
 	})
 	if err := both.Wait(); err != nil {
 		return nil, err
+	}
+	if o.layout = o.sizes.layout; !o.layout.Equal(w.layout) && len(w.groups) > 0 { // the writes were put into wrong groups
+		return o.observe(parent, c)
 	}
 	if w.window = window; incomplete != nil {
 		w = newWrites(o.Options)

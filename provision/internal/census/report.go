@@ -15,10 +15,15 @@ import (
 type Options struct {
 	// Prefix restricts the figures to the keys that begin with it.
 	Prefix string
+	// EtcdPrefix is the --etcd-prefix of a kube-apiserver, beside those that are detected.
+	EtcdPrefix string
 	// Keys is the length of each list of keys.
 	Keys int
 	// Progress, unless nil, receives the completed share of an activity, from 0 to 1.
 	Progress func(activity string, share float64)
+
+	// layout is the one that was last detected.
+	layout keyname.Layout
 }
 
 func (o Options) tell(activity string, done, total int64) {
@@ -148,8 +153,12 @@ func newReport(s *sizes, w *writes) *Report {
 		if name.Resource == "" {
 			prefixes.add(cmp.Or(name.Prefix, noPrefix), sum.Figures)
 		} else {
-			resources.add(name.Resource, sum.Figures)
-			namespaces.add(cmp.Or(name.Namespace, clusterWide), sum.Figures)
+			root := ""
+			if name.Prefix != "" {
+				root = " (" + name.Prefix + ")"
+			}
+			resources.add(name.Resource+root, sum.Figures)
+			namespaces.add(cmp.Or(name.Namespace, clusterWide)+root, sum.Figures)
 		}
 		if sum.Bytes() > 0 && (r.LargestConsumer == nil || sum.Bytes() >= r.LargestConsumer.Bytes()) {
 			if g := (Group{consumerName(name), sum.Figures}); r.LargestConsumer == nil || byBytes(g, *r.LargestConsumer) < 0 {

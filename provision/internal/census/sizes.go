@@ -15,6 +15,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/hint"
+	"muster/provision/keyname"
+	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
@@ -75,14 +77,20 @@ func (c *connection) readUsage(ctx context.Context, o Options, alive func()) (*s
 	if err != nil {
 		return nil, fmt.Errorf("count the keys: %w", err)
 	}
+	var detector keyname.Detector
 	s, live := newSizes(o), int64(0)
 	s.revision, err = decodeUsage(bufio.NewReader(livelyReader{response.Body, func(int) { alive() }}), func(k Key) {
+		detector.See(k.Key)
 		s.add(k)
 		live += min(k.LiveBytes, 1)
 		o.tell("reading the sizes of the keys", live, all.Count)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the sizes of the keys: %w", err)
+	}
+	if found := detector.Layout(o.EtcdPrefix); !found.Equal(o.layout) { // the keys were put into wrong groups
+		o.layout = found
+		return c.readUsage(ctx, o, alive)
 	}
 	return s, nil
 }
@@ -118,11 +126,15 @@ func decodeUsage(in *bufio.Reader, each func(Key)) (revision int64, err error) {
 
 func (c *connection) readSnapshot(ctx context.Context, o Options, alive func()) (*sizes, error) {
 	const noRoom = "set TMPDIR to a directory with room for a snapshot"
-	file, err := os.CreateTemp("", "muster-top-*.db")
+	path, remove, err := scratch.File("muster-top-*.db")
 	if err != nil {
 		return nil, hint.Add(err, noRoom)
 	}
-	defer os.Remove(file.Name()) //nolint:errcheck // it is in the directory for temporary files
+	defer remove()
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return nil, err
+	}
 	defer file.Close()
 	stream, err := c.client.SnapshotWithVersion(c.asUser(ctx))
 	if err != nil {
@@ -140,7 +152,7 @@ func (c *connection) readSnapshot(ctx context.Context, o Options, alive func()) 
 	} else if err != nil {
 		return nil, fmt.Errorf("receive a snapshot: %w", err)
 	}
-	return readFile(ctx, file.Name(), o, func(snapshot.Record) {})
+	return readFile(ctx, path, o, func(keyname.Layout, snapshot.Record) {})
 }
 
 // livelyReader reports the bytes of each read.

@@ -66,7 +66,7 @@ func (s *sizes) add(k Key) {
 	if !strings.HasPrefix(k.Key, s.Prefix) {
 		return
 	}
-	s.groups.of(keyname.ParseBelow(s.Prefix, k.Key)).Add(Figures{Keys: min(k.LiveBytes, 1), LiveBytes: k.LiveBytes, OldVersions: k.OldVersions, OldBytes: k.OldBytes})
+	s.groups.of(s.layout.ParseBelow(s.Prefix, k.Key)).Add(Figures{Keys: min(k.LiveBytes, 1), LiveBytes: k.LiveBytes, OldVersions: k.OldVersions, OldBytes: k.OldBytes})
 	s.largest.offer(k)
 	if k.OldVersions > 0 || k.Version > 1 {
 		s.rewritten.offer(k)
@@ -125,7 +125,7 @@ func (w *writes) add(key string, valueBytes int) {
 	if w.bytes += bytes; !strings.HasPrefix(key, w.Prefix) {
 		return
 	}
-	w.groups.of(keyname.ParseBelow(w.Prefix, key)).writes++
+	w.groups.of(w.layout.ParseBelow(w.Prefix, key)).writes++
 	if len(w.keys) >= mostWritten { // a busy key loses at most its first writes
 		for rare := int64(1); len(w.keys) > mostWritten/2; rare *= 2 {
 			maps.DeleteFunc(w.keys, func(_ string, n written) bool { return n.times <= rare })

@@ -16,6 +16,7 @@ import (
 	"muster/provision/archive"
 	"muster/provision/inventory"
 	"muster/provision/restore"
+	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
@@ -101,11 +102,12 @@ func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provisio
 	if err != nil {
 		return Opened{}, err
 	}
-	opened := Opened{Name: state.File, File: state.File, State: state, Close: func() { s.Discard(cluster, state.File) }}
+	opened := Opened{Name: state.File, File: state.File, State: state, Close: func() {}}
 	if s.encrypted(cluster) {
 		opened.Name = want.Place.URL
+		opened.File, opened.Close, err = scratch.Take(state.File)
 	}
-	return opened, nil
+	return opened, err
 }
 
 func (s Source) encrypted(cluster *inventory.Cluster) bool {
@@ -115,7 +117,7 @@ func (s Source) encrypted(cluster *inventory.Cluster) bool {
 // Discard deletes a file if it is a state that was read from an encrypted continuous backup.
 func (s Source) Discard(cluster *inventory.Cluster, file string) {
 	if s.inArchive() && s.encrypted(cluster) && filepath.Dir(file) == provision.ArchivedStatesDir(cluster) {
-		_ = os.Remove(file) // diff can have the same file twice
+		_ = os.Remove(file) // a restore may have encrypted it
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/restore"
+	"muster/provision/scratch"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
@@ -84,12 +85,12 @@ func (b Opened) gap(cluster *inventory.Cluster) error {
 		"muster logs has the cause, such as an outage or an expiry rule of the store; the gap is reported until it is older than backup.reach")
 }
 
-func load(ctx context.Context, o provision.Options, file, goos string) (_ loaded, err error) {
-	dir, err := os.MkdirTemp("", "muster-verify-")
+func load(ctx context.Context, o provision.Options, file, goos string) (loaded, error) {
+	dir, remove, err := scratch.Dir("", "muster-verify-")
 	if err != nil {
 		return loaded{}, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer remove()
 	if goos != "linux" { // practice hosts need Linux
 		return loadInProcess(ctx, file, dir)
 	}
