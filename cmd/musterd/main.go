@@ -22,6 +22,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 func main() {
@@ -29,15 +30,15 @@ func main() {
 	err := run(ctx, os.Args[1:], os.Environ(), os.Stdout, os.Stderr)
 	stop()
 	if err != nil {
-		report(os.Stderr, err)
+		printErrors(os.Stderr, err)
 		os.Exit(exitCode(err))
 	}
 }
 
-// report prints every joined error with its hint.
-func report(w io.Writer, err error) {
+// printErrors prints every joined error with its hint.
+func printErrors(w io.Writer, err error) {
 	for _, each := range hint.Split(err) {
-		fmt.Fprintln(w, "error:", strings.ReplaceAll(each.Error(), "\n", "; "))
+		fmt.Fprintln(w, "error:", strings.ReplaceAll(report.ExitText(each), "\n", "; "))
 		if fix := hint.Of(each); fix != "" {
 			fmt.Fprintln(w, "hint:", fix)
 		}
@@ -81,7 +82,7 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 	defer closeLog() //nolint:errcheck // there is nowhere left to report it
 	defer func() {
 		if err != nil && !options.log.onStderr() { // where main prints it
-			logger.Error("stopped", "error", err)
+			logger.Error("stopped", "error", report.ExitText(err))
 		}
 	}()
 	options.config.Logger = logger

@@ -66,7 +66,7 @@ hint: pass --peer-cert-file and --peer-key-file
 		t.Run(name, func(t *testing.T) {
 			err := run(t.Context(), test.args, nil, io.Discard, io.Discard)
 			var got strings.Builder
-			report(&got, err)
+			printErrors(&got, err)
 			if diff := cmp.Diff(test.want, strings.ReplaceAll(got.String(), dir, "DIR")); diff != "" {
 				t.Errorf("the output differs (-want +got):\n%s", diff)
 			}

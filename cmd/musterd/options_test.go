@@ -134,7 +134,7 @@ error: FILE:6: cert-file: expected a single value or a list`},
 			}
 			_, err := parse(test.args, test.environment)
 			var got strings.Builder
-			report(&got, err)
+			printErrors(&got, err)
 			if diff := cmp.Diff(test.want+"\n", got.String()); diff != "" {
 				t.Errorf("the output differs (-want +got):\n%s", diff)
 			}

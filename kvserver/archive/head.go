@@ -1,11 +1,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/report"
 )
 
 const (
@@ -53,12 +55,9 @@ func (h *head) partOf(later lineage.Lineage) bool {
 
 // missingIn returns how many revisions of the head a lineage lacks that has the same origin.
 func (h *head) missingIn(own lineage.Lineage) int64 {
-	if h.Lineage.ID != own.ID || h.partOf(own) {
+	relation, common := report.Compare(report.End("", own), report.End("", h.Lineage))
+	if h.Lineage.ID != own.ID || relation != report.Behind && relation != report.Forked {
 		return 0
 	}
-	fork, _ := lineage.Compare(h.Lineage, own)
-	if fork.Revision == 0 { // unknown
-		return max(1, h.Revision-own.Tip().Revision)
-	}
-	return max(0, h.Revision-fork.Revision)
+	return max(1, h.Revision-cmp.Or(common, own.Tip().Revision))
 }

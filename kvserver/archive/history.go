@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"muster/kvserver/report"
 )
 
 // Span is a time for which an archive has every state.
@@ -30,6 +32,8 @@ type Span struct {
 	Replaced time.Time `json:"replaced,omitzero"`
 	// Broken reports that the history went on after To, and that the next entries are missing.
 	Broken bool `json:"broken,omitempty"`
+	// Lineage is that of the head. The JSON form of a span is report.Span.
+	Lineage report.Lineage `json:"lineage,omitzero"`
 
 	series  *series
 	objects []object // snapshots first
@@ -130,6 +134,7 @@ func (s *series) spans() []Span {
 		all[i].From, all[i].To = extent(all[i].objects, time.Now())
 		all[i].Broken = all[i].Index < s.tip().last
 		if h := s.head; h != nil {
+			all[i].Lineage = h.Lineage
 			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
 			if !all[i].Broken {
 				all[i].Keys = h.Keys

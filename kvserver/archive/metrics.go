@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"muster/kvserver/report"
 )
 
 // Metrics are those of the continuous backup.
@@ -22,33 +24,33 @@ type Metrics struct {
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		complete: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_complete_timestamp_seconds",
+			Name: report.BackupComplete,
 			Help: "When this member, as the leader, last found or made the continuous backup complete.",
 		}),
 		verified: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_verified_timestamp_seconds",
+			Name: report.BackupVerified,
 			Help: "When the continuous backup was last restored and compared with this member.",
 		}),
 		objectLost: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_object_lost_timestamp_seconds",
+			Name: report.BackupObjectLost,
 			Help: "When this member, as the leader, last found an object of the continuous backup missing or changed.",
 		}),
 		snapshotFailed: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_snapshot_failed", Help: "On the leader: 1 if the last regular snapshot of the continuous backup failed.",
+			Name: report.BackupSnapshotFailed, Help: "On the leader: 1 if the last regular snapshot of the continuous backup failed.",
 		}),
 		pruneFailed: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_prune_failed", Help: "On the leader: 1 if old objects of the continuous backup could not be deleted.",
+			Name: report.BackupPruneFailed, Help: "On the leader: 1 if old objects of the continuous backup could not be deleted.",
 		}),
 		missing: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "muster_backup_missing_revisions",
+			Name: report.BackupMissing,
 			Help: "On the leader: revisions of this cluster that are in the continuous backup and not in its data, which was set back.",
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "muster_backup_failures_total", Help: "Failed attempts to write the continuous backup.",
+			Name: report.BackupFailures, Help: "Failed attempts to write the continuous backup.",
 		}),
 	}
 	damaged := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "muster_backup_damaged", Help: "1 if the last verification of the continuous backup failed, or a lost object is not replaced yet.",
+		Name: report.BackupDamaged, Help: "1 if the last verification of the continuous backup failed, or a lost object is not replaced yet.",
 	}, func() float64 {
 		if m.brokenChain.Load() || m.failedVerification.Load() {
 			return 1

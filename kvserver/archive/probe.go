@@ -13,19 +13,13 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/report"
 )
 
 const probeTimeout = 30 * time.Second
 
 // ProbeResult says whether a machine can use a store. Its JSON form is stable.
-type ProbeResult struct {
-	Error string `json:"error,omitempty"`
-	Hint  string `json:"hint,omitempty"`
-	// Warning says why the probe object could not be deleted.
-	Warning string `json:"warning,omitempty"`
-	// Complete reports that the member leads, and that the backup has every earlier write.
-	Complete bool `json:"complete,omitempty"`
-}
+type ProbeResult report.Probe
 
 // Probe writes, reads, lists and deletes a small object.
 func (p Place) Probe(ctx context.Context) ProbeResult {

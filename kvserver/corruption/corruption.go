@@ -18,11 +18,12 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/mvcc"
+	"muster/kvserver/report"
 )
 
 // ErrCorrupt is returned when the data of this member differs from that of the other
 // members.
-var ErrCorrupt = errors.New("the data of this member is corrupt: it differs from the data of the other members")
+var ErrCorrupt = report.Damaged.Wrap(errors.New("the data of this member is corrupt: it differs from the data of the other members"))
 
 // Keys are hashed; see machine.History.
 type Keys interface {

@@ -5,10 +5,11 @@ import (
 	"fmt"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // ErrDamaged is returned for a file that is not what was written.
-var ErrDamaged = errors.New("the file is damaged")
+var ErrDamaged = report.Damaged.Wrap(errors.New("the file is damaged"))
 
 // Damaged says which file is damaged, and how to give the member a new copy of
 // the data.

@@ -7,6 +7,7 @@ import (
 
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
+	"muster/kvserver/report"
 )
 
 // History identifies the data of this member.
@@ -17,28 +18,9 @@ type History interface {
 	Machine() *machine.Machine
 }
 
-// historyAnswer is the body of /history. IDs are hexadecimal.
-type historyAnswer struct {
-	History   string          `json:"history,omitempty"`
-	Lineage   lineage.Lineage `json:"lineage"`
-	Revision  int64           `json:"revision"`
-	Conflicts []string        `json:"conflicts"`
-	// Voters are as this member knows them, also without a leader.
-	Voters []voter `json:"voters"`
-	// These compare the member with the lineage in the parameter "compare".
-	Differs        bool  `json:"differs,omitempty"`
-	CommonRevision int64 `json:"commonRevision,omitempty"`
-}
-
-type voter struct {
-	Name    string `json:"name"`
-	PeerURL string `json:"peerURL"`
-	Started bool   `json:"started"`
-}
-
 func serveHistory(w http.ResponseWriter, r *http.Request, of History) {
 	own := of.Lineage()
-	answer := historyAnswer{Lineage: own, Revision: own.Tip().Revision, Conflicts: []string{}, Voters: []voter{}}
+	answer := report.History{Lineage: own, Revision: own.Tip().Revision, Conflicts: []string{}, Voters: []report.Voter{}}
 	if own.ID != 0 {
 		answer.History = strconv.FormatUint(own.ID, 16)
 	}
@@ -47,7 +29,7 @@ func serveHistory(w http.ResponseWriter, r *http.Request, of History) {
 	}
 	for _, m := range of.Machine().Members() {
 		if !m.Learner && len(m.PeerURLs) > 0 {
-			answer.Voters = append(answer.Voters, voter{m.Name, m.PeerURLs[0], len(m.ClientURLs) > 0})
+			answer.Voters = append(answer.Voters, report.Voter{Name: m.Name, PeerURL: m.PeerURLs[0], Started: len(m.ClientURLs) > 0})
 		}
 	}
 	if text := r.URL.Query().Get("compare"); text != "" {

@@ -12,6 +12,7 @@ import (
 
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // directory is where the generations of the store lie. On disk: do not change.
@@ -89,7 +90,7 @@ func (d *directory) first(create func(path string) error) (string, error) {
 			return "", fmt.Errorf("create the first store: %w", err)
 		}
 	case len(stores) > 1 || stores[0] != name:
-		return "", hint.Add(fmt.Errorf("%s contains stores (%s), but no marker.%s.* file that names the current one", d.path, strings.Join(stores, ", "), markerName), "replace this member")
+		return "", hint.Add(report.Damaged.Wrap(fmt.Errorf("%s contains stores (%s), but no marker.%s.* file that names the current one", d.path, strings.Join(stores, ", "), markerName)), "replace this member")
 	}
 	if err := d.marker.Move(name); err != nil {
 		return "", fmt.Errorf("create the first store: %w", err)

@@ -7,7 +7,11 @@
 // same results.
 package mvcc
 
-import "errors"
+import (
+	"errors"
+
+	"muster/kvserver/report"
+)
 
 var (
 	// ErrCompacted is returned when a revision below the compacted one is
@@ -28,5 +32,5 @@ var (
 
 	// ErrDamaged is returned when stored bytes cannot be decoded. The member must
 	// stop; its data must be replaced from another member.
-	ErrDamaged = errors.New("mvcc: stored data is damaged")
+	ErrDamaged = report.Damaged.Wrap(errors.New("mvcc: stored data is damaged"))
 )

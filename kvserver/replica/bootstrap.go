@@ -14,6 +14,7 @@ import (
 	"muster/kvserver/machine"
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/report"
 )
 
 // dataLossTimeout bounds the question to another initial member whether this member
@@ -73,7 +74,7 @@ func identify(config Config) (Identity, error) {
 	}
 	for _, name := range names {
 		if name == "kv" || name == "log" || name == "snapshots" || name == etcdDirectory {
-			return Identity{}, hint.Add(fmt.Errorf("%w: %s contains %q but no %s, and musterd does not overwrite unknown data", ErrForeignData, config.Dir, name, identityFile), "set --data-dir to the right directory, or move this one away")
+			return Identity{}, hint.Add(report.Damaged.Wrap(fmt.Errorf("%w: %s contains %q but no %s, and musterd does not overwrite unknown data", ErrForeignData, config.Dir, name, identityFile)), "set --data-dir to the right directory, or move this one away")
 		}
 	}
 	identity := Identity{
@@ -198,7 +199,7 @@ func isNew(log *raftlog.Log, snapshot uint64) (bool, error) {
 
 // missingData is the error for a member that has data but lacks a part of it.
 func missingData(dir, what string) error {
-	return hint.Add(partlyWipedError{dir, what}, "restore it, or remove the member from the cluster and add it again, as `muster replace` does")
+	return hint.Add(report.Damaged.Wrap(partlyWipedError{dir, what}), "restore it, or remove the member from the cluster and add it again, as `muster replace` does")
 }
 
 // partlyWipedError is an ErrWiped that does not call the data directory empty.

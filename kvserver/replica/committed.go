@@ -10,6 +10,7 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/report"
 )
 
 // ErrDeleted is returned for entries that are not in the raft log any more.
@@ -66,7 +67,7 @@ func replay(ctx context.Context, log *raftlog.Log, m *machine.Machine, snapshot,
 				err = nil
 			}
 			if err != nil {
-				return hint.Add(fmt.Errorf("cannot read the raft log: %w", err), "remove this member from the cluster, move its data directory away and add it again")
+				return hint.Add(report.Damaged.Wrap(fmt.Errorf("cannot read the raft log: %w", err)), "remove this member from the cluster, move its data directory away and add it again")
 			}
 			next++
 		}

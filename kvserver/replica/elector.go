@@ -41,8 +41,8 @@ const (
 	lateAnswers = 30 * time.Millisecond
 )
 
-// report is what a member reports of the leader, and of itself as a candidate.
-type report struct {
+// peerState is what a member reports of the leader, and of itself as a candidate.
+type peerState struct {
 	view                peerpb.SuccessionResponse_View
 	member              uint64
 	canStand            bool
@@ -50,7 +50,7 @@ type report struct {
 }
 
 // betterThan is the order in which members should become candidates.
-func (r report) betterThan(other report) bool {
+func (r peerState) betterThan(other peerState) bool {
 	switch {
 	case r.canStand != other.canStand:
 		return r.canStand
@@ -61,13 +61,13 @@ func (r report) betterThan(other report) bool {
 	}
 }
 
-func (r report) compareLog(other report) int {
+func (r peerState) compareLog(other peerState) int {
 	return cmp.Or(cmp.Compare(r.lastTerm, other.lastTerm), cmp.Compare(r.lastIndex, other.lastIndex))
 }
 
 // shouldStand reports whether r is the best candidate among the members without a leader, and
 // can win: a member with a newer log does not vote for it.
-func (r report) shouldStand(others []report, quorum int) bool {
+func (r peerState) shouldStand(others []peerState, quorum int) bool {
 	votes := 1
 	for _, other := range others {
 		if other.betterThan(r) {
@@ -175,7 +175,7 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, min(e.config.ElectionTimeout/2, noQuorumInterval))
 	defer cancel()
 	lost := e.follows()
-	answers, due := make(chan report, len(voters)), 0
+	answers, due := make(chan peerState, len(voters)), 0
 	for member, at := range voters {
 		if member != e.Member() && member != lost {
 			due++
@@ -183,7 +183,7 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 		}
 	}
 	own, quorum := e.report(), raftconfig.Quorum(len(voters))
-	var leaderless []report
+	var leaderless []peerState
 	var enough <-chan time.Time
 	for ; due > 0; due-- {
 		if 1+len(leaderless) >= quorum && enough == nil {
@@ -205,14 +205,14 @@ func (e *elector) isBestCandidate(ctx context.Context) bool {
 }
 
 // ask returns the report of another member, an empty one if it does not answer.
-func (e *elector) ask(ctx context.Context, member uint64, at raftconfig.Address) report {
+func (e *elector) ask(ctx context.Context, member uint64, at raftconfig.Address) peerState {
 	client, err := e.peers.ready(ctx, member, at.PeerURLs)
 	if err != nil {
-		return report{}
+		return peerState{}
 	}
 	answer, err := client.Succession(ctx, &peerpb.SuccessionRequest{Origin: e.Member()})
 	if err != nil {
-		return report{} // or its version does not know this request
+		return peerState{} // or its version does not know this request
 	}
 	if answer.GetView() == peerpb.SuccessionResponse_LEADERLESS {
 		// A member that has missed an election would stand in a term in which the others have voted.
@@ -220,17 +220,17 @@ func (e *elector) ask(ctx context.Context, member uint64, at raftconfig.Address)
 			e.becomeFollower(ctx, other.GetTerm())
 		}
 	}
-	return report{answer.GetView(), member, answer.GetCanStand(), answer.GetLastTerm(), answer.GetLastIndex()}
+	return peerState{answer.GetView(), member, answer.GetCanStand(), answer.GetLastTerm(), answer.GetLastIndex()}
 }
 
-// report returns the report of this member.
-func (e *elector) report() report {
+// report returns the state of this member.
+func (e *elector) report() peerState {
 	instance := e.currentRaft()
 	if instance == nil {
-		return report{}
+		return peerState{}
 	}
 	state := instance.State()
-	own := report{member: e.Member(), canStand: (state == raft.Follower || state == raft.Candidate) && !e.stalled()}
+	own := peerState{member: e.Member(), canStand: (state == raft.Follower || state == raft.Candidate) && !e.stalled()}
 	switch {
 	case state == raft.Leader && !e.stalled():
 		own.view = peerpb.SuccessionResponse_LED

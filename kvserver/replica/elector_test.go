@@ -83,10 +83,10 @@ func TestElectionNeedsAQuorumWithoutLeader(t *testing.T) {
 // lowest ID.
 func TestCandidatesAreOrdered(t *testing.T) {
 	view := peerpb.SuccessionResponse_LEADERLESS
-	want := []report{{view, 9, true, 3, 1}, {view, 8, true, 2, 7}, {view, 1, true, 2, 6}, {view, 2, true, 2, 6}, {view, 3, false, 4, 9}}
+	want := []peerState{{view, 9, true, 3, 1}, {view, 8, true, 2, 7}, {view, 1, true, 2, 6}, {view, 2, true, 2, 6}, {view, 3, false, 4, 9}}
 	got := slices.Clone(want)
 	rand.Shuffle(len(got), func(i, j int) { got[i], got[j] = got[j], got[i] })
-	slices.SortFunc(got, func(a, b report) int {
+	slices.SortFunc(got, func(a, b peerState) int {
 		if a.betterThan(b) {
 			return -1
 		}
@@ -98,18 +98,18 @@ func TestCandidatesAreOrdered(t *testing.T) {
 }
 
 func TestOnlyAPossibleWinnerStands(t *testing.T) {
-	member := func(id, index uint64, canStand bool) report {
-		return report{member: id, canStand: canStand, lastTerm: 2, lastIndex: index}
+	member := func(id, index uint64, canStand bool) peerState {
+		return peerState{member: id, canStand: canStand, lastTerm: 2, lastIndex: index}
 	}
 	for name, test := range map[string]struct {
-		others []report
+		others []peerState
 		want   bool
 	}{
 		"alone":                             {nil, false},
-		"the other log is older":            {[]report{member(2, 4, true)}, true},
-		"a newer log can stand":             {[]report{member(2, 6, true), member(3, 4, true)}, false},
-		"the vote of a newer log is needed": {[]report{member(2, 6, false)}, false},
-		"a quorum without the newer log":    {[]report{member(2, 6, false), member(3, 5, true)}, true},
+		"the other log is older":            {[]peerState{member(2, 4, true)}, true},
+		"a newer log can stand":             {[]peerState{member(2, 6, true), member(3, 4, true)}, false},
+		"the vote of a newer log is needed": {[]peerState{member(2, 6, false)}, false},
+		"a quorum without the newer log":    {[]peerState{member(2, 6, false), member(3, 5, true)}, true},
 	} {
 		if got := member(1, 5, true).shouldStand(test.others, 2); got != test.want {
 			t.Errorf("%s: stands is %v", name, got)

@@ -19,6 +19,7 @@ import (
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/replica/internal/snapshotstore"
+	"muster/kvserver/report"
 	"muster/kvserver/sockets"
 )
 
@@ -127,7 +128,7 @@ const recentEntries = 8
 func newRaft(config *raft.Config, machineAdapter raft.FSM, log *raftlog.Log, snapshots *snapshotstore.Store, transport raft.Transport) (instance *raft.Raft, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = hint.Add(fmt.Errorf("cannot read the raft log: %v", cause), "remove this member from the cluster, move its data directory away and add it again")
+			err = hint.Add(report.Damaged.Wrap(fmt.Errorf("cannot read the raft log: %v", cause)), "remove this member from the cluster, move its data directory away and add it again")
 		}
 	}()
 	// What was written last is what the followers are sent and what is applied.

@@ -24,6 +24,7 @@ import (
 	"muster/kvserver/membership"
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica/internal/raftlog"
+	"muster/kvserver/report"
 )
 
 // Outcome is what applying a request produced.
@@ -50,7 +51,7 @@ var (
 	errDiskFailed = errors.New("a write to the disk failed, and the process must exit")
 	// ErrWiped is returned at start when the cluster already knows this member
 	// but its data directory is empty, or lacks a part.
-	ErrWiped = errors.New("this member took part in the cluster before, and its data directory is empty now")
+	ErrWiped = report.Emptied.Wrap(errors.New("this member took part in the cluster before, and its data directory is empty now"))
 )
 
 // Config describes one member. All fields but the TLS ones are required.

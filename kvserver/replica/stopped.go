@@ -69,28 +69,34 @@ func OpenStopped(dir, copied string, logger *slog.Logger) (_ *Stopped, err error
 		return nil, hint.Add(fmt.Errorf("the member is running: %w", err), "stop it first")
 	}
 	defer lock.Close() //nolint:errcheck // it ends with the process
+	return openCopy(dir, copied, logger, []string{"log", "snapshots", "kv"})
+}
+
+// InspectReplayed is Inspect with a copy of the store, too. It also returns the lineage that the
+// data has after Stopped.Replay.
+func InspectReplayed(dir, copied string, logger *slog.Logger) (_ *Extent, replayed lineage.Lineage, err error) {
 	s, err := openCopy(dir, copied, logger, []string{"log", "snapshots", "kv"})
 	if err != nil {
-		return nil, err
+		return nil, replayed, err
 	}
-	if s.machine, err = machine.Open(filepath.Join(copied, "kv"), machine.Options{Logger: logger}); err != nil {
-		return nil, errors.Join(fmt.Errorf("open the store: %w", err), s.Close())
+	if _, err = s.Replay(); err == nil {
+		replayed = s.machine.Lineage()
+	}
+	return &s.Extent, replayed, errors.Join(err, s.Close())
+}
+
+func (s *Stopped) openStore(original string, logger *slog.Logger) (err error) {
+	if s.machine, err = machine.Open(filepath.Join(s.dir, "kv"), machine.Options{Logger: logger}); err != nil {
+		return fmt.Errorf("open the store: %w", err)
 	}
 	if len(s.machine.Members()) == 0 {
-		return nil, errors.Join(missingData(dir, "store"), s.Close())
+		return missingData(original, "store")
 	}
 	s.snapshots.Attach(s.machine)
-	if err := s.snapshots.Finish(); err != nil {
-		if errors.Is(err, snapshotstore.ErrDiscarded) { // the data ends before the index that Inspect has reported
-			err = hint.Add(err, "start this member once, so that it returns to its earlier data, and try again")
-		}
-		return nil, errors.Join(err, s.Close())
+	if err = s.snapshots.Finish(); errors.Is(err, snapshotstore.ErrDiscarded) { // the data ends before the index that Inspect has reported
+		err = hint.Add(err, "start this member once, so that it returns to its earlier data, and try again")
 	}
-	index, term := s.snapshots.Position()
-	if err := s.log.Fit(index, term); err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	return s, nil
+	return err
 }
 
 func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopped, err error) {
@@ -110,28 +116,40 @@ func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopp
 	if err = copyParts(dir, copied, parts); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", dir, err)
 	}
-	if s.log, err = openCopiedLog(filepath.Join(copied, "log"), logger); err != nil {
+	if s.snapshots, err = snapshotstore.Open(vfs.Default, filepath.Join(copied, "snapshots"), nil, logger); err != nil {
 		return nil, err
 	}
-	if s.snapshots, err = snapshotstore.Open(vfs.Default, filepath.Join(copied, "snapshots"), nil, logger); err != nil {
+	if slices.Contains(parts, "kv") {
+		if err = s.openStore(dir, logger); err != nil {
+			return nil, err
+		}
+	}
+	if err = s.openLog(logger); err != nil {
 		return nil, err
 	}
 	return s, s.measure()
 }
 
-// openCopiedLog returns an empty log in place of one that lacks files: the store may be the last copy.
-func openCopiedLog(dir string, logger *slog.Logger) (*raftlog.Log, error) {
+// openLog opens the copy of the log. If files are missing, it keeps the entries that continue the store.
+func (s *Stopped) openLog(logger *slog.Logger) (err error) {
+	dir := filepath.Join(s.dir, "log")
 	open := func() (*raftlog.Log, error) {
 		return raftlog.Open(dir, nil, hashicorpLogger("log", logger), func(error) {})
 	}
-	log, err := open()
-	if !errors.Is(err, raftlog.ErrFileMissing) {
-		return log, err
+	index, term := s.snapshots.Position()
+	if s.log, err = open(); err == nil && s.machine != nil {
+		return s.log.Fit(index, term)
+	} else if !errors.Is(err, raftlog.ErrFileMissing) {
+		return err
 	}
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
-		return nil, err
+	if s.machine != nil {
+		applied, _ := s.machine.Applied()
+		index = max(index, applied)
 	}
-	return open()
+	if s.LogLost, err = raftlog.DropMissing(dir, index); err == nil {
+		s.log, err = open()
+	}
+	return err
 }
 
 // measure determines the extent of the log, or of the snapshot behind which it is empty.
@@ -141,10 +159,11 @@ func (s *Stopped) measure() error {
 	if err != nil {
 		return fmt.Errorf("read the raft log: %w", err)
 	}
-	if s.LogLost, err = isNew(s.log, s.Index); err != nil {
+	empty, err := isNew(s.log, s.Index)
+	if err != nil {
 		return err
 	}
-	s.LogLost = s.LogLost || s.Lineage.Tip().Last > max(last, s.Index)
+	s.LogLost = s.LogLost || empty || s.Lineage.Tip().Last > max(last, s.Index)
 	if last > s.Index {
 		var newest raft.Log
 		if err := s.log.GetLog(last, &newest); err != nil {
@@ -153,6 +172,9 @@ func (s *Stopped) measure() error {
 		s.Index, s.Term, s.Time = newest.Index, newest.Term, newest.AppendedAt
 	}
 	configuration, err := latestConfiguration(s.log, s.snapshots, s.Index)
+	if errors.Is(err, raft.ErrLogNotFound) { // a missing file may have changed the voters
+		return nil
+	}
 	if err != nil {
 		return err
 	}

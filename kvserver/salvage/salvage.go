@@ -10,47 +10,22 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"time"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/kvserver/disk"
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/replica"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"muster/kvserver/report"
 )
 
 // State is how complete the data of a member is. Of two members of a cluster, the one with
 // the higher term has every acknowledged write that the other has; with equal terms it is
 // the one with the higher index.
-type State struct {
-	Server  string `json:"server"`  // musterd or etcd
-	Cluster string `json:"cluster"` // hexadecimal
-	Member  string `json:"member"`  // hexadecimal
-	Term    uint64 `json:"term"`
-	Index   uint64 `json:"index"`
-	// Time is when the newest entry was written; nil if that is unknown.
-	Time *time.Time `json:"time,omitempty"`
-	// Voters is the number of voting members of the cluster, 0 if that is unknown. Votes
-	// reports whether this member is one of them.
-	Voters int  `json:"voters,omitempty"`
-	Votes  bool `json:"votes,omitempty"`
-	// History is the ID of the data in hexadecimal, Lineage identifies the entries that are known
-	// to be applied, and Revision is the one after them. Earlier releases and etcd have none.
-	History  string `json:"history,omitempty"`
-	Lineage  string `json:"lineage,omitempty"`
-	Revision int64  `json:"revision,omitempty"`
-	// LogLost reports that the raft log lacks entries that the member had, so the data may lack
-	// acknowledged writes. Revision is 0 then, and Reached is the one that the member had.
-	LogLost bool  `json:"logLost,omitempty"`
-	Reached int64 `json:"reached,omitempty"`
-	// Differs reports that the data and Options.Compare belong to different histories. Term and
-	// index do not say then which is more complete. CommonRevision is the last revision that both
-	// have; 0 if it is unknown.
-	Differs        bool  `json:"differs,omitempty"`
-	CommonRevision int64 `json:"commonRevision,omitempty"`
-}
+type State report.Data
 
 // Options say where the data is.
 type Options struct {
@@ -69,6 +44,7 @@ type Options struct {
 // works on a copy; the data does not change.
 func Run(ctx context.Context, o Options) (*State, error) {
 	o.Dir = filepath.Clean(o.Dir)
+	defer o.lock()()
 	if etcdsnap.IsMember(filepath.Join(o.Dir, "member")) {
 		return o.etcd(ctx)
 	}
@@ -84,11 +60,7 @@ func (o Options) musterd(ctx context.Context) (_ *State, err error) {
 	}
 	work := o.workDir()
 	if o.File == "" {
-		extent, err := replica.Inspect(o.Dir, work, o.Logger)
-		if err != nil {
-			return nil, err
-		}
-		return stateOf(*extent, other), nil
+		return o.inspect(other)
 	}
 	stopped, err := replica.OpenStopped(o.Dir, work, o.Logger)
 	if err != nil {
@@ -110,6 +82,34 @@ func (o Options) musterd(ctx context.Context) (_ *State, err error) {
 	}
 	defer func() { err = errors.Join(err, database.Close()) }()
 	return stateOf(stopped.Extent, other), save(o.File, database.WriteSnapshot)
+}
+
+// inspect also replays the log if the disk has space for that.
+func (o Options) inspect(other lineage.Lineage) (*State, error) {
+	const tries = 3 // a running member may replace files of its store during the copy
+	var problem error
+	for range tries {
+		extent, replayed, err := replica.InspectReplayed(o.Dir, o.workDir(), o.Logger)
+		if problem = err; err == nil {
+			state := stateOf(*extent, other)
+			text, _ := replayed.MarshalText() // it never fails
+			state.Replayed = string(text)
+			return state, nil
+		}
+		if errors.Is(err, syscall.ENOSPC) {
+			problem = nil
+			break
+		}
+	}
+	extent, err := replica.Inspect(o.Dir, o.workDir(), o.Logger)
+	if err != nil {
+		return nil, err
+	}
+	state := stateOf(*extent, other)
+	if problem != nil {
+		state.Problem = problem.Error()
+	}
+	return state, nil
 }
 
 func stateOf(e replica.Extent, other lineage.Lineage) *State {

@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"os"
 	"path/filepath"
 	"syscall"
 )
@@ -28,4 +29,14 @@ func freeBytes(dir string) uint64 {
 		return 0
 	}
 	return disk.Bavail * uint64(disk.Bsize) //nolint:gosec // not negative
+}
+
+// lock waits for other runs on the same data, which use the same directory for copies.
+func (o Options) lock() (unlock func()) {
+	dir, err := os.Open(o.Dir)
+	if err != nil {
+		return func() {} // reading the data reports it
+	}
+	_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX) // a file system without locks must not prevent a rescue
+	return func() { dir.Close() }
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/hint"
 	"muster/provision/scratch"
 )
@@ -29,28 +30,7 @@ type Place struct {
 }
 
 // Span is a time for which a continuous backup has every state.
-type Span struct {
-	Cluster   string    `json:"cluster"` // ID, hexadecimal
-	From      time.Time `json:"from"`
-	To        time.Time `json:"to"` // of the last write
-	Index     uint64    `json:"index"`
-	Snapshots int       `json:"snapshots"`
-
-	// The musterd of an earlier release reports none of the following.
-
-	// History names the history that the span is a part of.
-	History string `json:"history,omitempty"`
-	// Origin is the ID that the data got when its cluster was created or restored, in hexadecimal.
-	// Revision is the highest one that is known of it. Backups of earlier releases have neither.
-	Origin   string `json:"origin,omitempty"`
-	Revision int64  `json:"revision,omitempty"`
-	// Keys is their number at the end of the span; nil if it is unknown.
-	Keys *int64 `json:"keys,omitempty"`
-	// Replaced is when the backup of a restored cluster begins that has replaced this history.
-	Replaced time.Time `json:"replaced,omitzero"`
-	// Broken reports that the history went on after To, and that the next entries are missing.
-	Broken bool `json:"broken,omitempty"`
-}
+type Span report.Span
 
 // State is what a snapshot from a continuous backup has.
 type State struct {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -22,10 +23,7 @@ import (
 )
 
 // probeResult is the answer of musterd.
-type probeResult struct {
-	Error, Hint, Warning string
-	Complete             bool
-}
+type probeResult report.Probe
 
 const (
 	// probeLimit is longer than musterd waits for the store.

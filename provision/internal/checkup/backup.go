@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/remote"
@@ -34,14 +35,13 @@ const firstBackupLimit = 15 * time.Second
 // awaitFirstBackup waits until a new leader has compared the continuous backup with its data. Until
 // then nothing shows that the backup has writes which the cluster has lost.
 func (c *checkup) awaitFirstBackup(ctx context.Context) {
-	const complete, failures = "muster_backup_complete_timestamp_seconds", "muster_backup_failures_total"
 	at := slices.IndexFunc(c.Answers, func(a Answer) bool { return a.View.Leader != 0 && a.View.Leader == a.View.MemberID })
 	if at < 0 {
 		return
 	}
 	pending := func(metrics map[string]float64) bool {
-		last, writes := metrics[complete]
-		return writes && last == 0 && metrics[failures] == 0
+		last, writes := metrics[report.BackupComplete]
+		return writes && last == 0 && metrics[report.BackupFailures] == 0
 	}
 	limit := time.After(firstBackupLimit)
 	for leader := &c.Answers[at]; pending(leader.metrics); {
@@ -71,15 +71,15 @@ func (c *checkup) backup() {
 				*t = at
 			}
 		}
-		later(&b.Complete, "muster_backup_complete_timestamp_seconds")
-		later(&b.Verified, "muster_backup_verified_timestamp_seconds")
-		later(&b.Started, "process_start_time_seconds")
-		later(&b.ObjectLost, "muster_backup_object_lost_timestamp_seconds")
-		b.SnapshotFailed = b.SnapshotFailed || a.metrics["muster_backup_snapshot_failed"] > 0
-		b.PruneFailed = b.PruneFailed || a.metrics["muster_backup_prune_failed"] > 0
-		b.Damaged = b.Damaged || a.metrics["muster_backup_damaged"] > 0
-		b.Failed = b.Failed || a.metrics["muster_backup_failures_total"] > 0
-		b.Missing = max(b.Missing, int64(a.metrics["muster_backup_missing_revisions"]))
+		later(&b.Complete, report.BackupComplete)
+		later(&b.Verified, report.BackupVerified)
+		later(&b.Started, report.ProcessStart)
+		later(&b.ObjectLost, report.BackupObjectLost)
+		b.SnapshotFailed = b.SnapshotFailed || a.metrics[report.BackupSnapshotFailed] > 0
+		b.PruneFailed = b.PruneFailed || a.metrics[report.BackupPruneFailed] > 0
+		b.Damaged = b.Damaged || a.metrics[report.BackupDamaged] > 0
+		b.Failed = b.Failed || a.metrics[report.BackupFailures] > 0
+		b.Missing = max(b.Missing, int64(a.metrics[report.BackupMissing]))
 	}
 	c.Observation.Backup = b
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // errLogFailed is returned by every write after one write has failed: after a
@@ -216,7 +217,7 @@ func (l *Log) Fit(index, term uint64) error {
 	case last == 0:
 		return nil
 	case first > index+1:
-		return hint.Add(fmt.Errorf("the raft log starts at index %d, but the snapshot ends at index %d: the data directory is damaged", first, index), "restore it from a backup or replace the member")
+		return hint.Add(report.Damaged.Wrap(fmt.Errorf("the raft log starts at index %d, but the snapshot ends at index %d: the data directory is damaged", first, index)), "restore it from a backup or replace the member")
 	case last >= index && first > index:
 		return nil
 	case last >= index:

@@ -7,6 +7,7 @@ import (
 
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // ErrDiscarded means that a received snapshot could not be installed. The member can
@@ -25,7 +26,7 @@ func (s *Store) Finish() error {
 		}
 	}
 	if applied, _ := s.machine.Applied(); s.current != nil && applied < s.current.Applied {
-		return hint.Add(fmt.Errorf("the store has applied index %d, but the snapshot record says index %d: the data directory is damaged", applied, s.current.Applied), "restore it from a backup or replace the member")
+		return hint.Add(report.Damaged.Wrap(fmt.Errorf("the store has applied index %d, but the snapshot record says index %d: the data directory is damaged", applied, s.current.Applied)), "restore it from a backup or replace the member")
 	}
 	return s.removeStaged()
 }

@@ -1,0 +1,55 @@
+package report
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// Reason is the code for the cause of an exit. musterd adds it to its error line.
+type Reason string
+
+// The reasons that decide whether a member is replaced.
+const (
+	Damaged Reason = "damaged"
+	// Emptied is for a member that the cluster knows, and that has no data.
+	Emptied Reason = "emptied"
+)
+
+type reasoned struct {
+	error
+	reason Reason
+}
+
+func (e *reasoned) Unwrap() error { return e.error }
+
+// Wrap gives an error the reason. Its text stays the same.
+func (r Reason) Wrap(err error) error { return &reasoned{err, r} }
+
+// ExitText returns the text of an error, followed by its outermost reason if it has one.
+func ExitText(err error) string {
+	if with := (*reasoned)(nil); errors.As(err, &with) {
+		return fmt.Sprintf("%v (reason=%s)", err, with.reason)
+	}
+	return err.Error()
+}
+
+var (
+	reasonCode = regexp.MustCompile(`\(reason=([a-z-]+)\)`)
+	// earlierDamage has the words of the releases without reason codes.
+	earlierDamage = regexp.MustCompile(`is damaged|the data of this member is corrupt|cannot read the raft log|has data, but its .* is missing|but no member\.json|no marker\.`)
+)
+
+// ReasonIn returns the reason in the line with which a member has ended, or "".
+func ReasonIn(line string) Reason {
+	switch code := reasonCode.FindStringSubmatch(line); {
+	case code != nil:
+		return Reason(code[1])
+	case earlierDamage.MatchString(line):
+		return Damaged
+	case strings.Contains(line, "its data directory is empty now"):
+		return Emptied
+	}
+	return ""
+}

@@ -1,0 +1,107 @@
+package report
+
+import "time"
+
+// Data is the output of musterd salvage: how complete the data directory of a member is.
+type Data struct {
+	Server  string `json:"server"`  // musterd or etcd
+	Cluster string `json:"cluster"` // hexadecimal
+	Member  string `json:"member"`  // hexadecimal
+	Term    uint64 `json:"term"`
+	Index   uint64 `json:"index"`
+	// Time is when the newest entry was written; nil if that is unknown.
+	Time *time.Time `json:"time,omitempty"`
+	// Voters is the number of voting members of the cluster, 0 if that is unknown. Votes
+	// reports whether this member is one of them.
+	Voters int  `json:"voters,omitempty"`
+	Votes  bool `json:"votes,omitempty"`
+	// History is the ID of the data in hexadecimal, Lineage identifies the entries that are known
+	// to be applied, and Revision is the one after them. Earlier releases and etcd have none.
+	History  string `json:"history,omitempty"`
+	Lineage  string `json:"lineage,omitempty"`
+	Revision int64  `json:"revision,omitempty"`
+	// LogLost reports that the raft log lacks entries that the member had, so the data may lack
+	// acknowledged writes. Revision is 0 then, and Reached is the one that the member had.
+	LogLost bool  `json:"logLost,omitempty"`
+	Reached int64 `json:"reached,omitempty"`
+	// Differs reports that the data and the lineage of --compare belong to different histories. Term and
+	// index do not say then which is more complete. CommonRevision is the last revision that both
+	// have; 0 if it is unknown.
+	Differs        bool  `json:"differs,omitempty"`
+	CommonRevision int64 `json:"commonRevision,omitempty"`
+	// Replayed is the lineage of the snapshot that salvage saves, which has every entry of the
+	// log. It is empty if that is unknown. Problem says why no snapshot can be saved.
+	Replayed string `json:"replayed,omitempty"`
+	Problem  string `json:"problem,omitempty"`
+}
+
+// Span is an element of the output of musterd archive list: a time for which a continuous backup
+// has every state.
+type Span struct {
+	Cluster   string    `json:"cluster"` // ID, hexadecimal
+	From      time.Time `json:"from"`
+	To        time.Time `json:"to"` // of the last write
+	Index     uint64    `json:"index"`
+	Snapshots int       `json:"snapshots"`
+
+	// The musterd of an earlier release reports none of the following.
+
+	// History names the history that the span is a part of.
+	History string `json:"history,omitempty"`
+	// Origin is the ID that the data got when its cluster was created or restored, in hexadecimal.
+	// Revision is the highest one that is known of it. Backups of earlier releases have neither.
+	Origin   string `json:"origin,omitempty"`
+	Revision int64  `json:"revision,omitempty"`
+	// Keys is their number at the end of the span; nil if it is unknown.
+	Keys *int64 `json:"keys,omitempty"`
+	// Replaced is when the backup of a restored cluster begins that has replaced this history.
+	Replaced time.Time `json:"replaced,omitzero"`
+	// Broken reports that the history went on after To, and that the next entries are missing.
+	Broken bool `json:"broken,omitempty"`
+	// Lineage ends at Revision, which may be before or after Index.
+	Lineage string `json:"lineage,omitempty"`
+}
+
+// Probe is the answer at /backup/probe: whether a machine can use the backup store.
+type Probe struct {
+	Error string `json:"error,omitempty"`
+	Hint  string `json:"hint,omitempty"`
+	// Warning says why the probe object could not be deleted.
+	Warning string `json:"warning,omitempty"`
+	// Complete reports that the member leads, and that the backup has every earlier write.
+	Complete bool `json:"complete,omitempty"`
+}
+
+// History is the answer at /history. IDs are hexadecimal.
+type History struct {
+	History  string  `json:"history,omitempty"`
+	Lineage  Lineage `json:"lineage"`
+	Revision int64   `json:"revision"`
+	// Conflicts are the members whose history differs from that of this member.
+	Conflicts []string `json:"conflicts"`
+	// Voters are as this member knows them, also without a leader.
+	Voters []Voter `json:"voters"`
+	// These compare the member with the lineage in the parameter "compare".
+	Differs        bool  `json:"differs,omitempty"`
+	CommonRevision int64 `json:"commonRevision,omitempty"`
+}
+
+// Voter is a voting member.
+type Voter struct {
+	Name    string `json:"name"`
+	PeerURL string `json:"peerURL"`
+	Started bool   `json:"started"`
+}
+
+// MemberFile is the part of member.json that muster reads. IDs are hexadecimal.
+type MemberFile struct {
+	Cluster, Member, Name, Token string
+	Removed, Replaced            bool
+	Diverged                     *Divergence
+}
+
+// Divergence is where the history of a member and that of its cluster have parted.
+type Divergence struct {
+	Own            struct{ Revision int64 }
+	CommonRevision int64
+}
