@@ -41,6 +41,7 @@ require (
 	github.com/tmc/grpc-websocket-proxy v0.0.0-20220101234140-673ab2c3ae75 // websockets on the JSON API, as etcd has them
 	github.com/urfave/cli v1.22.17 // the command line of etcdctl of version 2, whose parsing and help scripts know
 	github.com/xhit/go-str2duration/v2 v2.1.0 // the durations of Go, with days and weeks
+	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // private keys in encrypted PKCS#8
 	go.etcd.io/bbolt v1.5.0 // the file format of etcd's snapshots
 	go.etcd.io/etcd/api/v3 v3.7.3 // etcd's API, from etcd
 	go.etcd.io/etcd/client/pkg/v3 v3.7.3 // file locks as etcd takes them
@@ -60,6 +61,7 @@ require (
 	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
 	golang.org/x/sys v0.49.0 // system calls that the standard library lacks
 	golang.org/x/term v0.47.0 // passphrases without echo; is this a terminal
+	golang.org/x/text v0.43.0 // key files in UTF-16
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
@@ -71,6 +73,7 @@ require (
 require (
 	filippo.io/edwards25519 v1.1.0 // indirect
 	filippo.io/hpke v0.4.0 // indirect
+	filippo.io/nistec v0.0.4 // indirect
 	github.com/DataDog/zstd v1.5.7 // indirect
 	github.com/RaduBerinde/axisds v0.1.0 // indirect
 	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54 // indirect
@@ -164,7 +167,6 @@ require (
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	go.yaml.in/yaml/v4 v4.0.0-rc.2 // indirect
 	golang.org/x/exp v0.0.0-20240325151524-a685a6edb6d8 // indirect
-	golang.org/x/text v0.43.0 // indirect
 	golang.org/x/time v0.15.0 // indirect
 	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260817212433-ac3dfec99bb1 // indirect

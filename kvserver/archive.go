@@ -12,6 +12,7 @@ import (
 	"muster/kvserver/archive"
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
+	"muster/pki/userkey"
 )
 
 func (a Archive) check() error {
@@ -32,9 +33,9 @@ func (a Archive) recipient() (age.Recipient, error) {
 	if a.Recipient == "" {
 		return nil, nil
 	}
-	recipient, err := age.ParseX25519Recipient(a.Recipient)
+	recipient, err := userkey.ParseRecipient(a.Recipient)
 	if err != nil {
-		return nil, hint.Add(errors.New("--backup-recipient is not an age public key"), "use a public key that age-keygen prints: age1...") // err would show a secret key
+		return nil, hint.Add(errors.New("--backup-recipient is not an age public key"), "use a public key that age-keygen prints: age1...")
 	}
 	return recipient, nil
 }

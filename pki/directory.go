@@ -36,7 +36,7 @@ func (d directory) open() error {
 	}
 	hasCA := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == caCert || slices.Contains(forms(caKey), e.Name()) })
 	foreign := slices.IndexFunc(entries, func(e os.DirEntry) bool { return !tidy(e) })
-	if !hasCA && foreign >= 0 {
+	if !hasCA && foreign >= 0 && !d.has(healthcheckClient+".csr") { // requests need no CA
 		return &Error{
 			err:  fmt.Errorf("store certificates in %s: it contains %s, but no CA", d.root, entries[foreign].Name()),
 			hint: "set pki.dir to a directory that is used for nothing else",
@@ -48,10 +48,8 @@ func (d directory) open() error {
 	if err := os.Chmod(d.root, dirMode); err != nil {
 		return fmt.Errorf("restrict access to the certificate directory: %w", err)
 	}
-	if !hasCA { // a directory that is in use may have other files, which belong into git
-		if err := KeepOutOfGit(d.root); err != nil {
-			return fmt.Errorf("keep the certificate directory out of git: %w", err)
-		}
+	if err := d.keepKeysOutOfGit(hasCA); err != nil {
+		return fmt.Errorf("keep the certificate directory out of git: %w", err)
 	}
 	return syncDir(filepath.Dir(d.root))
 }

@@ -18,7 +18,7 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 	var to []age.Recipient
 	if len(recipients) > 0 {
 		var err error
-		if to, err = age.ParseRecipients(strings.NewReader(text)); err != nil {
+		if to, err = recipientsOfCAKey(text); err != nil {
 			return &Error{fmt.Errorf("encrypt the CA key: %w", err), "pass recipients in the form that age-keygen prints: age1..."}
 		}
 	}
@@ -59,6 +59,18 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 		}
 		return nil
 	})
+}
+
+// recipientsOfCAKey reads the list that EncryptKey writes.
+func recipientsOfCAKey(text string) (to []age.Recipient, err error) {
+	all, err := parseRecipients(withoutComments(text))
+	if err == nil && len(all) == 0 {
+		err = errors.New("there is no recipient")
+	}
+	for _, r := range all {
+		to = append(to, r.to)
+	}
+	return to, err
 }
 
 // DecryptKey removes the encryption of the CA key, and that which Share has given to all keys.

@@ -31,7 +31,7 @@ type Store struct {
 
 // Open returns the store in a directory, which need not exist yet.
 func Open(dir string, keys Keys) *Store {
-	ring := &keyring{keys: keys, dir: dir}
+	ring := &keyring{keys: keys, dir: dir, opened: map[string][]byte{}}
 	return &Store{dir: dir, turn: make(chan struct{}, 1), vault: vault{keys: keys}, ring: ring, now: time.Now, checkpoint: func(string) error { return nil }}
 }
 

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	gitignore = ".gitignore"
-	ignoreAll = "# Secrets of a cluster.\n*\n"
+	gitignore  = ".gitignore"
+	ignoreAll  = "# Secrets of a cluster.\n*\n"
+	ignoreKeys = "# Private keys of a cluster.\n*.key\n.*.key.tmp\n"
 	// ignoreSecrets names the files that git may take: any other one may be a secret of the user.
 	ignoreSecrets = `# Only certificates and encrypted keys may be committed.
 *
@@ -25,7 +26,21 @@ const (
 
 // KeepOutOfGit makes git ignore everything in a directory of secrets. A .gitignore that
 // exists is not changed.
-func KeepOutOfGit(dir string) error {
+func KeepOutOfGit(dir string) error { return createGitRules(dir, ignoreAll) }
+
+// keepKeysOutOfGit protects a directory that is about to get its first leaves or a CA key. One that
+// a person has begun with a CA may have other files, which belong into git.
+func (d directory) keepKeysOutOfGit(hasCA bool) error {
+	switch {
+	case !hasCA:
+		return KeepOutOfGit(d.root)
+	case !d.has(hostsDir) || !d.has(caKey) && len(d.sealedKeys()) == 0:
+		return createGitRules(d.root, ignoreKeys)
+	}
+	return nil
+}
+
+func createGitRules(dir, rules string) error {
 	file, err := os.OpenFile(filepath.Join(dir, gitignore), os.O_CREATE|os.O_EXCL|os.O_WRONLY, publicMode)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
@@ -33,7 +48,7 @@ func KeepOutOfGit(dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteString(ignoreAll)
+	_, err = file.WriteString(rules)
 	return errors.Join(err, file.Close())
 }
 

@@ -2,11 +2,9 @@ package pki
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,9 +12,9 @@ import (
 	"sync"
 
 	"filippo.io/age"
-	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
-	"golang.org/x/crypto/ssh"
+
+	"muster/pki/userkey"
 )
 
 // keyring decrypts the keys that are encrypted for recipients. It reads the identities once, when
@@ -28,8 +26,8 @@ type keyring struct {
 	mu         sync.Mutex
 	identities []age.Identity
 	files      []string // those that the identities are from
-	// refused is why an SSH key with a passphrase could not be used; age keeps only its text.
-	refused error
+	// opened has the keys by their encrypted form: a hardware token may need a touch for each.
+	opened map[string][]byte
 }
 
 // errNoMatch is wrapped when none of the user's identities is a recipient.
@@ -41,24 +39,28 @@ const identityHint = "pass the private key of one of pki.recipients with --ca-id
 func (k *keyring) open(name string, sealed []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if key, ok := k.opened[string(sealed)]; ok {
+		return bytes.Clone(key), nil
+	}
 	if err := k.load(); err != nil {
 		return nil, fmt.Errorf("decrypt %s: %w", name, err)
 	}
 	if len(k.identities) == 0 {
 		return nil, &Error{fmt.Errorf("decrypt %s: %w was given, and there is no ssh-ed25519 or ssh-rsa key in ~/.ssh", name, errNoMatch), identityHint}
 	}
-	k.refused = nil
 	r, err := age.Decrypt(armor.NewReader(bytes.NewReader(sealed)), k.identities...)
 	var key []byte
 	if err == nil {
 		key, err = io.ReadAll(r)
 	}
 	var noMatch *age.NoIdentityMatchError
+	var unusable *userkey.Error
 	switch {
 	case err == nil:
+		k.opened[string(sealed)] = bytes.Clone(key)
 		return key, nil
-	case k.refused != nil:
-		return nil, fmt.Errorf("decrypt %s: %w", name, k.refused)
+	case errors.As(err, &unusable):
+		return nil, &Error{fmt.Errorf("decrypt %s: %s", name, err.Error()), unusable.Hint()}
 	case errors.As(err, &noMatch):
 		return nil, &Error{fmt.Errorf("decrypt %s: %w in %s is among its recipients", name, errNoMatch, strings.Join(k.files, ", ")),
 			identityHint + "; if you were added recently, have another recipient run muster apply, and get the directory again"}
@@ -80,16 +82,16 @@ func (k *keyring) load() error {
 	}
 	var locked []age.Identity // last: another one may need no passphrase
 	for _, file := range files {
-		found, needsPassphrase, err := k.read(file)
+		found, err := userkey.ReadIdentity(file, k.keys.IdentityPassphrase)
 		switch {
 		case err != nil && file == k.keys.IdentityFile:
-			return err
+			return explained(err, identityHint)
 		case err != nil || slices.Contains(k.files, file):
 			continue
-		case needsPassphrase:
-			locked = append(locked, found...)
+		case found.Locked:
+			locked = append(locked, found)
 		default:
-			k.identities = append(k.identities, found...)
+			k.identities = append(k.identities, found)
 		}
 		k.files = append(k.files, file)
 	}
@@ -97,55 +99,12 @@ func (k *keyring) load() error {
 	return nil
 }
 
-// read returns the identities in a file of age-keygen or ssh-keygen.
-func (k *keyring) read(file string) (found []age.Identity, needsPassphrase bool, err error) {
-	if strings.Contains(file, "AGE-SECRET-KEY-") || strings.Contains(file, "PRIVATE KEY-") {
-		return nil, false, &Error{errors.New("the identity is a private key, not the name of a file"), "write the key to a file, and pass its path"}
+// explained returns an error of package userkey with its own hint, or else with the given one.
+func explained(err error, hint string) *Error {
+	if own := (*userkey.Error)(nil); errors.As(err, &own) {
+		hint = own.Hint()
 	}
-	text, err := os.ReadFile(file)
-	var cause *fs.PathError
-	if errors.As(err, &cause) {
-		return nil, false, &Error{fmt.Errorf("read the identity %s: %s", file, cause.Err.Error()), identityHint}
-	}
-	text = withUnixLines(bytes.TrimPrefix(text, []byte("\uFEFF")))
-	if found, err = age.ParseIdentities(bytes.NewReader(text)); err == nil {
-		return found, false, nil
-	}
-	identity, err := agessh.ParseIdentity(text)
-	var encrypted *ssh.PassphraseMissingError
-	if needsPassphrase = errors.As(err, &encrypted); needsPassphrase {
-		identity, err = k.withPassphrase(file, text, encrypted.PublicKey)
-	}
-	if err != nil {
-		return nil, false, &Error{fmt.Errorf("%s contains no age identity and no private ssh-ed25519 or ssh-rsa key", file), identityHint}
-	}
-	return []age.Identity{identity}, needsPassphrase, nil
-}
-
-// withPassphrase returns an identity that asks for its passphrase only if it is a recipient.
-func (k *keyring) withPassphrase(file string, text []byte, public ssh.PublicKey) (age.Identity, error) {
-	if public == nil { // a key in the PEM format has it only beside it
-		line, err := os.ReadFile(file + ".pub")
-		if err == nil {
-			public, _, _, _, err = ssh.ParseAuthorizedKey(line)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return agessh.NewEncryptedSSHIdentity(public, text, func() ([]byte, error) {
-		if k.keys.IdentityPassphrase == nil {
-			k.refused = &Error{fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it", file),
-				"run the command in a terminal, or set MUSTER_CA_IDENTITY_PASSPHRASE; an ssh-agent cannot decrypt"}
-			return nil, k.refused
-		}
-		passphrase, err := k.keys.IdentityPassphrase(file)
-		k.refused = cmp.Or[error](err, &Error{fmt.Errorf("the passphrase of %s is wrong", file), "run the command again with the right passphrase"})
-		if _, wrong := ssh.ParseRawPrivateKeyWithPassphrase(text, passphrase); err == nil && wrong == nil {
-			k.refused = nil
-		}
-		return passphrase, k.refused
-	})
+	return &Error{err, hint}
 }
 
 // withUnixLines undoes what a checkout on Windows does to a text.

@@ -46,19 +46,19 @@ func (d directory) write(name string, content []byte, mode fs.FileMode) error {
 	if !isKey(name) {
 		return d.writeFile(name, content, mode)
 	}
-	to, err := d.recipients()
+	to, err := d.newReaders()
 	if err != nil {
 		return err
 	}
-	return d.writeKey(name, content, to)
+	return d.writeKey(name, content, to, d.former(nil))
 }
 
 // writeKey writes a key for recipients, or for none without encryption, and then removes its other form.
-func (d directory) writeKey(name string, key []byte, to recipients) (err error) {
+func (d directory) writeKey(name string, key []byte, to recipients, former []formerRecipient) (err error) {
 	other := name + sealedSuffix
 	if len(to) > 0 {
 		name, other = other, name
-		if key, err = to.seal(key); err != nil {
+		if key, err = to.seal(key, former); err != nil {
 			return err
 		}
 	}

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
+
+	"muster/pki/userkey"
 )
 
 // Keys says how to open the key of a CA that is kept encrypted. The zero
@@ -19,12 +20,11 @@ type Keys struct {
 	// Passphrase returns the passphrase. It is called once at most, and only
 	// when something is to be signed; nil when nobody can be asked.
 	Passphrase func(question string) ([]byte, error)
-	// IdentityFile is a file of age identities; empty for none. For a directory with recipients
-	// it can also be a private SSH key.
+	// IdentityFile is a file of age identities or a private SSH key; empty for none.
 	IdentityFile string
-	// DefaultIdentityFiles are tried for such a directory if IdentityFile is empty. They need not exist.
+	// DefaultIdentityFiles are tried for a directory with recipients if IdentityFile is empty. They need not exist.
 	DefaultIdentityFiles []string
-	// IdentityPassphrase returns the passphrase of a private SSH key; nil if there is no way to ask.
+	// IdentityPassphrase returns the passphrase of an identity file; nil if there is no way to ask.
 	IdentityPassphrase func(file string) ([]byte, error)
 
 	// workFactor is scrypt's, as a power of two; 0 for age's own choice.
@@ -48,7 +48,8 @@ func byPassphrase(sealed []byte) bool {
 // vault opens and closes the keys of one directory, asking once.
 type vault struct {
 	keys       Keys
-	passphrase string // empty until it was asked for
+	passphrase string            // empty until it was asked for
+	identity   *userkey.Identity // nil until it was read
 }
 
 // open returns a key in PEM.
@@ -88,16 +89,13 @@ func (v *vault) identities(name string, sealed []byte) ([]age.Identity, error) {
 	if v.keys.IdentityFile == "" {
 		return nil, &Error{fmt.Errorf("decrypt %s: it is encrypted for an age identity", name), "pass the identity file with --ca-identity or MUSTER_CA_IDENTITY"}
 	}
-	f, err := os.Open(v.keys.IdentityFile)
-	if err != nil {
-		return nil, fmt.Errorf("decrypt %s: read the age identity: %w", name, err)
+	if v.identity == nil {
+		var err error
+		if v.identity, err = userkey.ReadIdentity(v.keys.IdentityFile, v.keys.IdentityPassphrase); err != nil {
+			return nil, explained(fmt.Errorf("decrypt %s: %w", name, err), "pass a file that age-keygen created")
+		}
 	}
-	defer f.Close()
-	identities, err := age.ParseIdentities(f)
-	if err != nil {
-		return nil, &Error{fmt.Errorf("decrypt %s: %s contains no age identity: %w", name, v.keys.IdentityFile, err), "pass a file that age-keygen created"}
-	}
-	return identities, nil
+	return []age.Identity{v.identity}, nil
 }
 
 func (v *vault) ask(question string) (string, error) {
@@ -137,12 +135,12 @@ func seal(key []byte, recipients ...age.Recipient) ([]byte, error) {
 // directory lists, or by the same passphrase. A key whose predecessor is not
 // encrypted, or is lost, stays as it is.
 func (v *vault) like(d directory, key []byte) ([]byte, error) {
-	if all, err := d.recipients(); err != nil || len(all) > 0 {
+	if all, err := d.newReaders(); err != nil || len(all) > 0 {
 		return key, err // it is encrypted when it is written
 	}
 	text, err := d.read(caRecipients)
 	if err == nil {
-		recipients, err := age.ParseRecipients(bytes.NewReader(text))
+		recipients, err := recipientsOfCAKey(string(text))
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", d.path(caRecipients), err)
 		}

@@ -122,8 +122,8 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 	return append(changes, run.changes...), missing, nil
 }
 
-// archiveUnused remembers the CAs that the hosts trust but do not use, so that the rebuilt
-// directory does not count as outdated.
+// archiveUnused remembers the CAs that the hosts trust but do not use, so that a
+// directory without them does not count as outdated.
 func (d directory) archiveUnused(trusted []byte, used []*x509.Certificate) error {
 	all, err := parseCAs(trusted)
 	for _, ca := range all {
@@ -181,5 +181,5 @@ func (d directory) adopt(spec Spec) error {
 	if err := os.MkdirAll(d.root, dirMode); err != nil {
 		return err
 	}
-	return os.Chmod(d.root, dirMode)
+	return errors.Join(os.Chmod(d.root, dirMode), KeepOutOfGit(d.root))
 }

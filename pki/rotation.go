@@ -109,35 +109,42 @@ func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) 
 	return changes, err
 }
 
-// nextCA returns the new CA's decrypted key and its certificate, made when they
-// are not there yet. The key is kept the way the present one is.
+// nextCA creates the new CA, and returns its decrypted key and its certificate. The key is kept the
+// way the present one is. One that is there already is replaced: it is unknown who has it.
 func (s *Store) nextCA(d directory, spec Spec) (key, cert []byte, err error) {
-	key, err = d.read(nextKey)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		if key, err = newKey(spec.Algorithm); err != nil {
-			return nil, nil, err
-		}
-		kept, err := s.vault.like(d, key)
-		if err != nil {
-			return nil, nil, err
-		}
-		if err := d.write(nextKey, kept, secretMode); err != nil {
-			return nil, nil, err
-		}
-	case err == nil && isSealed(key):
-		key, err = s.vault.open(nextKey, key)
+	if key, err = newKey(spec.Algorithm); err != nil {
+		return nil, nil, err
 	}
+	kept, err := s.vault.like(d, key)
 	if err != nil {
 		return nil, nil, err
 	}
-	cert, err = d.read(nextCert)
-	if errors.Is(err, fs.ErrNotExist) {
-		if cert, err = selfSign(key, spec.CALifetime); err == nil {
-			err = d.write(nextCert, cert, publicMode)
-		}
+	if err := d.write(nextKey, kept, secretMode); err != nil {
+		return nil, nil, err
 	}
-	return key, cert, err
+	if cert, err = selfSign(key, spec.CALifetime); err != nil {
+		return nil, nil, err
+	}
+	return key, cert, d.write(nextCert, cert, publicMode)
+}
+
+// CancelRotation takes the new CA out of the bundle, so that StartRotation creates another one. In
+// another phase than Trusting it does nothing.
+func (s *Store) CancelRotation(ctx context.Context) error {
+	return s.locked(ctx, func(d directory) error {
+		now, err := d.rotation()
+		if err != nil || now.Phase != Trusting {
+			return err
+		}
+		rest, err := without(s.Trusted(), now.NewCA)
+		if err != nil {
+			return err
+		}
+		if err := d.archiveUnused(now.NewCA, nil); err != nil {
+			return err
+		}
+		return d.write(caCert, rest, publicMode)
+	})
 }
 
 func (s *Store) nextClient(d directory, spec Spec, key, cert []byte) error {
@@ -192,23 +199,22 @@ func (s *Store) SwitchCA(ctx context.Context) error {
 	})
 }
 
-// DropOldCA takes the old CA out of the bundle. No member may serve a leaf of
-// it any more. In another phase than Issuing it does nothing.
+// DropOldCA leaves only the new CA in the bundle. No member may serve a leaf of
+// another one any more. Before the phase Issuing it does nothing.
 func (s *Store) DropOldCA(ctx context.Context) error {
 	return s.locked(ctx, func(d directory) error {
 		now, err := d.rotation()
-		if err != nil || now.Phase != Issuing {
+		if err != nil || now.Phase != Issuing && now.Phase != Dropping {
 			return err
 		}
 		bundle, err := d.read(caCert)
 		if err != nil {
 			return err
 		}
-		rest, err := without(bundle, now.OldCA)
-		if err != nil {
+		if err := d.archiveUnused(bundle, append(d.cas(retiredCert), firstCertificate(now.NewCA))); err != nil {
 			return err
 		}
-		return d.write(caCert, rest, publicMode)
+		return d.write(caCert, now.NewCA, publicMode)
 	})
 }
 

@@ -41,14 +41,8 @@ func (d directory) sharing(spec Spec) (change Sharing, want recipients, err erro
 	if want, err = parseRecipients(spec.Recipients); err != nil {
 		return change, nil, err
 	}
-	change.Added, change.Removed = want.without(have), have.without(want)
-	for _, name := range d.keys() {
-		if err := d.checkForms(name, nil); err != nil {
-			return change, nil, err
-		}
-		if d.has(name) || !d.sealedFor(name, want) {
-			change.Keys = append(change.Keys, name)
-		}
+	if change, err = d.compareReaders(have, want); err != nil {
+		return change, nil, err
 	}
 	list, _ := d.read(caRecipients) // it was read above
 	if change.Pending = len(change.Keys) > 0 || !bytes.Equal(list, want.text()) || !d.admitsGit(); change.Pending {
@@ -57,9 +51,37 @@ func (d directory) sharing(spec Spec) (change Sharing, want recipients, err erro
 	return change, want, err
 }
 
-func (d directory) sealedFor(name string, want recipients) bool {
-	sealed, _ := d.readFile(name + sealedSuffix) // a missing file has no label
-	return labelOf(withUnixLines(sealed)) == want.label()
+// compareReaders finds who gains or loses some key. It asks the key files, because the commit that
+// changes the inventory can change the list, too.
+func (d directory) compareReaders(listed, want recipients) (change Sharing, err error) {
+	var readAll recipients
+	readSome := slices.Clone(listed)
+	for i, name := range d.keys() {
+		if err := d.checkForms(name, nil); err != nil {
+			return change, err
+		}
+		var readers recipients
+		if d.has(name + sealedSuffix) {
+			if readers, err = d.readers(name, listed, want); err != nil {
+				return change, err
+			}
+			if len(readers) == 0 {
+				readers = recipients{{name: "an unknown key that may decrypt " + printable(name) + sealedSuffix}}
+			}
+		}
+		if i == 0 {
+			readAll = readers
+		}
+		readAll, readSome = readAll.and(readers), append(readSome, readers.without(readSome)...)
+		if d.has(name) || readers.checksum() != want.checksum() {
+			change.Keys = append(change.Keys, name)
+		}
+	}
+	change.Added, change.Removed = want.without(readAll), readSome.without(want)
+	if len(change.Removed) > 0 { // every file records the removal
+		change.Keys = d.keys()
+	}
+	return change, nil
 }
 
 // checkForms refuses a key whose two forms differ, because either may be the only copy. git leaves
@@ -86,7 +108,7 @@ func (d directory) checkForms(name string, v *vault) error {
 
 // checkAccess refuses recipients among which the user is not.
 func (d directory) checkAccess(want recipients) error {
-	probe, err := want.seal(nil)
+	probe, err := want.seal(nil, nil)
 	if err == nil {
 		_, err = d.ring.open("the keys for pki.recipients", probe)
 	}
@@ -131,11 +153,12 @@ func (s *Store) share(d directory, spec Spec) (Sharing, error) {
 			return change, err
 		}
 	}
+	former := d.former(change.Removed)
 	for i, name := range change.Keys {
-		if d.sealedFor(name, want) { // writing it again would be a change for git
+		if len(change.Removed) == 0 && d.header(name).checksum == want.checksum() { // writing it again would be a change for git
 			err = d.removeFile(name)
 		} else {
-			err = d.writeKey(name, keys[i], want)
+			err = d.writeKey(name, keys[i], want, former)
 		}
 		if err != nil {
 			return change, fmt.Errorf("encrypt %s: %w", d.path(name), err)
@@ -196,7 +219,7 @@ func (s *Store) unshare(d directory) error {
 		return err
 	}
 	for i, name := range names {
-		if err := d.writeKey(name, keys[i], nil); err != nil {
+		if err := d.writeKey(name, keys[i], nil, nil); err != nil {
 			return err
 		}
 	}

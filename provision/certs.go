@@ -138,7 +138,7 @@ func RotateCA(ctx context.Context, cluster *inventory.Cluster, o Options, until 
 	if siblings := cluster.Siblings(); len(siblings) > 0 {
 		return nil, fmt.Errorf("cluster %s shares its CA with cluster %s, so the CA must be rotated in all clusters that share it together", cluster.Name, siblings[0].Name)
 	}
-	return rotate(ctx, cluster, o, until)
+	return rotate(ctx, cluster, o, until, false)
 }
 
 // RotateSharedCA is RotateCA for the CA of clusters that are siblings, all of
@@ -152,7 +152,7 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 			if last := i == len(clusters)-1; until == "" && phase == pki.Dropping && last {
 				stop = "" // nobody trusts the old CA any more
 			}
-			report, err := rotate(ctx, c, options(c), stop)
+			report, err := rotate(ctx, c, options(c), stop, i > 0)
 			if err != nil {
 				return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 			}
@@ -169,8 +169,9 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 	return reports, nil
 }
 
-func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase) (*CertificateReport, error) {
+func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase, follows bool) (*CertificateReport, error) {
 	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation) error {
+		r.Follows = follows
 		if err := r.Do(ctx, append(openSteps(r), engine.Together("new CA", r.StartRotation))...); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 
 	"muster/kvserver/archive"
 	"muster/kvserver/hint"
+	"muster/pki/userkey"
 )
 
 const archiveCommand = "archive"
@@ -126,10 +127,6 @@ func readIdentities(path string) ([]age.Identity, error) {
 	if path == "" {
 		return nil, nil
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	return age.ParseIdentities(file)
+	identity, err := userkey.ReadIdentity(path, userkey.AskPassphrase)
+	return []age.Identity{identity}, err
 }

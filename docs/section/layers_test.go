@@ -14,7 +14,7 @@ import (
 const checkout = "../.."
 
 // shared has the packages that the other column may import, with the path prefix of the importers.
-var shared = map[string]string{"kvserver/hint": "cmd/musterctl", "kvserver/report": ""}
+var shared = map[string]string{"kvserver/hint": "cmd/musterctl", "kvserver/report": "", "pki/userkey": ""}
 
 // place is the position of a package in the diagram. Layer 1 is the highest.
 type place struct{ column, layer int }

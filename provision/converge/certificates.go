@@ -34,6 +34,9 @@ func (s *State) Created(bundle pki.Bundle, made []pki.Change) error {
 
 // MakeCertificates creates the CA and the certificates that are missing on the workstation.
 func (s *State) MakeCertificates(ctx context.Context) error {
+	if s.Plan == nil {
+		s.WarnOfTrust()
+	}
 	spec := s.certificateSpec()
 	bundle, made, err := s.PKI.Ensure(ctx, spec)
 	if err == nil && spec.PostponeRenewal {

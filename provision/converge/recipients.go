@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/plan"
 )
 
@@ -33,11 +35,8 @@ func (s *State) planSharing(p *plan.Plan) error {
 }
 
 func (s *State) afterRemoval() string {
-	const cause = "this key can still decrypt earlier copies of the directory, so replace "
-	if s.Cluster.PKI.External {
-		return cause + "your CA and all keys: delete the .key.age files and run muster certs csr"
-	}
-	return cause + "the CA: muster certs rotate-ca"
+	begun := s.PKI.Exposure(desired.Certificates(s.Cluster)).Phase != pki.Settled
+	return "this key can still decrypt earlier copies of the directory, so replace " + diagnosis.Replacement(s.Cluster.PKI.External, begun)
 }
 
 // Share encrypts the keys on the workstation for the recipients of the inventory.

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
-
 	"muster/provision/calendar"
 )
 
@@ -128,7 +126,7 @@ func (d *document) checkBackup(c *Cluster) {
 	if f := "backup.keep"; d.given(f) && (b.Keep < 1 || b.Keep > maxBackups) {
 		d.problem(f, fmt.Sprintf("%d is not a valid number of snapshots", b.Keep), fmt.Sprintf("write a number from 1 to %d", maxBackups))
 	}
-	d.checkRecipient(b)
+	d.checkBackupRecipient(c)
 	d.checkArchive(c)
 	f := "backup.directory"
 	if !d.given(f) {
@@ -141,17 +139,5 @@ func (d *document) checkBackup(c *Cluster) {
 			d.problem(f, fmt.Sprintf("%q and the data directory of %s overlap", printable(b.Directory), h.Name), "write a separate directory, such as "+DefaultBackupDirectory)
 			return
 		}
-	}
-}
-
-// checkRecipient never quotes the value, which may be a secret key.
-func (d *document) checkRecipient(b *Backup) {
-	const f = "backup.recipient"
-	switch _, err := age.ParseX25519Recipient(b.Recipient); {
-	case err == nil || !d.given(f):
-	case strings.Contains(strings.ToUpper(b.Recipient), "AGE-SECRET-KEY"):
-		d.problem(f, "is a secret key, which must not be in an inventory", "create a new pair with age-keygen, and write its public key: age1...")
-	default:
-		d.problem(f, "is not an age public key, or has a typing error", "write the one that age-keygen prints: age1...")
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"muster/pki/userkey"
 	"muster/provision/shellword"
 )
 
@@ -122,7 +123,7 @@ func (d *document) checkIdentityFile(field, path string) {
 	if err == nil && info.Mode().Perm()&0o077 != 0 {
 		d.problem(field, fmt.Sprintf("%s can be read by other users (mode %04o)", name, info.Mode().Perm()), "run: "+shellword.Join("chmod", "600", path))
 	}
-	_, err = ssh.ParseRawPrivateKey(text)
+	_, err = userkey.ParseSSH(text)
 	var encrypted *ssh.PassphraseMissingError
 	switch {
 	case err != nil && agent != "": // the agent may have the key
@@ -133,8 +134,6 @@ func (d *document) checkIdentityFile(field, path string) {
 		}
 	case bytes.HasPrefix(text, []byte("PuTTY-User-Key-File")):
 		d.problem(field, name+" is a key of PuTTY", "convert it: "+shellword.Join("puttygen", path, "-O", "private-openssh", "-o", strings.TrimSuffix(path, ".ppk")+".key"))
-	case bytes.Contains(text, []byte("BEGIN ENCRYPTED PRIVATE KEY")):
-		d.problem(field, name+" is encrypted by openssl, and there is no ssh-agent", "run: eval $(ssh-agent) && "+shellword.Join("ssh-add", path))
 	case err != nil:
 		d.problem(field, name+" is not a private key for SSH", "write the path of a private key that ssh-keygen has created")
 	}

@@ -38,7 +38,7 @@ func certificateDetails(have, want string) []string {
 			details = append(details, arrow(field.name, field.from, field.to))
 		}
 	}
-	if len(details) == 0 {
+	if len(details) == 0 && !from.Equal(to) {
 		details = append(details, arrow("serial", serial(from), serial(to)))
 	}
 	return details

@@ -228,6 +228,7 @@ func (c *comparison) file(f desired.File, task Task) {
 		c.attributes(kind, f.Path, have, f.Mode, f.Owner, f.Group)
 		return
 	}
+	c.nameTrust(f, have.Text)
 	c.changed(f.Path)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"muster/pki/userkey"
 	"muster/provision/hint"
 )
 
@@ -85,7 +86,7 @@ func (k *keyring) read(path string) *identity {
 		id.problem = hint.Add(fmt.Errorf("identity file %s has only the public key", path), "load the private key with ssh-add, or use its file")
 		return id
 	}
-	signer, err := ssh.ParsePrivateKey(text)
+	signer, err := signerOf(userkey.ParseSSH(text))
 	var locked *ssh.PassphraseMissingError
 	switch {
 	case err == nil:
@@ -104,6 +105,13 @@ func (k *keyring) read(path string) *identity {
 	return id
 }
 
+func signerOf(private any, err error) (ssh.Signer, error) {
+	if err != nil {
+		return nil, err
+	}
+	return ssh.NewSignerFromKey(private)
+}
+
 // formatProblem names the format of a file that is no usable private key.
 func formatProblem(path string, text []byte, err error) error {
 	switch {
@@ -112,9 +120,6 @@ func formatProblem(path string, text []byte, err error) error {
 	case bytes.HasPrefix(text, []byte("PuTTY-User-Key-File")):
 		return hint.Add(fmt.Errorf("identity file %s has the format of PuTTY", path),
 			fmt.Sprintf("convert it: puttygen %s -O private-openssh -o %s", quote(path), quote(strings.TrimSuffix(path, ".ppk")+".key")))
-	case bytes.Contains(text, []byte("BEGIN ENCRYPTED PRIVATE KEY")):
-		return hint.Add(fmt.Errorf("identity file %s is an encrypted PKCS#8 key", path),
-			fmt.Sprintf("run ssh-add %s, or convert it: ssh-keygen -p -f %s", quote(path), quote(path)))
 	case bytes.Contains(text, []byte("BEGIN OPENSSH PRIVATE KEY")) && strings.Contains(err.Error(), "unhandled key type"):
 		return hint.Add(fmt.Errorf("identity file %s belongs to a hardware key", path), "run ssh-add "+quote(path))
 	}
@@ -278,10 +283,13 @@ func (k *keyring) ask(path string, text []byte) (ssh.Signer, error) {
 		if err != nil {
 			return nil, fmt.Errorf("ask for the passphrase of %s: %w", path, err)
 		}
-		signer, err := ssh.ParsePrivateKeyWithPassphrase(text, passphrase)
+		signer, err := signerOf(userkey.DecryptSSH(text, passphrase))
 		clear(passphrase)
 		if err == nil {
 			return signer, nil
+		}
+		if hint.Of(err) != "" { // no passphrase would help
+			return nil, fmt.Errorf("identity file %s: %w", path, err)
 		}
 	}
 	return nil, hint.Add(fmt.Errorf("identity file %s: wrong passphrase %d times", path, passphraseAttempts), "check it with ssh-keygen -y -f "+quote(path))

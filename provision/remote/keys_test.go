@@ -171,7 +171,6 @@ func TestUnusableIdentity(t *testing.T) {
 	for text, want := range map[string][2]string{
 		"":                                     {"is empty", "another key"},
 		"PuTTY-User-Key-File-3: ssh-ed25519\n": {"has the format of PuTTY", "puttygen"},
-		fmt.Sprintf(block, "ENCRYPTED PRIVATE KEY"): {"is an encrypted PKCS#8 key", "ssh-keygen -p -f"},
 		"hello\n": {"no key found", "created by ssh-keygen"},
 	} {
 		w := newWorkstation(t)

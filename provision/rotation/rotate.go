@@ -28,6 +28,8 @@ type Rotation struct {
 	*converge.State
 	// CA is the state of the replacement of the CA.
 	CA pki.Rotation
+	// Follows says that another cluster with the same CA has gone through the phase in this run.
+	Follows bool
 }
 
 // CheckMembers refuses hosts that are not installed members of the inventory's cluster, before
@@ -62,6 +64,9 @@ func checkMember(e *preflight.Exam) error {
 // workstation, and those that would not do any more.
 func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bool) func(context.Context) error {
 	return func(ctx context.Context) error {
+		if err := r.checkTrust(ctx); err != nil {
+			return engine.Local(err)
+		}
 		bundle, made, err := r.PKI.Renew(ctx, desired.Certificates(r.Cluster), due)
 		if err != nil {
 			return engine.Local(err)
@@ -151,6 +156,12 @@ func (r *Rotation) StartRotation(ctx context.Context) error {
 	if err == nil && len(change.Added)+len(change.Removed) > 0 { // a removed person could decrypt the new CA
 		err = hint.Add(fmt.Errorf("the keys in %s are not yet encrypted for the pki.recipients of the inventory", r.Cluster.PKI.Dir), "run muster apply first")
 	}
+	if err == nil {
+		err = r.discardUnseenCA(ctx)
+	}
+	if err == nil {
+		err = r.checkTrust(ctx)
+	}
 	if err != nil {
 		return engine.Local(err)
 	}
@@ -158,7 +169,11 @@ func (r *Rotation) StartRotation(ctx context.Context) error {
 	if err != nil {
 		return engine.Local(err)
 	}
-	return r.readRotation(ctx, made)
+	if err := r.readRotation(ctx, made); err != nil {
+		return err
+	}
+	r.warnOfOtherCAs()
+	return nil
 }
 
 // readRotation reads where the rotation is, and the certificates. What a killed
@@ -296,5 +311,6 @@ func (r *Rotation) EndRotation(ctx context.Context) error {
 	for _, m := range made {
 		r.Changed("certificates", fmt.Sprintf("archived %s as %s", m.Reason, m.Path))
 	}
+	r.warnOfFormerRecipients()
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"filippo.io/age"
 
+	"muster/pki/userkey"
 	"muster/provision/hint"
 	"muster/provision/scratch"
 	"muster/provision/shellword"
@@ -33,8 +34,8 @@ func Encrypt(ctx context.Context, file, recipient string) (string, error) {
 
 // encrypt returns the size of the new file, which appears when it is complete and on disk.
 func encrypt(ctx context.Context, from, to, recipient string) (size int64, err error) {
-	key, err := age.ParseX25519Recipient(recipient)
-	if err != nil { // its text would show a secret key
+	key, err := userkey.ParseRecipient(recipient)
+	if err != nil {
 		return 0, hint.Add(errors.New("the recipient is not an age public key"), "use the one that age-keygen prints: age1...")
 	}
 	plain, err := os.Open(from)
@@ -82,6 +83,9 @@ func Decrypted(ctx context.Context, file, identityFile string) (plain string, re
 		return "", nil, err
 	}
 	content, err := age.Decrypt(untilDone{ctx, in}, identities...)
+	if hint.Of(err) != "" {
+		return "", nil, fmt.Errorf("decrypt %s: %w", file, err)
+	}
 	if err != nil {
 		return "", nil, hint.Add(fmt.Errorf("decrypt %s: %w", file, err), "pass the identity of the recipient that the inventory had when the snapshot was saved")
 	}
@@ -102,16 +106,11 @@ func readIdentities(snapshot, file string) ([]age.Identity, error) {
 	if file == "" {
 		return nil, hint.Add(fmt.Errorf("%s is encrypted with age", snapshot), fix)
 	}
-	in, err := os.Open(file)
+	identity, err := userkey.ReadIdentity(file, userkey.AskPassphrase)
 	if err != nil {
 		return nil, hint.Add(err, fix)
 	}
-	defer in.Close()
-	identities, err := age.ParseIdentities(in)
-	if err != nil {
-		return nil, hint.Add(fmt.Errorf("%s is not an age identity file", file), fix)
-	}
-	return identities, nil
+	return []age.Identity{identity}, nil
 }
 
 // RestoreCommand returns the arguments of muster that restore a snapshot.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/provision/converge"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
@@ -103,6 +104,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 	if o.Compare && c.findLargestConsumer(ctx) {
 		c.Result.Findings = diagnosis.Of(c.Observation)
 	}
+	c.Result.Findings = append(c.Result.Findings, diagnosis.OfAccess(s.PKI.Exposure(desired.Certificates(s.Cluster)), s.Cluster.PKI.External)...)
 	return &c.Result
 }
 
