@@ -29,6 +29,15 @@ const (
 
 // OpenBucket returns the store in a bucket. It does not contact it.
 func OpenBucket(c BucketConfig) (Store, error) {
+	// The role of the machine comes from a local address, and never through the proxy of the store.
+	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.IAM{Client: &http.Client{Timeout: requestTimeout}}})
+	if c.Credentials != "" {
+		keys = credentials.New(&keyFile{credentials.FileAWSCredentials{Filename: c.Credentials}})
+	}
+	return c.open(keys)
+}
+
+func (c BucketConfig) open(keys *credentials.Credentials) (Store, error) {
 	place, err := url.Parse(c.URL)
 	if err != nil {
 		return nil, err
@@ -41,13 +50,8 @@ func OpenBucket(c BucketConfig) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The role of the machine comes from a local address, and never through the proxy of the store.
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.IAM{Client: &http.Client{Timeout: requestTimeout}}})
-	if c.Credentials != "" {
-		keys = credentials.New(&keyFile{credentials.FileAWSCredentials{Filename: c.Credentials}})
-	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: keys, Secure: endpoint.Scheme == "https", Transport: transport, Region: c.Region, MaxRetries: tries,
+		Creds: keys, Secure: endpoint.Scheme == "https", Transport: unsignedRefusal{regionFinder{transport}}, Region: c.Region, MaxRetries: tries,
 		BucketLookup: map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}[c.Addressing],
 	})
 	if err != nil {

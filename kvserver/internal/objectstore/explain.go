@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 
@@ -14,6 +15,9 @@ import (
 
 // explain classifies an error of an S3 request, and adds the fix.
 func explain(err error) error {
+	if errors.Is(err, errNoKeys) {
+		return errNoKeys // without the URL of the request
+	}
 	if err == nil || hint.Of(err) != "" {
 		return err
 	}
@@ -22,6 +26,9 @@ func explain(err error) error {
 		return hint.Add(err, "check the endpoint; for a private CA, name its certificate in backup.ca (musterd: --backup-ca)")
 	}
 	answer := minio.ToErrorResponse(err)
+	if strings.HasPrefix(answer.Code, "KMS.") || strings.Contains(answer.Message, "kms:") {
+		return hint.Add(err, "check that the KMS key of the bucket is enabled, and allow kms:GenerateDataKey and kms:Decrypt for it")
+	}
 	switch answer.Code {
 	case "NoSuchKey":
 		return fs.ErrNotExist
@@ -33,7 +40,7 @@ func explain(err error) error {
 		return hint.Add(err, "check the keys, and give them the bucket policy of docs/backup-restore.md")
 	case "RequestTimeTooSkewed":
 		return hint.Add(err, "correct the clock of this machine")
-	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect":
+	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":
 		return hint.Add(err, "name the region of the bucket in backup.region (musterd: --backup-region)")
 	}
 	if status := answer.StatusCode; status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
