@@ -90,7 +90,7 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 	case len(clusters) > 1:
 		return a.applyFleet(ctx, flags, clusters)
 	}
-	return a.apply(ctx, flags, clusters[0], provision.Apply)
+	return a.applyAtOwnAddresses(ctx, flags, clusters[0], a.apply(ctx, flags, clusters[0], provision.Apply))
 }
 
 // apply runs do, which is provision.Apply or provision.Replace, and prints the

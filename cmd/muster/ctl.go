@@ -13,8 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/tunnel"
 	"muster/cmd/muster/internal/usage"
+	"muster/pki"
+	"muster/provision"
 	"muster/provision/inventory"
+	"muster/provision/member"
 )
 
 func newCtlCommand(a *app) *cobra.Command {
@@ -28,8 +32,7 @@ client certificate of the cluster:
     muster ctl -- member list -w table
     muster ctl -- get --prefix --keys-only /registry/pods
 
-This workstation must be able to connect to the client ports. Otherwise run the
-client on a controller: muster exec controller-0 -- etcdctl member list. The exit
+If this workstation reaches no client port, ctl connects through SSH. The exit
 code is that of the client.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -46,17 +49,24 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	key, remove, err := certificates.ClientKeyFile(cluster, a.certificates(ctx, cluster))
+	store := a.certificates(ctx, cluster)
+	key, remove, err := certificates.ClientKeyFile(cluster, store)
 	if err != nil {
 		return err
 	}
 	defer remove()
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	urls, proxy, err := a.wayToMembers(ctx, cluster, store, args)
+	if err != nil {
+		return err
+	}
 	words := program("musterctl")
 	if _, err := exec.LookPath(words[0]); err != nil {
 		words = []string{"etcdctl"}
 	}
 	client := exec.CommandContext(ctx, words[0], append(words[1:], args...)...) //nolint:gosec // the operator's own command
-	client.Env = clientEnvironment(os.Environ(), cluster, key, args)
+	client.Env = clientEnvironment(append(os.Environ(), proxy...), cluster, urls, key, args)
 	client.Stdin, client.Stdout, client.Stderr = a.in, raw(a.out), raw(a.err)
 	client.Cancel = func() error { return client.Process.Signal(os.Interrupt) }
 	err = client.Run()
@@ -70,6 +80,40 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	return nil
 }
 
+// wayToMembers returns the endpoints and the proxy variables for the client. A way through SSH lasts
+// until the context ends.
+func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, args []string) (urls, proxy []string, err error) {
+	if urls = clientURLs(cluster); !callsMembers(args, urls) {
+		return urls, nil, nil
+	}
+	ca, pair, err := store.OpenClient()
+	if err != nil {
+		return nil, nil, err
+	}
+	if config, unusable := member.TLS(ca, pair); unusable == nil && !tunnel.Needed(ctx, urls, config) {
+		return urls, tunnel.Direct(urls), nil
+	}
+	members, end, err := provision.DialMembers(ctx, cluster, a.options(ctx, operationFlags{}, nil))
+	if err != nil { // the client may still get there, for example through a proxy of the user
+		fmt.Fprintf(a.err, "warning: no member answers at its internal address, and SSH fails: %s\n", errorText(err))
+		return urls, nil, nil
+	}
+	context.AfterFunc(ctx, end)
+	return tunnel.Open(ctx, members)
+}
+
+// callsMembers reports whether a command of the client may connect to one of the URLs.
+func callsMembers(args, urls []string) bool {
+	line := strings.Join(args, " ")
+	for _, offline := range []string{"version", "help", "snapshot status", "snapshot restore"} {
+		if strings.HasPrefix(line, offline) {
+			return false
+		}
+	}
+	named := slices.ContainsFunc(urls, func(url string) bool { return strings.Contains(line, strings.TrimPrefix(url, "https://")) })
+	return !slices.Contains(args, "--help") && (named || !strings.Contains(line, "--endpoints"))
+}
+
 // clientError is a failure that the client has reported.
 type clientError struct{ status int }
 
@@ -79,10 +123,10 @@ func (e *clientError) Error() string {
 
 // clientEnvironment adds the endpoints and certificates of the cluster to the environment.
 // The client refuses a variable whose flag is given too.
-func clientEnvironment(environment []string, cluster *inventory.Cluster, key string, args []string) []string {
+func clientEnvironment(environment []string, cluster *inventory.Cluster, urls []string, key string, args []string) []string {
 	in := func(file string) string { return filepath.Join(cluster.PKI.Dir, file) }
 	for _, v := range [][2]string{
-		{"endpoints", strings.Join(clientURLs(cluster), ",")},
+		{"endpoints", strings.Join(urls, ",")},
 		{"cacert", in("ca.crt")},
 		{"cert", in("healthcheck-client.crt")},
 		{"key", key},

@@ -9,7 +9,7 @@ import (
 
 func TestClientEnvironment(t *testing.T) {
 	cluster := &inventory.Cluster{PKI: inventory.PKI{Dir: "/pki"}, Hosts: []inventory.Host{{InternalAddress: "10.0.0.1", Server: inventory.Server{ClientPort: 2379}}}}
-	got := clientEnvironment([]string{"PATH=/bin", "ETCDCTL_ENDPOINTS=other", "ETCDCTL_USER=root"}, cluster, "/pki/healthcheck-client.key", []string{"get", "--cacert=/ca", "k"})
+	got := clientEnvironment([]string{"PATH=/bin", "ETCDCTL_ENDPOINTS=other", "ETCDCTL_USER=root"}, cluster, clientURLs(cluster), "/pki/healthcheck-client.key", []string{"get", "--cacert=/ca", "k"})
 	want := []string{"PATH=/bin", "ETCDCTL_USER=root", "ETCDCTL_ENDPOINTS=https://10.0.0.1:2379", "ETCDCTL_CERT=/pki/healthcheck-client.crt", "ETCDCTL_KEY=/pki/healthcheck-client.key"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%q\nwant\n%q", got, want)

@@ -37,7 +37,7 @@ func (h *Host) Dial(ctx context.Context) (*remote.Host, error) {
 func Target(h inventory.Host) remote.Target {
 	return remote.Target{
 		Name:         h.Name,
-		Address:      h.Address,
+		Address:      h.SSH.Destination(h.Address),
 		Port:         h.SSH.Port,
 		User:         h.SSH.User,
 		IdentityFile: h.SSH.IdentityFile,
@@ -52,7 +52,7 @@ func bastion(s *inventory.SSH) *remote.Target {
 	}
 	return &remote.Target{
 		Name:         s.Address,
-		Address:      s.Address,
+		Address:      s.Destination(s.Address),
 		Port:         s.Port,
 		User:         s.User,
 		IdentityFile: s.IdentityFile,

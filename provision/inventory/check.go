@@ -67,6 +67,13 @@ func (d *document) checkName(field, name string, required bool) {
 	}
 }
 
+// checkMachineName also accepts dots, as Kubernetes does in the name of a node.
+func (d *document) checkMachineName(field, name string) {
+	if len(name) > maxHostName || !hostName.MatchString(name) || strings.Contains(name, "_") {
+		d.checkName(field, name, false)
+	}
+}
+
 func (d *document) checkTopology(t Topology) {
 	if !d.given("topology") {
 		return

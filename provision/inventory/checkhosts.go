@@ -22,7 +22,7 @@ func (d *document) checkHosts(hosts []Host) {
 		if d.bad[field] {
 			continue
 		}
-		d.checkName(join(field, "name"), h.Name, false)
+		d.checkMachineName(join(field, "name"), h.Name)
 		d.checkHostAddresses(field, h, len(hosts) > 1)
 		d.checkHostSSH(field, h.SSH)
 		d.checkServer(join(field, "server"), h.Server)
@@ -64,17 +64,20 @@ func (d *document) checkPractice(hosts []Host) {
 	}
 }
 
+const writeInternal = "write for each host the address at which the other members reach it"
+
 func (d *document) checkHostAddresses(field string, h Host, several bool) {
 	address := join(field, "address")
 	if h.Address == "" && !d.bad[address] {
 		d.problem(address, "is missing", "write the IP address or the name of the machine")
 	}
-	for _, a := range []struct{ field, value string }{
-		{address, h.Address},
-		{join(field, "internalAddress"), h.InternalAddress},
-	} {
-		d.checkAddress(a.field, a.value, several)
+	internal := join(field, "internalAddress")
+	forwarded := isLoopback(h.Address) && h.SSH.Port != 0
+	if forwarded && several && !d.allowLoopback && d.fields[internal] == nil {
+		d.problem(internal, fmt.Sprintf("is missing, and %q is a loopback address, which other members cannot reach", h.Address), writeInternal)
 	}
+	d.checkAddress(address, h.Address, several && !forwarded && !d.given(internal))
+	d.checkAddress(internal, h.InternalAddress, several)
 }
 
 // checkAddress reports an address that is none, or is the machine's own where
@@ -104,8 +107,14 @@ func (d *document) checkDuplicates(hosts []Host) {
 			d.checkSharedPorts(hosts, i)
 			continue
 		}
-		if d.checkUnique(addresses, i, join(field, "address"), h.Address, "address") {
-			d.checkUnique(internal, i, join(field, "internalAddress"), h.InternalAddress, "internal address")
+		earlier, shared := internal[h.InternalAddress]
+		switch f := join(field, "internalAddress"); {
+		case !d.checkUniqueIn("controllers", addresses, i, join(field, "address"), machineAt(h.Address, h.SSH), h.Address, "address"):
+		case isLoopback(h.InternalAddress): // checkHostAddresses has reported it
+		case shared && d.fields[f] == nil:
+			d.problem(f, fmt.Sprintf("is missing, and %q is already the internal address of %s", printable(h.Address), element("controllers", earlier)), writeInternal)
+		default:
+			d.checkUnique(internal, i, f, h.InternalAddress, "internal address")
 		}
 		d.checkHostKeys(hosts, i)
 	}
@@ -165,8 +174,8 @@ func (d *document) checkSharedPorts(hosts []Host, i int) {
 // addressProblem says what is wrong with an address and what to write.
 type addressProblem struct{ text, hint string }
 
-// hostName is a DNS name of at least one label; its length is checked apart.
-var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$`)
+// hostName is a DNS name or an alias of the SSH configuration; its length is checked apart.
+var hostName = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$`)
 
 const maxHostName = 253
 

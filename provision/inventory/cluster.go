@@ -121,7 +121,7 @@ func (c *Cluster) File() string { return c.doc.file }
 
 // Host is one controller.
 type Host struct {
-	// Name is the name of the member, a DNS label that is unique in the
+	// Name is the name of the member, a DNS name that is unique in the
 	// cluster. Defaults to controller-N, where N is the position in the list,
 	// starting at 0.
 	Name string `yaml:"name,omitempty" json:"name,omitempty"`
@@ -161,6 +161,16 @@ type SSH struct {
 	HostKey string `yaml:"hostKey,omitempty" json:"hostKey,omitempty"`
 	// Bastion is the machine to connect through.
 	Bastion *SSH `yaml:"bastion,omitempty" json:"bastion,omitempty"`
+
+	written string // the address of the machine, if the document has it in another spelling
+}
+
+// Destination returns the address of the machine as it is written, which the SSH configuration may need.
+func (s SSH) Destination(address string) string {
+	if canonical(s.written) == address {
+		return s.written
+	}
+	return address
 }
 
 // Server has the settings of the key-value server on a host.

@@ -109,9 +109,20 @@ func (d *document) object(n *yaml.Node, field string, v reflect.Value, depth int
 			d.problemAt(key, path, fmt.Sprintf("appears twice, first on line %d", line), "merge the two, or remove one")
 		default:
 			first[key.Value] = key.Line
-			d.value(value, path, v.Field(index), depth+1)
+			if !isNull(value) {
+				d.value(value, path, v.Field(index), depth+1)
+			}
 		}
 	}
+}
+
+// isNull reports whether a value is written as null or ~, as Terraform does for a key that is not
+// set. A key with nothing after it is more likely a mistake.
+func isNull(n *yaml.Node) bool {
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
+	}
+	return n.Tag == "!!null" && n.Value != ""
 }
 
 // addressOf is the address of a machine, which may be written as that alone.
@@ -147,6 +158,9 @@ func (d *document) stringMap(n *yaml.Node, field string, v reflect.Value, depth 
 		path := join(field, printable(key.Value))
 		if earlier := v.MapIndex(reflect.ValueOf(key.Value)); earlier.IsValid() {
 			d.problemAt(key, path, "appears twice", "remove one of the two")
+			continue
+		}
+		if isNull(n.Content[i+1]) {
 			continue
 		}
 		item := reflect.New(v.Type().Elem()).Elem()
@@ -210,7 +224,11 @@ func (d *document) literal(n *yaml.Node, field string) (string, bool) {
 
 func (d *document) single(n *yaml.Node, field string, read func(string) (string, error)) (string, bool) {
 	if n.Kind != yaml.ScalarNode {
-		d.unreadable(n, field, "is "+kindName(n)+", but must be a single value", "write one value")
+		fix := "write one value"
+		if n.Kind == yaml.MappingNode && len(n.Content) == 2 && strings.Contains(n.Content[0].Value, " ") {
+			fix = `write the value in quotes, because it contains ": "`
+		}
+		d.unreadable(n, field, "is "+kindName(n)+", but must be a single value", fix)
 		return "", false
 	}
 	s, err := read(n.Value)

@@ -29,13 +29,16 @@ func (d *document) fillDefaults(c *Cluster) {
 	fill(&c.PKI.LeafLifetime, DefaultLeafLifetime)
 	fill(&c.PKI.KeyAlgorithm, ECDSAP256)
 	c.PKI.Dir = d.expandPath(c.PKI.Dir)
+	for i, name := range c.PKI.ExtraSANs {
+		c.PKI.ExtraSANs[i] = strings.TrimSuffix(name, ".")
+	}
 	c.Backup.fillDefaults()
 	d.completeSSH(&c.SSH)
 	d.completeServer(&c.Server)
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		fill(&h.Name, fmt.Sprintf("controller-%d", i))
-		h.Address = canonical(h.Address)
+		h.SSH.respell(&h.Address)
 		fill(&h.InternalAddress, h.Address)
 		h.InternalAddress = canonical(h.InternalAddress)
 		d.completeSSH(&h.SSH)
@@ -49,7 +52,7 @@ func (d *document) fillDefaults(c *Cluster) {
 
 func (d *document) completeSSH(s *SSH) {
 	for ; s != nil; s = s.Bastion {
-		s.Address = canonical(s.Address)
+		s.respell(&s.Address)
 		if s.IdentityFile != "" {
 			s.IdentityFile = d.expandPath(s.IdentityFile)
 		}
@@ -60,6 +63,14 @@ func (d *document) completeServer(s *Server) {
 	s.MetricsAddress = canonical(s.MetricsAddress)
 	if s.Binary != "" {
 		s.Binary = d.expandPath(s.Binary)
+	}
+}
+
+// respell gives the address of the machine its canonical spelling, and keeps the written one of a name.
+func (s *SSH) respell(address *string) {
+	written := *address
+	if *address = canonical(written); *address != written && hostName.MatchString(*address) {
+		s.written = written
 	}
 }
 
@@ -112,7 +123,7 @@ func canonical(address string) string {
 	if ip, err := netip.ParseAddr(address); err == nil {
 		return ip.String()
 	}
-	if lower := strings.ToLower(address); hostName.MatchString(lower) {
+	if lower := strings.TrimSuffix(strings.ToLower(address), "."); hostName.MatchString(lower) && !looksNumeric(lower) {
 		return lower
 	}
 	return address

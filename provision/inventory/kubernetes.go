@@ -23,7 +23,7 @@ type Kubernetes struct {
 
 // APIServer is a machine that runs a kube-apiserver.
 type APIServer struct {
-	// Name is the name of the machine in messages, a DNS label. Defaults to
+	// Name is the name of the machine in messages, a DNS name. Defaults to
 	// the name of the controller if the machine is one, and otherwise to
 	// apiserver-N, where N is the position in the list, starting at 0.
 	Name string `yaml:"name,omitempty" json:"name,omitempty"`
@@ -71,7 +71,7 @@ func (c *Cluster) Resources() []string {
 // Controller is the controller that is the same machine, if there is one.
 func (c *Cluster) Controller(a APIServer) (Host, bool) {
 	for _, h := range c.Hosts {
-		if machineAt(h.Address, h.SSH.Port) == machineAt(a.Address, a.SSH.Port) {
+		if machineAt(h.Address, h.SSH) == machineAt(a.Address, a.SSH) {
 			return h, true
 		}
 	}
@@ -84,12 +84,17 @@ func (d *document) fillKubernetes(c *Cluster) {
 	}
 	for i := range c.Kubernetes.APIServers {
 		a := &c.Kubernetes.APIServers[i]
-		a.Address = canonical(a.Address)
+		a.SSH.respell(&a.Address)
 		d.completeSSH(&a.SSH)
 		a.SSH.inherit(c.SSH)
-		if h, ok := c.Controller(*a); ok {
+		ownSSH := d.given(join(element("kubernetes.apiservers", i), "ssh"))
+		h, ok := c.Controller(*a)
+		if at := slices.IndexFunc(c.Hosts, func(h Host) bool { return h.Address == a.Address }); !ok && !ownSSH && at >= 0 && !isLoopback(a.Address) {
+			h, ok = c.Hosts[at], true // the address alone names a controller with its own port or bastion
+		}
+		if ok {
 			fill(&a.Name, h.Name)
-			if f := join(element("kubernetes.apiservers", i), "ssh"); isLoopback(a.Address) || !d.given(f) {
+			if isLoopback(a.Address) || !ownSSH {
 				a.SSH = h.SSH
 			}
 		}
@@ -133,14 +138,14 @@ func (d *document) checkAPIServers(list string, c *Cluster) {
 		if d.bad[field] {
 			continue
 		}
-		d.checkName(join(field, "name"), a.Name, false)
+		d.checkMachineName(join(field, "name"), a.Name)
 		if address := join(field, "address"); a.Address == "" && !d.bad[address] {
 			d.problem(address, "is missing", "write the IP address or the name of the machine")
 		} else {
-			d.checkAddress(address, a.Address, true)
+			d.checkAddress(address, a.Address, a.SSH.Port == 0)
 		}
 		d.checkHostSSH(field, a.SSH)
-		d.checkUniqueIn(list, machines, i, join(field, "address"), machineAt(a.Address, a.SSH.Port), a.Address, "machine")
+		d.checkUniqueIn(list, machines, i, join(field, "address"), machineAt(a.Address, a.SSH), a.Address, "machine")
 		d.checkUniqueIn(list, names, i, join(field, "name"), a.Name, a.Name, "name")
 		d.checkIsController(field, c, a)
 	}
@@ -156,7 +161,7 @@ func (d *document) checkIsController(field string, c *Cluster, a APIServer) {
 			if f := join(field, "name"); d.given(f) && a.Name != h.Name {
 				d.problem(f, fmt.Sprintf("this machine is %s, whose name is %q", controller, printable(h.Name)), "remove the line")
 			}
-			if f := join(field, "ssh"); d.given(f) && !isLoopback(a.Address) {
+			if f := join(field, "ssh"); d.given(f) && !isLoopback(a.Address) && !d.given(f+".port") && !d.given(f+".bastion") {
 				d.problem(f, "this machine is "+controller+", which has its own ssh settings", "write the ssh settings there")
 			}
 		case h.Name == a.Name && a.Name != "":

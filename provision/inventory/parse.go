@@ -58,11 +58,16 @@ func (d *document) parse(text []byte) []*yaml.Node {
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var roots []*yaml.Node
+	budget := aliasBudget(maxRepeated) // of all documents: they share their anchors
 	for {
 		var doc yaml.Node
 		switch err := decoder.Decode(&doc); {
 		case err == nil && doc.Content[0].Tag == "!!null":
 		case err == nil:
+			if alias := budget.exceededBy(doc.Content[0], nil, 0); alias != nil {
+				d.problemAt(alias, "", fmt.Sprintf("too many aliases: they repeat more than %d MiB", maxRepeated>>20), "write the values out without anchors")
+				return nil
+			}
 			roots = append(roots, doc.Content[0])
 		case !errors.Is(err, io.EOF):
 			d.syntaxProblem(text, err)

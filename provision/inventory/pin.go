@@ -31,6 +31,12 @@ func (c *Cluster) PinHostKey(text []byte, name, fingerprint string) ([]byte, err
 	return text, nil
 }
 
+// AddInternalAddress adds the internalAddress of the host at a position to the text from which the
+// cluster was loaded. It fails if the text has one.
+func (c *Cluster) AddInternalAddress(text []byte, host int, address string) ([]byte, error) {
+	return yamledit.Add(text, c.doc.index, []any{"controllers", host, "internalAddress"}, address, "address")
+}
+
 // place is the position of a value in the document.
 type place struct {
 	field string

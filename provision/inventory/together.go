@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -28,7 +29,7 @@ func Together(clusters []*Cluster) error {
 			t.machine(c, i, h)
 		}
 		for i, a := range c.APIServers() {
-			t.taken(c, t.apiservers, machineAt(a.Address, a.SSH.Port), join(element("kubernetes.apiservers", i), "address"),
+			t.taken(c, t.apiservers, machineAt(a.Address, a.SSH), join(element("kubernetes.apiservers", i), "address"),
 				fmt.Sprintf("%q already gets the certificates of", a.Address), "list the machine in one cluster only; if clusters share a pki.dir, list it in the first of them")
 		}
 	}
@@ -54,7 +55,7 @@ type tenant struct {
 // machine reports what a controller has in common with that of an earlier cluster
 // on the same machine.
 func (t *together) machine(c *Cluster, i int, h Host) {
-	key, field := machine(h), element("controllers", i)
+	key, field := machineAt(h.Address, h.SSH), element("controllers", i)
 	for _, earlier := range t.machines[key] {
 		other := earlier.cluster
 		if other == c {
@@ -126,13 +127,11 @@ func (t *together) certificates(c, earlier *Cluster) {
 	}
 }
 
-// machine is what tells a host's machine from others: practice hosts share
-// addresses and differ in their ports.
-func machine(h Host) string { return machineAt(h.Address, h.SSH.Port) }
-
-func machineAt(address string, sshPort int) string {
-	if isLoopback(address) {
-		return address + " " + strconv.Itoa(sshPort)
+// machineAt tells a machine from others: one address can lead to several, by the SSH port or the bastion.
+func machineAt(address string, s SSH) string {
+	way := address + " " + strconv.Itoa(cmp.Or(s.Port, DefaultSSHPort))
+	if s.Bastion != nil {
+		way += " " + machineAt(s.Bastion.Address, *s.Bastion)
 	}
-	return address
+	return way
 }

@@ -25,6 +25,7 @@ type Facts struct {
 	Identity     string // equal for two connections to one machine; empty if unknown
 	MissingTools []string
 	Unresolved   string // the member's host name, if the host does not know its address
+	Network      Network
 	HasUser      bool
 	OwnUser      bool // it was made for the server
 	HasGroup     bool
@@ -225,6 +226,8 @@ func (f *Facts) addText(kind, value string) {
 		f.Kernel = value
 	case "missing":
 		f.MissingTools = append(f.MissingTools, value)
+	case "network":
+		f.Network.add(value)
 	case "unresolved":
 		f.Unresolved = value
 	case "user":

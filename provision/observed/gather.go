@@ -51,7 +51,7 @@ say timer "$(systemctl is-enabled "$timer" 2>/dev/null)"
 command -v ss >/dev/null 2>&1 || say sockets unknown
 ss -Hltnp 2>/dev/null | while read -r line; do say socket "$line"; done
 unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done # once more: the sockets may be of a process that started since
-` + filesScript + systemScript + `free data "$datadir"
+` + filesScript + systemScript + networkScript + `free data "$datadir"
 free programs "$programs"
 free uploads /var/tmp
 ` + dataScript + `say record "$(cat "$record" 2>/dev/null)"

@@ -74,16 +74,6 @@ func Machine(e *Exam) error {
 	return nil
 }
 
-// Name checks that the host knows the address of the name by which the members use it. An alias
-// in the SSH configuration is known only to the workstation.
-func Name(e *Exam) error {
-	if e.Facts.Unresolved != "" {
-		e.Problem(fmt.Sprintf("the name %s does not resolve on this host, but the members use it as internal address", e.Facts.Unresolved),
-			fmt.Sprintf("set internalAddress: %s for this host in the inventory", e.Remote.Address()))
-	}
-	return nil
-}
-
 // Kubelet checks that the kubelet runs where it is to run the member.
 func Kubelet(e *Exam) error {
 	if e.Unit().IsPod() && !e.Facts.Kubelet {

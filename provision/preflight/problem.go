@@ -14,7 +14,11 @@ type Problem struct {
 }
 
 // Error holds every problem that was found.
-type Error struct{ Problems []Problem }
+type Error struct {
+	Problems []Problem
+	// InternalAddresses are, by host, values of internalAddress that each solve one of the problems.
+	InternalAddresses map[string]string
+}
 
 func (e *Error) Error() string {
 	what := "1 problem"

@@ -281,7 +281,7 @@ func (c clientConfig) read(t Target, defaultUser string) settings {
 	if t.Port != 0 {
 		s["port"] = []string{strconv.Itoa(t.Port)}
 	}
-	for keyword, value := range map[string]string{"hostname": t.Address, "user": defaultUser, "port": strconv.Itoa(defaultPort)} {
+	for keyword, value := range map[string]string{"hostname": strings.ToLower(t.Address), "user": defaultUser, "port": strconv.Itoa(defaultPort)} {
 		if s.get(keyword) == "" {
 			s[keyword] = []string{value}
 		}

@@ -36,6 +36,7 @@ func (d *Dialer) routeWithin(ctx context.Context, t Target, defaultUser string, 
 	if limit == 0 {
 		return nil, hint.Add(fmt.Errorf("%s: more than %d bastions in a row", t.Name, maxHops), "check ProxyJump in the SSH configuration for a loop")
 	}
+	t.Address = d.config.spelling(ctx, t, defaultUser)
 	last, s, err := d.hop(ctx, t, defaultUser)
 	if err != nil {
 		return nil, err

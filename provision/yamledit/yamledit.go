@@ -141,6 +141,9 @@ func entry(keys []any, value string) string {
 // changes returns texts in which the entry may be part of the node, the best one first.
 func changes(text []byte, n *yaml.Node, entry, short string) [][]byte {
 	switch {
+	case n.Tag == "!!null" && n.Value != "":
+		start := min(offset(text, n.Line, n.Column), len(text)-len(n.Value))
+		return [][]byte{replace(text, start, len(n.Value), "{"+entry+"}"), replace(text, start, len(n.Value), entry)}
 	case n.Kind == yaml.ScalarNode:
 		start := offset(text, n.Line, n.Column)
 		for _, written := range []string{n.Value, `"` + n.Value + `"`, "'" + n.Value + "'"} {

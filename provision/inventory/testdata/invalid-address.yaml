@@ -19,10 +19,10 @@ controllers:
   - "::ffff:10.0.0.1"
   - 224.0.0.1
   - 255.255.255.255
-  - under_score.example.com
+  - plus+sign.example.com
   - "host name"
   - bücher.example
   - "$(reboot)"
   - "a..b"
-  - trailing.example.com.
+  - trailing.example.com..
   - "a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.b"

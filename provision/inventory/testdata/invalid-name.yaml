@@ -7,5 +7,5 @@ controllers:
   - {name: contrôleur, address: 10.240.0.14}
   - {name: Upper, address: 10.240.0.15}
   - {name: -dash, address: 10.240.0.16}
-  - {name: "a.b", address: 10.240.0.17}
+  - {name: "a..b", address: 10.240.0.17}
   - {name: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, address: 10.240.0.18}

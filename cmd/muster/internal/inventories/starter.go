@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,7 +17,7 @@ import (
 	"muster/templates"
 )
 
-// Starter returns a valid inventory of at least one host, each written as [user@]address[:port].
+// Starter returns an inventory of at least one host, each written as [user@]address[:port].
 func Starter(name, identityFile string, hosts []string) ([]byte, error) {
 	starter, err := parseHosts(name, identityFile, hosts)
 	if err != nil {
@@ -63,12 +64,17 @@ func render(starter templates.Inventory) ([]byte, error) {
 
 const hostSyntax = "use [user@]address[:port]; put an IPv6 address in brackets if a port follows"
 
-// checkStarter returns an error if the other commands would reject the inventory.
+// checkStarter returns an error if the other commands would reject the inventory. Hosts behind one
+// address may lack their internalAddress: no argument gives it, and muster validate asks for it.
 func checkStarter(text []byte) error {
 	_, _, err := inventory.Load(DefaultFile, bytes.NewReader(text), inventory.CanPrompt())
 	var problems inventory.Problems
 	if !errors.As(err, &problems) {
 		return err
+	}
+	problems = slices.DeleteFunc(problems, func(p inventory.Problem) bool { return strings.HasSuffix(p.Field, ".internalAddress") })
+	if len(problems) == 0 {
+		return nil
 	}
 	// Omit the position: the file is not written.
 	first := problems[0]

@@ -1,0 +1,85 @@
+package preflight
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"muster/provision/engine"
+	"muster/provision/observed"
+)
+
+// Name checks that the member can use its internal address. A cloud's public address is on no
+// interface of the host, and an alias in the SSH configuration is known only to the workstation.
+func Name(e *Exam) error {
+	var cause string
+	switch {
+	case e.Facts.Unresolved != "":
+		cause = fmt.Sprintf("the name %s does not resolve on this host, but the members use it as internal address", e.Facts.Unresolved)
+	case isForeign(e.Facts, e.InternalAddress):
+		cause = fmt.Sprintf("no interface of this host has the address %s, so the member cannot listen on it", e.InternalAddress)
+	default:
+		return nil
+	}
+	const setting = "set internalAddress: %s for this host in the inventory"
+	login := e.Remote.Address()
+	if login != e.InternalAddress && !isForeign(e.Facts, login) {
+		e.Problem(cause, fmt.Sprintf(setting, login))
+		e.suggest(login)
+		return nil
+	}
+	switch own := ownAddresses(e.Host, e.run.Hosts); len(own) {
+	case 0:
+		e.Problem(cause, "set internalAddress in the inventory to an address of this host that the other members reach")
+	case 1:
+		e.Problem(cause, fmt.Sprintf(setting, own[0]))
+		e.suggest(own[0])
+	default:
+		e.Problem(cause, "set internalAddress in the inventory to the address of this host that the other members reach: "+strings.Join(own, " or "))
+	}
+	return nil
+}
+
+// suggest offers an address for the last problem. To move a member is the operator's decision.
+func (e *Exam) suggest(address string) {
+	if e.Facts.Record.ClusterID != "" {
+		return
+	}
+	if e.found.InternalAddresses == nil {
+		e.found.InternalAddresses = map[string]string{}
+	}
+	e.found.InternalAddresses[e.Name] = address
+}
+
+// isForeign reports whether a host is known not to have an IP address.
+func isForeign(f observed.Facts, address string) bool {
+	ip, err := netip.ParseAddr(address)
+	return err == nil && !ip.IsLoopback() && len(f.Network.Local) > 0 && !has(f, ip) &&
+		!slices.ContainsFunc(f.Sockets, func(s observed.Socket) bool { return s.Address.Addr() == ip }) // ip_nonlocal_bind
+}
+
+func has(f observed.Facts, ip netip.Addr) bool {
+	return slices.ContainsFunc(f.Network.Local, func(p netip.Prefix) bool { return p.Contains(ip) })
+}
+
+// ownAddresses returns the best addresses for a member. One that another host has too, such as that
+// of Docker's bridge or of Vagrant's NAT, is none.
+func ownAddresses(h *engine.Host, all []*engine.Host) (addresses []string) {
+	network := h.Facts.Network
+	own := slices.DeleteFunc(slices.Clone(network.Addresses), func(a observed.InterfaceAddress) bool {
+		return slices.ContainsFunc(all, func(other *engine.Host) bool { return other != h && has(other.Facts, a.IP) })
+	})
+	for _, worse := range []func(observed.InterfaceAddress) bool{
+		func(a observed.InterfaceAddress) bool { return a.IP.Is6() != strings.Contains(h.InternalAddress, ":") },
+		func(a observed.InterfaceAddress) bool { return !slices.Contains(network.Uplinks, a.Interface) },
+	} {
+		if better := slices.DeleteFunc(slices.Clone(own), worse); len(better) > 0 {
+			own = better
+		}
+	}
+	for _, a := range own {
+		addresses = append(addresses, a.IP.String())
+	}
+	return addresses
+}

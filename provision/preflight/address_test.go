@@ -1,0 +1,39 @@
+package preflight
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"muster/provision/engine"
+	"muster/provision/observed"
+)
+
+func hostWith(addresses string) *engine.Host {
+	h := &engine.Host{}
+	n := &h.Facts.Network
+	n.Uplinks = []string{"eth0"}
+	for pair := range strings.FieldsSeq(addresses) {
+		name, text, _ := strings.Cut(pair, "=")
+		ip := netip.MustParseAddr(text)
+		n.Local, n.Addresses = append(n.Local, netip.PrefixFrom(ip, ip.BitLen())), append(n.Addresses, observed.InterfaceAddress{Interface: name, IP: ip})
+	}
+	return h
+}
+
+func TestOwnAddresses(t *testing.T) {
+	for addresses, want := range map[string]string{
+		"eth0=10.1.0.5 eth0=2001:db8::5 docker0=172.17.0.1": "10.1.0.5",
+		"eth0=10.0.2.15 eth1=192.168.56.5":                  "192.168.56.5",
+		"eth0=10.1.0.5 eth0=10.1.0.6":                       "10.1.0.5 10.1.0.6",
+		"eth0=10.0.2.15":                                    "",
+	} {
+		h := hostWith(addresses)
+		if got := strings.Join(ownAddresses(h, []*engine.Host{h, hostWith("eth0=10.0.2.15")}), " "); got != want {
+			t.Errorf("%s: %q, want %q", addresses, got, want)
+		}
+		if !isForeign(h.Facts, "192.0.2.1") || isForeign(h.Facts, want) {
+			t.Errorf("%s: own and foreign addresses are confused", addresses)
+		}
+	}
+}
