@@ -59,7 +59,7 @@ func (c *Config) member() (membership.Cluster, membership.Peer, error) {
 	return cluster, self, err
 }
 
-func (c *Config) replica() (replica.Config, error) {
+func (c *Config) replica(connections *tlsfiles.Connections) (replica.Config, error) {
 	cluster, self, err := c.member()
 	if err != nil {
 		return replica.Config{}, err
@@ -83,21 +83,21 @@ func (c *Config) replica() (replica.Config, error) {
 			return config, fmt.Errorf("peer certificates: %w", err)
 		}
 		config.ServerTLS, config.ClientTLS = credentials.Server(peerport.Protocols()...), credentials.Client()
-		config.CheckAddress = credentials.CheckAddress
+		config.CheckAddress, config.Secured = credentials.CheckAddress, connections.Tracker(credentials)
 	}
 	return config, nil
 }
 
 // clientTLS is nil when clients are served without TLS.
-func (c *Config) clientTLS() (*tls.Config, error) {
+func (c *Config) clientTLS(connections *tlsfiles.Connections) (*tls.Config, func(*tls.Conn), error) {
 	if !c.ClientTLS.Enabled() && !c.ClientTLS.Auto {
-		return nil, nil
+		return nil, nil, nil
 	}
 	credentials, err := c.credentials(c.ClientTLS, "client", slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs))
 	if err != nil {
-		return nil, fmt.Errorf("client certificates: %w", err)
+		return nil, nil, fmt.Errorf("client certificates: %w", err)
 	}
-	return credentials.MonitoredServer(clientport.Protocols()...), nil
+	return credentials.MonitoredServer(clientport.Protocols()...), connections.Tracker(credentials), nil
 }
 
 // maxClients reserves some of the process's file descriptors for the log and the

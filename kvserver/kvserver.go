@@ -26,6 +26,7 @@ import (
 	"muster/kvserver/replica"
 	"muster/kvserver/rpcserver"
 	"muster/kvserver/sockets"
+	"muster/kvserver/tlsfiles"
 	"muster/kvserver/token"
 	"muster/kvserver/v2api"
 	"muster/kvserver/watch"
@@ -56,6 +57,7 @@ type Server struct {
 	sockets *sockets.Sockets
 	// backupProbe is nil without a continuous backup.
 	backupProbe http.Handler
+	trackClient func(*tls.Conn)
 	failed      chan error
 	serving     sync.WaitGroup
 	stop        context.CancelFunc // ends what Close does not end otherwise
@@ -81,12 +83,13 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := config.discover(start); err != nil {
 		return nil, err
 	}
-	replicaConfig, err := config.replica()
+	connections := &tlsfiles.Connections{}
+	replicaConfig, err := config.replica(connections)
 	if err != nil {
 		return nil, err
 	}
 	origin.apply(&replicaConfig)
-	clientTLS, err := config.clientTLS()
+	clientTLS, trackClient, err := config.clientTLS(connections)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +103,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Server{config: config, failed: make(chan error, 1), stop: stop}
+	s := &Server{config: config, failed: make(chan error, 1), stop: stop, trackClient: trackClient}
 	s.sockets = sockets.New(sockets.Options{ReusePort: config.SocketReusePort, Inherited: config.Inherited})
 	replicaConfig.Sockets = s.sockets.Listen
 	s.metrics, s.peerTLS = newMetrics(config), replicaConfig.ServerTLS
@@ -127,6 +130,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := s.archive(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+	s.serve("review of connections", func() error { connections.Run(ctx); return nil })
 	s.serve("v2 key expiry", func() error { s.expireV2(ctx); return nil })
 	if err := s.listen(ctx, clientTLS); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -183,7 +187,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		Version:  store.Membership().Version,
 		Timeout:  s.config.requestTimeout(),
 		Gatherer: s.metrics.registry, Health: s.metrics.health, Logger: s.config.Logger,
-		Profiles: s.config.EnablePprof, Admission: s.admission(), BackupProbe: s.backupProbe,
+		Profiles: s.config.EnablePprof, Admission: s.admission(), BackupProbe: etcdapi.RootOnly(api, s.backupProbe),
 	}
 	if s.config.EnableGRPCGateway {
 		if s.gateway, err = gateway.New(s.config.Logger); err != nil {

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -75,7 +76,7 @@ func (s *Server) listenClient(at endpoint, clientTLS *tls.Config, monitoring cli
 		clientTLS = nil
 	}
 	port, err := clientport.Listen(at.address, clientport.Config{
-		TLS: clientTLS, Plain: at.plain, Handler: handler, Restriction: monitoring, Logger: s.config.Logger, Sockets: s.sockets.Listen,
+		TLS: clientTLS, Secured: s.trackClient, Plain: at.plain, Handler: handler, Restriction: monitoring, Logger: s.config.Logger, Sockets: s.sockets.Listen,
 		MaxConns: maxClients(), MaxConcurrentStreams: s.config.MaxConcurrentStreams,
 	})
 	if err != nil {
@@ -99,6 +100,11 @@ func (s *Server) listenMetrics(raw string, clientTLS *tls.Config, handler http.H
 	server := &http.Server{
 		Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(s.config.Logger.Handler(), slog.LevelDebug),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			if secured, ok := conn.(*tls.Conn); ok && state == http.StateActive {
+				s.trackClient(secured)
+			}
+		},
 	}
 	s.probes = append(s.probes, server)
 	s.serve("metrics", func() error { return server.Serve(listener) })

@@ -33,6 +33,8 @@ const (
 type Config struct {
 	// TLS is nil for connections without TLS. It negotiates one of Protocols.
 	TLS *tls.Config
+	// Secured, unless nil, is called with each connection after its TLS handshake.
+	Secured func(*tls.Conn)
 	// Plain also serves clients without TLS if TLS is set.
 	Plain bool
 	// Handler answers what is not gRPC; nil if nothing else is served.
@@ -244,6 +246,9 @@ func (l *openingListener) open(raw net.Conn) {
 			_ = conn.Close()
 			l.done(raw)
 			return
+		}
+		if l.config.Secured != nil {
+			l.config.Secured(secured)
 		}
 		conn = secured
 	}

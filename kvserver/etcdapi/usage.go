@@ -8,12 +8,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/mvcc"
@@ -62,8 +60,7 @@ func (h *usageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err == nil:
 		_ = errors.Join(out.WriteByte(0), out.Flush()) // the client has left
 	case !begun:
-		refusal := status.Convert(wireError(err))
-		http.Error(w, refusal.Message(), runtime.HTTPStatusFromCode(refusal.Code()))
+		refuseHTTP(w, err)
 	case ctx.Err() == nil: // the client misses the end
 		h.logger.Warn("cannot send the sizes of the keys", "error", err, "from", r.RemoteAddr)
 	}

@@ -74,6 +74,9 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 			_ = conn.Close()
 			return nil, fmt.Errorf("open %s to %s: %w", line.protocol, address, err)
 		}
+		if secured, ok := conn.(*tls.Conn); ok && own.Secured != nil {
+			own.Secured(secured)
+		}
 		if framed {
 			conn = newFramedConn(conn, own.Silence)
 		}

@@ -76,6 +76,8 @@ type Config struct {
 	// ServerTLS and ClientTLS are both nil for plain TCP. ServerTLS negotiates
 	// one of the protocols.
 	ServerTLS, ClientTLS *tls.Config
+	// Secured, unless nil, is called with each connection after its TLS handshake.
+	Secured func(*tls.Conn)
 	// CheckAddress checks the address from which a client certificate is used. Nil
 	// accepts any address.
 	CheckAddress func(context.Context, *x509.Certificate, net.Addr) error
@@ -321,6 +323,9 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		negotiated = state.NegotiatedProtocol
 		if len(state.PeerCertificates) > 0 {
 			unauthorized = p.admits(state.PeerCertificates[0], raw.RemoteAddr())
+		}
+		if p.config.Secured != nil {
+			p.config.Secured(secured)
 		}
 		conn = secured
 	}

@@ -83,6 +83,8 @@ type Config struct {
 	// PeerListen are addresses; see sockets.Address.
 	PeerListen           []string
 	ServerTLS, ClientTLS *tls.Config
+	// Secured, unless nil, is called with each connection after its TLS handshake.
+	Secured func(*tls.Conn)
 	// CheckAddress judges where a peer's certificate is used from; see peerport.
 	CheckAddress func(context.Context, *x509.Certificate, net.Addr) error
 	// Sockets opens the peer port's sockets; nil is net.Listen.

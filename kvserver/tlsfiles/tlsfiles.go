@@ -187,11 +187,7 @@ func (c *Credentials) Client() *tls.Config {
 		// made; the same is done below with the present one.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
-			options := x509.VerifyOptions{DNSName: state.ServerName, Roots: c.trust.get().pool, Intermediates: x509.NewCertPool()}
-			for _, certificate := range state.PeerCertificates[1:] {
-				options.Intermediates.AddCert(certificate)
-			}
-			if _, err := state.PeerCertificates[0].Verify(options); err != nil {
+			if err := verifyChain(state.PeerCertificates, x509.VerifyOptions{DNSName: state.ServerName, Roots: c.trust.get().pool}); err != nil {
 				return err
 			}
 			return c.verify(state)
