@@ -17,12 +17,16 @@ const (
 	blobDepth = 512
 	// Pebble rewrites blob files while more than this share of their values is unused.
 	usualGarbage, reclaimedGarbage = 0.4, 0.02
+	// rewritePatience is how long reclaim waits for the next rewrite. Pebble prefers merges of tables,
+	// and may never find time for it.
+	rewritePatience = 30 * time.Second
+	rewritePoll     = 20 * time.Millisecond
 )
 
 // blobs decides how Pebble's blob files are written and rewritten.
 type blobs struct {
 	reclaiming atomic.Int32
-	rewritten  atomic.Pointer[chan struct{}] // closed when a rewrite ends
+	rewrites   atomic.Uint64 // that have ended
 }
 
 func (b *blobs) policy() pebble.ValueSeparationPolicy {
@@ -37,20 +41,6 @@ func (b *blobs) policy() pebble.ValueSeparationPolicy {
 	return policy
 }
 
-func (b *blobs) rewriteEnded() {
-	next := make(chan struct{})
-	if waiting := b.rewritten.Swap(&next); waiting != nil {
-		close(*waiting)
-	}
-}
-
-// nextRewrite returns a channel that is closed when the next rewrite ends.
-func (b *blobs) nextRewrite() <-chan struct{} {
-	first := make(chan struct{})
-	b.rewritten.CompareAndSwap(nil, &first)
-	return *b.rewritten.Load()
-}
-
 // reclaim calls merge, which must end with a flush or a merge of tables, because only then Pebble
 // looks for work. It returns when almost no unused values are left. Writes keep making more, so it
 // waits at most for one rewrite of each file.
@@ -60,16 +50,19 @@ func (b *blobs) reclaim(ctx context.Context, db *pebble.DB, merge func() error) 
 	if err := merge(); err != nil {
 		return err
 	}
-	for range db.Metrics().BlobFiles.LiveCount {
-		rewritten := b.nextRewrite()
+	seen, since := b.rewrites.Load(), time.Now()
+	for last := seen + db.Metrics().BlobFiles.LiveCount; seen < last && time.Since(since) < rewritePatience; {
 		files := db.Metrics().BlobFiles
-		if float64(files.ValueSize-files.ReferencedValueSize) <= 2*reclaimedGarbage*float64(files.ValueSize) {
+		if float64(files.ReferencedValueSize) >= (1-2*reclaimedGarbage)*float64(files.ValueSize) {
 			break
 		}
 		select {
-		case <-rewritten:
+		case <-time.After(rewritePoll): // new values lower the share without an event
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+		if now := b.rewrites.Load(); now != seen {
+			seen, since = now, time.Now()
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func newPebbleListener(log pebbleLogger, files *files) *pebble.EventListener {
 		},
 		BlobFileRewriteBegin: files.check.begin,
 		BlobFileCreated:      files.check.created,
-		BlobFileRewriteEnd:   func(pebble.BlobFileRewriteInfo) { files.blobs.rewriteEnded() },
+		BlobFileRewriteEnd:   func(pebble.BlobFileRewriteInfo) { files.blobs.rewrites.Add(1) },
 	}
 	if log.onFatal != nil {
 		listener.DataCorruption = func(found pebble.DataCorruptionInfo) {

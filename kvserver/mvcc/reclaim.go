@@ -14,7 +14,8 @@ const reclaimSlack = 64 << 20
 // written or that will be deleted when the current reads have ended.
 func (s *Store) DiskUsage() int64 {
 	m := s.db.Metrics()
-	return int64(m.Table.Local.LiveSize + m.BlobFiles.Local.LiveSize) //nolint:gosec // the size of a disk
+	// BlobFiles.Local lacks the files that existed when the store was opened.
+	return int64(m.Table.Local.LiveSize + m.BlobFiles.LiveSize) //nolint:gosec // the size of a disk
 }
 
 // Reclaim frees the disk space of purged versions. It rewrites the files that
@@ -35,7 +36,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	}
 	s.points.clear()
 	s.reclaimed.Store(removed)
-	s.compactSize.Store(s.DiskUsage())
+	s.uncharged.Store(max(s.DiskUsage()-s.InUse(), 0))
 	return nil
 }
 
@@ -49,7 +50,7 @@ func (s *Store) ReclaimWhenWorthwhile(ctx context.Context) error {
 	}
 	// The owner need not charge all of its keys, so that the files may never
 	// become as small as InUse.
-	if used := max(s.InUse(), s.compactSize.Load()); s.DiskUsage() <= 2*used+s.slack {
+	if used := s.InUse() + s.uncharged.Load(); s.DiskUsage() <= 2*used+s.slack {
 		return nil
 	}
 	return s.Reclaim(ctx)

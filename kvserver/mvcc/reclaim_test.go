@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/kvserver/test/support/wait"
 )
 
 // fill puts count keys with 1 KiB that cannot be compressed.
@@ -84,14 +86,57 @@ func TestReclaimOnlyWhenWorthwhile(t *testing.T) {
 	s.slack = 1 << 20
 	fill(t, s, "gone", 3000)
 	fill(t, s, "kept", 6000)
+	must(t, s.Flush())
+	full := s.DiskUsage()
 	change(t, s, "del gone gonf", "compact 4")
 	purgeAll(t, s)
 	if err := s.ReclaimWhenWorthwhile(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if size := s.compactSize.Load(); size != 0 {
+	if size := s.DiskUsage(); size < full {
 		t.Errorf("the files were rewritten for a third of their space; they take %d bytes", size)
 	}
+}
+
+// The space returns after a restart, and after an earlier Reclaim of the full store.
+func TestReclaimWhateverCameBefore(t *testing.T) {
+	for _, restart := range []bool{true, false} {
+		fs := vfs.NewMem()
+		s := openStore(t, fs)
+		fillWith(t, s, "gone", 1000, 8<<10)
+		must(t, s.Reclaim(t.Context()))
+		if restart {
+			closeStore(t, s)
+			s = openStore(t, fs)
+		}
+		s.slack = 1 << 20
+		full := s.DiskUsage()
+		change(t, s, "del gone gonf", "put kept 1", "compact 4")
+		purgeAll(t, s)
+		must(t, s.ReclaimWhenWorthwhile(t.Context()))
+		if left := s.DiskUsage(); full < 8000<<10 || left < 0 || left > s.slack {
+			t.Errorf("restart %v: the files took %d bytes, and %d after the deletion", restart, full, left)
+		}
+		closeStore(t, s)
+	}
+}
+
+// Pebble does not know these blobs, and so rewrites nothing. New values end the wait.
+func TestReclaimEndsWithoutARewrite(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	fillWith(t, s, "a", 100, 4<<10)
+	must(t, s.Flush())
+	change(t, s, "del a00000 a00010", "put b 1", "compact 4")
+	purgeAll(t, s)
+	must(t, s.db.Compact(t.Context(), []byte{0}, []byte{0xff}, false))
+	ended := wait.Background(func() { new(blobs).reclaim(t.Context(), s.db, func() error { return nil }) })
+	if wait.ClosesSoon(ended) {
+		t.Fatal("reclaim did not wait for a tenth of the values")
+	}
+	fillWith(t, s, "c", 900, 4<<10)
+	must(t, s.Flush())
+	wait.Closed(t, "the end of reclaim", ended)
 }
 
 func keysIn(t *testing.T, s *Store) (keys int) {

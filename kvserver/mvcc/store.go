@@ -68,9 +68,9 @@ type Store struct {
 	sums             sums
 	written, removed atomic.Int64 // bytes; see InUse
 
-	reclaimed   atomic.Int64 // removed, when the disk space was last looked at
-	compactSize atomic.Int64 // of the files after the last Reclaim
-	slack       int64        // reclaimSlack, except in tests
+	reclaimed atomic.Int64 // removed, when the disk space was last looked at
+	uncharged atomic.Int64 // bytes of the files beyond InUse after the last Reclaim
+	slack     int64        // reclaimSlack, except in tests
 
 	stepBytes  int
 	aheadAfter int64 // the constant, except in tests
