@@ -45,11 +45,14 @@ func (c *Config) restoredByEtcdutl(ctx context.Context, known *replica.Identity)
 		return nil, fmt.Errorf("import the data of etcdutl snapshot restore: %w", err)
 	}
 	o := &origin{digest: c.restored(restored.Digest()), file: restored.File}
-	if restored.Name != c.Name {
+	if restored.Name != c.Name && !c.ForceNewCluster {
 		o.close()
 		return nil, hint.Add(fmt.Errorf("%s was restored for member %q, but --name is %q", c.DataDir, restored.Name, c.Name), "pass --name=%s", restored.Name)
 	}
 	c.InitialCluster, c.InitialClusterState = restored.InitialCluster, stateNew
+	if c.ForceNewCluster {
+		c.InitialCluster = "" // this member alone
+	}
 	c.Discovery = discovery.Config{}
 	if at == member {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(taken), 0o700), os.Rename(member, taken), disk.SyncDir(vfs.Default, filepath.Dir(taken)), disk.SyncDir(vfs.Default, c.DataDir)); err != nil {

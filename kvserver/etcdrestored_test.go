@@ -91,3 +91,27 @@ func TestUsedEtcdData(t *testing.T) {
 		t.Error("the data of etcd was moved")
 	}
 }
+
+// The restore is for two members. The second start is that of a copy under another name.
+func TestForceNewClusterAfterEtcdutlRestore(t *testing.T) {
+	t.Parallel()
+	etcd, _ := bothSides(t)
+	path, hash := saved(t, etcd, 50)
+	config, other := single(t), freeURL(t)
+	if err := snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
+		SnapshotPath: path, Name: "a", OutputDataDir: config.DataDir, PeerURLs: config.InitialAdvertisePeerURLs,
+		InitialCluster: "a=" + config.InitialAdvertisePeerURLs[0] + ",b=" + other.String(),
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for i, name := range []string{"a", "copy", "copy"} {
+		config.Name, config.InitialCluster, config.InitialClusterToken, config.ForceNewCluster = name, "", name, i < 2
+		server, stop := start(t, config)
+		awaitReady(t, server)
+		sameKeys(t, server, hash)
+		if members := server.replica.Machine().Members(); len(members) != 1 || members[0].Name != name {
+			t.Errorf("start %d: the members are %v", i, members)
+		}
+		stop()
+	}
+}

@@ -50,7 +50,9 @@ func identify(config Config) (Identity, error) {
 		snapshot = config.Restore.Snapshot
 	}
 	if known != nil {
-		err := known.Check(config.Dir, config.Self.Name, config.Cluster.Token)
+		if !config.ForceNewCluster { // the new cluster takes name and token from the flags
+			err = known.Check(config.Dir, config.Self.Name, config.Cluster.Token)
+		}
 		if err == nil {
 			err = known.checkSnapshot(config.Dir, snapshot)
 		}
@@ -65,7 +67,7 @@ func identify(config Config) (Identity, error) {
 		}
 		return *known, err
 	}
-	if config.ForceNewCluster {
+	if config.ForceNewCluster && config.Restore == nil {
 		return Identity{}, hint.Add(fmt.Errorf("--force-new-cluster needs the data of a member, but %s has none", config.Dir), "set --data-dir to the right directory, or do not pass the flag")
 	}
 	names, err := config.disk.List(config.Dir)

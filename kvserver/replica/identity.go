@@ -105,7 +105,7 @@ func (i Identity) save(files vfs.FS, dir string) error {
 // a cluster.
 func (i Identity) Check(dir, name, token string) error {
 	if i.Name != name {
-		return hint.Add(fmt.Errorf("%w: %s was created by member %q, but --name is %q", ErrForeignData, dir, i.Name, name), "use the data directory of this member, or an empty one")
+		return hint.Add(fmt.Errorf("%w: %s was created by member %q, but --name is %q", ErrForeignData, dir, i.Name, name), "use the data directory of this member, or an empty one; to run a copy, pass --name=%s, or --force-new-cluster for a new cluster of one member", i.Name)
 	}
 	if i.Token != token {
 		return hint.Add(fmt.Errorf("%w: %s was created with --initial-cluster-token %q, but the flag is now %q", ErrForeignData, dir, i.Token, token), "pass --initial-cluster-token %q: the token of a cluster cannot change", i.Token)
