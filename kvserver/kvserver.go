@@ -142,7 +142,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 // leads, for everybody's.
 func (s *Server) keepLeases(ctx context.Context, leases *lease.Service) error {
 	keeper, err := lease.NewKeeper(lease.Config{
-		Replica: s.replica, Leases: s.replica.Machine().Leases(),
+		Replica: s.replica, Confirm: s.replica.Confirm, Leases: s.replica.Machine().Leases(),
 		Extension: s.config.ElectionTimeout, Metrics: s.metrics.leases, Logger: s.config.Logger,
 	})
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
-		Responses: responses, Compactor: s.recoverFromNoSpace(ctx),
+		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica,
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration,
 	}
@@ -183,7 +183,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		s.rpc = frontedServer{s.front, s.grpc}
 	}
 	web := httpapi.Config{
-		Replica: s.replica, Store: store, History: s.replica, Learner: s.learner,
+		Replica: s.replica, Confirm: s.replica.Confirm, Store: store, History: s.replica, Learner: s.learner,
 		Version:  store.Membership().Version,
 		Timeout:  s.config.requestTimeout(),
 		Gatherer: s.metrics.registry, Health: s.metrics.health, Logger: s.config.Logger,

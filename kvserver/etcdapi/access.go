@@ -124,7 +124,7 @@ func (a *api) mayWatch(ctx context.Context, r *pb.WatchCreateRequest) error {
 
 // mayUseLeases checks the permissions for all keys attached to the leases before the
 // leases are renewed or shown; root may always use them.
-func (a *api) mayUseLeases(ctx context.Context, ids []int64, permits func(rights auth.Rights, key []byte) error) error {
+func (a *api) mayUseLeases(ctx context.Context, ids []int64, catchUp func(context.Context) error, permits func(rights auth.Rights, key []byte) error) error {
 	if !a.store.Auth().Enabled() {
 		return nil
 	}
@@ -139,7 +139,9 @@ func (a *api) mayUseLeases(ctx context.Context, ids []int64, permits func(rights
 		return nil
 	}
 	// The keys may have been attached on another member.
-	if err := a.awaitRead(ctx, false); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, a.limits.RequestTimeout)
+	defer cancel()
+	if err := catchUp(ctx); err != nil {
 		return err
 	}
 	rights := a.store.Auth().Of(who)

@@ -20,10 +20,16 @@ type LeaseKeeper interface {
 	SortByExpiry(ids []int64)
 }
 
+// Confirmer catches up with the cluster, but does not wait for a long apply.
+type Confirmer interface {
+	Confirm(ctx context.Context) error
+}
+
 type leaseService struct {
 	pb.UnimplementedLeaseServer
 	*api
-	keeper LeaseKeeper
+	keeper   LeaseKeeper
+	renewals Confirmer // may be nil
 }
 
 var _ pb.LeaseServer = (*leaseService)(nil)
@@ -54,7 +60,7 @@ func (s *leaseService) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiv
 	defer cancel()
 	revision := s.authRevision()
 	if r.GetKeys() {
-		if err := s.mayUseLeases(ctx, []int64{r.GetID()}, mayRead); err != nil {
+		if err := s.mayUseLeases(ctx, []int64{r.GetID()}, s.replica.Linearize, mayRead); err != nil {
 			return nil, wireError(timedOut(ctx, err))
 		}
 	}
@@ -93,7 +99,7 @@ func (s *leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 	for i, each := range all {
 		ids[i] = each.ID
 	}
-	if err := s.mayUseLeases(ctx, ids, mayRead); err != nil {
+	if err := s.mayUseLeases(ctx, ids, s.replica.Linearize, mayRead); err != nil {
 		return nil, wireError(err)
 	}
 	s.keeper.SortByExpiry(ids)
@@ -130,7 +136,11 @@ func (s *leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 func (s *leaseService) renew(ctx context.Context, id int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.limits.RequestTimeout)
 	defer cancel()
-	if err := s.mayUseLeases(ctx, []int64{id}, mayPut); err != nil {
+	catchUp := s.replica.Linearize
+	if s.renewals != nil {
+		catchUp = s.renewals.Confirm
+	}
+	if err := s.mayUseLeases(ctx, []int64{id}, catchUp, mayPut); err != nil {
 		return 0, timedOut(ctx, err)
 	}
 	ttl, err := s.keeper.Renew(ctx, id)

@@ -108,7 +108,7 @@ type api struct {
 	compactor   NoSpaceProposer // may be nil
 }
 
-// Config is what the services serve. All fields but the last two are required.
+// Config is what the services serve. All fields before Responses are required.
 type Config struct {
 	Replica Replica
 	Store   Store
@@ -130,6 +130,8 @@ type Config struct {
 	Responses *budget.Budget
 	// Compactor replicates the write of kube-apiserver's compactor, which is then exempt from the quota.
 	Compactor NoSpaceProposer
+	// Renewals replaces Replica.Linearize before the permission to renew a lease is checked.
+	Renewals Confirmer
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -175,7 +177,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 		grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(streams...),
 	)...)
-	kv, leases, watches := &kvService{api: a}, &leaseService{api: a, keeper: c.Leases}, &watchService{api: a, watches: c.Watches}
+	kv, leases, watches := &kvService{api: a}, &leaseService{api: a, keeper: c.Leases, renewals: c.Renewals}, &watchService{api: a, watches: c.Watches}
 	pb.RegisterKVServer(server, kv)
 	pb.RegisterClusterServer(server, &clusterService{api: a})
 	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a})

@@ -39,6 +39,8 @@ type Store interface {
 type Config struct {
 	Replica Replica
 	Store   Store
+	// Confirm replaces Replica.Linearize in the checks, unless it is nil; see replica.Replica.Confirm.
+	Confirm func(context.Context) error
 	// History answers /history on the metrics port; nil if nothing does.
 	History History
 	// Learner reports whether this member is a learner now.
@@ -241,6 +243,9 @@ func (c *checks) run(w http.ResponseWriter, r *http.Request, kind string, chosen
 func (c *checks) linearizableRead(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+	if c.Confirm != nil {
+		return c.Confirm(ctx)
+	}
 	return c.Replica.Linearize(ctx)
 }
 

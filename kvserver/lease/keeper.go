@@ -77,6 +77,9 @@ type Leases interface {
 type Config struct {
 	Replica Replica
 	Leases  Leases
+	// Confirm replaces Replica.Linearize for a lease that is known; see replica.Replica.Confirm. It
+	// may be nil.
+	Confirm func(context.Context) error
 	// Extension is what a new leader adds to every lease: an election timeout.
 	Extension time.Duration
 	// Metrics is what is counted; nil counts for nobody.
@@ -109,6 +112,9 @@ type timed struct {
 func NewKeeper(config Config) (*Keeper, error) {
 	if config.Now == nil {
 		config.Now = time.Now
+	}
+	if config.Confirm == nil {
+		config.Confirm = config.Replica.Linearize
 	}
 	if config.Metrics == nil {
 		config.Metrics = metrics.NewLeases(nil)
@@ -316,7 +322,7 @@ func (k *Keeper) due(written <-chan struct{}) (expired []int64, checkpoints []*p
 
 // renewHere gives a lease its whole TTL again, on the leader.
 func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error) {
-	term, err := k.confirm(ctx)
+	term, err := k.confirm(ctx, id)
 	if err != nil {
 		return machine.Lease{}, err
 	}
@@ -363,7 +369,7 @@ func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error)
 
 // leftHere returns a lease and its remaining TTL, on the leader.
 func (k *Keeper) leftHere(ctx context.Context, id int64) (machine.Lease, time.Duration, error) {
-	if _, err := k.confirm(ctx); err != nil {
+	if _, err := k.confirm(ctx, id); err != nil {
 		return machine.Lease{}, 0, err
 	}
 	k.mu.Lock()
@@ -397,14 +403,20 @@ func (k *Keeper) expiryLocked(id int64) time.Time {
 	return time.Time{}
 }
 
-// confirm checks that this member is the leader now, and that it has applied every
-// grant that was acknowledged.
-func (k *Keeper) confirm(ctx context.Context) (uint64, error) {
+// confirm checks that this member is the leader now, and that it has applied the grant
+// of the lease, if that was acknowledged.
+func (k *Keeper) confirm(ctx context.Context, id int64) (uint64, error) {
 	before, err := k.lead()
 	if err != nil {
 		return 0, err
 	}
-	if err := k.config.Replica.Linearize(ctx); err != nil {
+	confirm := k.config.Replica.Linearize
+	k.mu.Lock()
+	if k.leases[id] != nil {
+		confirm = k.config.Confirm
+	}
+	k.mu.Unlock()
+	if err := confirm(ctx); err != nil {
 		return 0, err
 	}
 	after, err := k.lead()

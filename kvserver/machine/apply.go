@@ -106,13 +106,21 @@ func (t *tooLarge) Unwrap() error { return t.error }
 // applyStep applies entries in one atomic step. After an error nothing was
 // applied. The requests refused, by their place in an entry, are not carried out.
 func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint64) bool, refused map[int]bool) ([]Outcome, error) {
+	if m.running.Err() != nil {
+		return nil, ErrClosed
+	}
 	s := newStep(g.store.NewWriter(), *m.state.Load(), wanted)
-	s.refused = refused
-	if m.observer != nil {
+	s.ctx, s.refused = m.running, refused
+	m.observing.Lock()
+	recorded := m.observer != nil
+	if recorded {
 		m.record(s.w)
 	}
+	m.observing.Unlock()
 	for _, e := range entries {
-		if err := s.entry(e); err != nil {
+		if err := s.entry(e); errors.Is(err, context.Canceled) {
+			return nil, errors.Join(ErrClosed, s.w.Abandon())
+		} else if err != nil {
 			return nil, errors.Join(fmt.Errorf("apply entry %d: %w", e.Index, err), s.w.Discard())
 		}
 		s.state.lineage.Tip.Revision = s.w.View().Head().Current
@@ -125,12 +133,17 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 		return nil, errors.Join(err, s.w.Discard())
 	}
 	events := s.w.Events()
+	m.observing.Lock()
+	defer m.observing.Unlock()
 	if err := g.store.Commit(s.w); err != nil {
 		return nil, fmt.Errorf("apply entries %d to %d: %w", entries[0].Index, s.state.Index, err)
 	}
 	m.state.Store(&s.state)
-	m.observer.tell(events)
-	if s.w.EventsDropped() {
+	switch {
+	case m.observer == nil:
+	case recorded && !s.w.EventsDropped():
+		m.observer.tell(events)
+	default:
 		m.observer(g.store.Head().Current, nil)
 	}
 	if m.tokenObserver != nil && len(s.tokens) > 0 {
@@ -150,6 +163,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 
 // step is one Apply under way.
 type step struct {
+	ctx      context.Context
 	w        *mvcc.Writer
 	state    state // a copy, published when the step is committed
 	wanted   func(id uint64) bool
@@ -266,7 +280,7 @@ func (s *step) dispatch(r *pb.InternalRaftRequest, want bool) (proto.Message, er
 }
 
 func (s *step) keyRequest(r *pb.InternalRaftRequest, who auth.Identity, want bool) (proto.Message, error) {
-	ctx := context.Background()
+	ctx := s.ctx
 	t := txnWriter{w: s.w, leases: &s.leases, want: want, counted: &s.counted}
 	if err := s.admit(r.Put != nil || hasPut(r.Txn)); err != nil {
 		return nil, err

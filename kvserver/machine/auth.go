@@ -37,8 +37,8 @@ type TokenChange struct {
 // Observer. After the installation of a checkpoint fn is called without changes, because
 // some may have been missed. Tokens are secrets and must not be logged.
 func (m *Machine) ObserveTokens(fn func([]TokenChange)) {
-	m.applying.Lock()
-	defer m.applying.Unlock()
+	m.observing.Lock()
+	defer m.observing.Unlock()
 	m.tokenObserver = fn
 }
 

@@ -186,6 +186,8 @@ func (m *Machine) Install(dir string) error {
 		}
 		return nil
 	}
+	m.observing.Lock()
+	defer m.observing.Unlock()
 	m.stores.swap(g).release()
 	m.state.Store(s)
 	if m.observer != nil {

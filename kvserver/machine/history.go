@@ -69,12 +69,15 @@ type Observer func(rev int64, events []*mvccpb.Event)
 // replaces the previous one; nil removes it. Observe waits for an Apply that is running.
 // The error is ErrClosed.
 func (h History) Observe(fn Observer) (rev int64, err error) {
+	h.m.applying.Lock()
+	defer h.m.applying.Unlock()
 	return h.observe(fn, (*mvcc.Writer).Record)
 }
 
 // ObserveLazily is Observe without reads or large allocations in Apply. The observer calls
 // AddPrevious for the events whose previous version it needs. After a very large step it receives the
-// current revision without events, as after a checkpoint.
+// current revision without events, as after a checkpoint. That can also happen for an Apply that is
+// running, which is not waited for.
 func (h History) ObserveLazily(fn Observer) (rev int64, err error) {
 	return h.observe(fn, (*mvcc.Writer).RecordLazily)
 }
@@ -91,8 +94,8 @@ func (h History) AddPrevious(ctx context.Context, e *mvccpb.Event) error {
 
 func (h History) observe(fn Observer, record func(*mvcc.Writer)) (rev int64, err error) {
 	m := h.m
-	m.applying.Lock()
-	defer m.applying.Unlock()
+	m.observing.Lock()
+	defer m.observing.Unlock()
 	g, err := m.stores.acquire()
 	if err != nil {
 		return 0, err

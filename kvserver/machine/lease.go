@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -100,8 +99,8 @@ func (l Leases) read(fn func(leaseTable) error) (err error) {
 // called without changes, and the leases must be read again. The error is ErrClosed or a
 // failure of the store.
 func (l Leases) Observe(fn func([]LeaseChange)) ([]Lease, error) {
-	l.m.applying.Lock()
-	defer l.m.applying.Unlock()
+	l.m.observing.Lock()
+	defer l.m.observing.Unlock()
 	all, err := l.All()
 	if err != nil {
 		return nil, err
@@ -299,7 +298,7 @@ func (s *step) revoke(r *pb.LeaseRevokeRequest) (proto.Message, error) {
 		return nil, err
 	}
 	for _, key := range keys {
-		if _, err := s.w.Delete(context.Background(), key, nil, nil); err != nil {
+		if _, err := s.w.Delete(s.ctx, key, nil, nil); err != nil {
 			return nil, fmt.Errorf("%w: %w", errHalfWritten, err)
 		}
 	}

@@ -43,16 +43,23 @@ type Machine struct {
 	opts       mvcc.Options
 	operations *Operations
 
-	applying      sync.Mutex            // held by Apply, Install, Membership.Seed and Close
-	closed        bool                  // guarded by applying
-	observer      Observer              // guarded by applying; nil when nobody observes
-	record        func(*mvcc.Writer)    // guarded by applying; how the events of the observer are recorded
-	leaseObserver func([]LeaseChange)   // guarded by applying; nil when nobody observes
-	tokenObserver func([]TokenChange)   // guarded by applying; nil when nobody observes
-	v2Observer    func([]v2tree.Change) // guarded by applying; nil when nobody observes
-	purging       sync.Mutex            // held by Space.ScrubStep
-	state         atomic.Pointer[state]
-	stores        stores
+	applying  sync.Mutex      // held by Apply, Install, Membership.Seed and Close
+	closed    bool            // guarded by applying
+	running   context.Context // ends with Interrupt
+	interrupt context.CancelFunc
+
+	// observing guards the observers, each of which may be nil. It is held from a commit until they
+	// know of it, and not during the rest of a long Apply.
+	observing     sync.Mutex
+	observer      Observer
+	record        func(*mvcc.Writer) // how the events of the observer are recorded
+	leaseObserver func([]LeaseChange)
+	tokenObserver func([]TokenChange)
+	v2Observer    func([]v2tree.Change)
+
+	purging sync.Mutex // held by Space.ScrubStep
+	state   atomic.Pointer[state]
+	stores  stores
 }
 
 // Open opens the machine in dir, which it makes and locks against other
@@ -73,6 +80,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 			StepBytes:     opts.StepBytes,
 		},
 	}
+	m.running, m.interrupt = context.WithCancel(context.Background())
 	if m.log == nil {
 		m.log = slog.New(slog.DiscardHandler)
 	}
@@ -175,6 +183,10 @@ func (m *Machine) Flush() error {
 	defer g.release()
 	return g.store.Flush()
 }
+
+// Interrupt makes a long Apply and all later ones fail with ErrClosed, so that Close need not wait.
+// Their entries have to be applied again after the next Open.
+func (m *Machine) Interrupt() { m.interrupt() }
 
 // Close waits for the calls under way and releases the directory. What was
 // not flushed has to be applied again after the next Open.

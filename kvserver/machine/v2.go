@@ -78,8 +78,8 @@ func (v V2) read(fn func(*v2tree.Tree) error) (err error) {
 // visible. It replaces the previous one; nil removes it. The rules for fn are those of
 // Observer. After the installation of a checkpoint fn is called without changes.
 func (v V2) Observe(fn func([]v2tree.Change)) {
-	v.m.applying.Lock()
-	defer v.m.applying.Unlock()
+	v.m.observing.Lock()
+	defer v.m.observing.Unlock()
 	v.m.v2Observer = fn
 }
 

@@ -68,6 +68,13 @@ func (w *Writer) writeAhead() error {
 	return w.closeBefore()
 }
 
+// Abandon is Discard for a store that gets no other Writer. Undoing a large deletion takes as long
+// as making it, so that is left to the next Open.
+func (w *Writer) Abandon() error {
+	w.ahead.records = 0
+	return w.Discard()
+}
+
 // takeBack undoes what a Writer that is not committed has written ahead.
 func (w *Writer) takeBack() error {
 	a, s := w.ahead, w.store

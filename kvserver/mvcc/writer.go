@@ -156,6 +156,9 @@ func (w *Writer) Put(key, value []byte, lease int64) error {
 func (w *Writer) Delete(ctx context.Context, key, end []byte, previous func(Record)) (int64, error) {
 	var deleted int64
 	for {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
 		chunk, next, err := w.findDeleted(ctx, key, end, previous)
 		if err != nil {
 			return 0, err

@@ -42,6 +42,7 @@ type engine struct {
 // not waited for.
 func (e *engine) shutDown() error {
 	e.stop()
+	e.machine.Interrupt()
 	if e.diskFailed() {
 		e.currentRaft().Shutdown()
 		// raft may wait for the disk forever, and its heartbeats would keep the others from electing.

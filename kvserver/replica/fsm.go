@@ -53,10 +53,16 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		return responses
 	}
 	began := time.Now()
+	f.progress.applying.Store(&began)
 	outcomes, err := f.machine.Apply(entries, f.waiters.wanted)
+	f.progress.applying.Store(nil)
 	if err != nil {
 		f.failed = true
-		f.fail(fmt.Errorf("apply raft entries %d to %d: %w", logs[0].Index, logs[len(logs)-1].Index, err))
+		select {
+		case <-f.progress.stopped: // which interrupts the machine
+		default:
+			f.fail(fmt.Errorf("apply raft entries %d to %d: %w", logs[0].Index, logs[len(logs)-1].Index, err))
+		}
 		return responses
 	}
 	took := time.Since(began)
@@ -101,6 +107,9 @@ func machineEntries(logs []*raft.Log) (entries []machine.Entry, reconfigured boo
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if f.failed { // raft counts the skipped entries as applied, and would cut them off its log
+		return nil, ErrStopped
+	}
 	applied, _ := f.machine.Applied()
 	return &flushedSnapshot{f.machine, applied}, nil
 }

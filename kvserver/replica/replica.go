@@ -226,10 +226,15 @@ func (r *Replica) MemberConn(ctx context.Context, member uint64) (grpc.ClientCon
 // linearizable. It waits until the member is ready: a client that was answered
 // once finds this member's name on the member list, as it does with etcd, which
 // serves nobody before.
-func (r *Replica) Linearize(ctx context.Context) error {
+func (r *Replica) Linearize(ctx context.Context) error { return r.whenReady(ctx, r.progress.wait) }
+
+// applyWait waits until an index is applied.
+type applyWait func(ctx context.Context, index uint64) error
+
+func (r *Replica) whenReady(ctx context.Context, await applyWait) error {
 	select {
 	case <-r.ready:
-		return r.linearize(ctx)
+		return r.linearize(ctx, await)
 	case <-ctx.Done():
 		return timeoutOf(ctx)
 	case <-r.ctx.Done():
@@ -237,7 +242,7 @@ func (r *Replica) Linearize(ctx context.Context) error {
 	}
 }
 
-func (r *Replica) linearize(ctx context.Context) error {
+func (r *Replica) linearize(ctx context.Context, await applyWait) error {
 	began := time.Now()
 	index, err := r.reader.index(ctx)
 	if time.Since(began) > metrics.SlowRead {
@@ -247,7 +252,7 @@ func (r *Replica) linearize(ctx context.Context) error {
 		r.config.Metrics.FailedReads.Inc()
 	}
 	if err == nil {
-		err = r.progress.wait(ctx, index)
+		err = await(ctx, index)
 	}
 	switch {
 	case err == nil:

@@ -153,7 +153,7 @@ func (r *Replica) open() error {
 		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger), Events: r.logger,
 		Detector: r.detector, Stopped: r.ctx.Done(), Election: r.config.ElectionTimeout, Patience: r.config.ElectionTimeout / 8,
 		Stalled: r.stalled, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view, Committed: r.committed,
-		Screen: r.history.screen, Adapt: redundant{r.log, r.snapshots}.adapt,
+		Screen: r.history.screen, Adapt: r.adapt,
 	})
 	r.peers = newPeers(r.port)
 	if r.guard.isRemoved(r.Member()) {
@@ -171,9 +171,9 @@ func (r *Replica) open() error {
 		if err := (&forcer{r.local}).force(); err != nil {
 			return err
 		}
-		if identity.checkCurrent(r.config.Dir) != nil {
-			r.updateIdentity(func(i *Identity) { i.Replaced, i.Diverged = false, nil })
-		}
+		r.updateIdentity(func(i *Identity) {
+			i.Name, i.Token, i.Replaced, i.Diverged = r.config.Self.Name, r.config.Cluster.Token, false, nil
+		})
 	} else if identity.Founded {
 		// Before raft starts: members that a restore has left behind must not elect a leader.
 		r.history.greetAll(r.ctx, min(firstGreeting, r.config.ElectionTimeout/2))
@@ -233,7 +233,7 @@ func (r *Replica) wire() {
 	r.commitReceiver = newCommitReceiver(r.committed, r.transport.Inbox())
 	proposer := newProposer(&proposer{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
-		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.commitReceiver.receive},
+		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.receiveCommit},
 		onCommit:  r.commitNotifier.notifyAll, metrics: r.config.Metrics,
 	})
 	r.submitter = &submitter{

@@ -112,7 +112,7 @@ func (r *announcer) run(ctx context.Context) {
 			err = outcome.Err
 		}
 		if err == nil {
-			err = r.linearize(attempt)
+			err = r.linearize(attempt, r.progress.wait)
 		}
 		cancel()
 		if err == nil {
