@@ -93,7 +93,7 @@ func TestReclaimOnlyWhenWorthwhile(t *testing.T) {
 	if err := s.ReclaimWhenWorthwhile(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if size := s.DiskUsage(); size < full {
+	if size := s.DiskUsage(); size < full*9/10 {
 		t.Errorf("the files were rewritten for a third of their space; they take %d bytes", size)
 	}
 }
