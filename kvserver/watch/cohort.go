@@ -3,127 +3,164 @@ package watch
 import (
 	"context"
 	"errors"
-	"fmt"
+	"slices"
+	"sort"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
 )
 
 const (
-	// scanRevisions is how far one scan of the history goes: the synced
-	// watchers of the stream wait for it.
+	// scanRevisions is how far one scan of the history goes: other cohorts wait for it.
 	scanRevisions = 10_000
-	// batchRevisions is how many revisions one response has at most, etcd's
-	// number.
+	// batchRevisions is how many revisions one response has at most, etcd's number.
 	batchRevisions = 1000
+	// A topic is busy if one scan finds more than busyKeys for it, or one busyShare of StreamBytes.
+	busyKeys, busyShare = 256, 4
 )
 
-// cohort are watchers of one stream that catch up by the same scan of the
-// history. It belongs to the goroutine that calls Next.
-type cohort []*watcher
+// cohort is the watchers that catch up by the same scan of the history.
+type cohort struct {
+	registry *Registry
+	topics   []*topic
+	// These need another scan. The advanced ones had no events in this one.
+	unserved, advanced []*watcher
 
-// chooseCohort takes the first and those that are little ahead of it.
-func chooseCohort(lagging []*watcher) (chosen cohort, rest []*watcher) {
-	for _, w := range lagging {
-		if first := lagging[0].next; w.next >= first && w.next < first+scanRevisions {
-			chosen = append(chosen, w)
-		} else {
-			rest = append(rest, w)
+	began              time.Time
+	current, compacted int64 // revisions at that time
+}
+
+// catchUp serves the first watcher, and the others that need the same part of the history.
+func (c *cohort) catchUp() {
+	r := c.registry
+	c.began, c.current, c.compacted = time.Now(), r.machine.Revision(), r.machine.CompactedRevision()
+	for _, t := range c.topics {
+		t.parts.prune(c.compacted)
+	}
+	if c.unserved = slices.DeleteFunc(c.unserved, c.serveWithoutScan); len(c.unserved) == 0 {
+		return
+	}
+	first := c.unserved[0]
+	read := span{first.next, first.next + scanRevisions - 1, c.compacted}
+	first.topic.parts.shorten(&read)
+	found, err := c.scan(&read)
+	if errors.Is(err, mvcc.ErrCompacted) {
+		return // the next cohort knows the compaction
+	}
+	c.unserved = slices.DeleteFunc(c.unserved, func(w *watcher) bool {
+		switch b := found[w.topic]; {
+		case err != nil:
+			c.locked(w, func(s *Stream) { s.fail(err) })
+		case b != nil && (w == first || read.has(w.next)):
+			c.serve(w, b, read.last)
+		default:
+			return false
+		}
+		return true
+	})
+}
+
+// locked calls fn with both mutexes held, unless the watcher is gone.
+func (c *cohort) locked(w *watcher, fn func(*Stream)) {
+	c.registry.mu.Lock()
+	defer c.registry.mu.Unlock()
+	w.stream.mu.Lock()
+	defer w.stream.mu.Unlock()
+	if !w.gone {
+		fn(w.stream)
+	}
+}
+
+func (c *cohort) serveWithoutScan(w *watcher) bool {
+	if w.next < c.compacted {
+		c.locked(w, func(s *Stream) {
+			c.registry.leave(w)
+			s.say(Response{WatchID: w.ID, Canceled: true, CompactRevision: c.compacted})
+		})
+		return true
+	}
+	if w.stream.postpone(w) {
+		return true
+	}
+	b, last := w.topic.parts.find(w.next)
+	if b != nil {
+		c.serve(w, b, last)
+	}
+	return b != nil
+}
+
+// scan reads the beginning of a span, and shortens the span to that. A topic that proves to be busy
+// is left out, unless it is the only one.
+func (c *cohort) scan(read *span) (_ map[*topic]*batch, err error) {
+	r, g, matches := c.registry, newGroup(), map[*topic]*match{}
+	ctx, cancel := context.WithCancel(r.ctx)
+	defer cancel()
+	query := mvcc.EventQuery{From: read.from, To: read.last}
+	for _, w := range c.unserved {
+		if read.has(w.next) && matches[w.topic] == nil {
+			matches[w.topic] = g.add(w.topic)
+			query.PrevKV = query.PrevKV || w.PrevKV
 		}
 	}
-	return chosen, rest
-}
-
-// catchUp reads a part of the history. Afterwards each watcher is synced, or
-// the last in its stream to catch up, or ended.
-func (c cohort) catchUp(ctx context.Context, s *Stream) ([]Response, error) {
-	r := s.registry
-	select {
-	case r.scans <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-r.stopped:
-		return nil, ErrClosed
+	isBusy := func(m *match) bool { return m.keys > busyKeys || m.size > r.streamBytes/busyShare }
+	alone := len(matches) == 1
+	query.Match = func(key []byte) (wanted bool) {
+		g.each(key, func(m *match) {
+			if m.keys++; !alone && !m.paused && isBusy(m) {
+				m.paused, m.topic.busy = true, true
+				if delete(matches, m.topic); len(matches) == 0 {
+					cancel()
+				}
+			}
+			wanted = wanted || !m.paused
+		})
+		return wanted
 	}
-	position, err := c.scan(ctx, r)
-	<-r.scans
-	if errors.Is(err, mvcc.ErrCompacted) {
-		return c.endCompacted(s), nil
-	}
-	if errors.Is(err, machine.ErrClosed) {
-		return nil, ErrClosed
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the history for a watcher: %w", err)
-	}
-	return c.settle(s, position), nil
-}
-
-// position is how far a scan came, and the current revision then.
-type position struct{ last, current int64 }
-
-// scan matches the watchers with what they have missed.
-func (c cohort) scan(ctx context.Context, r *Registry) (position, error) {
-	g := newGroup()
-	query := mvcc.EventQuery{From: c[0].next, Match: g.covers}
-	for _, w := range c {
-		g.add(w)
-		query.PrevKV = query.PrevKV || w.PrevKV
-	}
-	query.To = query.From + scanRevisions - 1
-	current := r.machine.Revision()
 	revisions, size := 0, 0
-	last, err := r.machine.History().Events(ctx, query, func(rev int64, events []*mvccpb.Event) (bool, error) {
-		g.match(rev, events)
+	read.last, err = r.history.Events(ctx, query, func(_ int64, events []*mvccpb.Event) (bool, error) {
+		g.match(events)
 		revisions++
 		size += eventsSize(events)
 		return revisions < batchRevisions && size < r.streamBytes, nil
 	})
-	return position{last: last, current: max(current, last)}, err
-}
-
-func (c cohort) settle(s *Stream, got position) (responses []Response) {
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, w := range c {
-		if w.gone {
-			continue
-		}
-		w.next = max(w.next, got.last+1)
-		if len(w.matched) > 0 {
-			w.active = true
-			responses = append(responses, w.response(got.current))
-		}
-		if w.next > s.registry.dispatched {
-			s.registry.synced.add(w)
-		} else {
-			s.lagging = append(s.lagging, w)
+	if err != nil && len(matches) > 0 {
+		return nil, err
+	}
+	found := make(map[*topic]*batch, len(matches))
+	for t, m := range matches {
+		wasBusy := t.busy
+		t.busy = isBusy(m)
+		if found[t] = m.take(); t.busy || wasBusy {
+			t.parts.keep(*read, found[t], &r.scanner.room)
 		}
 	}
-	return responses
+	return found, nil
 }
 
-// endCompacted ends the watchers whose next revision is gone. The others have
-// another try.
-func (c cohort) endCompacted(s *Stream) (responses []Response) {
-	compacted := s.registry.machine.CompactedRevision()
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, w := range c {
-		switch {
-		case w.gone:
-		case w.next < compacted:
-			s.registry.leave(w)
-			responses = append(responses, Response{WatchID: w.ID, Canceled: true, CompactRevision: compacted})
+// serve gives a watcher its events up to the last revision.
+func (c *cohort) serve(w *watcher, b *batch, last int64) {
+	events := b.events[sort.Search(len(b.events), func(i int) bool { return b.events[i].Kv.ModRevision >= w.next }):]
+	c.locked(w, func(s *Stream) {
+		if len(events) > 0 {
+			next := w.item(max(c.current, last), b, w.behind)
+			next.Events, w.active = events, true
+			b.shared.Store(w.topic.watchers > 1)
+			s.queue.push(next)
+			s.queue.load(next, b.size)
+			signal(s.wake)
+		}
+		if last >= c.current {
+			w.behind = c.began
+		}
+		switch w.next = max(w.next, last+1); {
+		case w.next > c.registry.dispatched:
+			c.registry.sync(w)
+		case len(events) > 0:
+			s.lagging = append(s.lagging, w)
 		default:
-			s.lagging = append(s.lagging, w)
+			c.advanced = append(c.advanced, w)
 		}
-	}
-	return responses
+	})
 }

@@ -2,18 +2,18 @@ package watch
 
 import (
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-
-	"muster/kvserver/mvcc"
 )
 
 // revision contains the events of one revision. Without events it stands for all
 // revisions up to there that were dropped: watchers must read them from the history.
 type revision struct {
-	rev    int64
-	events []*mvccpb.Event // the dispatcher adds missing previous versions
-	size   int             // approximate bytes in memory
+	rev     int64
+	events  []*mvccpb.Event
+	applied time.Time
+	size    int // approximate bytes in memory
 }
 
 // feed passes revisions from the state machine, which must not block, to the
@@ -32,11 +32,11 @@ func newFeed(limit int) *feed { return &feed{limit: limit, wake: make(chan struc
 // add is a machine.Observer. It drops revisions that do not fit: they are also in
 // the history.
 func (f *feed) add(rev int64, events []*mvccpb.Event) {
-	r := revision{rev: rev, events: events, size: eventsSize(events)}
+	r := revision{rev: rev, events: events, applied: time.Now(), size: eventsSize(events)}
 	f.mu.Lock()
 	if len(f.waiting) > 0 && f.size+r.size > f.limit {
+		r = revision{rev: rev, applied: f.waiting[0].applied}
 		f.waiting, f.size = nil, 0
-		r = revision{rev: rev}
 	}
 	f.waiting = append(f.waiting, r)
 	f.size += r.size
@@ -57,18 +57,13 @@ const eventOverhead = 200
 
 func eventsSize(events []*mvccpb.Event) (size int) {
 	for _, e := range events {
-		size += eventOverhead + len(e.Kv.Key) + len(e.Kv.Value) + len(e.PrevKv.GetKey()) + len(e.PrevKv.GetValue())
+		size += eventSize(e)
 	}
 	return size
 }
 
-// withoutPrevious copies the event for watchers that did not ask for the previous
-// version, which the original has or may still get.
-func withoutPrevious(e *mvccpb.Event) *mvccpb.Event {
-	if mvcc.IsCreate(e) {
-		return e
-	}
-	return &mvccpb.Event{Type: e.Type, Kv: e.Kv}
+func eventSize(e *mvccpb.Event) int {
+	return eventOverhead + len(e.Kv.Key) + len(e.Kv.Value) + len(e.PrevKv.GetKey()) + len(e.PrevKv.GetValue())
 }
 
 func signal(wake chan<- struct{}) {

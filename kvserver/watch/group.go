@@ -1,101 +1,102 @@
 package watch
 
 import (
+	"slices"
+
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/pkg/v3/adt"
 )
 
-// group is a set of watchers, found by key.
+// group is a set of topics, found by key.
 type group struct {
-	all    map[*watcher]struct{}
-	keys   map[string]map[*watcher]struct{} // of a single key
-	ranges adt.IntervalTree                 // of map[*watcher]struct{}
+	keys   map[string][]*match // of a single key
+	ranges adt.IntervalTree    // of []*match
 }
 
-func newGroup() *group {
-	return &group{
-		all:    map[*watcher]struct{}{},
-		keys:   map[string]map[*watcher]struct{}{},
-		ranges: adt.NewIntervalTree(),
-	}
+// match collects the events of a topic.
+type match struct {
+	topic  *topic
+	events []*mvccpb.Event
+	size   int
+	keys   int  // that a scan has found, before it has read their events
+	paused bool // collects nothing more
 }
 
-func (g *group) has(w *watcher) bool {
-	_, ok := g.all[w]
-	return ok
+func newGroup() *group { return &group{keys: map[string][]*match{}, ranges: adt.NewIntervalTree()} }
+
+func (g *group) add(t *topic) *match {
+	m := &match{topic: t}
+	g.change(t, func(set []*match) []*match { return append(set, m) })
+	return m
 }
 
-func (g *group) add(w *watcher) {
-	g.all[w] = struct{}{}
-	if w.single {
-		set := g.keys[string(w.key)]
-		if set == nil {
-			set = map[*watcher]struct{}{}
-			g.keys[string(w.key)] = set
-		}
-		set[w] = struct{}{}
-		return
-	}
-	if found := g.ranges.Find(w.interval()); found != nil {
-		found.Val.(map[*watcher]struct{})[w] = struct{}{}
-		return
-	}
-	g.ranges.Insert(w.interval(), map[*watcher]struct{}{w: {}})
+func (g *group) remove(t *topic) {
+	g.change(t, func(set []*match) []*match {
+		return slices.DeleteFunc(set, func(m *match) bool { return m.topic == t })
+	})
 }
 
-// remove does nothing when w is not in the group.
-func (g *group) remove(w *watcher) {
-	if !g.has(w) {
-		return
-	}
-	delete(g.all, w)
-	if w.single {
-		set := g.keys[string(w.key)]
-		delete(set, w)
-		if len(set) == 0 {
-			delete(g.keys, string(w.key))
+// change replaces the set of the topics that have the same keys as t.
+func (g *group) change(t *topic, with func([]*match) []*match) {
+	if t.single() {
+		if g.keys[t.key] = with(g.keys[t.key]); len(g.keys[t.key]) == 0 {
+			delete(g.keys, t.key)
 		}
 		return
 	}
-	set := g.ranges.Find(w.interval()).Val.(map[*watcher]struct{})
-	delete(set, w)
-	if len(set) == 0 {
-		g.ranges.Delete(w.interval())
+	var set []*match
+	interval := t.interval()
+	if found := g.ranges.Find(interval); found != nil {
+		set = found.Val.([]*match)
+		g.ranges.Delete(interval)
+	}
+	if set = with(set); len(set) > 0 {
+		g.ranges.Insert(interval, set)
 	}
 }
 
-// covers tells whether any watcher watches key.
-func (g *group) covers(key []byte) bool {
-	return len(g.keys[string(key)]) > 0 || g.ranges.Intersects(adt.NewBytesAffinePoint(key))
+// each visits the topics that watch key.
+func (g *group) each(key []byte, visit func(*match)) {
+	for _, m := range g.keys[string(key)] {
+		visit(m)
+	}
+	if g.ranges.Len() == 0 {
+		return
+	}
+	for _, found := range g.ranges.Stab(adt.NewBytesAffinePoint(key)) {
+		for _, m := range found.Val.([]*match) {
+			visit(m)
+		}
+	}
 }
 
-// match gives every watcher the events of a revision that it wants, and
-// returns those that got any.
-func (g *group) match(rev int64, events []*mvccpb.Event) (matched []*watcher) {
+// match gives every topic the events that it wants, and returns those that got their first one.
+func (g *group) match(events []*mvccpb.Event) (matched []*match) {
 	for _, e := range events {
-		var plain *mvccpb.Event
-		give := func(set map[*watcher]struct{}) {
-			for w := range set {
-				if rev < w.next || w.drops(e) {
-					continue
-				}
-				if len(w.matched) == 0 {
-					matched = append(matched, w)
-				}
-				if w.PrevKV {
-					w.matched = append(w.matched, e)
-					continue
-				}
-				if plain == nil {
-					plain = withoutPrevious(e)
-				}
-				w.matched = append(w.matched, plain)
+		plain := e
+		g.each(e.Kv.Key, func(m *match) {
+			if m.paused || m.topic.drops(e) {
+				return
 			}
-		}
-		give(g.keys[string(e.Kv.Key)])
-		for _, found := range g.ranges.Stab(adt.NewBytesAffinePoint(e.Kv.Key)) {
-			give(found.Val.(map[*watcher]struct{}))
-		}
+			if len(m.events) == 0 {
+				matched = append(matched, m)
+			}
+			given := e
+			if !m.topic.prevKV {
+				if plain.PrevKv != nil {
+					plain = &mvccpb.Event{Type: e.Type, Kv: e.Kv}
+				}
+				given = plain
+			}
+			m.events, m.size = append(m.events, given), m.size+eventSize(given)
+		})
 	}
 	return matched
+}
+
+// take removes the collected events.
+func (m *match) take() *batch {
+	b := &batch{events: m.events, size: m.size}
+	m.events, m.size = nil, 0
+	return b
 }

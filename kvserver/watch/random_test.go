@@ -95,7 +95,9 @@ func TestRandom(t *testing.T) {
 
 func randomWrite(rng *rand.Rand) string {
 	key := func() string { return string(rune('a' + rng.IntN(6))) }
-	switch rng.IntN(6) {
+	switch rng.IntN(7) {
+	case 6: // too large for its previous version to be in memory
+		return fmt.Sprintf("put %s %02100d", key(), rng.Int())
 	case 0:
 		return "del " + key()
 	case 1:
@@ -292,17 +294,16 @@ func (w *watched) check(reference *machine.Machine, compacted int64, total map[s
 		return fmt.Errorf("never created")
 	}
 	all := newGroup()
-	expected := newWatcher(nil, 0, w.request)
-	expected.PrevKV, expected.next = true, w.begin
-	all.add(expected)
-	_, err := reference.History().Events(context.Background(), mvcc.EventQuery{From: 1, PrevKV: true}, func(rev int64, events []*mvccpb.Event) (bool, error) {
-		all.match(rev, events)
+	expected := all.add(&topic{selector: selectorOf(w.request)})
+	expected.topic.prevKV = true
+	_, err := reference.History().Events(context.Background(), mvcc.EventQuery{From: w.begin, PrevKV: true}, func(_ int64, events []*mvccpb.Event) (bool, error) {
+		all.match(events)
 		return true, nil
 	})
 	if err != nil {
 		return err
 	}
-	want := expected.matched
+	want := expected.events
 	for i, got := range w.events {
 		if i >= len(want) {
 			return fmt.Errorf("event %v is one too many", got)

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
@@ -24,11 +27,17 @@ type Options struct {
 	StreamBytes int
 	// FeedBytes bounds the events that wait to be dispatched; 16 MiB. If it is
 	// exceeded, all watchers catch up from the history. All streams together
-	// may exceed their StreamBytes by as much.
+	// may exceed their StreamBytes by as much, and as much of the history is kept for a moment.
 	FeedBytes int
-	// Scans is how many streams may read the history at the same time; twice
+	// Scans is how many scans of the history may run at the same time; twice
 	// the number of processors.
 	Scans int
+}
+
+// history is machine.History, except in tests that delay reads.
+type history interface {
+	Events(ctx context.Context, q mvcc.EventQuery, fn func(int64, []*mvccpb.Event) (bool, error)) (last int64, err error)
+	AddPrevious(ctx context.Context, e *mvccpb.Event) error
 }
 
 // Registry manages all watchers of one state machine.
@@ -36,18 +45,22 @@ type Registry struct {
 	machine     *machine.Machine
 	streamBytes int
 	feed        *feed
-	scans       chan struct{} // holds a token for every scan under way
-	streams     atomic.Int64  // open ones
-	reserve     atomic.Int64  // see queue
-	delivered   atomic.Int64  // events
-	stopped     chan struct{}
+	history     history
+	scanner     scanner
+	reserve     atomic.Int64    // see queue
+	delivered   atomic.Int64    // events
+	ctx         context.Context // ends with Close
+	stop        context.CancelFunc
 	dispatcher  sync.WaitGroup
 	closing     sync.Once
 
 	// mu is taken before a stream's, and before the machine's: the machine
 	// calls only the feed.
 	mu         sync.Mutex
-	synced     *group
+	streams    map[*Stream]struct{}
+	topics     map[selector]*topic
+	group      *group        // of the topics
+	synced     int           // watchers
 	watchers   int           // alive, synced or not; the machine is observed while there are any
 	dispatched int64         // every synced watcher was given what happened up to here
 	moved      chan struct{} // closed and replaced when dispatched grows; nil while nobody waits
@@ -68,10 +81,14 @@ func Start(m *machine.Machine, opts Options) *Registry {
 		machine:     m,
 		streamBytes: opts.StreamBytes,
 		feed:        newFeed(opts.FeedBytes),
-		scans:       make(chan struct{}, opts.Scans),
-		stopped:     make(chan struct{}),
-		synced:      newGroup(),
+		history:     m.History(),
+		streams:     map[*Stream]struct{}{},
+		topics:      map[selector]*topic{},
+		group:       newGroup(),
 	}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.scanner.registry, r.scanner.idle = r, opts.Scans
+	r.scanner.room.Store(int64(opts.FeedBytes))
 	r.reserve.Store(int64(opts.FeedBytes))
 	r.dispatcher.Go(r.run)
 	return r
@@ -80,7 +97,7 @@ func Start(m *machine.Machine, opts Options) *Registry {
 // Close ends every stream with ErrClosed.
 func (r *Registry) Close() {
 	r.closing.Do(func() {
-		close(r.stopped)
+		r.stop()
 		r.dispatcher.Wait()
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -88,14 +105,7 @@ func (r *Registry) Close() {
 	})
 }
 
-func (r *Registry) isClosed() bool {
-	select {
-	case <-r.stopped:
-		return true
-	default:
-		return false
-	}
-}
+func (r *Registry) isClosed() bool { return r.ctx.Err() != nil }
 
 // wakeAfter is how many revisions are dispatched before their streams send them.
 const wakeAfter = 64
@@ -105,13 +115,13 @@ func (r *Registry) run() {
 	for {
 		select {
 		case <-r.feed.wake:
-		case <-r.stopped:
+		case <-r.ctx.Done():
 			return
 		}
 		for revisions := range slices.Chunk(r.feed.take(), wakeAfter) {
 			for i := range revisions {
 				r.dispatch(revisions[i], offered)
-				revisions[i] = revision{} // its previous versions do not count in the feed
+				revisions[i] = revision{} // it no longer counts in the feed
 			}
 			for s := range offered {
 				signal(s.wake)
@@ -129,49 +139,67 @@ func (r *Registry) dispatch(revision revision, offered map[*Stream]struct{}) {
 		return // left over from before the machine was observed again
 	}
 	if revision.events == nil {
-		r.resync(revision.rev)
+		r.resync(revision)
 	}
-	matched := r.synced.match(revision.rev, delivered(revision))
-	err := r.addPrevious(matched) // a watcher that reads the history gets the error
-	revision.size = eventsSize(revision.events)
-	for _, w := range matched {
-		offered[w.stream] = struct{}{}
-		if err != nil || !w.stream.offer(w, revision) {
-			w.matched = nil
-			r.fallBehind(w, revision.rev)
+	for _, m := range r.group.match(delivered(revision)) {
+		b := m.take()
+		b.shared.Store(len(m.topic.synced) > 1)
+		unread := m.topic.prevKV && slices.ContainsFunc(b.events, lacksPrevious)
+		for w := range m.topic.synced {
+			if revision.rev < w.next {
+				continue
+			}
+			next := w.item(revision.rev, b, revision.applied)
+			if next.unread = unread; !w.stream.offer(next) {
+				r.fallBehind(w, revision.rev, revision.applied)
+			} else if !unread {
+				offered[w.stream] = struct{}{}
+			}
 		}
 	}
 	r.reach(revision.rev)
 }
 
-// addPrevious reads the previous versions that the matched watchers have asked for.
-func (r *Registry) addPrevious(matched []*watcher) error {
-	for _, w := range matched {
-		for _, e := range w.matched {
-			if !w.PrevKV || e.PrevKv != nil || mvcc.IsCreate(e) {
-				continue
+// resync makes every watcher that has not seen a revision catch up.
+func (r *Registry) resync(to revision) {
+	for _, t := range r.topics {
+		for w := range t.synced {
+			if next := max(w.next, r.dispatched+1); next <= to.rev {
+				r.fallBehind(w, next, to.applied)
 			}
-			if err := r.machine.History().AddPrevious(context.Background(), e); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// resync makes every watcher that has not seen rev catch up.
-func (r *Registry) resync(rev int64) {
-	for w := range r.synced.all {
-		if next := max(w.next, r.dispatched+1); next <= rev {
-			r.fallBehind(w, next)
 		}
 	}
 }
 
-func (r *Registry) fallBehind(w *watcher, next int64) {
-	r.synced.remove(w)
+func (r *Registry) fallBehind(w *watcher, next int64, since time.Time) {
+	r.unsync(w)
 	w.next = next
-	w.stream.lag(w)
+	w.stream.lag(w, since)
+}
+
+// sync is called with mu and the stream's mutex held.
+func (r *Registry) sync(w *watcher) {
+	w.topic.synced[w], w.behind = struct{}{}, time.Time{}
+	r.synced++
+}
+
+func (r *Registry) unsync(w *watcher) {
+	if w.isSynced() {
+		delete(w.topic.synced, w)
+		r.synced--
+	}
+}
+
+// join returns the topic of a new watcher. The caller holds mu.
+func (r *Registry) join(s selector) *topic {
+	t := r.topics[s]
+	if t == nil {
+		t = &topic{selector: s, synced: map[*watcher]struct{}{}}
+		r.topics[s] = t
+		r.group.add(t)
+	}
+	t.watchers++
+	return t
 }
 
 func (r *Registry) reach(rev int64) {
@@ -201,7 +229,7 @@ func (r *Registry) awaitDispatched(ctx context.Context) error {
 		case <-moved:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-r.stopped:
+		case <-r.ctx.Done():
 			return ErrClosed
 		}
 	}
@@ -226,7 +254,11 @@ func (r *Registry) enter() (rev int64, err error) {
 // stream's mutex.
 func (r *Registry) leave(w *watcher) {
 	w.gone = true
-	r.synced.remove(w)
+	r.unsync(w)
+	if w.topic.watchers--; w.topic.watchers == 0 {
+		delete(r.topics, w.topic.selector)
+		r.group.remove(w.topic)
+	}
 	r.watchers--
 	if r.watchers == 0 && !r.isClosed() {
 		_ = r.observe(nil) // as in Close

@@ -20,6 +20,11 @@ func TestServeReadsOnePartAhead(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	complete, sent := errors.New("all events were sent"), 0
+	read := func() int64 {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.watchers[0].next - 2
+	}
 	err := s.Serve(ctx, func(responses []Response) error {
 		for _, r := range responses {
 			for _, e := range r.Events {
@@ -29,9 +34,9 @@ func TestServeReadsOnePartAhead(t *testing.T) {
 			}
 		}
 		want := int64(min(sent+batchRevisions, events))
-		for end := time.Now().Add(patience); b.registry.delivered.Load() != want; runtime.Gosched() {
+		for end := time.Now().Add(patience); read() != want; runtime.Gosched() {
 			if time.Now().After(end) {
-				return fmt.Errorf("%d events are read while %d are sent, want %d", b.registry.delivered.Load(), sent, want)
+				return fmt.Errorf("%d events are read while %d are sent, want %d", read(), sent, want)
 			}
 		}
 		if sent == events {

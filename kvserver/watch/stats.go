@@ -1,5 +1,11 @@
 package watch
 
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
 // Stats are the numbers of a registry at one moment.
 type Stats struct {
 	Streams, Watchers int64
@@ -13,11 +19,11 @@ type Stats struct {
 // Stats returns the present numbers.
 func (r *Registry) Stats() Stats {
 	r.mu.Lock()
-	watchers := int64(r.watchers)
-	slow := watchers - int64(len(r.synced.all))
+	streams, watchers := int64(len(r.streams)), int64(r.watchers)
+	slow := watchers - int64(r.synced)
 	r.mu.Unlock()
 	return Stats{
-		Streams: r.streams.Load(), Watchers: watchers, Slow: slow,
+		Streams: streams, Watchers: watchers, Slow: slow,
 		Pending: r.feed.events(), Delivered: r.delivered.Load(),
 	}
 }
@@ -29,4 +35,36 @@ func (f *feed) events() (n int64) {
 		n += int64(len(revision.events))
 	}
 	return n
+}
+
+// Delay returns how long the watcher that is furthest behind has been waiting for events. It does not
+// include responses that Next has returned.
+func (r *Registry) Delay() (longest time.Duration) {
+	r.mu.Lock()
+	streams := slices.Collect(maps.Keys(r.streams))
+	r.mu.Unlock()
+	now := time.Now()
+	note := func(since time.Time) {
+		if !since.IsZero() {
+			longest = max(longest, now.Sub(since))
+		}
+	}
+	for _, s := range streams {
+		s.mu.Lock()
+		for _, next := range s.queue.responses {
+			note(next.since)
+		}
+		for _, w := range s.watchers {
+			if !w.gone {
+				note(w.behind)
+			}
+		}
+		s.mu.Unlock()
+	}
+	r.feed.mu.Lock()
+	defer r.feed.mu.Unlock()
+	if len(r.feed.waiting) > 0 {
+		note(r.feed.waiting[0].applied)
+	}
+	return longest
 }

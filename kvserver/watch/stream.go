@@ -2,10 +2,15 @@ package watch
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"muster/kvserver/machine"
 )
 
 // Why a watcher is refused; the texts are etcd's (storage/mvcc/watcher.go).
@@ -17,54 +22,82 @@ const (
 // noID is the ID of no watcher, or of all.
 const noID = -1
 
-// Stream is several watchers that are served together, in one order. Next is
+// Stream is several watchers that are served together. Next is
 // for one goroutine at a time; everything else may be called from any. Errors
 // mean that the stream has come to its end.
 type Stream struct {
 	registry *Registry
 	wake     chan struct{}
 
-	mu       sync.Mutex // taken after the registry's
-	closed   bool
+	mu       sync.Mutex         // taken after the registry's
+	err      error              // why it has ended
 	watchers map[int64]*watcher // with those that ended by compaction, until they are canceled
 	freeID   int64
-	lagging  []*watcher // catch up, in this order; with some that are gone
-	queue    queue
+	// These catch up, and are not with the scanner; some may be gone. The postponed ones are next.
+	postponed, lagging []*watcher
+	queue              queue
 }
 
 // NewStream returns a stream without watchers. It must be closed.
 func (r *Registry) NewStream() *Stream {
-	r.streams.Add(1)
-	return &Stream{
+	s := &Stream{
 		registry: r,
 		wake:     make(chan struct{}, 1),
 		watchers: map[int64]*watcher{},
 		queue:    queue{limit: r.streamBytes, reserve: &r.reserve},
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.streams[s] = struct{}{}
+	return s
 }
 
 // say adds an answer to the queue. The caller holds mu.
 func (s *Stream) say(r Response) {
-	s.queue.push(r)
+	s.queue.push(&item{Response: r})
 	signal(s.wake)
 }
 
-// offer gives a synced watcher what it was matched with, unless there is no
-// room. The caller wakes the stream afterwards.
-func (s *Stream) offer(w *watcher, revision revision) bool {
+// offer gives a synced watcher new events, unless there is no room. The caller wakes the stream
+// afterwards, or a reader does.
+func (s *Stream) offer(next *item) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.queue.offer(w.response(revision.rev), revision) {
+	if !s.queue.offer(next) {
 		return false
 	}
-	w.active = true
+	w := next.watcher
+	if w.active = true; next.unread {
+		w.unread = append(w.unread, next)
+		s.startReaders(w)
+	}
 	return true
 }
 
-func (s *Stream) lag(w *watcher) {
+func (s *Stream) lag(w *watcher, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lagging = append(s.lagging, w)
+	s.lagging, w.behind = append(s.lagging, w), since
+	signal(s.wake)
+}
+
+// postpone takes a watcher back from the scanner if the stream has no room for its events.
+func (s *Stream) postpone(w *watcher) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !w.gone && s.queue.hasRoomForHistory() {
+		return false
+	}
+	s.postponed = append(s.postponed, w)
+	return true
+}
+
+// fail ends the stream after a failed read. The caller holds mu.
+func (s *Stream) fail(err error) {
+	s.err = fmt.Errorf("read the history for a watcher: %w", err)
+	if errors.Is(err, machine.ErrClosed) || s.registry.isClosed() {
+		s.err = ErrClosed
+	}
 	signal(s.wake)
 }
 
@@ -72,9 +105,9 @@ func (s *Stream) lag(w *watcher) {
 func (s *Stream) awaitRoom(ctx context.Context) error {
 	for {
 		s.mu.Lock()
-		if s.closed {
+		if err := s.err; err != nil {
 			s.mu.Unlock()
-			return ErrClosed
+			return err
 		}
 		if s.queue.hasRoom() {
 			s.mu.Unlock()
@@ -86,7 +119,7 @@ func (s *Stream) awaitRoom(ctx context.Context) error {
 		case <-taken:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.registry.stopped:
+		case <-s.registry.ctx.Done():
 			return ErrClosed
 		}
 	}
@@ -101,8 +134,8 @@ func (s *Stream) Create(ctx context.Context, request Request) error {
 	defer s.registry.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
-		return ErrClosed
+	if s.err != nil {
+		return s.err
 	}
 	_, taken := s.watchers[request.ID]
 	if reason := objection(&request, taken); reason != "" {
@@ -113,18 +146,19 @@ func (s *Stream) Create(ctx context.Context, request Request) error {
 	if err != nil {
 		return err
 	}
-	w := newWatcher(s, s.id(request.ID), request)
+	request.ID = s.id(request.ID)
+	w := &watcher{Request: request, stream: s, topic: s.registry.join(selectorOf(request))}
 	s.watchers[w.ID] = w
 	s.say(Response{WatchID: w.ID, Revision: current, Created: true})
 	w.next = w.Start
 	switch {
 	case w.Start == 0:
 		w.next = current + 1
-		s.registry.synced.add(w)
+		s.registry.sync(w)
 	case w.Start > current:
-		s.registry.synced.add(w)
+		s.registry.sync(w)
 	default:
-		s.lagging = append(s.lagging, w)
+		s.lagging, w.behind = append(s.lagging, w), time.Now()
 	}
 	return nil
 }
@@ -222,7 +256,7 @@ func (s *Stream) NotifyProgress(ctx context.Context) error {
 }
 
 func (s *Stream) isCurrent(w *watcher, rev int64) bool {
-	return s.registry.synced.has(w) && w.Start <= rev
+	return w.isSynced() && w.Start <= rev
 }
 
 // progress runs fn, with both mutexes held, when everything visible by now was
@@ -236,8 +270,8 @@ func (s *Stream) progress(ctx context.Context, fn func(rev int64)) error {
 	defer s.registry.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
-		return ErrClosed
+	if s.err != nil {
+		return s.err
 	}
 	if s.queue.hasRoom() {
 		fn(s.registry.dispatched)
@@ -245,7 +279,7 @@ func (s *Stream) progress(ctx context.Context, fn func(rev int64)) error {
 	return nil
 }
 
-// Next waits for responses and returns all there are, in the order in which
+// Next waits for responses and returns those that are ready, in the order in which
 // the client must see them. Errors are ErrClosed, the context's, and failures
 // to read the history.
 func (s *Stream) Next(ctx context.Context) ([]Response, error) {
@@ -253,48 +287,47 @@ func (s *Stream) Next(ctx context.Context) ([]Response, error) {
 		if s.registry.isClosed() {
 			return nil, ErrClosed
 		}
-		responses, cohort, err := s.take()
+		responses, due, err := s.take()
 		if err != nil {
 			return nil, err
 		}
-		if len(cohort) > 0 {
-			caught, err := cohort.catchUp(ctx, s)
-			if err != nil {
-				return nil, err
-			}
-			responses = append(responses, caught...)
-		}
+		s.registry.scanner.submit(due) // their next part is read while this one is sent
 		if len(responses) > 0 {
 			for i := range responses {
 				s.registry.delivered.Add(int64(len(responses[i].Events)))
 			}
 			return responses, nil
 		}
-		if len(cohort) > 0 {
-			continue
-		}
 		select {
 		case <-s.wake:
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-s.registry.stopped:
+		case <-s.registry.ctx.Done():
 			return nil, ErrClosed
 		}
 	}
 }
 
-// take empties the queue and chooses the watchers to catch up: the one whose
-// turn it is, and those that the same scan can serve.
-func (s *Stream) take() ([]Response, cohort, error) {
+// take returns the responses that are ready, and the watchers that need more of the history now.
+func (s *Stream) take() (responses []Response, due []*watcher, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
-		return nil, nil, ErrClosed
+	if s.err != nil {
+		return nil, nil, s.err
 	}
-	s.lagging = slices.DeleteFunc(s.lagging, func(w *watcher) bool { return w.gone })
-	var chosen cohort
-	chosen, s.lagging = chooseCohort(s.lagging)
-	return s.queue.take(), chosen, nil
+	responses, passed := s.queue.take()
+	for _, w := range passed {
+		s.startReaders(w)
+	}
+	if s.queue.hasRoomForHistory() {
+		s.postponed, s.lagging = nil, slices.DeleteFunc(append(s.postponed, s.lagging...), func(w *watcher) bool {
+			if !w.gone && w.queued == 0 {
+				due = append(due, w)
+			}
+			return w.gone || w.queued == 0
+		})
+	}
+	return responses, due, nil
 }
 
 // Close ends the watchers and Next.
@@ -308,11 +341,9 @@ func (s *Stream) Close() {
 			s.registry.leave(w)
 		}
 	}
-	if !s.closed {
-		s.registry.streams.Add(-1)
-	}
-	s.closed = true
-	s.watchers, s.lagging = nil, nil
-	s.queue.take()
+	delete(s.registry.streams, s)
+	s.err = ErrClosed
+	s.watchers, s.lagging, s.postponed = nil, nil, nil
+	s.queue.discard()
 	signal(s.wake)
 }

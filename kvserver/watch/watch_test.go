@@ -527,11 +527,12 @@ func TestMachineClosedFirst(t *testing.T) {
 	if err := b.machine.Close(); err != nil {
 		t.Fatal(err)
 	}
+	s.expect("0 @2 created")
 	if _, err := s.Next(t.Context()); !errors.Is(err, ErrClosed) {
 		t.Errorf("read from a closed machine: %v", err)
 	}
-	s.cancel(0)
-	if err := s.Create(t.Context(), key("a")); !errors.Is(err, ErrClosed) {
+	s.Close()
+	if err := b.stream().Create(t.Context(), key("a")); !errors.Is(err, ErrClosed) {
 		t.Errorf("created on a closed machine: %v", err)
 	}
 }

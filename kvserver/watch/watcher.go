@@ -2,9 +2,9 @@ package watch
 
 import (
 	"bytes"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"go.etcd.io/etcd/pkg/v3/adt"
 )
 
 // Request describes a watcher; the fields are those of etcd's
@@ -50,33 +50,28 @@ type Response struct {
 	Events []*mvccpb.Event
 	// Fragment is the request's.
 	Fragment bool
+
+	batch *batch // ends with Events
 }
 
 // watcher is one watch.
 type watcher struct {
 	Request
-	stream   *Stream
-	key, end []byte // as adt wants them: an empty end has no upper bound
-	single   bool   // of key alone
+	stream *Stream
+	topic  *topic
 
 	// next is the first revision the watcher has not seen; for a synced one
 	// what the registry has dispatched counts as seen, too. It belongs to the
-	// dispatcher while the watcher is synced, and to the reader of the stream
-	// while it catches up.
-	next    int64
-	matched []*mvccpb.Event // belongs to the same; nil but during a match
+	// dispatcher while the watcher is synced, and to the scanner while it catches up.
+	next   int64
+	gone   bool      // ended; guarded by both mutexes
+	behind time.Time // since when it lacks revisions, zero if it is synced; guarded by both mutexes
 
-	gone   bool // ended; guarded by both mutexes
-	active bool // received events since NotifyProgress; guarded by the stream's mutex
-}
-
-func newWatcher(s *Stream, id int64, r Request) *watcher {
-	r.ID = id
-	w := &watcher{Request: r, stream: s, key: smallestIfEmpty(r.Key), end: r.End, single: len(r.End) == 0}
-	if isUnbounded(r.End) {
-		w.end = nil
-	}
-	return w
+	// The stream's mutex guards these.
+	active         bool    // received events since NotifyProgress
+	queued, loaded int     // its bytes in the queue
+	unread         []*item // wait for a reader
+	readers        int
 }
 
 func smallestIfEmpty(key []byte) []byte {
@@ -93,15 +88,12 @@ func (r *Request) isEmpty() bool {
 	return len(r.End) > 0 && !isUnbounded(r.End) && bytes.Compare(smallestIfEmpty(r.Key), r.End) >= 0
 }
 
-func (w *watcher) interval() adt.Interval { return adt.NewBytesAffineInterval(w.key, w.end) }
-
-func (w *watcher) drops(e *mvccpb.Event) bool {
-	return e.Type == mvccpb.Event_PUT && w.NoPut || e.Type == mvccpb.Event_DELETE && w.NoDelete
+func (w *watcher) item(rev int64, b *batch, since time.Time) *item {
+	return &item{Response: Response{WatchID: w.ID, Revision: rev, Events: b.events, Fragment: w.Fragment, batch: b}, watcher: w, since: since}
 }
 
-// response takes what was matched.
-func (w *watcher) response(rev int64) Response {
-	events := w.matched
-	w.matched = nil
-	return Response{WatchID: w.ID, Revision: rev, Events: events, Fragment: w.Fragment}
+// isSynced needs the mutex of the registry.
+func (w *watcher) isSynced() bool {
+	_, ok := w.topic.synced[w]
+	return ok
 }

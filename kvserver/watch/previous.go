@@ -1,0 +1,62 @@
+package watch
+
+import (
+	"context"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"muster/kvserver/mvcc"
+)
+
+// A watcher gets one more reader for every readsPerReader responses that wait, up to maxReaders.
+const maxReaders, readsPerReader = 4, 4
+
+func lacksPrevious(e *mvccpb.Event) bool { return e.PrevKv == nil && !mvcc.IsCreate(e) }
+
+// readPrevious adds the missing previous versions, to copies: other topics have the same events.
+func (b *batch) readPrevious(ctx context.Context, from history) {
+	b.reading.Do(func() {
+		for i, e := range b.events {
+			if !lacksPrevious(e) {
+				continue
+			}
+			b.events[i] = &mvccpb.Event{Type: e.Type, Kv: e.Kv}
+			if b.err = from.AddPrevious(ctx, b.events[i]); b.err != nil {
+				return
+			}
+			b.previous += eventSize(b.events[i]) - eventSize(e)
+		}
+	})
+}
+
+// mayRead bounds the previous versions of a client that does not read. The caller holds mu.
+func (s *Stream) mayRead(w *watcher) bool {
+	return len(w.unread) > 0 && s.err == nil && (w.loaded == 0 || s.queue.loaded < s.queue.limit)
+}
+
+// startReaders is called with mu held.
+func (s *Stream) startReaders(w *watcher) {
+	for w.readers < maxReaders && w.readers*readsPerReader < len(w.unread) && s.mayRead(w) {
+		w.readers++
+		go s.read(w)
+	}
+}
+
+func (s *Stream) read(w *watcher) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.mayRead(w) {
+		next := w.unread[0]
+		w.unread[0], w.unread = nil, w.unread[1:]
+		s.mu.Unlock()
+		next.batch.readPrevious(s.registry.ctx, s.registry.history)
+		s.mu.Lock()
+		if next.batch.err != nil {
+			s.fail(next.batch.err)
+		}
+		next.unread = false
+		s.queue.load(next, next.batch.previous)
+		signal(s.wake)
+	}
+	w.readers--
+}
