@@ -193,6 +193,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		if s.gateway, err = gateway.New(s.config.Logger); err != nil {
 			return err
 		}
+		s.gateway.Responses = responses
 		web.Gateway, web.Usage = s.gateway, etcdapi.NewUsageHandler(api) // without the gateway, HTTP reveals no keys
 		s.serve("gRPC gateway", func() error { return s.grpc.Serve(s.gateway.Listener()) })
 	}

@@ -3,13 +3,10 @@ package etcdapi
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/encoding"
-	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/budget"
 	"muster/kvserver/machine"
@@ -17,22 +14,19 @@ import (
 	"muster/kvserver/rpcserver"
 )
 
-const (
-	// smallRead is the memory that a response may take outside the budget, besides its last key.
-	smallRead = 2 << 20
-	// budgetStep is how many bytes are charged at once, and reported as sent at once. On a congested
-	// connection it replaces smallRead.
-	budgetStep = 64 << 10
-)
+// budgetStep is how many bytes are charged at once, and reported as sent at once. On a congested
+// connection it replaces budget.Small.
+const budgetStep = 64 << 10
 
 var errOverBudget = errors.New("the memory for large responses is in use")
 
-// budgetReads returns the innermost interceptor. It turns the response of a large read into a
+// budgetResponses returns the innermost interceptor. It turns a large response into a
 // *budget.Response. A read that has to wait is run again, so it holds nothing of the store meanwhile.
-func budgetReads(responses *budget.Budget) grpc.UnaryServerInterceptor {
+func budgetResponses(responses *budget.Budget) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if !isRead(request) {
-			return handle(ctx, request)
+			response, err := handle(ctx, request)
+			return chargeWrite(ctx, responses, response), err
 		}
 		read := &meteredRead{Context: ctx, budget: responses}
 		response, err := handle(read, request)
@@ -51,11 +45,27 @@ func budgetReads(responses *budget.Budget) grpc.UnaryServerInterceptor {
 			return nil, err
 		}
 		read.hold.Built()
-		if conn, ok := connectionOf(ctx); ok {
-			read.hold.ReleaseAfter(conn) // grpc-go does not free the buffers of a closed connection
-		}
-		return &budget.Response{Message: response, Hold: read.hold}, nil
+		return withHold(ctx, response, read.hold), nil
 	}
+}
+
+// chargeWrite counts the response of a write that has returned many keys.
+func chargeWrite(ctx context.Context, responses *budget.Budget, response any) any {
+	switch response.(type) {
+	case *pb.PutResponse, *pb.DeleteRangeResponse, *pb.TxnResponse:
+		memory := 2 * proto.Size(response.(proto.Message)) // with its encoding
+		if memory > budget.Small || memory > budgetStep && rpcserver.Congested(ctx) {
+			return withHold(ctx, response, responses.Charge(nil, int64(memory)))
+		}
+	}
+	return response
+}
+
+func withHold(ctx context.Context, response any, hold *budget.Hold) *budget.Response {
+	if conn, ok := connectionOf(ctx); ok {
+		hold.ReleaseAfter(conn) // grpc-go does not free the buffers of a closed connection
+	}
+	return &budget.Response{Message: response, Hold: hold}
 }
 
 func isRead(request any) bool {
@@ -91,7 +101,7 @@ func (r *meteredRead) Collect(bytes int) error {
 		return nil
 	}
 	if r.hold == nil {
-		if r.uncharged-bytes <= smallRead && !rpcserver.Congested(r.Context) {
+		if r.uncharged-bytes <= budget.Small && !rpcserver.Congested(r.Context) {
 			return nil
 		}
 		r.hold = r.budget.Hold()
@@ -102,54 +112,4 @@ func (r *meteredRead) Collect(bytes int) error {
 	}
 	r.uncharged = 0
 	return nil
-}
-
-// budgetCodec lets grpc-go send a *budget.Response. grpc-go frees each buffer of a message when it
-// has written it, and gives no other sign of progress.
-type budgetCodec struct{ encoding.CodecV2 }
-
-// Marshal implements encoding.CodecV2.
-func (c budgetCodec) Marshal(message any) (mem.BufferSlice, error) {
-	response, ok := message.(*budget.Response)
-	if !ok {
-		return c.CodecV2.Marshal(message)
-	}
-	whole, err := c.CodecV2.Marshal(response.Message)
-	if err != nil {
-		response.Hold.Release()
-		return nil, err
-	}
-	response.Message = nil
-	unsent := &unsentParts{whole: whole, hold: response.Hold}
-	unsent.count.Add(1)
-	defer unsent.Put(nil)
-	var parts mem.BufferSlice
-	for _, buffer := range whole {
-		for part := range slices.Chunk(buffer.ReadOnlyData(), budgetStep) {
-			if mem.IsBelowBufferPoolingThreshold(len(part)) { // grpc-go does not report such a part
-				parts = append(parts, mem.SliceBuffer(slices.Clone(part)))
-				continue
-			}
-			unsent.count.Add(1)
-			parts = append(parts, mem.NewBuffer(&part, unsent))
-		}
-	}
-	return parts, nil
-}
-
-// unsentParts is the pool to which grpc-go returns the parts of one response.
-type unsentParts struct {
-	mem.NopBufferPool
-	whole mem.BufferSlice
-	hold  *budget.Hold
-	count atomic.Int64
-}
-
-// Put implements mem.BufferPool.
-func (u *unsentParts) Put(*[]byte) {
-	u.hold.Progress()
-	if u.count.Add(-1) == 0 {
-		u.whole.Free()
-		u.hold.Release()
-	}
 }

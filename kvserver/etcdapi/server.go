@@ -153,7 +153,7 @@ type Frequent struct {
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
 	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger}, c.Limits
 	a.largeWrites, a.compactor = newLargeWrites(), c.Compactor
-	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec()}))
+	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
 	if limits.KeepAliveMinTime > 0 {
 		options = append(options, grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: limits.KeepAliveMinTime}))
 	}
@@ -164,7 +164,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	leaders := newLeaderRule(a.hasLeader, limits, c.Replica.Ready())
 	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
 	if c.Responses != nil {
-		unary = append(unary, budgetReads(c.Responses))
+		unary = append(unary, budgetResponses(c.Responses))
 	}
 	streams := []grpc.StreamServerInterceptor{learner.stream, leaders.stream, a.guardStream}
 	server = grpc.NewServer(append(options,
@@ -177,14 +177,14 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 		grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(streams...),
 	)...)
-	kv, leases, watches := &kvService{api: a}, &leaseService{api: a, keeper: c.Leases, renewals: c.Renewals}, &watchService{api: a, watches: c.Watches}
+	kv, leases, watches := &kvService{api: a}, &leaseService{api: a, keeper: c.Leases, renewals: c.Renewals}, &watchService{api: a, watches: c.Watches, responses: c.Responses}
 	pb.RegisterKVServer(server, kv)
 	pb.RegisterClusterServer(server, &clusterService{api: a})
 	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a})
 	pb.RegisterWatchServer(server, watches)
 	pb.RegisterLeaseServer(server, leases)
 	pb.RegisterAuthServer(server, &authService{api: a})
-	registerConcurrency(ctx, server, kv, leases, watches)
+	registerConcurrency(ctx, server, kv, leases, &watchService{api: a, watches: c.Watches})
 	healthpb.RegisterHealthServer(server, newHealth(ctx, c.Replica.Ready()))
 	c.Metrics.Know(server)
 	frequent = Frequent{rpcserver.Methods{}, rpcserver.Streams{}, func(ctx context.Context) context.Context {

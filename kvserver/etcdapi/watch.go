@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/rpcserver"
 	"muster/kvserver/token"
@@ -22,6 +23,8 @@ type watchService struct {
 	pb.UnsafeWatchServer
 	*api
 	watches *watch.Registry
+	// responses is nil for clients in this process, which cannot receive encoded events.
+	responses *budget.Budget
 }
 
 var _ pb.WatchServer = (*watchService)(nil)
@@ -132,7 +135,7 @@ func (s *watchService) sendResponses(client pb.Watch_WatchServer, responses []wa
 	for i := range responses {
 		message := watchResponse(header, &responses[i])
 		if !responses[i].Fragment {
-			err = client.Send(message)
+			err = s.sendWhole(client, message, &responses[i])
 		} else {
 			err = sendFragments(message, s.limits.MaxRequestBytes+MessageOverhead, client.Send)
 		}
@@ -142,6 +145,24 @@ func (s *watchService) sendResponses(client pb.Watch_WatchServer, responses []wa
 		responses[i] = watch.Response{} // a slow client holds on to no more than it has to
 	}
 	return nil
+}
+
+// sendWhole sends the message of a response, with the encoding that its watchers share.
+func (s *watchService) sendWhole(client pb.Watch_WatchServer, message *pb.WatchResponse, of *watch.Response) error {
+	if s.responses == nil {
+		return client.Send(message)
+	}
+	events, shared := of.Encoding()
+	if !shared {
+		return client.Send(message)
+	}
+	message.Events = nil
+	response := &budget.Response{Message: message, Shared: events.Fields}
+	if events.Memory > 2*budget.Small { // above the usual part of the history
+		response.Hold = s.responses.Charge(events.Owner, int64(events.Memory))
+		response.Hold.ReleaseAfter(client.Context())
+	}
+	return client.SendMsg(response)
 }
 
 // notify reports progress at intervals, which differ a little between streams

@@ -19,6 +19,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/encoding/protojson"
+
+	"muster/kvserver/internal/budget"
 )
 
 // pipeBytes is the buffer of the way to the gRPC server, in each direction.
@@ -31,6 +33,8 @@ type Gateway struct {
 	handler http.Handler
 	pipe    *bufconn.Listener
 	close   func() error
+	// Responses counts large responses, unless it is nil. Set it before the first request.
+	Responses *budget.Budget
 }
 
 // New returns a gateway to whatever gRPC server is served on Listener.
@@ -46,7 +50,7 @@ func New(logger *slog.Logger) (*Gateway, error) {
 	}
 	// The form of the JSON is etcd's: names as in the .proto files, nothing for
 	// a zero, unknown fields are passed over.
-	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
+	mux := runtime.NewServeMux(runtime.WithForwardResponseOption(charge), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
 		Marshaler: &runtime.JSONPb{
 			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
@@ -67,7 +71,8 @@ func New(logger *slog.Logger) (*Gateway, error) {
 			return nil, fmt.Errorf("register the gRPC gateway: %w", err)
 		}
 	}
-	return &Gateway{pipe: pipe, close: sync.OnceValue(conn.Close), handler: wsproxy.WebsocketProxy(mux,
+	g := &Gateway{pipe: pipe, close: sync.OnceValue(conn.Close)}
+	g.handler = wsproxy.WebsocketProxy(g.budgeted(mux),
 		// A websocket begins with GET, every method of etcd's is a POST.
 		wsproxy.WithRequestMutator(func(_, outgoing *http.Request) *http.Request {
 			outgoing.Method = http.MethodPost
@@ -75,7 +80,8 @@ func New(logger *slog.Logger) (*Gateway, error) {
 		}),
 		wsproxy.WithMaxRespBodyBufferSize(math.MaxInt32),
 		wsproxy.WithLogger(socketLog{logger}),
-	)}, nil
+	)
+	return g, nil
 }
 
 // Listener is where the gRPC server has to be served.

@@ -19,7 +19,7 @@ func RegisterBudget(registry prometheus.Registerer, b *budget.Budget) {
 			Name: "muster_response_budget_waiting_reads", Help: "Number of large reads that wait for memory.",
 		}, func() float64 { return float64(b.Stats().Waiting) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "muster_response_budget_stalled_total", Help: "Number of large responses whose clients stopped reading while other reads waited.",
+			Name: "muster_response_budget_stalled_total", Help: "Number of large responses that were dropped because their clients read too slowly.",
 		}, func() float64 { return float64(b.Stats().Stalled) }),
 	)
 }

@@ -76,7 +76,7 @@ func (s *stream) remove() {
 // discard frees the unsent rest of the response. The lock is held.
 func (s *stream) discard() {
 	for _, part := range s.rest {
-		recyclePart(part)
+		s.free(part)
 	}
 	s.conn.untaken.Add(-s.untaken)
 	if s.hold != nil {

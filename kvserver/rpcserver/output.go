@@ -220,41 +220,61 @@ func (c *conn) fill() {
 		s := o.waiting[0]
 		o.waiting = o.waiting[1:]
 		s.queued = false
-		size := int(min(int64(len(s.data)), s.window, c.window, frameSize))
+		size := s.unsent(int(min(s.window, c.window, frameSize)))
 		if s.ended || size <= 0 {
 			continue
 		}
 		o.frame(size, http2.FrameData, 0, s.id)
-		o.buffer = append(o.buffer, s.data[:size]...)
-		s.data = s.data[size:]
+		for left := size; left > 0; {
+			n := min(left, len(s.data))
+			o.buffer, left = append(o.buffer, s.data[:n]...), left-n
+			if s.data = s.data[n:]; len(s.data) == 0 {
+				s.nextPart()
+			}
+		}
 		if s.hold != nil {
-			s.hold.Progress()
+			s.hold.Sent(size)
 		}
 		s.window -= int64(size)
 		c.window -= int64(size)
-		if len(s.data) == 0 && !s.nextPart() {
+		if len(s.data) == 0 {
 			c.sent(s)
 		}
 		c.resume(s)
 	}
 }
 
+// unsent counts the bytes that wait for the window, up to a limit.
+func (s *stream) unsent(limit int) int {
+	size := len(s.data)
+	for i := 0; i < len(s.rest) && size < limit; i++ {
+		size += len(s.rest[i])
+	}
+	return min(size, limit)
+}
+
+// free recycles a part that no other stream can have.
+func (s *stream) free(part []byte) {
+	if !s.shares {
+		recyclePart(part)
+	}
+}
+
 // nextPart continues with the next part of a large response, if there is one.
-func (s *stream) nextPart() bool {
-	recyclePart(s.part)
+func (s *stream) nextPart() {
+	s.free(s.part)
 	s.part = nil
 	if len(s.rest) == 0 {
-		return false
+		return
 	}
 	s.part, s.rest[0] = s.rest[0], nil
 	s.rest = s.rest[1:]
 	s.data = s.part
-	return true
 }
 
 // sent continues a response whose data is in the output.
 func (c *conn) sent(s *stream) {
-	s.data = nil
+	s.data, s.hold = nil, nil // the last byte has released it
 	if s.written != nil {
 		s.written.Broadcast()
 	}

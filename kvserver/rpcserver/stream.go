@@ -45,6 +45,7 @@ type stream struct {
 	data     []byte                     // waits for the window
 	part     []byte                     // contains data, if that is a part of a large response
 	rest     [][]byte                   // the parts that follow data
+	shares   bool                       // parts may be budget.Response.Shared
 	together bool                       // see SendTogether
 	queued   bool                       // in output.waiting
 	done     bool                       // no more data follows
@@ -164,6 +165,14 @@ func (s *stream) handle() {
 	if err == nil {
 		data, rest, err = c.encodeResponse(response)
 	}
+	if hold != nil && err == nil {
+		if len(rest) == 0 { // only parts can be freed one by one
+			parted := &Encoded{}
+			parted.write(data)
+			data, rest = parted.first, parted.rest
+		}
+		hold.Sending(len(data) + sizeOf(rest))
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running--
@@ -246,9 +255,12 @@ func (s *stream) send(data message) bool {
 	c, o := s.conn, &s.conn.output
 	size := int64(len(data))
 	if len(o.waiting) > 0 || len(s.data) > 0 || len(s.rest) > 0 || size > min(s.window, c.window, frameSize) {
-		if s.data == nil {
+		switch {
+		case s.data == nil:
 			s.data = data
-		} else {
+		case s.part != nil || len(s.rest) > 0:
+			s.rest = append(s.rest, data)
+		default:
 			s.data = append(s.data, data...)
 			recycle(data)
 		}

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 
+	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/internal/budget"
 )
 
 // serverStream is the grpc.ServerStream of a stream.
@@ -100,19 +103,54 @@ func SendTogether(ctx context.Context, send func() error) error {
 }
 
 // SendMsg implements grpc.ServerStream. It waits while the client has not taken enough of the
-// earlier messages.
+// earlier messages. The message can be a *budget.Response with shared fields.
 func (s *serverStream) SendMsg(m any) error {
-	data, err := encode(m.(proto.Message))
-	if err != nil {
-		return err
+	var data message
+	var shared []byte
+	var hold *budget.Hold
+	var err error
+	if response, ok := m.(*budget.Response); ok {
+		shared, hold = response.Shared, response.Hold
+		data, err = encodeBefore(response.Message.(proto.Message), shared)
+	} else {
+		data, err = encode(m.(proto.Message))
 	}
-	if count := s.conn.server.config.Sent; count != nil {
-		count(len(data) - prefixSize)
+	if count := s.conn.server.config.Sent; count != nil && err == nil {
+		count(len(data) + len(shared) - prefixSize)
 	}
 	c := s.conn
+	if hold != nil { // etcd's client resumes its watches after this code
+		hold.OnStall(func() { c.reset(s.id, http2.ErrCodeInternal) })
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(s.data) >= unsentBody && !s.ended && s.Err() == nil {
+	if err == nil {
+		err = s.awaitClient()
+	}
+	if err != nil {
+		if hold != nil {
+			hold.Release()
+		}
+		return err
+	}
+	s.start()
+	if len(shared) > 0 {
+		s.sendShared(data, shared, hold)
+	} else {
+		s.send(data)
+	}
+	switch {
+	case len(c.output.buffer)+s.unsent(unsentBody) >= unsentBody:
+		c.flushNow()
+	case !s.together:
+		c.flush()
+	}
+	return nil
+}
+
+// awaitClient is called with the lock held.
+func (s *serverStream) awaitClient() error {
+	for s.unsent(unsentBody) == unsentBody && !s.ended && s.Err() == nil {
 		s.written.Wait()
 	}
 	switch {
@@ -120,13 +158,6 @@ func (s *serverStream) SendMsg(m any) error {
 		return status.FromContextError(s.Err()).Err()
 	case s.ended || s.done:
 		return status.Error(codes.Unavailable, errEnded.Error())
-	}
-	s.start()
-	switch s.send(data); {
-	case len(c.output.buffer)+len(s.data) >= unsentBody:
-		c.flushNow()
-	case !s.together:
-		c.flush()
 	}
 	return nil
 }

@@ -3,26 +3,33 @@
 // The size of a response is unknown until it is built. Responses therefore grow side by side while
 // the budget has room. After that, one of them may exceed the budget. The others are discarded, wait
 // in a queue, and are built one at a time. The total is at most the budget plus one response, and no
-// response is discarded twice.
+// response is discarded twice. A modest response passes the queue while that total has room for it.
+//
+// A response that cannot be built again, such as that of a write, is charged without waiting.
 package budget
 
 import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// patience is how long a client may receive nothing of its response while other reads wait.
-const patience = 10 * time.Second
+const (
+	// Small is the memory that a response may take outside the budget.
+	Small = 2 << 20
+	// A modest response takes at most one modestShare of the budget.
+	modestShare = 4
+)
 
 // Budget is the memory for the large responses of a member.
 type Budget struct {
 	mu      sync.Mutex
 	stats   Stats
 	turn    *Hold // may exceed the budget; nil if no such response is being built
+	excess  *Hold // had the turn last
 	queue   []*Hold
+	owners  map[any]int // holds of shared memory
 	sending map[*Hold]struct{}
 }
 
@@ -35,7 +42,7 @@ type Stats struct {
 
 // New returns a budget of a positive size in bytes.
 func New(size int64) *Budget {
-	return &Budget{stats: Stats{Size: size}, sending: map[*Hold]struct{}{}}
+	return &Budget{stats: Stats{Size: size}, owners: map[any]int{}, sending: map[*Hold]struct{}{}}
 }
 
 // Stats returns the current state.
@@ -49,11 +56,12 @@ func (b *Budget) Stats() Stats {
 
 // Hold is the share of one response. It must be released.
 type Hold struct {
-	budget   *Budget
-	progress atomic.Pointer[time.Time]
+	budget *Budget
 
 	// The lock of the budget protects these.
 	bytes    int64
+	owner    any // of shared memory, or nil
+	transfer transfer
 	admitted chan struct{}
 	drop     func()
 	stop     func() bool // of ReleaseAfter
@@ -62,11 +70,31 @@ type Hold struct {
 // Response is a response with its share. The server that sends it releases the share.
 type Response struct {
 	Message any
-	Hold    *Hold
+	// Shared has more fields of Message, encoded. Other responses use the same bytes. Only a message
+	// of a stream has them, and then Hold may be nil.
+	Shared []byte
+	Hold   *Hold
 }
 
 // Hold returns an empty share.
 func (b *Budget) Hold() *Hold { return &Hold{budget: b} }
+
+// Charge returns the share of a complete response. If owner is not nil, all shares with that owner
+// stand for the same memory, which returns with the last of them.
+func (b *Budget) Charge(owner any, bytes int64) *Hold {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	h := &Hold{budget: b, bytes: bytes, owner: owner}
+	b.beginTransfer(h)
+	if owner != nil {
+		if b.owners[owner]++; b.owners[owner] > 1 {
+			return h
+		}
+	}
+	b.stats.Used += bytes
+	b.evictSlow()
+	return h
+}
 
 // Grow adds bytes to the share. If it returns false, discard the response and call Wait.
 func (h *Hold) Grow(bytes int64) bool {
@@ -75,11 +103,12 @@ func (h *Hold) Grow(bytes int64) bool {
 	defer b.mu.Unlock()
 	switch {
 	case b.turn == h:
+	case h.bytes+bytes <= b.stats.Size/modestShare && b.excess != nil && b.stats.Used-b.excess.bytes+bytes <= b.stats.Size:
 	case len(b.queue) > 0:
 		return false
 	case b.stats.Used+bytes <= b.stats.Size:
 	case b.turnIsFree():
-		b.turn = h
+		b.turn, b.excess = h, h
 	default:
 		return false
 	}
@@ -109,49 +138,29 @@ func (h *Hold) Wait(ctx context.Context) error {
 			h.Release()
 			return ctx.Err()
 		case <-ticker.C:
-			for _, drop := range b.releaseStalled(h) {
-				drop()
+			b.mu.Lock()
+			if len(b.queue) > 0 && b.queue[0] == h {
+				b.evictSlow()
 			}
+			b.mu.Unlock()
 		}
 	}
 }
 
 func (b *Budget) admit() {
 	if len(b.queue) > 0 && b.turnIsFree() {
-		b.turn = b.queue[0]
+		b.turn, b.excess = b.queue[0], b.queue[0]
 		b.queue = slices.Delete(b.queue, 0, 1)
 		close(b.turn.admitted)
 	}
 }
 
-// releaseStalled takes the shares of clients that have stopped reading, if waiter is the next read.
-// It returns the functions that free their responses.
-func (b *Budget) releaseStalled(waiter *Hold) (drops []func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.queue) == 0 || b.queue[0] != waiter {
-		return nil
-	}
-	for h := range b.sending {
-		if time.Since(*h.progress.Load()) < patience {
-			continue
-		}
-		if h.drop != nil {
-			drops = append(drops, h.drop)
-		}
-		b.stats.Stalled++
-		b.release(h)
-	}
-	return drops
-}
-
 // Built reports that the response is complete, so that the next one can be built.
 func (h *Hold) Built() {
-	h.Progress()
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.sending[h] = struct{}{}
+	b.beginTransfer(h)
 	b.endTurn(h)
 }
 
@@ -162,15 +171,12 @@ func (b *Budget) endTurn(h *Hold) {
 	b.admit()
 }
 
-// OnStall sets the function that frees the response if its client stops reading while others wait.
+// OnStall sets the function that frees the response if its client is too slow for the others.
 func (h *Hold) OnStall(drop func()) {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
 	h.drop = drop
 }
-
-// Progress reports that a part of the response was sent.
-func (h *Hold) Progress() { h.progress.Store(new(time.Now())) }
 
 // Release returns the share to the budget. It may be called again.
 func (h *Hold) Release() {
@@ -190,8 +196,13 @@ func (b *Budget) release(h *Hold) {
 	if h.stop != nil {
 		h.stop()
 	}
-	b.stats.Used -= h.bytes
-	h.bytes = 0
+	if b.owners[h.owner] > 1 {
+		b.owners[h.owner]--
+	} else {
+		delete(b.owners, h.owner)
+		b.stats.Used -= h.bytes
+	}
+	h.bytes, h.owner, h.drop = 0, nil, nil
 	delete(b.sending, h)
 	if i := slices.Index(b.queue, h); i >= 0 {
 		b.queue = slices.Delete(b.queue, i, i+1)

@@ -33,14 +33,15 @@ func TestTurns(t *testing.T) {
 		first.Built()
 		dropped := make(chan struct{})
 		first.OnStall(func() { close(dropped) })
-		for range 10 { // a slow client keeps its share
+		first.Sending(550)
+		for range 3 { // a client that will end in time keeps the rest of its share
+			first.Sent(120)
 			<-time.After(patience / 2)
-			first.Progress()
 		}
-		expect(550, 2, 0)
+		expect(190, 2, 0)
 		<-dropped
 		expect(0, 1, 1)
-		if b.Hold().Grow(1) || !second.Grow(60) {
+		if b.Hold().Grow(30) || !second.Grow(60) {
 			t.Fatal("the queue was overtaken")
 		}
 		second.Built()
@@ -49,6 +50,44 @@ func TestTurns(t *testing.T) {
 			h.Release()
 		}
 		expect(0, 0, 1)
+	})
+}
+
+func TestNobodyWaitsLongForASlowClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(100)
+		slow := b.Hold()
+		slow.Grow(1000)
+		slow.Built()
+		slow.Sending(1000)
+		go b.Hold().Wait(t.Context())
+		synctest.Wait()
+		if !b.Hold().Grow(20) {
+			t.Error("a modest response has to wait")
+		}
+		for range 12 {
+			slow.Sent(1)
+			<-time.After(patience / 10)
+		}
+		if got, want := b.Stats(), (Stats{Size: 100, Used: 20, Stalled: 1}); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestSharedMemoryCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(100)
+		b.Charge("events", 80)
+		b.Charge("events", 80).Release()
+		if used := b.Stats().Used; used != 80 {
+			t.Errorf("%d bytes are used", used)
+		}
+		<-time.After(patience)
+		b.Charge(nil, 30)
+		if got, want := b.Stats(), (Stats{Size: 100, Used: 30, Stalled: 1}); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
 	})
 }
 
