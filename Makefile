@@ -66,6 +66,7 @@ DRILL_SEED ?= 0
 DRILL_SEEDS ?=
 DRILL_PROGRAMS ?=
 DRILL_LOGS ?= .cache/drill
+KUBERNETES ?= .cache/kubernetes-1.34.3
 # The last release. lint compares the Go API with it, and test-upgrade starts from it.
 RELEASED := 7ce39c2e06bf2e97ba2695f44eceff48c1b116bc
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
@@ -205,7 +206,11 @@ test-lifecycle: build ## run all operations on a cluster of five hosts under loa
 test-recovery: build ## restore a cluster under load after the loss of machines and data (15 minutes)
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 30m -v $(TESTFLAGS) -run TestRecovery ./examples/lab -outage 5m
 
-test-kubernetes: $(LINT) ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (25 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
+test-partial-restore: build $(KUBERNETES) ## restore namespaces beside a real kube-apiserver and controller manager, with SEEDS (50; micromamba)
+	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
+	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)
+
+test-kubernetes: test-partial-restore $(LINT) ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
 	examples/lab/require docker:docker.io dockerd:docker.io debootstrap:debootstrap iptables:iptables \
 	  ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
 	cd examples/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
@@ -280,6 +285,9 @@ bench-provision: build ## time muster apply and an Ansible playbook on the lab's
 
 .cache/s3-servers:
 	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
+
+.cache/kubernetes-%:
+	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge kubernetes-server=$*
 
 .cache/released-%:
 	rm -rf $@.source && mkdir -p $@.source

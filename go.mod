@@ -15,6 +15,7 @@ require (
 	github.com/coreos/go-systemd/v22 v22.7.0 // writes and reads units, notifies systemd
 	github.com/cyphar/filepath-securejoin v0.7.0 // keeps a practice host's paths inside its directory
 	github.com/dustin/go-humanize v1.0.1 // sizes as people write them
+	github.com/fxamacker/cbor/v2 v2.9.1 // reads custom resources in CBOR, which Kubernetes writes with it
 	github.com/golang-jwt/jwt/v5 v5.3.1 // web tokens of users, by the library that etcd signs them with
 	github.com/google/go-cmp v0.7.0 // shows where two answers differ
 	github.com/google/go-containerregistry v0.22.1 // the container image, without a container engine
@@ -149,6 +150,7 @@ require (
 	github.com/sirupsen/logrus v1.10.2 // indirect
 	github.com/tinylib/msgp v1.6.4 // indirect
 	github.com/weppos/publicsuffix-go v0.30.0 // indirect
+	github.com/x448/float16 v0.8.4 // indirect
 	github.com/xiang90/probing v0.0.0-20221125231312-a49e3df8f510 // indirect
 	github.com/zeebo/xxh3 v1.1.0 // indirect
 	github.com/zmap/zcrypto v0.0.0-20230310154051-c8b263fd8300 // indirect

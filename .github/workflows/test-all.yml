@@ -30,7 +30,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - if: matrix.target == 'test-clients' || matrix.target == 'test-backup' || matrix.target == 'test-kubeadm'
+      - if: matrix.target == 'test-clients' || matrix.target == 'test-backup' || matrix.target == 'test-kubernetes' || matrix.target == 'test-kubeadm'
         uses: mamba-org/setup-micromamba@v2
       - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-hosts'
         run: make setup ${{ matrix.target }}

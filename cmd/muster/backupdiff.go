@@ -15,12 +15,14 @@ import (
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/inventory"
+	"muster/provision/keyname"
 	"muster/provision/snapshot"
 )
 
 func newBackupDiffCommand(a *app) *cobra.Command {
 	var source backups.Source
 	var keys bool
+	var etcdPrefix string
 	cmd := &cobra.Command{
 		Use:   "diff FROM TO",
 		Short: "show which keys differ between two backups",
@@ -29,16 +31,17 @@ of Kubernetes are grouped by resource and namespace. FROM and TO are snapshots, 
 in the continuous backup such as 2026-12-18T14:05.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.diffBackups(cmd.Context(), args[0], args[1], source, keys)
+			return a.diffBackups(cmd.Context(), args[0], args[1], source, etcdPrefix, keys)
 		},
 	}
 	cmd.Flags().BoolVar(&keys, "keys", false, "print every key")
 	cmd.Flags().StringVar(&source.History, "history", "", historyUsage)
 	cmd.Flags().StringVar(&source.Identity, "identity", "", identityUsage)
+	cmd.Flags().StringVar(&etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
 	return cmd
 }
 
-func (a *app) diffBackups(ctx context.Context, from, to string, source backups.Source, keys bool) error {
+func (a *app) diffBackups(ctx context.Context, from, to string, source backups.Source, etcdPrefix string, keys bool) error {
 	var files [2]string
 	for i, name := range []string{from, to} {
 		backup, err := a.backupNamed(ctx, name, source)
@@ -46,12 +49,16 @@ func (a *app) diffBackups(ctx context.Context, from, to string, source backups.S
 			return err
 		}
 		defer backup.Close()
-		if _, err := snapshot.Check(ctx, backup.File); err != nil {
+		if _, err := snapshot.CheckReadable(ctx, backup.File); err != nil {
 			return err
 		}
 		files[i] = backup.File
 	}
 	all, err := backups.Diff(files[0], files[1])
+	if err != nil {
+		return err
+	}
+	layout, err := snapshot.Layout(ctx, etcdPrefix, files[:]...)
 	if err != nil {
 		return err
 	}
@@ -61,10 +68,10 @@ func (a *app) diffBackups(ctx context.Context, from, to string, source backups.S
 			fmt.Fprintln(w, "both have the same keys and values")
 		case keys:
 			for _, d := range all {
-				fmt.Fprintf(w, "%-8s %s\n", d.Change, d.Key)
+				fmt.Fprintf(w, "%-8s %s\n", d.Change, keyname.Printable(d.Key))
 			}
 		default:
-			printGroups(w, backups.CountByGroup(all))
+			printGroups(w, backups.CountByGroup(layout, all))
 		}
 	})
 }

@@ -7,14 +7,12 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/archive"
 	"muster/provision/inventory"
@@ -25,12 +23,14 @@ import (
 func newBackupHistoryCommand(a *app) *cobra.Command {
 	var source backups.Source
 	var keep int
+	var etcdPrefix string
 	cmd := &cobra.Command{
 		Use:   "history KEY [PLACE]",
 		Short: "show when a key was created, changed and deleted",
 		Long: `history lists the changes of one key in the continuous backup, without their values.
-If the key was deleted, it prints the command that restores the state before. An object
-of Kubernetes is "deleting" while it has a deletionTimestamp.
+If the key was deleted, it prints the command that restores the state before, also of
+the objects that were deleted with it, as with a namespace or a CustomResourceDefinition.
+An object of Kubernetes is "deleting" while it has a deletionTimestamp.
 
 It replays the whole backup. --since begins at the last snapshot before a time.`,
 		Example: "  muster backup history /registry/namespaces/bank --since \"1d ago\"",
@@ -46,30 +46,37 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 			if len(args) > 1 {
 				source.File = args[1]
 			}
-			return a.keyHistory(cmd.Context(), source, args[0])
+			return a.keyHistory(cmd.Context(), source, args[0], etcdPrefix)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&source.At, "since", "", `begin at the last snapshot before this time, such as "1d ago" (default the oldest)`)
 	f.StringVar(&source.History, "history", "", historyUsage)
 	f.StringVar(&source.Identity, "identity", "", identityUsage)
+	f.StringVar(&etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
 	f.IntVar(&keep, "keep", 0, "")
 	f.Lookup("keep").Hidden = true
 	return cmd
 }
 
-func (a *app) keyHistory(ctx context.Context, source backups.Source, key string) error {
+func (a *app) keyHistory(ctx context.Context, source backups.Source, key, etcdPrefix string) error {
 	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	history, err := source.KeyHistory(ctx, cluster, a.options(ctx, operationFlags{}, nil), key)
+	history, err := source.KeyHistory(ctx, cluster, a.options(ctx, operationFlags{}, nil), key, etcdPrefix)
 	if err != nil {
 		return a.explain(err)
 	}
 	return a.print.Line(history, func(w io.Writer) {
 		for _, span := range history.Spans {
 			printChanges(w, span)
+		}
+		if history.DeletedWith != "" {
+			fmt.Fprintf(w, "note: the key was deleted with %s; the command restores that with all its objects\n", keyname.Printable(history.DeletedWith))
+		}
+		if history.Inferred {
+			fmt.Fprintln(w, "note: the values are encrypted, so the start of a deletion is inferred from the order of the changes, once the key is gone")
 		}
 		if history.BeforeDeletion != nil {
 			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s %s %s\n",
@@ -94,23 +101,19 @@ func printChanges(w io.Writer, span archive.KeyChanges) {
 	_ = table.Flush()
 }
 
-// undeleteArgs returns the arguments of muster that restore a deleted key, or a whole namespace.
+// undeleteArgs returns the arguments of muster that restore what a deletion has deleted.
 func undeleteArgs(source backups.Source, h *backups.History) []string {
 	args := []string{"restore"}
 	if source.File != "" {
 		args = append(args, source.File)
 	}
 	args = append(args, "--at", h.BeforeDeletion.Time.Local().Format(time.RFC3339Nano))
-	selection := partial.Selection{Keys: []string{h.Key}, EtcdPrefix: keyname.Registry}
-	if namespace, ok := strings.CutPrefix(h.Key, keyname.Registry+"namespaces/"); ok {
-		selection.Namespaces, selection.Keys = []string{namespace}, nil
-	}
-	args = append(args, selection.Flags()...)
+	args = append(args, h.Restore.Flags()...)
 	if source.History != "" || slices.ContainsFunc(h.Spans, func(s archive.KeyChanges) bool { return s.History != h.BeforeDeletion.History }) {
 		args = append(args, "--history", h.BeforeDeletion.History)
 	}
 	if source.Identity != "" {
-		args = append(args, "--identity", source.Identity)
+		args = append(args, "--identity", reusableIdentity(source.Identity))
 	}
 	return args
 }

@@ -35,7 +35,16 @@ func newRestoreCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|PLACE]",
 		Short: "create the cluster again from a backup, or bring back a namespace or some keys",
-		Long: `restore creates the cluster again, on every host of the inventory, from a snapshot
+		Long: `restore does one of two different things:
+
+  THE WHOLE CLUSTER  without the flags below. All members stop, and all writes since
+                     the backup are lost.
+  A PART             with --namespace, --prefix, --key or --undo. The cluster keeps
+                     running, and only the listed keys change.
+
+THE WHOLE CLUSTER
+
+restore creates the cluster again, on every host of the inventory, from a snapshot
 by muster backup or "etcdctl snapshot save". It works even if no member runs and no
 host has data. Everything written since the snapshot is lost.
 
@@ -65,12 +74,14 @@ restart them. The margin is enough for 1500 writes per second for a week. With
 --bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
 the revisions after the snapshot are used again for other writes.
 
-With --namespace, --prefix or --key, restore brings back only a part, while the cluster
-runs. It lists what it will write and asks; scripts pass --yes. It creates the keys
-that are missing. With --overwrite it saves a snapshot, and also resets the keys that
-have changed. It deletes no key, and leaves a key alone that was written after the
-list was shown. Keys with a lease, such as events, are left out. If a run was
-interrupted, run it again. muster backup history KEY shows when a key was deleted.`,
+A PART
+
+restore lists what it will write and asks; scripts pass --yes. It creates the keys that
+are missing. With --overwrite it also resets the keys that have changed. It leaves out
+keys with a lease, objects that were created again, and other writes that would harm
+Kubernetes. If it cannot verify that a key is harmless, it changes nothing; see
+--unverified. It prints the command that undoes it. If a run was interrupted, run it
+again. muster backup history KEY prints the command for a deleted key.`,
 		Example: `  muster restore prod.db
   muster restore --at 2026-12-18T14:05 --namespace bank
   muster restore prod.db --prefix /registry/secrets/bank/`,
@@ -117,6 +128,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if lose != "" && lose != cluster.Name {
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
+	a.announce("FULL RESTORE: all data of cluster %s is replaced, and its members restart", cluster)
 	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, nil), &how, func(states []provision.ArchivedState) (int, error) {
 		return a.chooseHistory(ctx, states)
 	})

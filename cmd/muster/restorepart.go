@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
+	"muster/pki"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/keyname"
@@ -26,7 +28,8 @@ import (
 // partFlags are the flags with which restore brings back only some keys.
 type partFlags struct {
 	partial.Selection
-	yes bool
+	undo string
+	yes  bool
 }
 
 func (p *partFlags) addTo(f *pflag.FlagSet) {
@@ -35,7 +38,10 @@ func (p *partFlags) addTo(f *pflag.FlagSet) {
 	f.StringArrayVar(&p.Keys, "key", nil, "restore only this key, while the cluster runs; can be repeated")
 	f.BoolVar(&p.Overwrite, "overwrite", false, "for a part: also reset the keys that have changed")
 	f.BoolVarP(&p.yes, "yes", "y", false, "for a part: skip the confirmation")
-	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "/registry", "for a part: the --etcd-prefix of the kube-apiserver")
+	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "", "for a part: "+etcdPrefixUsage)
+	f.BoolVar(&p.Dependents, "dependents", false, "for a part: also restore the objects that the selected ones own")
+	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "for a part: refuse, skip or write the keys that may harm the cluster")
+	f.StringVar(&p.undo, "undo", "", "undo the restore of a part that has printed this file")
 }
 
 // wanted reports whether a part is restored. A command line with flags of both kinds of restore,
@@ -47,9 +53,9 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		}
 		return ""
 	}
-	selects := given("namespace", "prefix", "key")
+	selects := given("namespace", "prefix", "key", "undo")
 	if selects == "" {
-		if flag := given("overwrite", "yes", "etcd-prefix"); flag != "" {
+		if flag := given("overwrite", "yes", "etcd-prefix", "dependents", "unverified"); flag != "" {
 			return false, usage.Error(fmt.Errorf("%s needs --namespace, --prefix or --key", flag), "add one of them; a restore of the whole cluster is confirmed with --yes-lose-writes CLUSTER")
 		}
 		return false, nil
@@ -59,6 +65,15 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 	}
 	if slices.Contains(slices.Concat(p.Namespaces, p.Prefixes, p.Keys), "") {
 		return false, usage.Error(errors.New("--namespace, --prefix or --key is empty"), "pass a name such as bank, or a prefix such as /registry/secrets/bank/")
+	}
+	if f.Changed("undo") && (p.undo == "" || f.NArg() > 0 || given("namespace", "prefix", "key", "dependents", "etcd-prefix", "at", "history") != "") {
+		return false, usage.Error(errors.New("--undo takes one file, and no backup or selection"), "use the command that the restore has printed")
+	}
+	if !slices.Contains([]string{partial.Refuse, partial.Skip, partial.WriteAnyway}, p.Unverified) {
+		return false, usage.Error(fmt.Errorf("invalid --unverified %q", p.Unverified), "use refuse, skip or write")
+	}
+	if f.Changed("etcd-prefix") {
+		p.EtcdPrefix = keyname.RootOf(p.EtcdPrefix)
 	}
 	return true, nil
 }
@@ -71,19 +86,47 @@ func (a *app) restorePart(ctx context.Context, flags operationFlags, source back
 	if err != nil {
 		return err
 	}
-	opened, err := a.openBackup(ctx, cluster, flags, source)
+	a.announce("PARTIAL RESTORE: cluster %s keeps running, and only the listed keys change", cluster)
+	keys, err := a.readPart(ctx, cluster, flags, source, part)
 	if err != nil {
 		return a.explain(err)
 	}
-	keys, err := partial.ReadSource(ctx, opened.File, part.Selection)
-	opened.Close()
-	if err != nil {
-		return err
-	}
-	keys.ClusterID = opened.ClusterID()
 	return a.explain(provision.WithClients(ctx, cluster, a.options(ctx, flags, nil), func(clients map[string]*clientv3.Client) error {
-		return a.writePart(ctx, cluster, keys, partial.NewStore(clients), part)
+		return a.writePart(ctx, cluster, keys, partial.NewStore(clients), part.yes, source.Identity)
 	}))
+}
+
+// announce prints the first line of a restore, which says what kind it is.
+func (a *app) announce(format string, cluster *inventory.Cluster) {
+	if a.output != outputJSON {
+		fmt.Fprintf(a.err, format+"\n", cluster.Name)
+	}
+}
+
+func (a *app) readPart(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source backups.Source, part partFlags) (_ *partial.Source, err error) {
+	var journal *partial.Journal
+	if part.undo != "" {
+		if journal, err = partial.ReadJournal(part.undo); err != nil {
+			return nil, err
+		}
+		if journal.Snapshot == "" {
+			return journal.Source(ctx, "", part.Unverified)
+		}
+		source.File = filepath.Join(filepath.Dir(part.undo), journal.Snapshot)
+	}
+	opened, err := a.openBackup(ctx, cluster, flags, source)
+	if err != nil {
+		return nil, err
+	}
+	defer opened.Close()
+	if journal != nil {
+		return journal.Source(ctx, opened.File, part.Unverified)
+	}
+	keys, err := partial.ReadSource(ctx, opened.File, part.Selection)
+	if err == nil {
+		keys.ClusterID = opened.ClusterID()
+	}
+	return keys, err
 }
 
 // partResult is the last line of the JSON output of a restore of a part.
@@ -93,9 +136,11 @@ type partResult struct {
 	*partial.Result
 	// Before is the snapshot with the values that were reset.
 	Before string `json:"before,omitempty"`
+	// Undo is the file for --undo.
+	Undo string `json:"undo,omitempty"`
 }
 
-func (a *app) writePart(ctx context.Context, cluster *inventory.Cluster, keys *partial.Source, store *partial.Store, part partFlags) error {
+func (a *app) writePart(ctx context.Context, cluster *inventory.Cluster, keys *partial.Source, store *partial.Store, yes bool, identity string) error {
 	plan, err := partial.NewPlan(ctx, keys, store)
 	if err != nil {
 		return err
@@ -103,7 +148,10 @@ func (a *app) writePart(ctx context.Context, cluster *inventory.Cluster, keys *p
 	if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "plan", "plan": plan}, func(w io.Writer) { printPartPlan(w, plan) }); err != nil {
 		return err
 	}
-	if len(plan.Writes) > 0 && !part.yes {
+	if err := plan.Refusal(); err != nil {
+		return err
+	}
+	if len(plan.Writes) > 0 && !yes {
 		if !a.canPrompt() {
 			return usage.Error(errNoTerminal, "run it on a terminal, or pass --yes")
 		}
@@ -114,16 +162,11 @@ func (a *app) writePart(ctx context.Context, cluster *inventory.Cluster, keys *p
 		}
 	}
 	result := partResult{Kind: "result"}
-	if plan.Count(partial.Reset) > 0 {
-		saved, err := provision.Backup(ctx, cluster, a.options(ctx, operationFlags{}, nil), snapshot.Place{Dir: filepath.Join(provision.BackupDir(cluster), "before-overwrite")})
-		if err != nil {
-			return fmt.Errorf("save a snapshot before keys are reset: %w", err)
-		}
-		result.Before = saved.Path
-		fmt.Fprintf(a.err, "to return to the present values:\n  %s %s %s --overwrite %s\n",
-			invocation("muster"), snapshot.RestoreCommand(saved.Path), shellword.Join(part.Flags()...), inventoryFlags(cluster, len(a.selected) > 0))
+	journal, err := a.prepareUndo(ctx, cluster, plan, identity, &result)
+	if err != nil {
+		return err
 	}
-	if result.Result, err = plan.Apply(ctx, store, partial.Settle); err != nil {
+	if result.Result, err = plan.Apply(ctx, store, journal, partial.Settle); err != nil {
 		return err
 	}
 	result.Time = time.Now()
@@ -131,6 +174,46 @@ func (a *app) writePart(ctx context.Context, cluster *inventory.Cluster, keys *p
 		return err
 	}
 	return result.Incomplete()
+}
+
+// prepareUndo saves the values that the plan replaces, begins its journal and prints the way back.
+// The journal is nil if there is nothing to record, or no place for it.
+func (a *app) prepareUndo(ctx context.Context, cluster *inventory.Cluster, plan *partial.Plan, identity string, result *partResult) (*partial.Journal, error) {
+	if len(plan.Writes) == 0 {
+		return nil, nil
+	}
+	dir := filepath.Join(provision.BackupDir(cluster), "before-overwrite")
+	if plan.Count(partial.Create) < len(plan.Writes) {
+		saved, err := provision.Backup(ctx, cluster, a.options(ctx, operationFlags{}, nil), snapshot.Place{Dir: dir, Keep: partial.SnapshotsToKeep(dir, cluster.Name)})
+		if err != nil {
+			return nil, fmt.Errorf("save a snapshot before keys are changed: %w", err)
+		}
+		result.Before = saved.Path
+	}
+	journal, err := partial.NewJournal(plan, dir, result.Before)
+	if err == nil {
+		err = pki.KeepOutOfGit(dir)
+	}
+	if err != nil { // a read-only checkout must not prevent a restore
+		fmt.Fprintf(a.err, "warning: muster will not be able to undo this restore: %v\n", err)
+		return nil, nil
+	}
+	result.Undo = journal.Path
+	args := []string{"restore", "--undo", journal.Path}
+	if strings.HasSuffix(result.Before, snapshot.EncryptedSuffix) {
+		args = append(args, "--identity", reusableIdentity(identity))
+	}
+	fmt.Fprintf(a.err, "to undo this restore:\n  %s %s %s\n", invocation("muster"), shellword.Join(args...), inventoryFlags(cluster, len(a.selected) > 0))
+	return journal, nil
+}
+
+// reusableIdentity returns the path of an identity for a printed command, or a placeholder if
+// another process cannot read it.
+func reusableIdentity(path string) string {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/") {
+		return "IDENTITY-FILE"
+	}
+	return path
 }
 
 func printPartPlan(w io.Writer, p *partial.Plan) {
@@ -143,12 +226,15 @@ func printPartPlan(w io.Writer, p *partial.Plan) {
 	for _, left := range p.LeftOut {
 		fmt.Fprintf(w, "  leave out %s: %s\n", keyname.Printable(left.Key), left.Reason)
 	}
+	for _, u := range p.Unverified {
+		fmt.Fprintf(w, "  UNVERIFIED %s: %s\n", keyname.Printable(u.Key), u.Reason)
+	}
 	summary := []string{count(p.Count(partial.Create), "key") + " to create"}
 	for _, part := range []struct {
 		n    int
 		text string
 	}{
-		{p.Count(partial.Reset), "to reset"}, {len(p.Changed), "changed and kept (--overwrite resets them)"},
+		{p.Count(partial.Reset), "to reset"}, {p.Count(partial.Delete), "to delete"}, {len(p.Changed), "changed and kept (--overwrite resets them)"},
 		{p.Equal, "unchanged"}, {len(p.LeftOut), "left out"}, {p.Leased, "with a lease and not restored"},
 	} {
 		if part.n > 0 {
@@ -162,7 +248,11 @@ func printPartPlan(w io.Writer, p *partial.Plan) {
 }
 
 func printPartResult(w io.Writer, cluster string, r *partial.Result) {
-	fmt.Fprintf(w, "cluster %s: %s created, %d reset\n", cluster, count(r.Created, "key"), r.Reset)
+	fmt.Fprintf(w, "cluster %s: %s created, %d reset", cluster, count(r.Created, "key"), r.Reset)
+	if r.Deleted > 0 {
+		fmt.Fprintf(w, ", %d deleted", r.Deleted)
+	}
+	fmt.Fprintln(w)
 	for _, key := range r.Overtaken {
 		fmt.Fprintf(w, "  %s was written after the list was shown, and keeps that write\n", keyname.Printable(key))
 	}

@@ -24,10 +24,13 @@ type topFlags struct {
 	identityFile string
 	direct       top.Endpoints
 	prefix       string
+	etcdPrefix   string
 	limit        int
 	watch        bool
 	interval     time.Duration
 }
+
+const etcdPrefixUsage = "the --etcd-prefix of the kube-apiserver (default: detected)"
 
 // topRows is the default of --limit.
 const topRows = 10
@@ -75,6 +78,7 @@ copies a snapshot to the directory for temporary files (TMPDIR), and deletes it.
 	f.StringVar(&flags.direct.Key, "key", "", "with --endpoints, client key file")
 	f.StringVar(&flags.direct.User, "user", "", "with --endpoints, NAME:PASSWORD, or NAME with the password in ETCDCTL_PASSWORD")
 	f.StringVar(&flags.prefix, "prefix", "", "count only the keys with this prefix")
+	f.StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
 	f.IntVar(&flags.limit, "limit", topRows, "rows of each table; JSON has all groups")
 	f.BoolVarP(&flags.watch, "watch", "w", false, "repeat until interrupted")
 	f.Var(newDuration(&flags.interval, 5*time.Second), "interval", "time for which writes are counted")
@@ -108,7 +112,7 @@ func (a *app) top(ctx context.Context, flags topFlags) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
-	how := provision.TopOptions{UsageOptions: provision.UsageOptions{Prefix: flags.prefix, Keys: flags.limit}, Window: flags.interval}
+	how := provision.TopOptions{UsageOptions: provision.UsageOptions{Prefix: flags.prefix, EtcdPrefix: flags.etcdPrefix, Keys: flags.limit}, Window: flags.interval}
 	bar := &top.ProgressBar{Out: io.Discard}
 	if isTerminal(a.err) {
 		bar.Out, how.Progress = &quietWriter{mu: &a.screen, out: raw(a.err)}, bar.Show

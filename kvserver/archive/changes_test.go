@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -38,8 +39,11 @@ func TestChangesOfAKey(t *testing.T) {
 	check(t, err)
 	awaitArchived(t, store, servers)
 
-	spans, err := archive.Point{}.Changes(ctx, store, []byte("/a/key"), filepath.Join(t.TempDir(), "work"), nil)
+	spans, err := archive.Point{}.ChangesBeside(ctx, store, []byte("/a/key"), regexp.MustCompile("2$"), filepath.Join(t.TempDir(), "work"), nil)
 	check(t, err)
+	if c := spans[0].Changes; c[0].Related.LastCreation.IsZero() || c[1].Related != (archive.Activity{}) || !c[2].Related.FirstDeletion.Equal(c[2].Time) {
+		t.Errorf("the related key: %+v", c)
+	}
 	var got []string
 	for _, c := range spans[0].Changes {
 		got = append(got, c.Kind+string(c.Value))

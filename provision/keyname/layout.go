@@ -54,12 +54,14 @@ const (
 	nodePorts       = "/ranges/servicenodeports"
 )
 
-// Detector finds the layout of a store from the names of its keys, in any order.
+// Detector finds the layout of a store from the names of its keys.
 type Detector struct{ markers map[string]bool }
 
-// See is called with each key.
-func (d *Detector) See(key string) {
-	if strings.HasSuffix(key, systemNamespace) || strings.HasSuffix(key, nodePorts) {
+// See is called with each key, or with each of its changes in their order.
+func (d *Detector) See(key string, exists bool) {
+	if !exists {
+		delete(d.markers, key)
+	} else if strings.HasSuffix(key, systemNamespace) || strings.HasSuffix(key, nodePorts) {
 		if d.markers == nil {
 			d.markers = map[string]bool{}
 		}

@@ -19,7 +19,7 @@ func TestDetectedLayout(t *testing.T) {
 	} {
 		var d Detector
 		for key := range strings.FieldsSeq(c.seen) {
-			d.See(key)
+			d.See(key, true)
 		}
 		if got := d.Layout(c.flag).Parse(c.key).String(); got != c.want {
 			t.Errorf("%+v: %s", c, got)

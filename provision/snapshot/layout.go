@@ -10,7 +10,7 @@ import (
 func Layout(ctx context.Context, etcdPrefix string, paths ...string) (keyname.Layout, error) {
 	var detector keyname.Detector
 	for _, path := range paths {
-		if err := Records(ctx, path, func(r Record) error { detector.See(string(r.Key)); return nil }); err != nil {
+		if err := Records(ctx, path, func(r Record) error { detector.See(string(r.Key), !r.Deleted); return nil }); err != nil {
 			return nil, err
 		}
 	}

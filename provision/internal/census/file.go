@@ -88,7 +88,7 @@ func (s *sizes) readRecords(ctx context.Context, file string, fileBytes int64, a
 		first += size
 		s.revision = max(s.revision, r.Revision)
 		s.tell(activity, first, 2*fileBytes)
-		detector.See(string(r.Key))
+		detector.See(string(r.Key), !r.Deleted)
 		return nil
 	})
 	if err != nil {

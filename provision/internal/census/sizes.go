@@ -80,7 +80,7 @@ func (c *connection) readUsage(ctx context.Context, o Options, alive func()) (*s
 	var detector keyname.Detector
 	s, live := newSizes(o), int64(0)
 	s.revision, err = decodeUsage(bufio.NewReader(livelyReader{response.Body, func(int) { alive() }}), func(k Key) {
-		detector.See(k.Key)
+		detector.See(k.Key, k.LiveBytes > 0)
 		s.add(k)
 		live += min(k.LiveBytes, 1)
 		o.tell("reading the sizes of the keys", live, all.Count)

@@ -18,10 +18,10 @@ func Diff(from, to string) ([]snapshot.Difference, error) {
 }
 
 // CountByGroup counts differences by their group of keys, and then by the kind of change.
-func CountByGroup(all []snapshot.Difference) map[string]map[string]int {
+func CountByGroup(layout keyname.Layout, all []snapshot.Difference) map[string]map[string]int {
 	counts := map[string]map[string]int{}
 	for _, d := range all {
-		group := groupOf(d.Key)
+		group := groupOf(layout, d.Key)
 		if counts[group] == nil {
 			counts[group] = map[string]int{}
 		}
@@ -32,4 +32,6 @@ func CountByGroup(all []snapshot.Difference) map[string]map[string]int {
 
 // groupOf returns the resource and the namespace of a key of Kubernetes, and otherwise the first
 // part of the key: /registry/pods/default/web-0 belongs to "pods in default".
-func groupOf(key string) string { return strings.TrimPrefix(keyname.Parse(key).String(), "/") }
+func groupOf(layout keyname.Layout, key string) string {
+	return keyname.Printable(strings.TrimPrefix(layout.Parse(key).String(), "/"))
+}

@@ -11,9 +11,10 @@ func TestGroupOf(t *testing.T) {
 		"/registry/apiregistration.k8s.io/apiservices/v1.apps": "apiservices.apiregistration.k8s.io",
 		"/config/web":  "config/",
 		"config/web/1": "config/",
+		"/a\x1b[30m/b": `a\x1b[30m/`,
 		"greeting":     "other keys",
 	} {
-		if got := groupOf(key); got != want {
+		if got := groupOf(nil, key); got != want {
 			t.Errorf("%s belongs to %q, want %q", key, got, want)
 		}
 	}

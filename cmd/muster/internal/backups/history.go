@@ -1,18 +1,22 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/cmd/muster/internal/kubeobject"
+	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/keyname"
+	"muster/provision/snapshot"
 )
 
 // History is what a continuous backup knows of a key. It has no values. Its JSON form is stable.
@@ -22,6 +26,13 @@ type History struct {
 	// BeforeDeletion is the last state before the latest deletion of the key began; nil if the backup
 	// has no such state.
 	BeforeDeletion *Moment `json:"beforeDeletion,omitempty"`
+	// DeletedWith is the key of the namespace or CustomResourceDefinition whose deletion has deleted
+	// the key. BeforeDeletion is then the state before that deletion.
+	DeletedWith string `json:"deletedWith,omitempty"`
+	// Inferred reports that values are encrypted, so that BeforeDeletion follows from the order of the changes.
+	Inferred bool `json:"inferred,omitempty"`
+	// Restore selects what the deletion has deleted.
+	Restore partial.Selection `json:"-"`
 }
 
 // Moment names a state of a continuous backup.
@@ -30,12 +41,8 @@ type Moment struct {
 	History string    `json:"history"`
 }
 
-// deleting is the kind of a change to an object of Kubernetes that has a deletionTimestamp. A
-// namespace loses its objects in this state, before its own key is deleted.
-const deleting = "deleting"
-
 // KeyHistory reads the changes of a key from the continuous backup, from the time of the source on.
-func (s Source) KeyHistory(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key string) (*History, error) {
+func (s Source) KeyHistory(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key, etcdPrefix string) (*History, error) {
 	want, err := s.request(cluster)
 	if errors.Is(err, errNoArchive) {
 		err = usage.Error(err, "pass the place of a continuous backup, or compare two snapshots with muster backup diff --keys")
@@ -46,43 +53,121 @@ func (s Source) KeyHistory(ctx context.Context, cluster *inventory.Cluster, o pr
 	if err != nil {
 		return nil, err
 	}
-	spans, err := provision.ArchivedChanges(ctx, cluster, o, want, key)
+	read := changeReader(func(key, related string) ([]archive.KeyChanges, error) {
+		want.Related = related
+		return provision.ArchivedChanges(ctx, cluster, o, want, key)
+	})
+	return read.history(key, etcdPrefix, func(at Moment) (keyname.Layout, error) {
+		s.At, s.History = at.Time.Format(time.RFC3339Nano), at.History
+		opened, err := s.Open(ctx, cluster, o)
+		if err != nil {
+			return nil, err
+		}
+		defer opened.Close()
+		return snapshot.Layout(ctx, etcdPrefix, opened.File)
+	})
+}
+
+// changeReader replays the backup, as archive.Reader.ChangesBeside does.
+type changeReader func(key, related string) ([]archive.KeyChanges, error)
+
+func (read changeReader) history(key, etcdPrefix string, layoutAt func(Moment) (keyname.Layout, error)) (*History, error) {
+	h, err := read.changes(key, "")
 	if err != nil {
 		return nil, err
 	}
-	return newHistory(key, spans)
+	if !slices.ContainsFunc(h.Spans, func(span archive.KeyChanges) bool { return len(span.Changes) > 0 }) {
+		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(ZonedFormat)),
+			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME; muster backup diff --keys FROM TO lists keys")
+	}
+	all := deletions(h.Spans)
+	if len(all) == 0 {
+		return h, nil
+	}
+	layout, err := layoutAt(all[len(all)-1].before)
+	if err != nil {
+		return nil, err
+	}
+	k, observed := kubeobject.ParseKey(layout, key), all[len(all)-1]
+	if h, err = read.infer(h, k); err != nil {
+		return nil, err
+	}
+	all = append(all, deletions(h.Spans)...)
+	h.BeforeDeletion = &all[len(all)-1].before
+	if err := read.findContainer(h, layout, observed); err != nil {
+		return nil, err
+	}
+	h.Restore = selectionOf(layout, cmp.Or(h.DeletedWith, key), etcdPrefix)
+	return h, nil
 }
 
-func newHistory(key string, spans []archive.KeyChanges) (*History, error) {
-	h, known := &History{Key: key, Spans: spans}, false
+// changes marks the changes with a deletionTimestamp, and drops the values.
+func (read changeReader) changes(key, related string) (*History, error) {
+	spans, err := read(key, related)
+	h := &History{Key: key, Spans: spans}
 	for s, span := range spans {
 		if span.Changes == nil {
 			spans[s].Changes = []archive.Change{}
 		}
 		for i := range span.Changes {
 			c := &span.Changes[i]
-			if kubeobject.Parse(c.Value).Deleting {
+			object := kubeobject.Parse(c.Value)
+			if object.Deleting {
 				c.Kind = deleting
 			}
-			c.Value, known = nil, true
-			if i > 0 && ends(*c) && !ends(span.Changes[i-1]) {
-				h.BeforeDeletion = &Moment{Time: between(span.Changes[i-1].Time, c.Time), History: span.History}
-			}
+			c.Value, h.Inferred = nil, h.Inferred || object.EncryptedWith != ""
 		}
 	}
-	if !known {
-		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), spans[0].From.Local().Format(ZonedFormat)),
-			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME; muster backup diff --keys FROM TO lists keys")
+	return h, err
+}
+
+// infer marks the steps of the deletions of an encrypted object.
+func (read changeReader) infer(h *History, k kubeobject.Key) (_ *History, err error) {
+	if !h.Inferred || len(deletions(h.Spans)) == 0 {
+		return h, nil
+	}
+	if k.IsContainer() {
+		if h, err = read.changes(h.Key, contentPattern(k)); err != nil {
+			return nil, err
+		}
+	}
+	for _, span := range h.Spans {
+		inferDeleting(k, span.Changes)
 	}
 	return h, nil
 }
 
-func ends(c archive.Change) bool { return c.Kind == deleting || c.Kind == archive.Deleted }
-
-// between returns a time shortly before next that is not before last, in milliseconds if possible.
-func between(last, next time.Time) time.Time {
-	if t := next.Add(-1).Truncate(time.Millisecond); !t.Before(last) {
-		return t
+// findContainer sets DeletedWith if a deletion of the key was a part of that of a container.
+func (read changeReader) findContainer(h *History, layout keyname.Layout, own deletion) error {
+	for _, key := range kubeobject.ParseKey(layout, h.Key).Containers() {
+		container, err := read.changes(key, "")
+		if err == nil {
+			container, err = read.infer(container, kubeobject.ParseKey(layout, key))
+		}
+		if err != nil {
+			return err
+		}
+		for _, d := range deletions(container.Spans) {
+			if d.includes(own) {
+				h.DeletedWith, h.BeforeDeletion, h.Inferred = key, &d.before, container.Inferred
+				return nil
+			}
+		}
 	}
-	return last
+	return nil
+}
+
+// selectionOf selects a key, and the objects that Kubernetes deletes with it.
+func selectionOf(layout keyname.Layout, key, etcdPrefix string) partial.Selection {
+	k := kubeobject.ParseKey(layout, key)
+	s := partial.Selection{Keys: []string{key}, Dependents: k.Root != "", EtcdPrefix: etcdPrefix}
+	switch k.Resource {
+	case kubeobject.Namespaces:
+		if s.Namespaces, s.Keys = []string{k.Name}, nil; !layout.Equal(nil) {
+			s.EtcdPrefix = k.Root
+		}
+	case kubeobject.Definitions:
+		s.Prefixes = []string{k.Prefix(k.Name)}
+	}
+	return s
 }

@@ -25,69 +25,88 @@ type Object struct {
 	Addresses []string
 	// Volume is the PersistentVolume that a PersistentVolumeClaim is bound to.
 	Volume string
+	// Claim is the one that a PersistentVolume is bound to. Retained reports the reclaim policy Retain.
+	Claim    Reference
+	Retained bool
+	// Account is the ServiceAccount of a Secret with a token.
+	Account Reference
+	// DeletesClaims reports that a StatefulSet deletes the claims of Pods beyond its Replicas.
+	Replicas      uint64
+	DeletesClaims bool
+	// APIVersion is set for JSON and CBOR. Versions are those that a CustomResourceDefinition has.
+	APIVersion string
+	Versions   []string
 }
 
 // Owner is an entry of ownerReferences.
 type Owner struct{ Name, UID string }
 
-// Parse reads a value. Built-in resources are usually stored as protobuf, custom ones as JSON.
-func Parse(value []byte) Object {
-	if rest, ok := bytes.CutPrefix(value, []byte("k8s:enc:")); ok {
-		parts := bytes.SplitN(rest, []byte(":"), 4)
-		return Object{EncryptedWith: string(bytes.Join(parts[:len(parts)-1], []byte(":")))}
-	}
-	if rest, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
-		return parseProtobuf(rest)
-	}
-	return parseJSON(value)
+// Reference names another object. Any UID will do if UID is empty.
+type Reference struct{ Namespace, Name, UID string }
+
+// The beginnings of stored values.
+const (
+	encryptedMagic = "k8s:enc:"
+	protobufMagic  = "k8s\x00"
+	cborMagic      = "\xd9\xd9\xf7"
+)
+
+// rawField has the object in a runtime.Unknown.
+const rawField = 2
+
+// The beginnings of Addresses.
+const clusterIPText, nodePortText = "cluster IP ", "node port "
+
+// HasMagic reports whether a value begins in a way that only Kubernetes uses.
+func HasMagic(value []byte) bool {
+	return bytes.HasPrefix(value, []byte(encryptedMagic)) || bytes.HasPrefix(value, []byte(protobufMagic))
 }
 
-func parseJSON(value []byte) Object {
-	var stored struct {
-		APIVersion, Kind string
-		Spec             json.RawMessage
-		Metadata         struct {
-			UID, DeletionTimestamp string
-			OwnerReferences        []Owner
+// Parse reads a value. Built-in resources are usually stored as protobuf, custom ones as JSON or CBOR.
+func Parse(value []byte) Object {
+	if rest, ok := bytes.CutPrefix(value, []byte(encryptedMagic)); ok {
+		return Object{EncryptedWith: encryptionKey(rest)}
+	}
+	if rest, ok := bytes.CutPrefix(value, []byte(protobufMagic)); ok {
+		return parseProtobuf(rest)
+	}
+	if rest, ok := bytes.CutPrefix(value, []byte(cborMagic)); ok {
+		return parseDocument(rest, unmarshalCBOR)
+	}
+	return parseDocument(value, json.Unmarshal)
+}
+
+// encryptionKey adds the ID of the key for KMS v2, whose provider keeps its name in a rotation.
+func encryptionKey(value []byte) string {
+	const keyID = 2
+	parts := bytes.SplitN(value, []byte(":"), 4)
+	name := string(bytes.Join(parts[:len(parts)-1], []byte(":")))
+	if strings.HasPrefix(name, "kms:v2:") {
+		if id := message(parts[3]).field(keyID); len(id) > 0 {
+			name += ":" + string(id)
 		}
 	}
-	if json.Unmarshal(value, &stored) != nil {
-		return Object{}
+	return name
+}
+
+func account(secretType string, annotations map[string]string) Reference {
+	if secretType != "kubernetes.io/service-account-token" {
+		return Reference{}
 	}
-	o := Object{UID: stored.Metadata.UID, Owners: stored.Metadata.OwnerReferences, Deleting: stored.Metadata.DeletionTimestamp != ""}
-	var spec struct {
-		ClusterIP, VolumeName string
-		ClusterIPs            []string
-		HealthCheckNodePort   uint64
-		Ports                 []struct{ NodePort uint64 }
-	}
-	if stored.APIVersion != "v1" || json.Unmarshal(stored.Spec, &spec) != nil {
-		return o
-	}
-	switch stored.Kind {
-	case "Service":
-		ports := []uint64{spec.HealthCheckNodePort}
-		for _, port := range spec.Ports {
-			ports = append(ports, port.NodePort)
-		}
-		o.Addresses = addresses(spec.ClusterIP, spec.ClusterIPs, ports)
-	case "PersistentVolumeClaim":
-		o.Volume = spec.VolumeName
-	}
-	return o
+	return Reference{Name: annotations["kubernetes.io/service-account.name"], UID: annotations["kubernetes.io/service-account.uid"]}
 }
 
 // parseProtobuf reads a runtime.Unknown, which has the type and the object.
 func parseProtobuf(envelope message) Object {
 	const (
-		typeMeta, raw                           = 1, 2
+		typeMeta                                = 1
 		apiVersion, kind                        = 1, 2
 		metadata, spec                          = 1, 2
 		uid, deletionTimestamp, ownerReferences = 5, 9, 13
 		ownerName, ownerUID                     = 3, 4
 		volumeName                              = 3
 	)
-	object, of := envelope.field(raw), envelope.field(typeMeta)
+	object, of := envelope.field(rawField), envelope.field(typeMeta)
 	meta := object.field(metadata)
 	o := Object{UID: string(meta.field(uid)), Deleting: len(meta.field(deletionTimestamp)) > 0}
 	for _, owner := range meta.fields(ownerReferences) {
@@ -98,6 +117,22 @@ func parseProtobuf(envelope message) Object {
 		o.Addresses = serviceAddresses(object.field(spec))
 	case "v1 PersistentVolumeClaim":
 		o.Volume = string(object.field(spec).field(volumeName))
+	case "v1 PersistentVolume":
+		const claimRef, reclaimPolicy, namespace, name, uid = 4, 5, 2, 3, 4
+		claim := object.field(spec).field(claimRef)
+		o.Claim = Reference{string(claim.field(namespace)), string(claim.field(name)), string(claim.field(uid))}
+		o.Retained = string(object.field(spec).field(reclaimPolicy)) == "Retain"
+	case "v1 Secret":
+		const secretType, annotations, key, value = 3, 12, 1, 2
+		all := map[string]string{}
+		for _, entry := range meta.fields(annotations) {
+			all[string(entry.field(key))] = string(entry.field(value))
+		}
+		o.Account = account(string(object.field(secretType)), all)
+	case "apps/v1 StatefulSet":
+		const replicas, retentionPolicy, whenScaled = 1, 10, 2
+		o.Replicas, _ = protowire.ConsumeVarint(object.field(spec).field(replicas))
+		o.DeletesClaims = string(object.field(spec).field(retentionPolicy).field(whenScaled)) == "Delete"
 	}
 	return o
 }
@@ -122,12 +157,12 @@ func addresses(ip string, ips []string, nodePorts []uint64) (all []string) {
 	}
 	for _, ip := range ips {
 		if strings.ContainsAny(ip, ".:") { // not None
-			all = append(all, "cluster IP "+ip)
+			all = append(all, clusterIPText+ip)
 		}
 	}
 	for _, port := range nodePorts {
 		if port != 0 {
-			all = append(all, "node port "+strconv.FormatUint(port, 10))
+			all = append(all, nodePortText+strconv.FormatUint(port, 10))
 		}
 	}
 	return all

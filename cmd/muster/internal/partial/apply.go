@@ -1,14 +1,11 @@
 package partial
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/provision/hint"
 	"muster/provision/keyname"
@@ -21,25 +18,33 @@ const Settle = 2 * time.Second
 type Result struct {
 	Created int `json:"created"`
 	Reset   int `json:"reset"`
+	Deleted int `json:"deleted,omitempty"`
 	// Overtaken keys were written by another client after the plan was made, and keep that write.
 	Overtaken []string `json:"overtaken"`
-	// DeletedAgain keys were restored, and then deleted by another client.
+	// DeletedAgain keys were restored, and then deleted, usually by a controller.
 	DeletedAgain []string `json:"deletedAgain"`
 
 	written []string
 }
 
-// Apply makes the writes. It waits for settle between two waves, and before it verifies that
-// objects of Kubernetes still exist.
-func (p *Plan) Apply(ctx context.Context, store *Store, settle time.Duration) (*Result, error) {
-	if err := p.checkNamespaces(ctx, store, slices.Collect(maps.Keys(p.wanted))); err != nil { // the operator may have taken long to answer
+// Apply makes the writes, and records them in the journal unless that is nil. It waits for settle
+// between two waves, and before it verifies that objects of Kubernetes still exist.
+func (p *Plan) Apply(ctx context.Context, store *Store, journal *Journal, settle time.Duration) (*Result, error) {
+	if err := p.reserveAddresses(ctx, store); err != nil {
+		return nil, err
+	}
+	if err := p.recheck(ctx, store); err != nil {
 		return nil, err
 	}
 	r := &Result{Overtaken: []string{}, DeletedAgain: []string{}}
 	for rest := p.Writes; len(rest) > 0; {
-		writes := p.transaction(rest)
-		err := p.write(ctx, store, writes, r)
-		if rest = rest[len(writes):]; err == nil && len(rest) > 0 && rest[0].wave != writes[0].wave {
+		revisions, err := p.write(ctx, store, p.transaction(rest))
+		if err != nil {
+			err = fmt.Errorf("write %s: %w", keyname.Printable(rest[len(revisions)].Key), err)
+		}
+		err = cmp.Or(err, journal.append(0, r.count(rest, revisions)))
+		wave := rest[0].wave
+		if rest = rest[len(revisions):]; err == nil && len(rest) > 0 && rest[0].wave != wave {
 			err = pause(ctx, settle)
 		}
 		if err != nil {
@@ -60,53 +65,48 @@ func (p *Plan) stopped(r *Result, cause error) error {
 	return err
 }
 
-// write gives each key a transaction of its own within the common one, so that a key which was
-// written meanwhile does not hold up the others.
-func (p *Plan) write(ctx context.Context, store *Store, writes []Write, r *Result) error {
-	var ops []*pb.RequestOp
-	for _, w := range writes {
-		key, seen := []byte(w.Key), int64(0) // the revision of a missing key
-		if now := p.present[w.Key]; now != nil {
-			seen = now.revision
-		}
-		ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{
-			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: seen}}},
-			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: p.wanted[w.Key].value}}}},
-			Failure: []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: key})},
-		}}})
-	}
-	responses, err := store.send(ctx, ops)
-	for i, response := range responses {
-		w := writes[i]
-		if !hasValue(response.GetResponseTxn(), p.wanted[w.Key].value) {
-			r.Overtaken = append(r.Overtaken, w.Key)
-			continue
-		}
-		if r.written = append(r.written, w.Key); w.Action == Create {
-			r.Created++
-		} else {
-			r.Reset++
-		}
-	}
+// recheck applies the rules again, because the operator may have taken long to answer. A key that
+// has changed itself needs no check: its write will not be made.
+func (p *Plan) recheck(ctx context.Context, store *Store) error {
+	fresh, err := NewPlan(ctx, p.source, store)
 	if err != nil {
-		return fmt.Errorf("write %s: %w", keyname.Printable(writes[len(responses)].Key), err)
+		return err
 	}
-	return nil
+	reasons := map[string]string{}
+	for _, left := range fresh.LeftOut {
+		reasons[left.Key] = left.Reason
+	}
+	for _, w := range p.Writes {
+		if reason := reasons[w.Key]; reason != "" && (w.Action == Delete || fresh.seen(w.Key) == p.seen(w.Key)) {
+			return hint.Add(fmt.Errorf("no key was restored, because the list is out of date: %s: %s", keyname.Printable(w.Key), reason), "run the same command again")
+		}
+	}
+	return fresh.Refusal()
 }
 
-// hasValue also accepts a failed comparison, because an attempt whose response was lost may have
-// written the key.
-func hasValue(response *pb.TxnResponse, value []byte) bool {
-	if response.Succeeded {
-		return true
+// count adds the first writes to the result, and returns their entries for the journal.
+func (r *Result) count(writes []Write, revisions []int64) (entries []any) {
+	for i, revision := range revisions {
+		w := writes[i]
+		switch {
+		case revision == overtaken:
+			r.Overtaken = append(r.Overtaken, w.Key)
+			continue
+		case w.Action == Create:
+			r.Created++
+		case w.Action == Reset:
+			r.Reset++
+		default:
+			r.Deleted++
+		}
+		r.written, entries = append(r.written, w.Key), append(entries, entry{[]byte(w.Key), w.Action, revision})
 	}
-	kvs := response.Responses[0].GetResponseRange().GetKvs()
-	return len(kvs) == 1 && bytes.Equal(kvs[0].Value, value)
+	return entries
 }
 
 // verify finds the objects that a controller of Kubernetes has deleted again.
 func (p *Plan) verify(ctx context.Context, store *Store, settle time.Duration, r *Result) error {
-	objects := slices.DeleteFunc(slices.Clone(r.written), func(key string) bool { return p.wanted[key].UID == "" && p.wanted[key].EncryptedWith == "" })
+	objects := slices.DeleteFunc(slices.Clone(r.written), func(key string) bool { return p.wanted[key] == nil || !p.wanted[key].isObject() })
 	if len(objects) == 0 {
 		return nil
 	}
@@ -117,9 +117,9 @@ func (p *Plan) verify(ctx context.Context, store *Store, settle time.Duration, r
 	if err != nil {
 		return err
 	}
-	present := p.source.versions(found)
+	present := newVersions(p.source.layout, found)
 	for _, key := range objects {
-		if now := present[key]; now == nil || now.Deleting {
+		if now := present[key]; now == nil || now.Deleting || now.UID != "" && cmp.Or(p.wanted[key].UID, now.UID) != now.UID {
 			r.DeletedAgain = append(r.DeletedAgain, key)
 		}
 	}
@@ -128,9 +128,12 @@ func (p *Plan) verify(ctx context.Context, store *Store, settle time.Duration, r
 
 // Incomplete returns an error if a listed key is not restored.
 func (r *Result) Incomplete() error {
-	if n := len(r.Overtaken) + len(r.DeletedAgain); n > 0 {
-		return hint.Add(fmt.Errorf("%d of the listed keys did not get or keep the value of the backup, because other clients have written them", n),
-			"check these keys; a controller may have replaced them. To restore them anyway, run the command again with --overwrite")
+	if n := len(r.DeletedAgain); n > 0 {
+		return hint.Add(fmt.Errorf("%d of the restored objects were deleted again", n),
+			"Kubernetes deletes an object without its owner, a token without its ServiceAccount, and an expired Job; create those that you need with kubectl")
+	}
+	if n := len(r.Overtaken); n > 0 {
+		return hint.Add(fmt.Errorf("%d of the listed keys were not restored, because other clients have written them first", n), "run the same command again for a new list")
 	}
 	return nil
 }

@@ -1,52 +1,58 @@
 package partial
 
 import (
-	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
+	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/keyname"
 )
 
+func (p *Plan) note(text string) {
+	if text = keyname.Printable(text); !slices.Contains(p.Notes, text) {
+		p.Notes = append(p.Notes, text)
+	}
+}
+
 // addNotes says what the writes do not bring back.
-func (p *Plan) addNotes(clusterID string) {
-	if len(p.Writes) == 0 {
-		return
+func (p *Plan) addNotes() {
+	for _, key := range p.wanted.keys() {
+		p.noteOn(p.wanted[key])
 	}
-	note := func(format string, args ...any) { p.Notes = append(p.Notes, fmt.Sprintf(format, args...)) }
-	system := p.source.namespaceKey(systemNamespace)
-	if old, now := p.source.related[system], p.present[system]; old != nil && now != nil && old.UID != "" && now.UID != "" {
-		if old.UID != now.UID {
-			note("THE BACKUP IS FROM ANOTHER KUBERNETES CLUSTER: its tokens, node names and addresses may be invalid here")
+	p.Notes = append(p.Notes, p.source.notes...)
+	if slices.ContainsFunc(p.LeftOut, func(left LeftOut) bool { return strings.HasPrefix(left.Reason, createdAgain) }) {
+		p.note("to replace an object that was created again, delete it with kubectl and restore again; the deletion of a claim or a namespace can delete volumes")
+	}
+	switch {
+	case len(p.Writes) > 0 && len(p.source.Namespaces) > 0:
+		p.note("a namespace does not include cluster-wide objects, such as PersistentVolumes, CustomResourceDefinitions and ClusterRoleBindings")
+	case len(p.Writes) > 0:
+	case len(p.LeftOut) > 0:
+		p.note("nothing is written, for the reasons in the list")
+	case p.source.undone != nil:
+		p.note("nothing is written: no change of that restore is left")
+	case p.Equal+len(p.Changed) == 0:
+		p.note("nothing is written: the selected keys have a lease, and expire")
+	default:
+		p.note("nothing is written: the cluster has every selected key; a key that was deleted before this backup needs an earlier one")
+	}
+}
+
+func (p *Plan) noteOn(v *version) {
+	if p.foreign(v) {
+		p.note("THE BACKUP IS FROM ANOTHER KUBERNETES CLUSTER: its tokens, node names and addresses may be invalid here")
+	} else if p.otherStore() && (p.source.related[v.systemKey()] == nil || p.present[v.systemKey()] == nil) {
+		p.note("THE BACKUP IS FROM ANOTHER CLUSTER, or from before a restore: it has the cluster ID " + p.source.ClusterID + ", this cluster has " + p.clusterID)
+	}
+	for _, needed := range append(v.key.Containers(), v.volumeKey()) {
+		if p.source.related[needed] != nil && p.future(needed) == nil {
+			p.note("the cluster lacks " + needed + ", which restored objects need; it is in the backup: add it with --key")
 		}
-	} else if id := p.source.ClusterID; id != "" && id != clusterID {
-		note("THE BACKUP IS FROM ANOTHER CLUSTER, or from before a restore: it has the cluster ID %s, this cluster has %s", id, clusterID)
 	}
-	resources, missing, encryptions := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for key, v := range p.wanted {
-		resources[p.source.name(key).Resource] = true
-		for _, needed := range p.source.needs(key, v) {
-			if p.source.related[needed] != nil && p.present[needed] == nil && p.wanted[needed] == nil {
-				missing[needed] = true
-			}
-		}
-		if v.EncryptedWith != "" {
-			encryptions[v.EncryptedWith] = true
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(missing)) {
-		note("the cluster lacks %s, which restored objects need; it is in the backup: add it with --key", keyname.Printable(key))
-	}
-	for _, name := range slices.Sorted(maps.Keys(encryptions)) {
-		note("some values are encrypted with %s; a kube-apiserver without this key cannot list their resource", keyname.Printable(name))
-	}
-	if resources["persistentvolumeclaims"] || resources["persistentvolumes"] {
-		note("the data of volumes is not restored; a volume with the reclaim policy Delete was deleted with its claim")
-	}
-	if resources["services/specs"] {
-		note("the address of a load balancer may have been given away; the Service then gets another one")
-	}
-	if len(p.source.Namespaces) > 0 {
-		note("a namespace does not include cluster-wide objects, such as PersistentVolumes, CustomResourceDefinitions and ClusterRoleBindings")
+	switch v.key.Resource {
+	case kubeobject.Claims, kubeobject.Volumes:
+		p.note("the data of volumes is not restored; a volume with the reclaim policy Delete was deleted with its claim")
+	case kubeobject.Services:
+		p.note("the address of a load balancer may have been given away; the Service then gets another one")
 	}
 }

@@ -76,18 +76,25 @@ func (c *cluster) put(all keys, options ...clientv3.OpOption) {
 // saveAndEmpty returns a snapshot, and deletes all keys.
 func (c *cluster) saveAndEmpty() string {
 	c.t.Helper()
+	defer c.empty()
+	return c.save()
+}
+
+func (c *cluster) empty() {
+	c.t.Helper()
+	_, err := c.client.Delete(c.t.Context(), "", clientv3.WithPrefix())
+	check(c.t, err)
+}
+
+func (c *cluster) save() string {
+	c.t.Helper()
 	file := c.t.TempDir() + "/saved.db"
 	_, err := etcdsnapshot.SaveWithVersion(c.t.Context(), zap.NewNop(), clientv3.Config{Endpoints: c.client.Endpoints(), Logger: zap.NewNop()}, file)
-	check(c.t, err)
-	_, err = c.client.Delete(c.t.Context(), "", clientv3.WithPrefix())
 	check(c.t, err)
 	return file
 }
 
 func (c *cluster) plan(file string, s Selection) (*Plan, error) {
-	if s.EtcdPrefix == "" {
-		s.EtcdPrefix = "/registry"
-	}
 	source, err := ReadSource(c.t.Context(), file, s)
 	if err != nil {
 		return nil, err
@@ -102,7 +109,7 @@ func (c *cluster) mustPlan(file string, s Selection) *Plan {
 	return p
 }
 
-func (c *cluster) has(want keys) {
+func (c *cluster) all() keys {
 	c.t.Helper()
 	all, err := c.client.Get(c.t.Context(), "", clientv3.WithPrefix())
 	check(c.t, err)
@@ -110,7 +117,12 @@ func (c *cluster) has(want keys) {
 	for _, kv := range all.Kvs {
 		got[string(kv.Key)] = string(kv.Value)
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	return got
+}
+
+func (c *cluster) has(want keys) {
+	c.t.Helper()
+	if diff := cmp.Diff(want, c.all()); diff != "" {
 		c.t.Errorf("the keys (-want +got):\n%.2000s", diff)
 	}
 }
@@ -133,6 +145,9 @@ func describe(p *Plan, err error) string {
 	}
 	for _, left := range p.LeftOut {
 		lines = append(lines, "leave out "+left.Key+": "+left.Reason)
+	}
+	for _, u := range p.Unverified {
+		lines = append(lines, "unverified "+u.Key+": "+u.Reason)
 	}
 	return strings.ReplaceAll(strings.Join(slices.Concat(lines, []string{"."}, p.Notes), "\n"), "/registry/", "")
 }
@@ -168,14 +183,14 @@ func TestPlan(t *testing.T) {
 		{
 			name: "an owner that was created again", selection: bank, backup: workload,
 			now: keys{ns: object("bank"), "/registry/deployments/bank/web": object("web#2")},
-			want: "create secrets/bank/db\nkeep deployments/bank/web\n" +
-				"leave out replicasets/bank/set: its owner deployments/bank/web was created again with another UID, so the garbage collector would delete it\n" +
-				"leave out pods/bank/a-pod: its owner replicasets/bank/set is missing",
+			want: "create secrets/bank/db\nleave out deployments/bank/web: it was created again, and is another object\n" +
+				"leave out pods/bank/a-pod: the controller of replicasets/bank/set creates such objects itself\n" +
+				"leave out replicasets/bank/set: its owner deployments/bank/web was created again with another UID, so the garbage collector would delete it",
 		},
 		{
-			name: "overwrite resets that owner", selection: Selection{Namespaces: []string{"bank"}, Overwrite: true}, backup: workload,
+			name: "overwrite changes no UID", selection: Selection{Namespaces: []string{"bank"}, Overwrite: true}, backup: workload,
 			now:  keys{ns: object("bank"), "/registry/deployments/bank/web": object("web#2"), "/registry/secrets/bank/db": object("db")},
-			want: "reset deployments/bank/web, create replicasets/bank/set\ncreate pods/bank/a-pod\n.",
+			want: "leave out deployments/bank/web: it was created again",
 		},
 		{
 			name: "owners outside the selection", selection: secrets,
@@ -199,7 +214,7 @@ func TestPlan(t *testing.T) {
 		{
 			name: "encrypted values come after their possible owners", selection: bank,
 			backup: keys{ns: object("bank"), "/registry/secrets/bank/a": "k8s:enc:aescbc:v1:key1:x:y", "/registry/statefulsets/bank/a": object("a")},
-			want:   "create statefulsets/bank/a\ncreate secrets/bank/a\ncreate namespaces/bank\n.\nsome values are encrypted with aescbc:v1:key1;",
+			want:   "create statefulsets/bank/a\ncreate secrets/bank/a\ncreate namespaces/bank\nunverified secrets/bank/a: it is encrypted with aescbc:v1:key1,",
 		},
 		{
 			name: "an address that was given away", selection: Selection{Prefixes: []string{"/registry/services/specs/bank/"}},
@@ -210,8 +225,8 @@ func TestPlan(t *testing.T) {
 		{
 			name: "missing cluster-wide objects", selection: Selection{Prefixes: []string{"/registry/example.com/"}},
 			backup: keys{ns: object("bank"), "/registry/example.com/widgets/bank/a": "", "/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com": ""},
-			want: "create example.com/widgets/bank/a\n.\nthe cluster lacks apiextensions.k8s.io/customresourcedefinitions/widgets.example.com, which restored objects need;" +
-				" it is in the backup: add it with --key\nthe cluster lacks namespaces/bank,",
+			want: "create example.com/widgets/bank/a\n.\nthe cluster lacks namespaces/bank, which restored objects need;" +
+				" it is in the backup: add it with --key\nthe cluster lacks apiextensions.k8s.io/customresourcedefinitions/widgets.example.com,",
 		},
 		{
 			name: "another cluster", selection: secrets, backup: keys{system: object("1"), "/registry/secrets/bank/a": ""}, now: keys{system: object("2")},
@@ -238,8 +253,20 @@ func TestPlan(t *testing.T) {
 			want: "error: the backup has no key that begins with /registry/secrets/bank/",
 		},
 		{
-			name: "another etcd prefix is named", selection: bank, backup: keys{"/k8s/namespaces/bank": "", "/k8s/namespaces/kube-system": ""},
-			want: "error: the backup has no namespace bank below /registry/\nhint: pass --etcd-prefix /k8s/",
+			name: "another etcd prefix is detected", selection: bank, backup: keys{"/k8s/namespaces/bank": "", "/k8s/namespaces/kube-system": ""},
+			want: "create /k8s/namespaces/bank\n.",
+		},
+		{
+			name: "several etcd prefixes", selection: bank, backup: keys{"/a/namespaces/kube-system": "", "/b/namespaces/kube-system": ""},
+			want: "error: the backup has 2 Kubernetes clusters\nhint: pass --etcd-prefix with one of /a/, /b/",
+		},
+		{
+			name: "dependents", selection: Selection{Keys: []string{"/registry/deployments/bank/web"}, Dependents: true}, backup: workload, now: keys{ns: object("bank")},
+			want: "create deployments/bank/web, create replicasets/bank/set\nleave out pods/bank/a-pod",
+		},
+		{
+			name: "an object without its namespace", selection: secrets, backup: workload,
+			want: "leave out secrets/bank/db: namespaces/bank is missing; add it with --key",
 		},
 		{
 			name: "another etcd prefix", selection: Selection{Namespaces: []string{"bank"}, EtcdPrefix: "k8s/"},
@@ -247,8 +274,7 @@ func TestPlan(t *testing.T) {
 			want:   "create /k8s/pods/bank/a\ncreate /k8s/namespaces/bank\n.",
 		},
 	} {
-		_, err := c.client.Delete(t.Context(), "", clientv3.WithPrefix())
-		check(t, err)
+		c.empty()
 		c.put(test.backup)
 		file := c.saveAndEmpty()
 		c.put(test.now)
@@ -273,7 +299,7 @@ func TestLaterWritesAreKept(t *testing.T) {
 	c.put(keys{"/a/created-later": "later", "/a/changed-later": "new"})
 	_, err = c.client.Delete(t.Context(), "/a/deleted-later")
 	check(t, err)
-	r, err := p.Apply(t.Context(), c.store, 0)
+	r, err := p.Apply(t.Context(), c.store, nil, 0)
 	check(t, err)
 	c.has(keys{"/a/missing": "old", "/a/changed": "old", "/a/created-later": "later", "/a/changed-later": "new", "/a/added": "new", "/a/leased-now": "new"})
 	if p.Leased != 2 || r.Created != 1 || r.Reset != 1 || len(r.Overtaken) != 3 || r.Incomplete() == nil {
@@ -308,14 +334,14 @@ func TestInterruptedRunIsRepeated(t *testing.T) {
 	defer cancel()
 	member := c.store.members["a"]
 	c.store.members["a"] = intercepted{member, func() error { cancel(); return nil }}
-	if _, err := c.mustPlan(file, bank).Apply(ctx, c.store, 0); err == nil || !strings.Contains(err.Error(), "after 64 of 129 keys") || hint.Of(err) == "" {
+	if _, err := c.mustPlan(file, bank).Apply(ctx, c.store, nil, 0); err == nil || !strings.Contains(err.Error(), "after 64 of 129 keys") || hint.Of(err) == "" {
 		t.Fatalf("the interrupted run: %v", err)
 	}
 
 	// The first member applies a transaction and loses the response.
 	c.store.hosts = []string{"a", "b"}
 	c.store.members = map[string]pb.KVClient{"a": intercepted{member, func() error { return rpctypes.ErrGRPCTimeout }}, "b": member}
-	r, err := c.mustPlan(file, bank).Apply(t.Context(), c.store, 0)
+	r, err := c.mustPlan(file, bank).Apply(t.Context(), c.store, nil, 0)
 	if err != nil || r.Created != txnKeys+1 || r.Incomplete() != nil {
 		t.Fatalf("the second run: %+v, %v", r, err)
 	}
@@ -329,7 +355,7 @@ func TestDeletionsDuringTheRun(t *testing.T) {
 	c.put(keys{secret: object("a")})
 	p := c.mustPlan(c.saveAndEmpty(), Selection{Prefixes: []string{secret}})
 	c.put(keys{ns: terminating("bank")})
-	if _, err := p.Apply(t.Context(), c.store, 0); err == nil {
+	if _, err := p.Apply(t.Context(), c.store, nil, 0); err == nil {
 		t.Error("no error for a namespace that has become Terminating")
 	}
 	c.has(keys{ns: terminating("bank")})
@@ -339,7 +365,7 @@ func TestDeletionsDuringTheRun(t *testing.T) {
 		_, err := c.client.Delete(t.Context(), secret)
 		return err
 	}}
-	if r, err := p.Apply(t.Context(), c.store, 0); err != nil || !slices.Equal(r.DeletedAgain, []string{secret}) || r.Incomplete() == nil {
+	if r, err := p.Apply(t.Context(), c.store, nil, 0); err != nil || !slices.Equal(r.DeletedAgain, []string{secret}) || r.Incomplete() == nil {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -355,10 +381,10 @@ func TestLimitsOfRequests(t *testing.T) {
 	large.put(fitting)
 	large.put(keys{"/a/large": strings.Repeat("x", 3<<20)})
 	file, selection := large.saveAndEmpty(), Selection{Prefixes: []string{"/a/"}}
-	if r, err := large.mustPlan(file, selection).Apply(t.Context(), large.store, 0); err != nil || r.Created != 21 {
+	if r, err := large.mustPlan(file, selection).Apply(t.Context(), large.store, nil, 0); err != nil || r.Created != 21 {
 		t.Errorf("with a high limit: %+v, %v", r, err)
 	}
-	_, err := small.mustPlan(file, selection).Apply(t.Context(), small.store, 0)
+	_, err := small.mustPlan(file, selection).Apply(t.Context(), small.store, nil, 0)
 	if err == nil || !strings.Contains(err.Error(), "after 20 of 21 keys: write /a/large") || !strings.Contains(hint.Of(err), "max-request-bytes") {
 		t.Errorf("with a low limit: %v; %s", err, hint.Of(err))
 	}

@@ -7,8 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
+	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/hint"
 	"muster/provision/keyname"
 )
@@ -20,6 +19,8 @@ type Plan struct {
 	// Changed are the keys that keep another value, because Overwrite is off.
 	Changed []string  `json:"changed"`
 	LeftOut []LeftOut `json:"leftOut"`
+	// Unverified are the writes that may harm the cluster.
+	Unverified []LeftOut `json:"unverified,omitempty"`
 	// Equal keys have the value of the backup already. Leased keys are not restored.
 	Equal  int `json:"equal"`
 	Leased int `json:"leased"`
@@ -27,19 +28,21 @@ type Plan struct {
 	Notes []string `json:"notes"`
 
 	source *Source
-	// present has the selected and the related keys of the cluster, as the plan has seen them.
-	present map[string]*version
-	// wanted are the keys to write.
-	wanted map[string]*version
+	// present has the selected and the consulted keys of the cluster, as the plan has seen them.
+	present versions
+	// wanted are the keys to create or reset.
+	wanted    versions
+	clusterID string
 }
 
-// The actions of a Write.
+// The actions of a Write. Only an undo deletes.
 const (
 	Create = "create"
 	Reset  = "reset"
+	Delete = "delete"
 )
 
-// Write is a key that gets the value of the backup.
+// Write is a key that gets the value of the backup, or is deleted.
 type Write struct {
 	Key    string `json:"key"`
 	Action string `json:"action"`
@@ -47,7 +50,7 @@ type Write struct {
 	place
 }
 
-// LeftOut is a key that cannot be restored.
+// LeftOut is a key with the reason not to write it.
 type LeftOut struct {
 	Key    string `json:"key"`
 	Reason string `json:"reason"`
@@ -55,42 +58,38 @@ type LeftOut struct {
 
 // NewPlan compares the source with the cluster. It changes nothing.
 func NewPlan(ctx context.Context, source *Source, store *Store) (p *Plan, err error) {
-	p = &Plan{Writes: []Write{}, Changed: []string{}, LeftOut: []LeftOut{}, Notes: []string{}, source: source, wanted: map[string]*version{}}
-	selected := slices.Sorted(maps.Keys(source.selected))
-	found, err := store.get(ctx, slices.AppendSeq(slices.Clone(selected), maps.Keys(source.related)))
+	p = &Plan{Writes: []Write{}, Changed: []string{}, LeftOut: []LeftOut{}, Notes: []string{}, source: source, wanted: versions{}}
+	found, err := store.get(ctx, slices.AppendSeq(source.selected.keys(), maps.Keys(source.consulted)))
 	if err != nil {
 		return nil, err
 	}
-	p.present = source.versions(found)
-	for _, key := range selected {
+	p.present, p.clusterID = newVersions(source.layout, found), store.clusterID
+	for _, key := range source.selected.keys() {
+		if err := p.checkTerminating(key); err != nil {
+			return nil, err
+		}
 		p.compare(key)
 	}
-	if err := p.checkNamespaces(ctx, store, selected); err != nil {
-		return nil, err
+	for _, check := range []func(context.Context, *Store) error{p.checkObjects, p.checkEncryption, p.checkAddresses} {
+		if err := check(ctx, store); err != nil {
+			return nil, err
+		}
+		p.leaveOutDependents()
 	}
-	if err := p.leaveOutTakenAddresses(ctx, store); err != nil {
-		return nil, err
-	}
-	owners := p.ownerKeys()
-	p.leaveOutOrphans(owners)
 	for _, left := range p.LeftOut {
-		if source.name(left.Key).Resource == namespaces && p.present[left.Key] == nil {
-			return nil, hint.Add(fmt.Errorf("namespace %s cannot be restored: %s", baseName(left.Key), left.Reason), "restore the owner too: add it with --key")
+		if k := source.selected[left.Key].key; k.Resource == kubeobject.Namespaces && p.present[left.Key] == nil {
+			return nil, hint.Add(fmt.Errorf("namespace %s cannot be restored: %s", keyname.Printable(k.Name), left.Reason), "add a missing owner with --key, or create the namespace with kubectl")
 		}
 	}
-	p.order(owners)
-	p.addNotes(store.clusterID)
-	return p, nil
-}
-
-func (s Selection) versions(kvs []*mvccpb.KeyValue) map[string]*version {
-	all := map[string]*version{}
-	for _, kv := range kvs {
-		v := &version{value: kv.Value, revision: kv.ModRevision, leased: kv.Lease != 0}
-		s.parse(string(kv.Key), v)
-		all[string(kv.Key)] = v
+	p.Unverified = slices.DeleteFunc(p.Unverified, func(u LeftOut) bool { return p.wanted[u.Key] == nil })
+	p.order()
+	if source.undone != nil {
+		if err := p.addDeletions(ctx, store); err != nil {
+			return nil, err
+		}
 	}
-	return all
+	p.addNotes()
+	return p, nil
 }
 
 func (p *Plan) compare(key string) {
@@ -101,16 +100,40 @@ func (p *Plan) compare(key string) {
 		p.Equal++
 	case old.Deleting:
 		p.leaveOut(key, "its deletion had begun before the backup")
-	case now != nil && !p.source.Overwrite:
-		p.Changed = append(p.Changed, key)
-	default:
+	case now == nil:
 		p.wanted[key] = old
+	default:
+		if reason := p.againstReset(old, now); reason != "" {
+			p.leaveOut(key, reason)
+		} else if p.source.Overwrite {
+			p.wanted[key] = old
+		} else {
+			p.Changed = append(p.Changed, key)
+		}
 	}
 }
 
 func (p *Plan) leaveOut(key, reason string) {
 	delete(p.wanted, key)
-	p.LeftOut = append(p.LeftOut, LeftOut{Key: key, Reason: reason})
+	p.LeftOut = append(p.LeftOut, LeftOut{Key: key, Reason: keyname.Printable(reason)})
+}
+
+// doubt records that a write cannot be verified to be harmless.
+func (p *Plan) doubt(key, reason string) {
+	if p.source.Unverified == Skip {
+		p.leaveOut(key, reason)
+	} else {
+		p.Unverified = append(p.Unverified, LeftOut{Key: key, Reason: keyname.Printable(reason)})
+	}
+}
+
+// Refusal returns an error if the plan must not be applied.
+func (p *Plan) Refusal() error {
+	if len(p.Unverified) == 0 || p.source.Unverified == WriteAnyway {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("nothing was changed, because %s may harm the cluster: %s", keyname.Printable(p.Unverified[0].Key), p.Unverified[0].Reason),
+		"pass --unverified skip to restore the other keys, or --unverified write after you have checked each unverified key")
 }
 
 // Count returns the number of writes with an action.
@@ -123,47 +146,14 @@ func (p *Plan) Count(action string) (n int) {
 	return n
 }
 
-// checkNamespaces refuses keys in a namespace that is Terminating. To reset the namespace would
+// checkTerminating refuses a key in a namespace that is Terminating. To reset the namespace would
 // not help: its controller may be in the middle of its work.
-func (p *Plan) checkNamespaces(ctx context.Context, store *Store, keys []string) error {
-	affected := map[string]bool{}
-	for _, key := range keys {
-		if namespace := p.source.namespaceOf(key); namespace != "" {
-			affected[p.source.namespaceKey(namespace)] = true
-		}
-	}
-	found, err := store.get(ctx, slices.Sorted(maps.Keys(affected)))
-	for key, v := range p.source.versions(found) {
-		if namespace := keyname.Printable(baseName(key)); v.Deleting {
+func (p *Plan) checkTerminating(key string) error {
+	for _, key := range append(p.source.selected[key].key.Containers(), key) {
+		if now := p.present[key]; now != nil && now.Deleting && now.key.Resource == kubeobject.Namespaces {
+			namespace := keyname.Printable(now.key.Name)
 			return hint.Add(fmt.Errorf("namespace %s is Terminating, so Kubernetes would delete the restored objects again", namespace),
 				fmt.Sprintf("run the same command when the namespace is gone; kubectl describe namespace %s shows what its deletion waits for", namespace))
-		}
-	}
-	return err
-}
-
-// leaveOutTakenAddresses keeps a restored Service from getting the traffic of another one.
-func (p *Plan) leaveOutTakenAddresses(ctx context.Context, store *Store) error {
-	services := slices.DeleteFunc(slices.Sorted(maps.Keys(p.wanted)), func(key string) bool { return len(p.wanted[key].Addresses) == 0 })
-	if len(services) == 0 {
-		return nil
-	}
-	found, err := store.list(ctx, p.source.root()+"services/specs/")
-	if err != nil {
-		return err
-	}
-	holders := map[string]string{}
-	for key, v := range p.source.versions(found) {
-		for _, address := range v.Addresses {
-			holders[address] = key
-		}
-	}
-	for _, key := range services {
-		for _, address := range p.wanted[key].Addresses {
-			if holder := holders[address]; holder != "" && holder != key {
-				p.leaveOut(key, fmt.Sprintf("its %s now belongs to %s; create the Service again with kubectl", address, keyname.Printable(holder)))
-				break
-			}
 		}
 	}
 	return nil

@@ -51,12 +51,12 @@ func NewStore(clients map[string]*clientv3.Client) *Store {
 	return s
 }
 
-// txn sends operations in one transaction. They must be safe to repeat.
-func (s *Store) txn(ctx context.Context, ops []*pb.RequestOp) ([]*pb.ResponseOp, error) {
+// txn sends a transaction, which must be safe to repeat.
+func (s *Store) txn(ctx context.Context, request *pb.TxnRequest) ([]*pb.ResponseOp, error) {
 	for try := 1; ; try++ {
 		host := s.hosts[0]
 		call, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), callTimeout)
-		response, err := s.members[host].Txn(call, &pb.TxnRequest{Success: ops}, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+		response, err := s.members[host].Txn(call, request, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 		cancel()
 		switch {
 		case err == nil:
@@ -100,7 +100,7 @@ func explain(host string, cause error) error {
 // send is txn that halves a transaction until the cluster accepts its size. After an error it
 // returns the responses to the first operations.
 func (s *Store) send(ctx context.Context, ops []*pb.RequestOp) ([]*pb.ResponseOp, error) {
-	responses, err := s.txn(ctx, ops)
+	responses, err := s.txn(ctx, &pb.TxnRequest{Success: ops})
 	if !errors.Is(err, errTooLarge) || len(ops) == 1 {
 		return responses, err
 	}
@@ -133,17 +133,23 @@ func (s *Store) get(ctx context.Context, keys []string) (found []*mvccpb.KeyValu
 	return found, nil
 }
 
-// list returns the keys with a prefix.
-func (s *Store) list(ctx context.Context, prefix string) (found []*mvccpb.KeyValue, err error) {
-	const page = 500
-	for from := prefix; ; from = string(found[len(found)-1].Key) + "\x00" {
-		responses, err := s.txn(ctx, []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), Limit: page})})
+// each calls do with the keys that have a prefix, until do returns false. The pages grow, because
+// the first key often answers the question.
+func (s *Store) each(ctx context.Context, prefix string, do func(*mvccpb.KeyValue) bool) error {
+	const largestPage = 256
+	for from, page := prefix, int64(1); ; page = min(4*page, largestPage) {
+		responses, err := s.send(ctx, []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), Limit: page})})
 		if err != nil {
-			return nil, fmt.Errorf("read the cluster: %w", err)
+			return fmt.Errorf("read the cluster: %w", err)
 		}
 		r := responses[0].GetResponseRange()
-		if found = append(found, r.GetKvs()...); !r.GetMore() {
-			return found, nil
+		for _, kv := range r.GetKvs() {
+			if from = string(kv.Key) + "\x00"; !do(kv) {
+				return nil
+			}
+		}
+		if !r.GetMore() {
+			return nil
 		}
 	}
 }

@@ -1,0 +1,61 @@
+package backups
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision/archive"
+	"muster/provision/keyname"
+)
+
+// replay reads a script of encrypted writes, one per second: +KEY creates, =KEY changes and -KEY
+// deletes. "wait" takes an hour.
+func replay(script string) changeReader {
+	return func(key, related string) ([]archive.KeyChanges, error) {
+		var changes []archive.Change
+		for i, step := range strings.Fields(script) {
+			at, kind := stepTime(script, i), map[byte]string{'+': archive.Created, '=': archive.Changed, '-': archive.Deleted}[step[0]]
+			if name := "/k8s/" + step[1:]; name == key {
+				changes = append(changes, archive.Change{Time: at, Revision: int64(i + 1), Kind: kind, Value: []byte("k8s:enc:aesgcm:v1:one:x")})
+			} else if related != "" && regexp.MustCompile(related).MatchString(name) {
+				if a := &changes[len(changes)-1].Related; kind == archive.Created {
+					a.LastCreation = at
+				} else if a.LastDeletion = at; a.FirstDeletion.IsZero() {
+					a.FirstDeletion = at
+				}
+			}
+		}
+		return []archive.KeyChanges{{Changes: changes}}, nil
+	}
+}
+
+func stepTime(script string, i int) time.Time {
+	return time.Unix(int64(i+3600*strings.Count(strings.Join(strings.Fields(script)[:i], " "), "wait")), 0)
+}
+
+func TestStartOfAnEncryptedDeletion(t *testing.T) {
+	expand := strings.NewReplacer("N", "namespaces/n", "S", "secrets/n/s", "W", "a.b/ws/n/w", "D", "apiextensions.k8s.io/customresourcedefinitions/ws.a.b").Replace
+	const namespace = "--namespace n --dependents --etcd-prefix /k8s/"
+	for _, c := range []struct{ key, before, deletion, flags string }{
+		{"N", "+N +S", "=N -S =N -N", namespace},
+		{"N", "+N =N +S1 +S2 -S1 +W =N", "=N -S2 =N wait -W =N -N", namespace},
+		{"N", "+N +S1 +S2 =N wait -S1 wait", "=N wait -S2 =N -N", namespace},
+		{"N", "+N +S =N -S -N +N +W", "=N -W =N -N +N", namespace},
+		{"S", "+N +S", "=N -S =N -N", namespace},
+		{"S", "+N +S =S", "-S +W =N -W -N", "--key /k8s/S --dependents"},
+		{"D", "+D =D +W", "=D =D -W -D", "--key /k8s/D --prefix /k8s/a.b/ws/ --dependents"},
+		{"D", "+D =D wait", "=D =D -D", "--key /k8s/D --prefix /k8s/a.b/ws/ --dependents"},
+	} {
+		script := expand(c.before + " " + c.deletion)
+		h, err := replay(script).history("/k8s/"+expand(c.key), "", func(Moment) (keyname.Layout, error) { return keyname.Layout{"/k8s/"}, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := stepTime(script, len(strings.Fields(c.before))).Add(-time.Millisecond)
+		if flags := strings.Join(h.Restore.Flags(), " "); !h.BeforeDeletion.Time.Equal(want) || flags != expand(c.flags) {
+			t.Errorf("%+v: %s, off by %v", c, flags, h.BeforeDeletion.Time.Sub(want))
+		}
+	}
+}
