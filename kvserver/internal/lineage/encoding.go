@@ -68,7 +68,11 @@ func (l *Lineage) UnmarshalText(text []byte) error {
 
 // Encode returns the mark as a request of a batch.
 func (m Mark) Encode() []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(markPrefix), m.Term), m.History)
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(markPrefix), m.Term), m.History)
+	if m.Settled {
+		b = append(b, 1)
+	}
+	return b
 }
 
 // DecodeMark returns false for any other request. It ignores what a later release appends.
@@ -77,5 +81,5 @@ func DecodeMark(request []byte) (Mark, bool) {
 	if !ok || len(rest) < 16 {
 		return Mark{}, false
 	}
-	return Mark{Term: binary.BigEndian.Uint64(rest), History: binary.BigEndian.Uint64(rest[8:])}, true
+	return Mark{Term: binary.BigEndian.Uint64(rest), History: binary.BigEndian.Uint64(rest[8:]), Settled: len(rest) > 16 && rest[16] == 1}, true
 }

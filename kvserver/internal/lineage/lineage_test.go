@@ -119,3 +119,24 @@ func TestEncoding(t *testing.T) {
 		}
 	}
 }
+
+// A release without lineages has applied the first mark for this member.
+func TestMemberWithAGapTakesNoSecondID(t *testing.T) {
+	young := data{Begin(1, 1, 1)}
+	gap := young.skip(2, 2)
+	for name, c := range map[string]struct {
+		leader data
+		want   uint64
+	}{
+		"itself": {gap, 0},
+		"one that has not applied the first mark yet": {young, 0},
+		"one that has applied it":                     {created(7), 7},
+	} {
+		member, encoded := gap, c.leader.Lineage().NewMark(101, 8).Encode()
+		mark, _ := DecodeMark(encoded)
+		member.Apply(5, 3, encoded)
+		if member.Identify(mark); member.Past.ID != c.want {
+			t.Errorf("the leader is %s: history %d, want %d", name, member.Past.ID, c.want)
+		}
+	}
+}

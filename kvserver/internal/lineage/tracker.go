@@ -66,13 +66,23 @@ type Mark struct {
 	Term uint64
 	// History is the ID of the lineage; 0 if the leader knows none.
 	History uint64
+	// Settled reports that the leader has applied an earlier mark with this History. Otherwise
+	// History is a proposal, which an earlier one in the log can have overtaken.
+	Settled bool
 }
 
-// NewMark returns the mark of a new leader, from two random numbers. Only a leader that has
-// seen the creation of the cluster gives the history an ID: any other one may just lack the ID.
+// complete reports whether every entry since the creation of the cluster was tracked. Otherwise a
+// release without lineages may have skipped the mark with the ID.
+func (l Lineage) complete() bool {
+	return len(l.Terms) > 0 && l.Terms[0].Number == 1 && l.Terms[0].Sum == firstSum &&
+		!slices.ContainsFunc(l.Terms, func(t Term) bool { return t.Sum == 0 })
+}
+
+// NewMark returns the mark of a new leader, from two random numbers. Only a leader with a complete
+// lineage proposes an ID for the history.
 func (l Lineage) NewMark(term, history uint64) Mark {
-	mark := Mark{Term: term, History: l.ID}
-	if l.ID == 0 && len(l.Terms) > 0 && l.Terms[0].Number == 1 && l.Terms[0].Sum == firstSum {
+	mark := Mark{Term: term, History: l.ID, Settled: l.ID != 0}
+	if l.ID == 0 && l.complete() {
 		mark.History = history
 	}
 	return mark
@@ -83,7 +93,7 @@ func (t *Tracker) Identify(mark Mark) {
 	if t.Tip.ID == 0 {
 		t.Tip.ID = mark.Term
 	}
-	if t.Past.ID == 0 {
+	if t.Past.ID == 0 && (mark.Settled || t.Lineage().complete()) {
 		t.Past.ID = mark.History
 	}
 }
