@@ -70,6 +70,8 @@ KUBERNETES ?= .cache/kubernetes-1.34.3
 # The last release. lint compares the Go API with it, and test-upgrade starts from it.
 RELEASED := 7ce39c2e06bf2e97ba2695f44eceff48c1b116bc
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
+# The releases that members change to in make chaos, the oldest last.
+CHAOS_RELEASES ?= $(RELEASED_PROGRAMS) .cache/released-191a3233d65c1e6df498e79de38fc4be43c74638
 
 ##@ Build
 
@@ -135,7 +137,7 @@ test-clusters: ## run the tests that install clusters on simulated hosts
 	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
 
 test-chaos-short: ## cause faults in clusters under load for one minute
-	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1
+	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
 
 test-lab: build ## install a cluster on three systemd hosts in containers, and test it under faults
 	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 15m -v $(TESTFLAGS) -run TestLab ./examples/lab
@@ -168,8 +170,9 @@ test-faults: ## kill and stop leaders ROUNDS (20) times under load; TAGS=plant_.
 test-chaos: ## cause faults in clusters under load for three minutes
 	$(MAKE) chaos CHAOS_TIME=3m CHAOS_SEED=1
 
-chaos: ## cause faults in clusters under load for CHAOS_TIME (30m) and check all responses; CHAOS_SEED=N repeats a run
-	cd kvserver/test/chaos && $(GO) run . -time $(CHAOS_TIME) -seed $(CHAOS_SEED) $(CHAOSFLAGS)
+chaos: $(CHAOS_RELEASES) ## cause faults in clusters under load for CHAOS_TIME (30m) and check all responses; CHAOS_SEED=N repeats a run
+	cd kvserver/test/chaos && $(GO) run . -time $(CHAOS_TIME) -seed $(CHAOS_SEED) \
+	  -other-musterd "$$(echo $(abspath $(CHAOS_RELEASES:%=%/musterd)) | tr ' ' ,)" $(CHAOSFLAGS)
 
 chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 minutes at most)
 	cd kvserver/test/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)

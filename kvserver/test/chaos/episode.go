@@ -25,6 +25,8 @@ const (
 	recoveryTimeout = 30 * time.Second
 	// clusterAge is how many episodes a cluster lives.
 	clusterAge = 4
+	// The disk space is checked after one of spaceInterval episodes: the last one of the third cluster.
+	spaceInterval, spaceEpisode = 4 * clusterAge, 3*clusterAge - 1
 )
 
 // sizes are those of the clusters, in turn.
@@ -38,6 +40,7 @@ type stage struct {
 	clock   *liveness.Clock
 	dir     string
 	age     int
+	mixed   bool // members may run earlier releases
 	founded int
 	term    uint64 // in which the cluster was led last, as far as calm episodes saw
 
@@ -47,8 +50,9 @@ type stage struct {
 }
 
 // prepare returns when there is a healthy cluster, and its revision.
-func (s *stage) prepare(ctx context.Context) (int64, error) {
-	if s.cluster != nil && s.age >= clusterAge && !s.options.calm {
+func (s *stage) prepare(ctx context.Context, episode int) (int64, error) {
+	_, mixed := s.kindsOf(episode)
+	if s.cluster != nil && (s.age >= clusterAge || mixed != s.mixed) && !s.options.calm {
 		if err := s.discard(); err != nil {
 			return 0, err
 		}
@@ -65,7 +69,7 @@ func (s *stage) prepare(ctx context.Context) (int64, error) {
 		if err != nil {
 			return 0, fmt.Errorf("start a cluster: %w", err)
 		}
-		s.cluster, s.age = started, 0
+		s.cluster, s.age, s.mixed = started, 0, mixed
 		s.founded++
 	}
 	s.age++
@@ -132,7 +136,7 @@ func writePage(e *report.Episode) error {
 // episode has clients work with the cluster while it fails, and judges what they
 // saw.
 func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error) {
-	first, err := s.prepare(ctx)
+	first, err := s.prepare(ctx, number)
 	if err != nil {
 		return nil, err
 	}
@@ -162,6 +166,9 @@ func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error
 	}
 	if err == nil {
 		err = s.judge(ctx, e, clients)
+	}
+	if err == nil && len(e.Violations) == 0 && number%spaceInterval == spaceEpisode && !s.mixed && !s.options.calm {
+		s.checker(e).SpaceReturns(ctx)
 	}
 	s.mu.Lock()
 	s.notify = nil
@@ -205,8 +212,8 @@ func (s *stage) checker(e *report.Episode) *liveness.Checker {
 
 // breakThings goes through the plan of the episode.
 func (s *stage) breakThings(ctx context.Context, e *report.Episode) error {
-	scene := &faults.Scene{Cluster: s.cluster, Live: s.checker(e), Happened: s.happened, Binaries: s.options.binaries()}
-	for _, step := range faults.Plan(s.options.seed, uint64(e.Number), s.kinds, episodeLength) { //nolint:gosec // counts from 0
+	scene := &faults.Scene{Cluster: s.cluster, Live: s.checker(e), Happened: s.happened, Binaries: s.binaries()}
+	for _, step := range s.plan(e.Number) {
 		select {
 		case <-time.After(step.Quiet):
 		case <-ctx.Done():

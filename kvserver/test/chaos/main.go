@@ -48,7 +48,7 @@ func main() {
 	flag.Uint64Var(&o.seed, "seed", 0, "seed of the random faults and requests; 0 uses the current time")
 	flag.IntVar(&o.episode, "episode", 0, "number of the first episode")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
-	flag.StringVar(&o.other, "other-musterd", "", "binary of another version; rolling restarts switch members between the two")
+	flag.StringVar(&o.other, "other-musterd", "", "binaries of earlier releases, the oldest last, separated by commas; the members of every second cluster change between the releases")
 	flag.StringVar(&o.tags, "tags", "", "build tags for musterd")
 	flag.StringVar(&o.dir, "dir", "", "directory for the data, and for logs and data of failed episodes (default a temporary directory)")
 	flag.IntVar(&o.failures, "failures", 3, "stop after this many failed episodes")
@@ -108,9 +108,9 @@ func run(ctx context.Context, o options) error {
 // kinds are the faults that this machine and the options allow. It notes whether
 // members can have disks of their own.
 func (o *options) kinds() ([]faults.Kind, error) {
-	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members())
-	if o.other == "" { // earlier releases fail them
-		kinds = append(kinds, faults.Lasting()...)
+	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members(), faults.Lasting())
+	if o.other != "" {
+		kinds = append(kinds, faults.Releases()...)
 	}
 	if err := disk.Probe(o.dir); err != nil {
 		fmt.Printf("skipped power losses and disk faults, which need FUSE and permission to mount: %v\n", err)
@@ -167,14 +167,6 @@ func episodes(ctx context.Context, o options, kinds []faults.Kind) (results *rep
 		results.Add(e)
 	}
 	return results, s.discard()
-}
-
-// binaries are the programs that members run.
-func (o *options) binaries() []string {
-	if o.other == "" {
-		return []string{o.musterd}
-	}
-	return []string{o.musterd, o.other}
 }
 
 func (o *options) makeDir() error {

@@ -86,6 +86,17 @@ func (m *Member) SnapshotIndex() (uint64, error) {
 	return record.Index, err
 }
 
+// StoreBytes is the size of the files of the member's store.
+func (m *Member) StoreBytes() (size int64, _ error) {
+	err := filepath.Walk(filepath.Join(m.storedDir(), "kv"), func(_ string, file os.FileInfo, err error) error {
+		if err == nil {
+			size += file.Size()
+		}
+		return err
+	})
+	return size, err
+}
+
 // LogFile is what the member has printed.
 func (m *Member) LogFile() string { return m.dir + ".log" }
 

@@ -29,7 +29,7 @@ type Scene struct {
 	Live    *liveness.Checker
 	// Happened is called with what a fault has done to a member.
 	Happened func(member, what string)
-	// Binaries are the programs that a rolling restart chooses from.
+	// Binaries are the programs that members may run, the newest first.
 	Binaries []string
 
 	mu   sync.Mutex
