@@ -126,6 +126,7 @@ func (c *cluster) measurePhase(ctx context.Context, name string, results table, 
 	add("p50", "ms", quantile(result.Requests, 50))
 	add("p99", "ms", quantile(result.Requests, 99))
 	add("watch event, p99", "ms", quantile(result.Events, 99))
+	add("watch event of a Lease, p99", "ms", quantile(result.LeaseEvents, 99))
 	add("server CPU per request", "us", float64(cpu.Microseconds())/requests)
 	add("written to disk per request", "KB", (after-before)/requests/1000)
 	return requests / result.Took.Seconds(), err

@@ -40,7 +40,7 @@ type options struct {
 	chart                string
 	kills, pods          int
 	phase, syncDelay     time.Duration
-	gib                  int
+	gib, noisyKeys       int
 }
 
 const mostMembers = 9
@@ -48,7 +48,7 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,growth", "what to measure, separated by commas; there are also lists, size, large-deletion, and faults, which need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also lists, size, large-deletion, and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -63,6 +63,7 @@ func main() {
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its two phases")
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
 	flag.IntVar(&o.gib, "gib", 1, "size of the store in the part size, in GiB")
+	flag.IntVar(&o.noisyKeys, "noisy-keys", 300_000, "number of keys of the noisy clients in the part neighbours; at least 10000")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -120,6 +121,7 @@ func run(ctx context.Context, o options) error {
 		"rewrites":       {rewritten, rewritten},
 		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
 		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
+		"neighbours":     {{"noisy neighbours", with(3, o.measureNeighbours)}},
 		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
 		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},
 		"size":           {{"a large store", func(k kind, _ func() error) error { return o.measureLargeStore(ctx, tools.dir, k, results) }}},
@@ -241,14 +243,21 @@ func build(ctx context.Context, dir, musterd string) (tools, error) {
 		targets = append(targets, target{t.muster.binary, "../../..", "./cmd/musterd"})
 	}
 	for _, target := range targets {
-		command := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", target.output, target.pkg)
-		command.Dir = target.from
-		command.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if output, err := command.CombinedOutput(); err != nil {
-			return t, fmt.Errorf("build %s (run this command in kvserver/test/benchmark): %w\n%s", target.pkg, err, output)
+		if err := compile(ctx, target.output, target.from, target.pkg); err != nil {
+			return t, err
 		}
 	}
 	return t, nil
+}
+
+func compile(ctx context.Context, program, from, pkg string) error {
+	command := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program, pkg)
+	command.Dir = from
+	command.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s (run this command in kvserver/test/benchmark): %w\n%s", pkg, err, output)
+	}
+	return nil
 }
 
 var errMemberDied = errors.New("a member exited during the measurement")

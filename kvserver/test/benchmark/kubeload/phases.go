@@ -17,6 +17,8 @@ type Result struct {
 	Took time.Duration
 	// Requests are latencies, and Events the times from a request to its watch events, in ms.
 	Requests, Events []float64
+	// LeaseEvents are the Events of Leases.
+	LeaseEvents []float64
 }
 
 // samples collects times in ms.
@@ -76,7 +78,7 @@ func (l *Load) Compact(ctx context.Context) error {
 const eventPatience = time.Minute
 
 func (l *Load) phase(ctx context.Context, send func(context.Context, *errgroup.Group, *samples)) (Result, error) {
-	var latencies, delays samples
+	var latencies, delays, leases samples
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -84,7 +86,11 @@ func (l *Load) phase(ctx context.Context, send func(context.Context, *errgroup.G
 	for _, client := range l.clients {
 		for _, r := range l.resources {
 			changes := client.Watch(ctx, r.prefix(), clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithProgressNotify(), clientv3.WithRev(l.writes.Load()+2))
-			watching.Go(func() { receive(changes, &delays) })
+			into := &delays
+			if r.name == "leases" {
+				into = &leases
+			}
+			watching.Go(func() { receive(changes, into) })
 		}
 	}
 	began, before := time.Now(), l.updates.Load()
@@ -94,12 +100,12 @@ func (l *Load) phase(ctx context.Context, send func(context.Context, *errgroup.G
 		return Result{}, err
 	}
 	want := int(l.updates.Load()-before) * len(l.clients)
-	for end := time.Now().Add(eventPatience); delays.count() != want; <-time.After(time.Millisecond) {
+	for end := time.Now().Add(eventPatience); delays.count()+leases.count() != want; <-time.After(time.Millisecond) {
 		if time.Now().After(end) || ctx.Err() != nil {
-			return Result{}, fmt.Errorf("%d of %d watch events have arrived with their previous value", delays.count(), want)
+			return Result{}, fmt.Errorf("%d of %d watch events have arrived with their previous value", delays.count()+leases.count(), want)
 		}
 	}
-	return Result{Took: time.Since(began), Requests: latencies.all, Events: delays.all}, nil
+	return Result{Took: time.Since(began), Requests: latencies.all, Events: append(delays.all, leases.all...), LeaseEvents: leases.all}, nil
 }
 
 // stamp writes the time of a request into its value.

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/kvserver/test/benchmark/neighbours"
+)
+
+// measureNeighbours runs a quiet client with a lease of 3 s beside each noisy one.
+func (o options) measureNeighbours(ctx context.Context, c *cluster, client *clientv3.Client, results table, pass func() error) error {
+	quiet, err := connect(c.endpoints()...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = quiet.Close() }()
+	all, err := neighbours.Prepare(ctx, client, o.noisyKeys)
+	if err != nil {
+		return err
+	}
+	for _, noisy := range all {
+		var seen neighbours.Seen
+		cpu, err := c.inTurn(ctx, pass, func() (err error) {
+			seen, err = neighbours.Quiet(ctx, quiet, 3, func() error { return noisy.Run(ctx) })
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", noisy.Name, err)
+		}
+		add := func(quantity, unit string, value float64) {
+			results.add("beside "+noisy.Name+": "+quantity, unit, lowerIsBetter, c.kind.name, value)
+		}
+		add("renewal, p99", "ms", quantile(seen.Renewals, 99))
+		add("update and its event, p99", "ms", quantile(seen.Updates, 99))
+		add("list, p99", "ms", quantile(seen.Lists, 99))
+		add("server CPU", "s", cpu.Seconds())
+		add("errors", "", float64(len(seen.Errors)))
+		if len(seen.Errors) > 0 {
+			fmt.Fprintf(os.Stderr, "%s beside %s: %v\n", c.kind.name, noisy.Name, seen.Errors[0])
+		}
+	}
+	return nil
+}
