@@ -113,6 +113,8 @@ type Config struct {
 	// AutoDisarmNoSpace lets kube-apiserver compact under the alarm NOSPACE, and disarms
 	// the alarm when there is space again. Members may differ in it.
 	AutoDisarmNoSpace bool
+	// LimitGrowth refuses the growth of a resource that is about to fill the quota.
+	LimitGrowth bool
 	// ResponseBudgetBytes is the memory for large responses, above which large reads wait;
 	// 0 is a quarter of MemoryLimit and at most 512 MiB, a negative value means no limit.
 	ResponseBudgetBytes int64

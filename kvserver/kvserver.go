@@ -166,7 +166,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
-		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica,
+		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration,
 	}

@@ -65,6 +65,9 @@ func (s *kvService) read(ctx context.Context, r *pb.RangeRequest, fn func() erro
 
 // Put implements etcdserverpb.KVServer.
 func (s *kvService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+	if err := s.checkGrowth(ctx, r, nil); err != nil {
+		return nil, wireError(err)
+	}
 	if err := s.checkSpace(ctx, putCost(r)); err != nil {
 		return nil, wireError(err)
 	}
@@ -85,6 +88,9 @@ func (s *kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (
 // Txn implements etcdserverpb.KVServer. A transaction that cannot write does
 // not go through the log.
 func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	if err := s.checkTxnGrowth(ctx, r); err != nil {
+		return nil, wireError(err)
+	}
 	if !s.exemptFromQuota(r) {
 		if err := s.checkSpace(ctx, txnCost(r)); err != nil {
 			return nil, wireError(err)

@@ -62,7 +62,13 @@ func (a *api) checkSpace(ctx context.Context, cost int64) error {
 }
 
 func (a *api) fits(cost int64) bool {
-	return cost == 0 || a.limits.QuotaBytes < 0 || a.store.Space().InUse()+cost < a.limits.QuotaBytes
+	if cost == 0 || a.limits.QuotaBytes < 0 {
+		return true
+	}
+	if a.growth != nil {
+		cost -= a.growth.Excused()
+	}
+	return a.store.Space().InUse()+cost < a.limits.QuotaBytes
 }
 
 // settleSpace purges compacted history, so that only readable data counts as in use.

@@ -23,6 +23,7 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/runaway"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/metrics"
@@ -106,6 +107,7 @@ type api struct {
 
 	largeWrites *largeWrites
 	compactor   NoSpaceProposer // may be nil
+	growth      *runaway.Guard  // may be nil
 }
 
 // Config is what the services serve. All fields before Responses are required.
@@ -132,6 +134,8 @@ type Config struct {
 	Compactor NoSpaceProposer
 	// Renewals replaces Replica.Linearize before the permission to renew a lease is checked.
 	Renewals Confirmer
+	// Growth refuses the writes of a resource that is about to fill the quota.
+	Growth *runaway.Guard
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -152,7 +156,7 @@ type Frequent struct {
 // when the member stops.
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
 	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger}, c.Limits
-	a.largeWrites, a.compactor = newLargeWrites(), c.Compactor
+	a.largeWrites, a.compactor, a.growth = newLargeWrites(), c.Compactor, c.Growth
 	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
 	if limits.KeepAliveMinTime > 0 {
 		options = append(options, grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: limits.KeepAliveMinTime}))

@@ -112,6 +112,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	s := newStep(g.store.NewWriter(), *m.state.Load(), wanted)
 	s.ctx, s.refused = m.running, refused
 	m.observing.Lock()
+	s.w.OnWritten(m.spaceObserver)
 	recorded := m.observer != nil
 	if recorded {
 		m.record(s.w)

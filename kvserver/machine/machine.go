@@ -56,6 +56,7 @@ type Machine struct {
 	leaseObserver func([]LeaseChange)
 	tokenObserver func([]TokenChange)
 	v2Observer    func([]v2tree.Change)
+	spaceObserver func(mvcc.Written)
 
 	purging sync.Mutex // held by Space.ScrubStep
 	state   atomic.Pointer[state]

@@ -107,3 +107,21 @@ func (s Space) ReclaimWhenWorthwhile(ctx context.Context) error {
 	defer g.release()
 	return g.store.ReclaimWhenWorthwhile(ctx)
 }
+
+// Observe sets the function that is told of each change of a key while it is applied. The rules for
+// fn are those of Observer.
+func (s Space) Observe(fn func(mvcc.Written)) {
+	s.m.observing.Lock()
+	defer s.m.observing.Unlock()
+	s.m.spaceObserver = fn
+}
+
+// Purged is mvcc.Store.Purged.
+func (s Space) Purged() int64 {
+	g, err := s.m.stores.acquire()
+	if err != nil {
+		return 0
+	}
+	defer g.release()
+	return g.store.Purged()
+}

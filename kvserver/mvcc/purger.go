@@ -156,6 +156,7 @@ func (p *purger) commit(state purgeState) error {
 	}
 	p.store.removed.Add(p.bytes)
 	p.store.purge = state
+	p.store.purged.Store(state.done)
 	p.batch.Reset()
 	p.removed, p.bytes = p.removed[:0], 0
 	return nil

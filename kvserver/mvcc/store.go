@@ -58,6 +58,7 @@ type Store struct {
 	// filter is for Writers; nil if there is none.
 	filter *keyFilter
 	purge  purgeState
+	purged atomic.Int64 // purge.done, for other goroutines
 
 	counts countCache
 	tally  tally

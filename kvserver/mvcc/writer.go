@@ -43,8 +43,9 @@ type Writer struct {
 	sums    []versionSum // of the large versions
 	ahead   ahead
 
-	record  *recorder   // nil unless Record was called
-	onLease LeaseChange // nil unless OnLease was called
+	record    *recorder   // nil unless Record was called
+	onLease   LeaseChange // nil unless OnLease was called
+	onWritten func(Written)
 
 	// The last result of before. A transaction compares, reads and writes the
 	// same key.
@@ -147,6 +148,7 @@ func (w *Writer) Put(key, value []byte, lease int64) error {
 	if err := w.write(rev, kind, record); err != nil {
 		return err
 	}
+	w.tell(Written{Key: key, Bytes: versionSize(key, record.size()), Created: !exists})
 	return w.leaseChanged(key, previous.Lease, lease)
 }
 
@@ -167,6 +169,7 @@ func (w *Writer) Delete(ctx context.Context, key, end []byte, previous func(Reco
 			if err := w.write(w.nextRevision(), kindTombstone, Record{Key: k.key}); err != nil {
 				return 0, err
 			}
+			w.tell(Written{Key: k.key, Bytes: versionSize(k.key, 0), Deleted: versionSize(k.key, k.size)})
 			if err := w.leaseChanged(k.key, k.lease, 0); err != nil {
 				return 0, err
 			}
@@ -182,6 +185,7 @@ func (w *Writer) Delete(ctx context.Context, key, end []byte, previous func(Reco
 type leasedKey struct {
 	key   []byte
 	lease int64
+	size  int
 }
 
 // findDeleted returns the first keys of a deletion, and the key after them if there is one.
@@ -192,7 +196,7 @@ func (w *Writer) findDeleted(ctx context.Context, key, end []byte, previous func
 			next = bytes.Clone(r.Key)
 			return false, nil
 		}
-		chunk = append(chunk, leasedKey{key: bytes.Clone(r.Key), lease: r.Lease})
+		chunk = append(chunk, leasedKey{key: bytes.Clone(r.Key), lease: r.Lease, size: r.size()})
 		if previous != nil {
 			previous(r)
 		}

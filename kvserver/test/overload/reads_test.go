@@ -75,14 +75,19 @@ func complete(response *pb.RangeResponse, err error, want int) error {
 	return err
 }
 
-func budgetMetric(t *testing.T, url, name string) float64 {
+func page(t *testing.T, url string) []byte {
 	t.Helper()
-	response, err := http.Get(url + "/metrics")
+	response, err := http.Get(url)
 	must(t, err)
 	defer response.Body.Close()
-	page, err := io.ReadAll(response.Body)
+	body, err := io.ReadAll(response.Body)
 	must(t, err)
-	_, text, _ := strings.Cut(string(page), "\nmuster_response_budget_"+name+" ")
+	return body
+}
+
+func budgetMetric(t *testing.T, url, name string) float64 {
+	t.Helper()
+	_, text, _ := strings.Cut(string(page(t, url+"/metrics")), "\nmuster_response_budget_"+name+" ")
 	text, _, _ = strings.Cut(text, "\n")
 	value, err := strconv.ParseFloat(text, 64)
 	must(t, err)

@@ -1,0 +1,27 @@
+package kvserver
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"muster/kvserver/internal/runaway"
+	"muster/kvserver/report"
+)
+
+// limitGrowth starts the guard. Without LimitGrowth or a quota it returns nil.
+func (s *Server) limitGrowth(ctx context.Context) *runaway.Guard {
+	if !s.config.LimitGrowth || s.config.quota() < 0 {
+		return nil
+	}
+	guard, space := runaway.New(s.config.quota(), s.config.Logger), s.replica.Machine().Space()
+	space.Observe(guard.Note)
+	s.serve("growth limit", func() error { guard.Run(ctx, space); return nil })
+	limited := prometheus.NewDesc(report.GrowthLimited, "1 for each resource whose growth is refused.", []string{"resource", "cause"}, nil)
+	s.metrics.registry.MustRegister(prometheus.CollectorFunc(func(metrics chan<- prometheus.Metric) {
+		for _, limit := range guard.Limits() {
+			metrics <- prometheus.MustNewConstMetric(limited, prometheus.GaugeValue, 1, limit.Resource, string(limit.Cause))
+		}
+	}))
+	return guard
+}
