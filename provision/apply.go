@@ -61,6 +61,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.EachHost("backups", install.Backup),
 		engine.Together("members", s.ChangeMembers),
 		engine.Together("verify", s.Verify),
+		engine.Together("move data", s.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
 	return slices.Concat(steps, deliver, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))

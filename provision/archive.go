@@ -38,8 +38,8 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 		return backupstore.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
 	}
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
-		var tools copies.Reader
-		defer tidy(ctx, s, tools.Tidy)
+		tools := copies.Reader{Unlocked: true}
+		defer tools.TidyAll(ctx, s.Run)
 		return backupstore.With(ctx, s, &tools, place, do)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
+	"muster/provision/internal/diagnosis"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -19,6 +20,9 @@ func backupSteps(s *converge.State) []engine.Step {
 		return nil
 	}
 	return []engine.Step{engine.Together(name, func(ctx context.Context) error {
+		if s.SparesPlace() {
+			return nil
+		}
 		err := backupstore.Verify(ctx, s)
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -34,17 +38,17 @@ func backupSteps(s *converge.State) []engine.Step {
 
 // probeStore tests the store of the continuous backup from every host.
 func (d *doctor) probeStore(ctx context.Context) {
-	if ArchivePlace(d.run.Cluster).URL == "" {
+	if ArchivePlace(d.run.Cluster).URL == "" || d.run.SparesPlace() {
 		return
 	}
-	var tools copies.Reader
-	defer tidy(ctx, d.run, tools.Tidy)
+	tools := copies.Reader{Unlocked: true}
+	defer tools.TidyAll(ctx, d.run.Run)
 	var wg sync.WaitGroup
 	for i, h := range d.run.Hosts {
 		if d.looked(i) && h.Remote.Privilege().Problem == "" {
 			wg.Go(func() {
 				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
-					d.findError(h.Name, "", err)
+					d.findError(diagnosis.BackupBroken, h.Name, "", err)
 				}
 			})
 		}

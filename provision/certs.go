@@ -35,7 +35,10 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 // leaveOutLost lets expired certificates be renewed, and a CA without a key be replaced, although
 // members are lost: replace needs valid certificates, and installs them on those hosts.
 func leaveOutLost(ctx context.Context, s *converge.State) error {
-	seen := findCauses(ctx, s)
+	seen := findCauses(ctx, s).Observation
+	if err := refuseOtherCluster(s); err != nil {
+		return err
+	}
 	hasKey, _ := s.PKI.HasKey()
 	noKey := !hasKey && !s.Cluster.PKI.External
 	if !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {

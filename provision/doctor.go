@@ -93,6 +93,14 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	r.Members.CA, r.Members.Client = ca, client
 	d := &doctor{run: r, checkup: Checkup{Cluster: cluster.Name, Findings: []Finding{}}}
 	d.diagnose(ctx, d.reach(ctx))
+	if _, wrong := r.Findings.With(diagnosis.OtherCluster).Blocking(); wrong { // every further fix would be for the wrong hosts
+		return &d.checkup, ctx.Err()
+	}
+	if r.SparesPlace() {
+		if err := r.UpdateWant(); err != nil {
+			return nil, err
+		}
+	}
 	d.reachAPIServers(ctx)
 	if err := d.examine(ctx); err != nil {
 		return nil, err
@@ -116,21 +124,21 @@ type doctor struct {
 	checkup Checkup
 }
 
-func (d *doctor) find(where, what, remedy string) {
+func (d *doctor) find(code diagnosis.Code, where, what, remedy string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.checkup.Findings = append(d.checkup.Findings, Finding{Where: where, What: what, Remedy: remedy})
+	d.checkup.Findings = append(d.checkup.Findings, Finding{Code: string(code), Where: where, What: what, Remedy: remedy})
 }
 
-func (d *doctor) warn(where, what, remedy string) {
+func (d *doctor) warn(code diagnosis.Code, where, what, remedy string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.checkup.Warnings = append(d.checkup.Warnings, Finding{Where: where, What: what, Remedy: remedy, Warning: true})
+	d.checkup.Warnings = append(d.checkup.Warnings, Finding{Code: string(code), Where: where, What: what, Remedy: remedy, Warning: true})
 }
 
 // findError is find for an error, whose remedy is its hint.
-func (d *doctor) findError(where, what string, err error) {
-	d.find(where, what+err.Error(), hint.Of(err))
+func (d *doctor) findError(code diagnosis.Code, where, what string, err error) {
+	d.find(code, where, what+err.Error(), hint.Of(err))
 }
 
 // reach connects to the hosts and looks at them. A host that does not say what
@@ -165,7 +173,7 @@ func (d *doctor) reachAPIServers(ctx context.Context) {
 	for _, a := range d.run.APIServers {
 		wg.Go(func() {
 			if err := apiserver.Look(ctx, a); err != nil {
-				d.findError(a.Name, "", err)
+				d.findError(diagnosis.HostUnreachable, a.Name, "", err)
 			}
 		})
 	}
@@ -194,15 +202,15 @@ func (d *doctor) fromAPIServers(ctx context.Context) error {
 		wg.Go(func() {
 			missing := func(c plan.Change) bool { return c.Kind != plan.Directory }
 			if changes := (plan.Host{Want: apiserver.Want(a, in.Bundle), Have: a.Facts}).CompareFiles(); slices.ContainsFunc(changes, missing) {
-				d.find(a.Name, "the certificates for its kube-apiserver differ from those of the cluster", "run muster plan to see the differences, and muster apply to install the certificates")
+				d.find(diagnosis.CertificateWrong, a.Name, "the certificates for its kube-apiserver differ from those of the cluster", "run muster plan to see the differences, and muster apply to install the certificates")
 			}
 			unreached, err := apiserver.Reach(ctx, a, d.run.Hosts, in.Bundle)
 			if err != nil {
-				d.find(a.Name, "cannot check whether the members are reachable from this host: "+err.Error(), "run muster certs check")
+				d.find(diagnosis.NotChecked, a.Name, "cannot check whether the members are reachable from this host: "+err.Error(), "run muster certs check")
 			}
 			for _, u := range unreached {
 				if running[u.Member] {
-					d.find(a.Name+" -> "+u.Member, "the member cannot be used from this host: "+u.Err.Error(), u.Remedy())
+					d.find(diagnosis.PortClosed, a.Name+" -> "+u.Member, "the member cannot be used from this host: "+u.Err.Error(), u.Remedy())
 				}
 			}
 		})
@@ -218,7 +226,7 @@ func (d *doctor) looked(i int) bool { return d.checkup.Hosts[i].Reached }
 func (d *doctor) diagnose(ctx context.Context, unreachable []error) {
 	found := checkup.Run(ctx, d.run, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true})
 	// Before the installation that is no problem.
-	d.run.Findings = slices.DeleteFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled })
+	d.run.Findings = slices.DeleteFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled || f.Code == diagnosis.IsCopy })
 	d.checkup.Findings = findingsOf(d.run.Findings)
 	versions := map[string]bool{}
 	for _, answer := range found.Answers {
@@ -227,6 +235,6 @@ func (d *doctor) diagnose(ctx context.Context, unreachable []error) {
 		}
 	}
 	if len(versions) > 1 {
-		d.find("cluster", fmt.Sprintf("the members run %d different versions", len(versions)), "run muster apply to install one version, one member at a time")
+		d.find(diagnosis.InstallationDiffers, "cluster", fmt.Sprintf("the members run %d different versions", len(versions)), "run muster apply to install one version, one member at a time")
 	}
 }

@@ -30,7 +30,7 @@ func (d *doctor) examine(ctx context.Context) error {
 	for _, p := range found.Problems {
 		at := slices.IndexFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Name == p.Host })
 		if at < 0 || d.looked(at) { // with a kube-apiserver alone, or a controller
-			d.find(p.Host, p.Text, p.Hint)
+			d.find(diagnosis.HostUnfit, p.Host, p.Text, p.Hint)
 		}
 	}
 	for i, h := range d.run.Hosts {
@@ -43,9 +43,9 @@ func (d *doctor) examine(ctx context.Context) error {
 		by, err := h.Holder(ctx)
 		switch {
 		case errors.Is(err, remote.ErrConnectionLost):
-			d.findError(h.Name, "", err)
+			d.findError(diagnosis.HostUnreachable, h.Name, "", err)
 		case err == nil && by != "":
-			d.find(h.Name, "another muster command is running on this host: "+by, "wait until it ends; the lock is released when its SSH connection closes")
+			d.find(diagnosis.HostLocked, h.Name, "another muster command is running on this host: "+by, "wait until it ends; the lock is released when its SSH connection closes")
 		}
 	}
 	return nil
@@ -59,11 +59,11 @@ func (d *doctor) programs(ctx context.Context, h *engine.Host) {
 	}
 	found, err := d.run.ExaminePrograms(ctx, []*engine.Host{h})
 	if err != nil {
-		d.findError(h.Name, "cannot check whether the programs can run: ", err)
+		d.findError(diagnosis.NotChecked, h.Name, "cannot check whether the programs can run: ", err)
 		return
 	}
 	for _, p := range found.Problems {
-		d.find(p.Host, p.Text, p.Hint)
+		d.find(diagnosis.HostUnfit, p.Host, p.Text, p.Hint)
 	}
 }
 
@@ -83,34 +83,34 @@ func (d *doctor) installed(h *engine.Host) {
 	some := len(missing) < count
 	switch {
 	case f.Unit.Loaded && len(missing) > 0:
-		d.find(h.Name, fmt.Sprintf("%s is installed, but files are missing: %s", unit.Title(), strings.Join(missing, ", ")), apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("%s is installed, but files are missing: %s", unit.Title(), strings.Join(missing, ", ")), apply)
 	case some && !f.Unit.Loaded && f.Files[unit.Path].SHA256 != "":
-		d.find(h.Name, fmt.Sprintf("systemd has not loaded %s", unit.Path), apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("systemd has not loaded %s", unit.Path), apply)
 	case some && len(missing) > 0:
-		d.find(h.Name, fmt.Sprintf("the installation is incomplete: %d of %d files are missing, such as %s", len(missing), count, missing[0]), apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("the installation is incomplete: %d of %d files are missing, such as %s", len(missing), count, missing[0]), apply)
 	case !some && f.Data == observed.DataFilled && f.Record != (observed.Record{}):
-		d.find(h.Name, fmt.Sprintf("there is data of cluster %s in %s, but no server is installed", f.Record.Cluster, h.Want.Member.DataDir), "run muster apply to start the member again, or muster reset --data to delete the data")
+		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("there is data of cluster %s in %s, but no server is installed", f.Record.Cluster, h.Want.Member.DataDir), "run muster apply to start the member again, or muster reset --data to delete the data")
 	}
 	switch {
 	case !f.Unit.Loaded:
 		return
 	case !f.Unit.Enabled:
-		d.find(h.Name, unit.Name+" does not start at boot", apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, unit.Name+" does not start at boot", apply)
 	}
 	if f.Unit.Active == "active" && f.Unit.Restarts > 0 && !unit.IsPod() { // the kubelet's count goes on for ever
-		d.find(h.Name, fmt.Sprintf("the member exited, and systemd has restarted it %d times", f.Unit.Restarts), "run muster logs "+h.Name+" --since 1d to see why it exited")
+		d.find(diagnosis.MemberRestarted, h.Name, fmt.Sprintf("the member exited, and systemd has restarted it %d times", f.Unit.Restarts), "run muster logs "+h.Name+" --since 1d to see why it exited")
 	}
 	if f.RestartPending && !f.Unit.NeedsReload {
-		d.find(h.Name, "the member still runs with the previous program or configuration", "run muster apply to restart it")
+		d.find(diagnosis.InstallationDiffers, h.Name, "the member still runs with the previous program or configuration", "run muster apply to restart it")
 	}
 	if plan.BackupStale(h.Want.Paths, h.Want.Backup, f) {
-		d.find(h.Name, "the backup timer does not match the inventory, or is not running", apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, "the backup timer does not match the inventory, or is not running", apply)
 	}
 	switch {
 	case f.Unit.NeedsReload && unit.IsPod():
-		d.find(h.Name, fmt.Sprintf("the kubelet does not run the manifest that muster installed: %s was changed", unit.Manifest), "run muster plan to see the difference; "+apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("the kubelet does not run the manifest that muster installed: %s was changed", unit.Manifest), "run muster plan to see the difference; "+apply)
 	case f.Unit.NeedsReload:
-		d.find(h.Name, fmt.Sprintf("%s has changed, but systemd has not reloaded it", unit.Path), apply)
+		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("%s has changed, but systemd has not reloaded it", unit.Path), apply)
 	}
 }
 
@@ -133,7 +133,7 @@ func filePaths(h *engine.Host) []string {
 // certificates looks at those on the host: whether they hold now and for a while,
 // whether the host's own CA has signed them, and whether they name the host.
 func (d *doctor) certificates(h *engine.Host, now time.Time) {
-	const renew = "run muster apply to renew the certificates that are due"
+	const renew = "run muster certs renew"
 	var roots *x509.CertPool
 	for _, file := range h.Want.Files {
 		text := h.Facts.Files[file.Path].Text
@@ -149,18 +149,18 @@ func (d *doctor) certificates(h *engine.Host, now time.Time) {
 		}
 		cert, err := parseCertificate(text.Text)
 		if err != nil {
-			d.find(h.Name, file.Path+" "+err.Error(), renew)
+			d.find(diagnosis.CertificateWrong, h.Name, file.Path+" "+err.Error(), renew)
 			continue
 		}
 		day := cert.NotAfter.Format(time.DateOnly)
 		switch {
 		case now.After(cert.NotAfter) && len(d.run.Findings.With(diagnosis.CertificatesExpired)) > 0:
 		case now.After(cert.NotAfter):
-			d.find(h.Name, fmt.Sprintf("%s expired on %s", file.Path, day), renew)
+			d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s expired on %s", file.Path, day), renew)
 		case now.Add(expirySoon).After(cert.NotAfter):
-			d.find(h.Name, fmt.Sprintf("%s expires on %s", file.Path, day), renew)
+			d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s expires on %s", file.Path, day), renew)
 		case now.Before(cert.NotBefore):
-			d.find(h.Name, fmt.Sprintf("%s is not valid before %s", file.Path, cert.NotBefore.Format(time.RFC3339)), "compare the clocks of the workstation and the host")
+			d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s is not valid before %s", file.Path, cert.NotBefore.Format(time.RFC3339)), "compare the clocks of the workstation and the host")
 		}
 		if cert.IsCA {
 			continue
@@ -168,12 +168,12 @@ func (d *doctor) certificates(h *engine.Host, now time.Time) {
 		if roots != nil {
 			options := x509.VerifyOptions{Roots: roots, CurrentTime: middle(cert), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 			if _, err := cert.Verify(options); err != nil {
-				d.find(h.Name, fmt.Sprintf("%s was not signed by the CA on the host (issuer %q)", file.Path, cert.Issuer.CommonName), renew)
+				d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s was not signed by the CA on the host (issuer %q)", file.Path, cert.Issuer.CommonName), renew)
 			}
 		}
 		if base := path.Base(file.Path); base == "server.crt" || base == "peer.crt" {
 			if err := cert.VerifyHostname(h.InternalAddress); err != nil {
-				d.find(h.Name, fmt.Sprintf("%s does not contain %s, the address that the other members use for this host", file.Path, h.InternalAddress), renew)
+				d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s does not contain %s, the address that the other members use for this host", file.Path, h.InternalAddress), renew)
 			}
 		}
 	}

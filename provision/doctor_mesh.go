@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/firewall"
 	"muster/provision/mesh"
 )
@@ -28,7 +29,7 @@ func (d *doctor) measure(ctx context.Context) {
 	measured := mesh.Measure(ctx, d.run.Run, d.run.Programs)
 	for i, h := range d.run.Hosts {
 		if err := measured.Failed[h.Name]; err != nil {
-			d.findError(h.Name, "cannot measure the disk and the network: ", err)
+			d.findError(diagnosis.NotChecked, h.Name, "cannot measure the disk and the network: ", err)
 		}
 		m, ok := measured.Hosts[h.Name]
 		if !ok {
@@ -52,9 +53,9 @@ func (d *doctor) disk(h *engine.Host, i int) {
 	s := d.checkup.Hosts[i].Sync
 	switch {
 	case s.Error != "":
-		d.find(h.Name, "cannot measure the disk: "+s.Error, "")
+		d.find(diagnosis.NotChecked, h.Name, "cannot measure the disk: "+s.Error, "")
 	case s.P99 > syncWarning:
-		d.find(h.Name, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", h.Want.Member.DataDir, round(s.P99), syncWarning), "put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
+		d.find(diagnosis.SlowDisk, h.Name, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", h.Want.Member.DataDir, round(s.P99), syncWarning), "put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
 	}
 	d.checkup.Timeouts.Sync = max(d.checkup.Timeouts.Sync, s.P99)
 }
@@ -73,7 +74,7 @@ func (d *doctor) pair(p PairCheck, measured *mesh.Mesh) {
 			d.checkup.Timeouts.RoundTrip = max(d.checkup.Timeouts.RoundTrip, p.Trip.Median)
 		}
 	case listens: // else the host itself is what is wrong
-		d.find(p.From+" -> "+p.To, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
+		d.find(diagnosis.PortClosed, p.From+" -> "+p.To, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
 			firewall.Remedy(p.To, p.Address))
 	}
 }
@@ -102,7 +103,7 @@ func (d *doctor) propose() {
 	t.ProposedHeartbeat = max(defaultHeartbeat, upTo(1.5*trip, 10))
 	t.ProposedElection = min(maxElection, max(defaultElection, 10*t.ProposedHeartbeat, upTo(10*(trip+flush), 100)))
 	if float64(t.Heartbeat) < trip || float64(t.Election) < 10*(trip+flush) {
-		d.find("cluster", fmt.Sprintf("a heartbeat interval of %d ms and an election timeout of %d ms are too short for a round-trip time of %v and an fsync time of %v", t.Heartbeat, t.Election, round(t.RoundTrip), round(t.Sync)),
+		d.find(diagnosis.ShortTimeouts, "cluster", fmt.Sprintf("a heartbeat interval of %d ms and an election timeout of %d ms are too short for a round-trip time of %v and an fsync time of %v", t.Heartbeat, t.Election, round(t.RoundTrip), round(t.Sync)),
 			fmt.Sprintf("add under server: flags: {heartbeat-interval: %q, election-timeout: %q}", strconv.Itoa(t.ProposedHeartbeat), strconv.Itoa(t.ProposedElection)))
 	}
 }

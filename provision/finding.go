@@ -2,12 +2,17 @@ package provision
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 
+	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/preflight"
 )
 
 // Finding is something that is not as it should be. Its JSON form is stable.
@@ -18,7 +23,7 @@ type Finding struct {
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
 	// Code names the kind of finding, Next is the command to run, and Needs is what a person must
-	// provide before it. docs/runbook.md lists the values. Doctor's own checks have none.
+	// provide before it. docs/runbook.md lists the values.
 	Code  string `json:"code,omitempty"`
 	Next  string `json:"next,omitempty"`
 	Needs string `json:"needs,omitempty"`
@@ -34,13 +39,43 @@ func findingsOf(all diagnosis.Findings) []Finding {
 	return found
 }
 
-// findCauses gives an operation the diagnosis of a cluster that has been installed. The facts of
-// the hosts must be known. Only a replacement depends on a comparison of the keys.
-func findCauses(ctx context.Context, s *converge.State) (seen diagnosis.Observation) {
-	s.Findings = nil
-	if slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" }) {
-		found := checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0})
-		seen, s.Findings = found.Observation, found.Findings
+// findCauses gives an operation the diagnosis of the cluster. The facts of the hosts must be known.
+// Only a replacement depends on a comparison of the keys.
+func findCauses(ctx context.Context, s *converge.State) *checkup.Result {
+	found := &checkup.Result{}
+	begun := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		return h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
+	})
+	if begun || bare(s) { // otherwise the first apply was interrupted
+		found = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0})
 	}
-	return seen
+	s.Findings = found.Findings
+	return found
+}
+
+// advised gives the refusal of a step the fix that status names, unless that is the running command.
+func advised(s *converge.State, step func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		err := step(ctx)
+		f, found := s.Findings.First()
+		running := f.Next == "muster apply" && len(s.Replaces) == 0 || strings.HasPrefix(f.Next, "muster "+s.Operation)
+		if err == nil || !found || running || bare(s) || f.Needs == diagnosis.Inspection || errors.Is(err, pki.ErrOutdated) {
+			return err
+		}
+		if !strings.Contains(err.Error(), f.What) {
+			return hint.Add(err, f.Where+": "+f.What+"; "+f.Remedy)
+		}
+		return hint.Add(err, f.Remedy)
+	}
+}
+
+// refuseOtherCluster stops an operation whose inventory does not describe the cluster on its hosts.
+func refuseOtherCluster(s *converge.State) error {
+	found := &preflight.Error{}
+	for _, f := range s.Findings.With(diagnosis.OtherCluster, diagnosis.MembersDiffer) {
+		if f.Blocks {
+			found.Add(f.Where, f.What, f.Remedy)
+		}
+	}
+	return found.OrNil()
 }

@@ -5,6 +5,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/found"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/kubeadm"
 	"muster/provision/internal/olddata"
 	"muster/provision/inventory"
@@ -19,19 +20,19 @@ func (d *doctor) oldInstaller(ctx context.Context) {
 	const apply = "run muster apply to correct it"
 	switch change, err := kubeadm.For(d.run.Run).Compare(ctx); {
 	case err != nil:
-		d.warn("cluster", "kubeadm's configuration was not checked: "+err.Error(), "run muster doctor again when Kubernetes answers")
+		d.warn(diagnosis.NotChecked, "cluster", "kubeadm's configuration was not checked: "+err.Error(), "run muster doctor again when Kubernetes answers")
 	case change != nil:
-		d.find("cluster", "the ConfigMap "+kubeadm.ConfigMap+" "+change.Problem, apply)
+		d.find(diagnosis.OldInstaller, "cluster", "the ConfigMap "+kubeadm.ConfigMap+" "+change.Problem, apply)
 	}
 	for _, h := range d.run.Hosts {
 		switch usable, err := olddata.Usable(ctx, h); {
 		case err != nil:
-			d.findError(h.Name, "", err)
+			d.findError(diagnosis.NotChecked, h.Name, "", err)
 		case usable:
-			d.find(h.Name, "etcd can start with its data from before the adoption, in "+h.Facts.Adoption.DataDir, apply)
+			d.find(diagnosis.OldInstaller, h.Name, "etcd can start with its data from before the adoption, in "+h.Facts.Adoption.DataDir, apply)
 		}
 		if h.Facts.Adoption.Installer == string(found.Kubeadm) && !h.Unit().IsPod() && len(d.run.APIServers) == 0 {
-			d.warn(h.Name, "neither kubeadm nor muster renews "+desired.KubernetesCert, "list the control-plane nodes under kubernetes.apiservers, and run muster apply")
+			d.warn(diagnosis.NoRenewal, h.Name, "neither kubeadm nor muster renews "+desired.KubernetesCert, "list the control-plane nodes under kubernetes.apiservers, and run muster apply")
 		}
 	}
 }

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupstore"
-	"muster/provision/internal/copies"
+	"muster/provision/internal/checkup"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/observed"
 )
@@ -28,49 +29,30 @@ func bare(s *converge.State) bool {
 
 // refuseExisted refuses to create a cluster of which the workstation or the backup place shows
 // that it existed: its clients would take the empty one for it.
-func refuseExisted(o Options, s *converge.State) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if o.NewCluster || !bare(s) {
-			return nil
-		}
-		evidence, restore := lastBackup(ctx, s), "muster restore"
-		if evidence == "" {
-			known, err := ledger.Read(s.Cluster)
-			if err != nil {
-				s.Report(engine.Warning, "history", "", fmt.Sprintf("%v, so it is unknown whether this cluster existed before", err))
-			}
-			if known.ClusterID == "" {
-				return nil
-			}
-			evidence = fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID, known.Reached, known.Seen.Local().Format(time.DateTime))
-			restore = "muster restore FILE"
-		}
-		return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, evidence),
-			fmt.Sprintf("run %s to bring the data back, or muster apply --new-cluster to start without it", restore)))
+func refuseExisted(o Options, s *converge.State, seen *checkup.Result) error {
+	if o.NewCluster || !bare(s) {
+		return nil
 	}
-}
-
-// lastBackup describes the continuous backup at the place of the cluster; empty if there is none.
-func lastBackup(ctx context.Context, s *converge.State) string {
-	const unknown = "whether this cluster existed before; if it did, run muster restore"
-	var last time.Time
-	place := backupstore.Place(s.Cluster)
-	if backupstore.OnHosts(s.Cluster, place) { // a plan copies no program to a host
-		var err error
-		if _, last, err = backupstore.Newest(ctx, s.Run, place.URL); err != nil && !errors.Is(err, backupstore.ErrEmpty) {
-			s.Report(engine.Warning, "history", "", fmt.Sprintf("%s cannot be read (%v), so it is unknown %s", place.URL, err, unknown))
-		}
-	} else {
-		for _, span := range backupstore.Spans(ctx, s, &copies.Reader{}, unknown) {
-			if span.To.After(last) {
-				last = span.To
-			}
-		}
+	const unknown = ", so it is unknown whether this cluster existed before; if it did, run muster restore"
+	if seen.LedgerError != nil {
+		s.Report(engine.Warning, "history", "", seen.LedgerError.Error()+unknown)
 	}
-	if last.IsZero() {
-		return ""
+	if b := seen.Backup; b != nil && b.ReadError != "" {
+		s.Report(engine.Warning, "history", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s)%s", s.Cluster.Backup.To, b.ReadError, unknown))
 	}
-	return fmt.Sprintf("%s has a continuous backup that was last written on %s", place.URL, last.Local().Format(time.DateTime))
+	f, existed := seen.Findings.With(diagnosis.DataLost, diagnosis.OtherCluster).First()
+	if !existed {
+		return nil
+	}
+	known := seen.Ledger
+	evidence := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID, known.Reached, known.Seen.Local().Format(time.DateTime))
+	if spans := seen.Spans(); len(spans) > 0 {
+		evidence = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, spans[len(spans)-1].To.Local().Format(time.DateTime))
+	}
+	if seen.Original != nil {
+		evidence += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")
+	}
+	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, evidence), f.Remedy+"; muster apply --new-cluster starts without the data"))
 }
 
 // forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.

@@ -5,26 +5,31 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
 func planSteps(o Options, s *converge.State) []engine.Step {
+	var seen *checkup.Result
 	return []engine.Step{
-		engine.Together("survey", func(ctx context.Context) error {
-			findCauses(ctx, s)
+		engine.Together("survey", advised(s, func(ctx context.Context) error {
+			seen = findCauses(ctx, s)
+			if err := refuseOtherCluster(s); err != nil {
+				return err
+			}
 			return s.Survey(ctx)
-		}),
-		engine.Together("preflight", s.Preflight),
-		engine.Together("history", refuseExisted(o, s)),
+		})),
+		engine.Together("preflight", advised(s, s.Preflight)),
+		engine.Together("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
 		engine.Together("plan", s.MakePlan),
 	}
 }
 
-// Plan says what Apply would do. It only reads: on the hosts no file is made,
-// not even for a moment, and nothing is locked; on the workstation no
-// certificate is made. The ports of new members are opened for a moment, to try
+// Plan says what Apply would do. It only reads: nothing is locked, and no file or certificate is
+// made. Only the data of a cluster that must be rebuilt is read from a temporary copy.
+// The ports of new members are opened for a moment, to try
 // them. The error of a plan that began is a *Failure.
 func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Plan, error) {
 	o = o.withDefaults()

@@ -7,7 +7,6 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 	"muster/provision/recovery"
@@ -57,7 +56,7 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 		engine.Together("lock", r.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", func(ctx context.Context) error {
-			if err := checkWorkstation(s); err != nil {
+			if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 				return err
 			}
 			return r.Resume(ctx)
@@ -65,12 +64,7 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 	)
 	if err == nil && !r.Resumed {
 		err = r.DoWithin(ctx,
-			engine.Together("quorum", func(ctx context.Context) error {
-				if how.From != "" {
-					s.Findings = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: true}).Findings
-				}
-				return r.RefuseQuorum(ctx)
-			}),
+			engine.Together("quorum", r.RefuseQuorum),
 			engine.EachHost("inspect", r.Inspect),
 			engine.Together("confirm", r.Choose(how.Confirm)),
 			engine.Together("stop", r.Stop),
@@ -90,18 +84,6 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 		return nil, diagnose(ctx, r.Run, err)
 	}
 	return r, nil
-}
-
-// checkWorkstation finds what the restore would miss on the workstation, before members are stopped for it.
-func checkWorkstation(s *converge.State) error {
-	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
-		return err
-	}
-	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.AsRoot(preflight.StoreKeys))
-	if err != nil {
-		return err
-	}
-	return found.OrNil()
 }
 
 // connectAll is engine.Connect for an operation that rebuilds the cluster on every host.

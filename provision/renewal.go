@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
@@ -34,6 +35,6 @@ func (d *doctor) renewal() {
 	installed := slices.ContainsFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })
 	known, _ := ledger.Read(d.run.Cluster) // without a ledger no run is known
 	if installed && time.Since(known.RenewalRun) > renewalDays*24*time.Hour {
-		d.warn("cluster", fmt.Sprintf("nothing on this workstation renews the certificates: neither muster certs renew nor muster heal has succeeded here in the last %d days", renewalDays), RenewalAdvice(d.run.Cluster))
+		d.warn(diagnosis.NoRenewal, "cluster", fmt.Sprintf("nothing on this workstation renews the certificates: neither muster certs renew nor muster heal has succeeded here in the last %d days", renewalDays), RenewalAdvice(d.run.Cluster))
 	}
 }

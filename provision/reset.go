@@ -8,6 +8,7 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/removal"
@@ -82,7 +83,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 // some hosts does not end the cluster.
 func hasAll(cluster *inventory.Cluster, members []ledger.Member) bool {
 	return !slices.ContainsFunc(members, func(m ledger.Member) bool {
-		return !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Name == m.Name })
+		return !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.ClientURL() == m.ClientURL })
 	})
 }
 
@@ -110,7 +111,13 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		engine.Together("connect", s.ConnectPresent),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("preflight", r.Preflight),
+		engine.Together("preflight", func(ctx context.Context) error {
+			if err := r.Preflight(ctx); err != nil {
+				return err
+			}
+			s.Findings = checkup.Run(ctx, s, checkup.Options{Looked: true, Undecided: true}).Findings
+			return refuseOtherCluster(s)
+		}),
 		engine.Together("look", r.Look),
 		engine.Together("survey", r.AskMembers),
 		engine.Together("check", r.CheckLeaving(host)),
@@ -129,7 +136,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		}
 		return r.Changes(), diagnose(ctx, r.Run, err)
 	}
-	ledger.Note(cluster, o.Log, func(e *ledger.Entry) {
+	s.Note(func(e *ledger.Entry) {
 		e.Members = slices.DeleteFunc(e.Members, func(m ledger.Member) bool { return m.Name == host })
 	})
 	return r.Changes(), nil

@@ -11,6 +11,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -81,6 +82,9 @@ func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) 
 // which must not keep the restore from ending.
 func deliverIfPossible(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
+		if s.Copy.Is { // the kube-apiservers of the inventory may be those of the original
+			return nil
+		}
 		if err := apiserver.Deliver(s.Run, s.PKI)(ctx); err != nil && ctx.Err() == nil {
 			s.Report(engine.Warning, "deliver", "", fmt.Sprintf("a kube-apiserver may lack its certificates (%v); correct this and run muster apply", err))
 		}
@@ -151,6 +155,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 		}
 		return nil, diagnose(ctx, s.Run, err)
 	}
+	checkup.RememberVerified(ctx, s.State)
 	encryptWorkingCopy(ctx, s.State, how.File)
 	return &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(s.State),

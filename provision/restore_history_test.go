@@ -139,6 +139,7 @@ func TestRestoreLeavesNothingToDo(t *testing.T) {
 		t.Fatal(err)
 	}
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
+	l.hosts[0].Close()
 	l.hosts[0] = l.newMachine("controller-0", "new")
 	l.load("backup: {schedule: daily}\nserver: {flags: {auto-disarm-nospace: false}}\n")
 	if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
@@ -200,6 +201,7 @@ func TestApplyKnowsThatTheClusterExisted(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
+	l.hosts[0].Close()
 	l.hosts[0] = l.newMachine("controller-0", "new")
 	l.load("")
 	l.mustRefuseAnEmptyCluster("this workstation saw cluster test")
@@ -225,6 +227,8 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	l.mustApply()
 	l.awaitArchived(l.put(0, "k1", "v"), 1)
 	l.mustReset(ResetOptions{Data: true})
+	l.mustPlan() // this workstation knows of the reset
+	ledger.Note(l.cluster, l.opts.Log, func(e *ledger.Entry) { e.Deleted = time.Time{} })
 	l.mustRefuseAnEmptyCluster("has a continuous backup")
 	l.opts.NewCluster = true
 	l.mustApply()

@@ -224,7 +224,7 @@ func TestRecordIsRespected(t *testing.T) {
 		{"cluster", func() { l.cluster.Name = "other" }, `belongs to cluster "test"`},
 		{"token", func() { l.cluster.Token = "other" }, `(token "other")`},
 		{"member", func() { l.cluster.Hosts[0].Name = "other" }, `is member "controller-0" and cannot be renamed to "other"`},
-		{"data directory", func() { l.cluster.Hosts[0].Server.DataDir = "/var/lib/other" }, "the member's data is in /var/lib/muster"},
+		{"data directory", func() { l.cluster.Hosts[0].Server.DataDir = "/var/lib/muster/other" }, "the data cannot move from /var/lib/muster"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			l.load("")

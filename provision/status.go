@@ -79,29 +79,12 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	defer finish(s, o)
 	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true, NoHashes: o.Quick})
 	// A host that does not answer may be installed.
-	isNew := !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" && len(found.Findings.With(diagnosis.HostUnreachable)) == 0
+	isNew := !slices.ContainsFunc(s.Hosts, wasInstalled) && found.Workstation.ClusterID == "" && len(found.Findings.With(diagnosis.HostUnreachable, diagnosis.DataLost, diagnosis.MajorityLost, diagnosis.OtherCluster)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, err
 	}
-	checkLastResort(ctx, cluster, o, found)
 	found.Remember(s)
 	return statusOf(s, found), nil
-}
-
-// checkLastResort reads the continuous backup before a restore or a recovery is named as the fix.
-// Reading it is slow, so that happens only then. A store that does not answer may still have a state.
-func checkLastResort(ctx context.Context, cluster *inventory.Cluster, o Options, found *checkup.Result) {
-	if found.Backup == nil || !found.Findings.DependOnBackup() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 4*lookTimeout)
-	defer cancel()
-	spans, err := ListArchive(ctx, cluster, o, ArchivePlace(cluster))
-	if err != nil {
-		found.Backup.ReadError = err.Error()
-	}
-	found.Backup.Empty = err == nil && len(spans) == 0
-	found.Findings = diagnosis.Of(found.Observation)
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }

@@ -11,8 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/inventory"
 )
@@ -57,6 +60,10 @@ type app struct {
 	caIdentity string
 	// identityPassphrases has a function for each SSH key that asks for its passphrase once.
 	identityPassphrases sync.Map
+
+	root *cobra.Command
+	// advice is set when the inventory is loaded.
+	advice paste.Completer
 
 	started bool // the command line is valid
 	// screen is locked during a prompt and during each write of the live
@@ -141,7 +148,7 @@ func (a *app) report(err error) int {
 		return exitOK
 	}
 	if a.started && !answered(err) {
-		_ = a.print.Notice(newErrorLine("", err), nil)
+		_ = a.print.Notice(newErrorLine(a.advice, "", err), nil)
 	}
 	var problems inventory.Problems
 	if errors.As(err, &problems) {
@@ -152,9 +159,9 @@ func (a *app) report(err error) int {
 	if errors.As(err, &client) {
 		return client.status
 	}
-	fmt.Fprintf(a.err, "error: %s\n", errorText(err))
+	fmt.Fprintf(a.err, "error: %s\n", hintsIn(a.advice, errorText(err)))
 	wrongUsage := !a.started || usage.Is(err)
-	hint := finalHint(err)
+	hint := a.advice.Complete(finalHint(err))
 	switch {
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(a.err, "hint: the command was interrupted; run it again to resume")

@@ -20,8 +20,9 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 		Long: `verify restores a backup to a practice host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
 newest state of the continuous backup, or the newest snapshot beside the inventory. The
-cluster is only read. The exit code is 1 if the keys differ, if no member answers, or if the
-continuous backup has a gap.
+cluster is only read. The exit code is 1 if the keys differ, or if the continuous backup has
+a gap or cannot be compared. A file is also verified when no member answers; the output then
+says that the keys were not compared.
 
 macOS has no practice hosts. There verify loads the backup with the storage library of
 etcd instead, and compares the hash in the same way.`,
@@ -59,6 +60,8 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	equal := "the cluster no longer has this revision, so the keys were not compared"
 	if result.Compared {
 		equal = "its keys are equal to those of the cluster"
+	} else if result.Unreached != "" {
+		equal = "no member answers, so the keys were not compared"
 	}
 	return a.print.Line(result, output.Textf("%s can be restored: revision %d, %s; %s\n", backup.Name, result.Revision, count(result.Keys, "key"), equal))
 }

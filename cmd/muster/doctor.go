@@ -5,15 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"muster/provision"
+	"muster/provision/hint"
 )
 
 // errFindings makes doctor exit with 1, after the problems were printed.
@@ -56,17 +57,20 @@ func (a *app) doctor(ctx context.Context, flags operationFlags) error {
 	if err != nil {
 		return err
 	}
+	completeFindings(a.advice, checkup.Findings)
+	completeFindings(a.advice, checkup.Warnings)
+	for i, aside := range checkup.Aside {
+		checkup.Aside[i].Delete = a.advice.Complete(aside.Delete)
+	}
 	if err := a.print.Document(checkup, func(w io.Writer) { printCheckup(w, checkup) }); err != nil {
 		return err
 	}
 	if n := len(checkup.Findings); n > 0 {
-		return fmt.Errorf("%w: %d", errFindings, n)
+		first := max(0, slices.IndexFunc(checkup.Findings, func(f provision.Finding) bool { return !f.Warning }))
+		return hint.Add(fmt.Errorf("%w: %d", errFindings, n), checkup.Findings[first].Remedy)
 	}
 	return nil
 }
-
-// findingWidth is the maximum width of a table column, in characters.
-const findingWidth = 56
 
 func printCheckup(w io.Writer, c *provision.Checkup) {
 	hosts := newTable("HOST", "MACHINE", "SYSTEMD", "CLOCK", "FREE", "FSYNC", "FSYNC P99")
@@ -101,15 +105,9 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 		fmt.Fprintln(w, "no problems found")
 		return
 	}
-	findings := newTable("WHERE", "PROBLEM", "FIX")
-	findings.SetColumnConfigs([]table.ColumnConfig{
-		{Name: "PROBLEM", WidthMax: findingWidth, WidthMaxEnforcer: text.WrapSoft},
-		{Name: "FIX", WidthMax: findingWidth, WidthMaxEnforcer: text.WrapSoft},
-	})
-	for _, f := range c.Findings {
-		findings.AppendRow(table.Row{f.Where, f.What, orDash(f.Remedy)})
+	for _, f := range c.Findings { // a table would wrap the commands
+		fmt.Fprintf(w, "problem: %s: %s\n  fix: %s\n\n", f.Where, f.What, orDash(f.Remedy))
 	}
-	printTable(w, findings)
 }
 
 // short formats a duration in milliseconds.

@@ -52,7 +52,7 @@ func (f *fleet) optionsFor(ctx context.Context, c *inventory.Cluster) provision.
 	o := f.options(ctx, f.flags, f.reporter)
 	o.Fleet = f.Fleet
 	if o.Reporter != nil {
-		o.Reporter = inCluster{c.Name, o.Reporter}
+		o.Reporter = adviceReporter{f.completer(true, c), inCluster{c.Name, o.Reporter}}
 	}
 	return o
 }
@@ -214,7 +214,7 @@ func (f *fleet) printPlans(plans []*plan.Plan, failed []error) error {
 		c := f.clusters[i]
 		if failed[i] != nil {
 			list[i] = fleetPlan{Failed: c.Name, Error: failed[i].Error()}
-			_ = f.print.Notice(nil, failureText(c, failed[i]))
+			_ = f.print.Notice(nil, f.failureText(c, failed[i]))
 			continue
 		}
 		list[i] = fleetPlan{planJSON: &planJSON{p, p.Fingerprint()}}
@@ -246,6 +246,7 @@ func (a *app) statusFleet(ctx context.Context, flags operationFlags, clusters []
 		if err != nil {
 			s = &provision.Status{Cluster: c.Name, Members: []provision.MemberStatus{}, Problem: err.Error()}
 		}
+		completeFindings(f.completer(true, c), s.Findings)
 		all[slices.Index(clusters, c)] = *s
 		if err == nil && !s.Healthy {
 			err = errUnhealthy
@@ -285,17 +286,17 @@ func (f *fleet) printFailure(c *inventory.Cluster, err error) {
 	f.printing.Lock()
 	defer f.printing.Unlock()
 	f.ended++
-	_ = f.print.Notice(newErrorLine(c.Name, err), failureText(c, err))
+	_ = f.print.Notice(newErrorLine(f.completer(true, c), c.Name, err), f.failureText(c, err))
 }
 
-func failureText(c *inventory.Cluster, err error) output.Text {
+func (f *fleet) failureText(c *inventory.Cluster, err error) output.Text {
 	return func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s: %s\n", c.Name, errorText(err))
+		fmt.Fprintf(w, "cluster %s: %s\n", c.Name, hintsIn(f.completer(true, c), errorText(err)))
 		var failure *provision.Failure
 		if errors.As(err, &failure) {
 			fmt.Fprint(w, detailsText(failure))
 		}
-		if hint := finalHint(err); hint != "" {
+		if hint := f.completer(true, c).Complete(finalHint(err)); hint != "" {
 			fmt.Fprintf(w, "hint: %s\n", hint)
 		}
 	}

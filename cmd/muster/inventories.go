@@ -34,6 +34,9 @@ func (a *app) loadInventory(opts ...inventory.Option) (*inventory.Cluster, error
 func (a *app) loadInventories(opts ...inventory.Option) ([]*inventory.Cluster, error) {
 	clusters, warnings, err := a.readInventories(opts...)
 	printWarnings(a.err, warnings)
+	if err == nil {
+		a.advice = a.completer(len(a.selected) > 0, clusters...)
+	}
 	return clusters, err
 }
 

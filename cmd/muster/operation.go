@@ -14,6 +14,7 @@ import (
 	"github.com/xhit/go-str2duration/v2"
 	"golang.org/x/term"
 
+	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -86,6 +87,9 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		Quick:        f.quick,
 		Reporter:     a.reporter(r),
 		Log:          a.log,
+	}
+	if o.Reporter != nil {
+		o.Reporter = adviceReporter{a.advice, o.Reporter}
 	}
 	if a.canPrompt() {
 		o.SSH.Prompt = func(question string) ([]byte, error) { return a.askSecret(ctx, question) }
@@ -186,8 +190,8 @@ type errorLine struct {
 	Problems inventory.Problems `json:"problems,omitempty"`
 }
 
-func newErrorLine(cluster string, err error) errorLine {
-	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster, Error: err.Error(), Hint: hintOf(err)}
+func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
+	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster, Error: hintsIn(advice, err.Error()), Hint: advice.Complete(hintOf(err))}
 	var f *provision.Failure
 	if errors.As(err, &f) {
 		line.Details = f.Details()

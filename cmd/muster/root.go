@@ -25,6 +25,7 @@ func run(ctx context.Context, args []string, std streams) int {
 	a := &app{streams: streams{in: std.in, out: textWriter{std.out}, err: textWriter{std.err}}}
 	defer a.close()
 	root := newRootCommand(a)
+	a.root = root
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	err = suggest(root, err)

@@ -68,6 +68,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 	if err != nil {
 		return err
 	}
+	completeFindings(a.advice, status.Findings)
 	var missing error
 	if slices.ContainsFunc(status.Findings, func(f provision.Finding) bool { return f.Code == "not-installed" }) {
 		missing = errNotInstalled(cluster)
@@ -135,6 +136,7 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 	}
 	inPlace := isTerminal(a.out)
 	return provision.WatchStatus(ctx, cluster, a.options(ctx, operationFlags{}, nil), interval, func(s *provision.Status) error {
+		completeFindings(a.advice, s.Findings)
 		now := time.Now()
 		timed := struct {
 			Time time.Time `json:"time"`

@@ -38,7 +38,7 @@ func main() {
 // printErrors prints every joined error with its hint.
 func printErrors(w io.Writer, err error) {
 	for _, each := range hint.Split(err) {
-		fmt.Fprintln(w, "error:", strings.ReplaceAll(report.ExitText(each), "\n", "; "))
+		fmt.Fprintln(w, "error:", strings.ReplaceAll(report.WithCode(each).Error(), "\n", "; "))
 		if fix := hint.Of(each); fix != "" {
 			fmt.Fprintln(w, "hint:", fix)
 		}
@@ -82,7 +82,7 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 	defer closeLog() //nolint:errcheck // there is nowhere left to report it
 	defer func() {
 		if err != nil && !options.log.onStderr() { // where main prints it
-			logger.Error("stopped", "error", report.ExitText(err))
+			logger.Error("stopped", "error", report.WithCode(err))
 		}
 	}()
 	options.config.Logger = logger

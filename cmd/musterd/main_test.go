@@ -45,10 +45,10 @@ func TestStartErrors(t *testing.T) {
 		"wrong flag": {[]string{"--nmae=a"}, `error: unknown flag --nmae
 hint: did you mean --name?
 `},
-		"unknown data": {[]string{data("foreign", "kv/data", "")}, `error: the data directory belongs to another member: DIR/foreign contains "kv" but no member.json, and musterd does not overwrite unknown data
+		"unknown data": {[]string{data("foreign", "kv/data", "")}, `error: the data directory belongs to another member: DIR/foreign contains "kv" but no member.json, and musterd does not overwrite unknown data (reason=damaged)
 hint: set --data-dir to the right directory, or move this one away
 `},
-		"damaged file": {[]string{data("damaged", "member.json", "{")}, `error: DIR/damaged/member.json: the file is damaged: unexpected end of JSON input
+		"damaged file": {[]string{data("damaged", "member.json", "{")}, `error: DIR/damaged/member.json: the file is damaged: unexpected end of JSON input (reason=damaged)
 hint: replace this member: run ` + "`muster replace HOST`, or run `etcdctl member remove` and `etcdctl member add`" + ` and start it with an empty data directory
 `},
 		"newer data": {[]string{data("newer", "member.json", `{"format": 99}`)}, `error: DIR/newer/member.json has format 99, this musterd reads 2

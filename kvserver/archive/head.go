@@ -26,6 +26,8 @@ type head struct {
 	Revision int64 `json:"revision"`
 	// Replaces are the IDs of the clusters that a restore has replaced by this one.
 	Replaces []string `json:"replaces,omitempty"`
+	// Endpoints are the client URLs of the voters, separated by commas.
+	Endpoints string `json:"endpoints,omitempty"`
 	// Keys is their number at Revision; nil if it is unknown.
 	Keys *int64 `json:"keys,omitempty"`
 	// Checksums are those of the objects since the last page.

@@ -32,8 +32,9 @@ type Span struct {
 	Replaced time.Time `json:"replaced,omitzero"`
 	// Broken reports that the history went on after To, and that the next entries are missing.
 	Broken bool `json:"broken,omitempty"`
-	// Lineage is that of the head. The JSON form of a span is report.Span.
-	Lineage report.Lineage `json:"lineage,omitzero"`
+	// Lineage and Endpoints are those of the head. The JSON form of a span is report.Span.
+	Lineage   report.Lineage `json:"lineage,omitzero"`
+	Endpoints string         `json:"endpoints,omitempty"`
 
 	series  *series
 	objects []object // snapshots first
@@ -134,7 +135,7 @@ func (s *series) spans() []Span {
 		all[i].From, all[i].To = extent(all[i].objects, time.Now())
 		all[i].Broken = all[i].Index < s.tip().last
 		if h := s.head; h != nil {
-			all[i].Lineage = h.Lineage
+			all[i].Lineage, all[i].Endpoints = h.Lineage, h.Endpoints
 			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
 			if !all[i].Broken {
 				all[i].Keys = h.Keys

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -156,6 +157,13 @@ func (u *uploader) headOf(ctx context.Context, image *machine.Image) head {
 	for _, id := range u.Source.Machine().Replaces() {
 		h.Replaces = append(h.Replaces, strconv.FormatUint(id, 16))
 	}
+	var endpoints []string
+	for _, m := range u.Source.Machine().Members() {
+		if !m.Learner && len(m.ClientURLs) > 0 {
+			endpoints = append(endpoints, m.ClientURLs[0])
+		}
+	}
+	h.Endpoints = strings.Join(endpoints, ",")
 	// The number is only shown in lists, and the revision may just have been compacted.
 	if all, err := u.Source.Machine().Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: h.Revision, CountOnly: true}); err == nil {
 		h.Keys = &all.Count

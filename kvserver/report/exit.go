@@ -27,12 +27,12 @@ func (e *reasoned) Unwrap() error { return e.error }
 // Wrap gives an error the reason. Its text stays the same.
 func (r Reason) Wrap(err error) error { return &reasoned{err, r} }
 
-// ExitText returns the text of an error, followed by its outermost reason if it has one.
-func ExitText(err error) string {
+// WithCode adds the outermost reason of an error to its text, if it has one.
+func WithCode(err error) error {
 	if with := (*reasoned)(nil); errors.As(err, &with) {
-		return fmt.Sprintf("%v (reason=%s)", err, with.reason)
+		return fmt.Errorf("%w (reason=%s)", err, with.reason)
 	}
-	return err.Error()
+	return err
 }
 
 var (

@@ -60,6 +60,8 @@ type Span struct {
 	Broken bool `json:"broken,omitempty"`
 	// Lineage ends at Revision, which may be before or after Index.
 	Lineage string `json:"lineage,omitempty"`
+	// Endpoints are the client URLs of the voters that have written it last, separated by commas.
+	Endpoints string `json:"endpoints,omitempty"`
 }
 
 // Probe is the answer at /backup/probe: whether a machine can use the backup store.

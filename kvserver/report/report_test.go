@@ -47,8 +47,8 @@ func TestReasonDoesNotDependOnTheWords(t *testing.T) {
 		errors.New("member.json: the file is damaged"): Damaged,
 		io.EOF: "",
 	} {
-		if got := ReasonIn("error: " + ExitText(err)); got != want {
-			t.Errorf("%s: %q, want %q", ExitText(err), got, want)
+		if got := ReasonIn("error: " + WithCode(err).Error()); got != want {
+			t.Errorf("%s: %q, want %q", WithCode(err), got, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/membership"
 	"muster/provision/remote"
 	"muster/provision/runner"
 	"muster/provision/service"
@@ -78,6 +79,8 @@ type RolledBackError struct {
 	// runs with them.
 	Restored []string
 	Healthy  bool
+	// PeerURL is the new one, if it could not be taken out of the member list again.
+	PeerURL string
 }
 
 func (e *RolledBackError) Error() string {
@@ -88,6 +91,9 @@ func (e *RolledBackError) Error() string {
 	case !e.Healthy:
 		state = "it was rolled back, but is not ready with the old files either"
 	}
+	if e.PeerURL != "" {
+		state += ", but the member list still has its new peer URL " + e.PeerURL
+	}
 	return fmt.Sprintf("%v; %s was the first member to be changed: %s; no other member was changed", e.Cause, e.Host, state)
 }
 
@@ -95,7 +101,7 @@ func (e *RolledBackError) Unwrap() error { return e.Cause }
 
 // Hint says what to do about it.
 func (e *RolledBackError) Hint() string {
-	if e.Healthy {
+	if e.Healthy && e.PeerURL == "" {
 		return "the cluster runs as before; correct the flags or the program in the inventory and run the same command again"
 	}
 	return "run muster status, and muster logs " + e.Host + " to see why the member is not ready; the other members run as before"
@@ -103,8 +109,17 @@ func (e *RolledBackError) Hint() string {
 
 // rollBack restores the old files of the canary, which answered at was before, and returns the
 // cause.
-func (s *State) rollBack(ctx context.Context, h *engine.Host, was desired.Member, cause error) error {
+func (s *State) rollBack(ctx context.Context, c *membership.Conversation, h *engine.Host, was desired.Member, cause error) error {
 	failure := &RolledBackError{Host: h.Name, Cause: cause, Journal: service.Journal(ctx, h)}
+	// The member needs its former entry to catch up, and a single member must run to change that entry.
+	announce := func() {
+		if was.PeerURL != h.Want.Member.PeerURL {
+			if failure.PeerURL = h.Want.Member.PeerURL; c.Retract(ctx, h, was.PeerURL) == nil {
+				failure.PeerURL = ""
+			}
+		}
+	}
+	announce()
 	args := []string{}
 	for _, path := range h.Unit().RestartOn {
 		if have, ok := h.Facts.Files[path]; ok {
@@ -127,5 +142,6 @@ func (s *State) rollBack(ctx context.Context, h *engine.Host, was desired.Member
 	}
 	h.Serving = was
 	failure.Healthy = s.Members.Ready.Await(ctx, h) == nil
+	announce()
 	return failure
 }

@@ -24,7 +24,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f, blocked := s.Findings.Blocking(); blocked {
+	if f, blocked := s.Findings.Blocking(); blocked && !slices.Contains(found.Problems, preflight.Problem{Host: f.Where, Text: f.What, Hint: f.Remedy}) {
 		found.Add(f.Where, f.What, f.Remedy)
 	}
 	if err := s.Refuse(found); err != nil {
@@ -77,7 +77,7 @@ func (s *State) Refuse(found *preflight.Error) error {
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkQuota,
-		preflight.AsRoot(preflight.Ports, s.checkData, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
+		preflight.AsRoot(preflight.Ports, s.checkData, s.checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (s *State) checkData(e *preflight.Exam) error {
 	noData := f.Data == observed.DataAbsent || f.Data == observed.DataEmpty
 	// Where no member can be replaced, the diagnosis has the fix.
 	problem := func(text, fix string) {
-		if rebuild, found := s.Findings.With(diagnosis.MajorityLost, diagnosis.DataLost).First(); found {
+		if rebuild, found := s.Findings.With(diagnosis.MajorityLost, diagnosis.DataLost, diagnosis.SetBack, diagnosis.HistoryDiffers).First(); found {
 			fix = rebuild.Remedy
 		}
 		e.Problem(text, fix)
@@ -142,12 +142,12 @@ func (s *State) checkData(e *preflight.Exam) error {
 			fmt.Sprintf("restore the directory, or run muster replace %s to create the member again with the data of the others", e.Name))
 	case noData && !f.MemberRuns() && listed && len(l.ClientURLs) > 0:
 		problem(fmt.Sprintf("the cluster has a member %s (%x), but this host has no data", e.Name, l.ID), fmt.Sprintf("run muster replace %s if this host is to replace that member", e.Name))
-	case damaged && listed && !noData: // to start it would fail
+	case damaged && !noData && (listed || len(members) == 0): // to start it would fail
 		problem(damage.What, damage.Remedy)
 	case f.Data != observed.DataFilled || len(members) == 0 || listed:
 	case f.Record.ClusterID != "" && f.Record.ClusterID != cluster:
 		problem(fmt.Sprintf("this host is in cluster %s, but the members that answer are in cluster %s, and two clusters cannot be merged", f.Record.ClusterID, cluster),
-			"remove the host from the inventory, or run muster reset --data with an inventory that contains only this host")
+			"run muster status")
 	case f.Record.MemberID != "":
 		problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster", dir, f.Record.MemberID), fmt.Sprintf("run muster replace %s to use the host for a new member and move that data aside", e.Name))
 	default:

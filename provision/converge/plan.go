@@ -29,6 +29,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		if err := s.planOldData(ctx, h); err != nil {
 			return err
 		}
+		s.planDataMove(h)
 		if plan.Restarts(h.Planned) && s.Roster.Views[h.Name].Leader != 0 {
 			h.Role = engine.Rolls
 		}
@@ -132,6 +133,10 @@ func (s *State) markShared(p *plan.Plan) {
 // record returns what the host should remember. It keeps the IDs that it has.
 func (s *State) record(h *engine.Host, ca string) observed.Record {
 	want := h.Facts.Record
+	if want.DataDir != h.Want.Member.DataDir {
+		want.DataMount = ""
+	}
+	want.Copy, want.Spares = s.Copy.Is, s.Copy.Spares
 	want.Cluster, want.Token = s.Cluster.Name, s.Cluster.Token
 	want.Member, want.DataDir, want.CA = h.Name, h.Want.Member.DataDir, ca
 	return want

@@ -60,7 +60,7 @@ func (s *State) markReplaced() error {
 		_, wrong := s.Findings.With(diagnosis.DataDiffers).About(h.Name)
 		_, lost := s.Findings.Lost(h.Name)
 		switch {
-		case listed && l.Alive && wrong:
+		case listed && l.Alive && (wrong || lost): // a member goes on with deleted files
 			s.wrongData[h.Name] = l.ID
 			replace()
 		case listed && l.Alive:

@@ -176,5 +176,5 @@ func (s *State) roll(ctx context.Context, c *membership.Conversation, h *engine.
 	case err == nil || !canary || ctx.Err() != nil || errors.Is(err, remote.ErrConnectionLost):
 		return err
 	}
-	return s.rollBack(ctx, h, was, err)
+	return s.rollBack(ctx, c, h, was, err)
 }

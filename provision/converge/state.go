@@ -3,9 +3,6 @@
 package converge
 
 import (
-	"context"
-	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -16,8 +13,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/inventory"
 	"muster/provision/membership"
-	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/service"
 )
@@ -38,6 +35,8 @@ type State struct {
 	Findings diagnosis.Findings
 	// Plan is what is to be done, once that is known.
 	Plan *plan.Plan
+	// Copy says whether the cluster is a copy of another one.
+	Copy Copy
 
 	approved   *plan.Plan
 	wrongData  map[string]uint64 // IDs of the members to replace whose data is wrong, by host
@@ -74,6 +73,7 @@ func (s *State) SetBootstraps(bootstraps map[string]desired.Bootstrap) error {
 
 // UpdateWant determines what each host should have.
 func (s *State) UpdateWant() error {
+	s.FindCopy()
 	for _, a := range s.APIServers {
 		a.Want = apiserver.Want(a, s.Bundle)
 	}
@@ -86,7 +86,7 @@ func (s *State) updateWant(hosts []*engine.Host, unguarded map[string]bool) erro
 	for _, h := range hosts {
 		known.Systems[h.Name] = h.Facts.System
 	}
-	want, err := desired.ForMembers(s.Cluster, s.Bundle, known)
+	want, err := desired.ForMembers(s.effective(hosts), s.Bundle, known)
 	if err != nil {
 		return err
 	}
@@ -117,57 +117,20 @@ func (s *State) unguarded() map[string]bool {
 	return hosts
 }
 
-// GatherFacts reads the state of a host, and measures its disk if there is no data yet.
-func GatherFacts(ctx context.Context, h *engine.Host) error { return observe(ctx, h, h.Want, true) }
-
-// Look is GatherFacts without the measurement, which writes to the disk.
-func Look(ctx context.Context, h *engine.Host) error { return observe(ctx, h, h.Want, false) }
-
-// Glance is Look without the programs, whose checksums take most of the time. The facts are not
-// enough for a plan.
-func Glance(ctx context.Context, h *engine.Host) error {
-	want := h.Want
-	want.Binaries, want.Links = nil, nil
-	return observe(ctx, h, want, false)
-}
-
-func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool) error {
-	facts, err := observed.Gather(ctx, h.Remote, want, probe)
-	if err != nil {
-		return err
+// effective returns the inventory as it applies to some hosts now: with the directories that have
+// their data, and without a backup place that belongs to another cluster.
+func (s *State) effective(hosts []*engine.Host) *inventory.Cluster {
+	cluster := *s.Cluster
+	cluster.Hosts = slices.Clone(cluster.Hosts)
+	for _, h := range hosts {
+		if h.Move != nil {
+			cluster.Hosts[slices.IndexFunc(cluster.Hosts, func(listed inventory.Host) bool { return listed.Name == h.Name })].Server.DataDir = h.Server.DataDir
+		}
 	}
-	h.Facts, h.Serving = facts, serving(h.Want, facts)
-	if h.Adapt == nil || facts.System == h.Want.System {
-		return nil
+	if s.SparesPlace() {
+		backup := *cluster.Backup
+		backup.To, backup.Credentials, backup.CA = "", "", ""
+		cluster.Backup = &backup
 	}
-	if err := h.Adapt(); err != nil || h.Want.Programs == want.Programs || len(want.Binaries) == 0 {
-		return err
-	}
-	return observe(ctx, h, h.Want, probe) // the programs are in another directory
-}
-
-// serving determines where the running member answers: at the addresses of its unit, or while a
-// restart is due at those from before the change.
-func serving(want desired.Host, have observed.Facts) desired.Member {
-	if !have.Unit.Running() {
-		return want.Member
-	}
-	next := plan.Addresses(have.Files[want.Units[0].Path].Text, want.Member)
-	if have.Serving.Client == "" || listens(have, next.ClientURL) && !listens(have, have.Serving.Client) {
-		return next
-	}
-	next.ClientURL, next.MetricsURL = have.Serving.Client, have.Serving.Metrics
-	return next
-}
-
-// listens reports whether a process on the host listens at the address of a URL.
-func listens(have observed.Facts, text string) bool {
-	u, err := url.Parse(text)
-	if err != nil {
-		return false
-	}
-	want, err := netip.ParseAddrPort(u.Host)
-	return err == nil && slices.ContainsFunc(have.Sockets, func(s observed.Socket) bool {
-		return s.Address.Port() == want.Port() && (s.Address.Addr().Unmap() == want.Addr().Unmap() || s.Address.Addr().IsUnspecified())
-	})
+	return &cluster
 }

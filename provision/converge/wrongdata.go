@@ -19,12 +19,11 @@ func CorruptAlarm(member uint64) string { return fmt.Sprintf("memberID:%d alarm:
 // accepts writes again.
 func (s *State) Isolate(ctx context.Context) error {
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Replaced && s.wrongData[h.Name] != 0 }) {
-		_, err := h.Remote.Run(ctx, remote.Command{Label: "stop " + h.Unit().Title(), Functions: runner.Functions(h.Want), Script: "unit_stop"})
+		err := h.ChangeByScript(ctx, "stopped the member with wrong data", remote.Command{Label: "stop " + h.Unit().Title(), Functions: runner.Functions(h.Want), Script: "unit_stop"})
 		if err != nil {
 			return engine.OnHost(h.Name, err)
 		}
 		h.Facts.Unit.Active = "inactive"
-		h.Note("stopped the member with wrong data")
 		if err := s.disarm(ctx, h); err != nil {
 			return err
 		}

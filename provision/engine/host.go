@@ -31,6 +31,9 @@ type Host struct {
 	Role    Role
 	// Planned are the changes that are still to be made on the host.
 	Planned []plan.Change
+	// Move is set while the data is not in the directory of the inventory. Server, Want and Facts
+	// then describe the directory that has it.
+	Move *Move
 
 	run *Run
 	// controller is the controller on the same machine as a kube-apiserver, or nil.
@@ -38,6 +41,13 @@ type Host struct {
 	lock       *heldLock
 	step       string // the current one, for events
 	hooks      hostHooks
+}
+
+// Move is the directory to which the data of a member is to be moved.
+type Move struct {
+	To string
+	// Facts describe the host with that data directory.
+	Facts observed.Facts
 }
 
 // Role is what an operation does with the member of a host.

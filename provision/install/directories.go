@@ -12,8 +12,8 @@ import (
 	"muster/provision/remote"
 )
 
-// Directories creates directories and gives existing ones their mode and owner. It never
-// changes what is in them.
+// Directories creates directories and gives existing ones their mode and owner. Of their content
+// it changes only the owner of data that an earlier operating system has left.
 func Directories(ctx context.Context, h *engine.Host) error {
 	return directories(ctx, h, h.Take(plan.MakeDirectory))
 }
@@ -55,9 +55,13 @@ func DataDirectory(ctx context.Context, h *engine.Host) error {
 }
 
 func makeDirectory(ctx context.Context, h *engine.Host, d desired.Directory, sentence string) error {
+	var reclaim string
+	if d.Data && h.Facts.Record.Reclaimed() && h.Facts.Data == observed.DataFilled {
+		reclaim = `chown -R "$3:$4" "$1" && ` // the user has another number now
+	}
 	err := h.ChangeByScript(ctx, sentence, remote.Command{
 		Label:  "create " + d.Path,
-		Script: `umask 022 && mkdir -p "${1%/*}/" && install -d -m "$2" -o "$3" -g "$4" "$1"`, // the server must get through new parents
+		Script: reclaim + `umask 022 && mkdir -p "${1%/*}/" && install -d -m "$2" -o "$3" -g "$4" "$1"`, // the server must get through new parents
 		Args:   []string{d.Path, fmt.Sprintf("%04o", d.Mode.Perm()), d.Owner, d.Group},
 	})
 	if err == nil && d.Data && h.Facts.Data == observed.DataAbsent {

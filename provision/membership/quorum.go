@@ -76,6 +76,15 @@ func (c *Conversation) Announce(ctx context.Context, h *engine.Host, now Roster)
 	return nil
 }
 
+// Retract undoes Announce.
+func (c *Conversation) Retract(ctx context.Context, h *engine.Host, peerURL string) error {
+	id := c.AskAll(ctx).ID(h)
+	if id == 0 {
+		return errSilent
+	}
+	return c.update(ctx, plan.Move{Action: plan.Update, ID: id, Name: h.Name, PeerURL: peerURL})
+}
+
 // Restart restarts a member once the cluster has a quorum without it, and waits for it.
 func (c *Conversation) Restart(ctx context.Context, h *engine.Host) error {
 	if _, err := c.PrepareStop(ctx, h); err != nil {

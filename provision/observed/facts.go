@@ -59,7 +59,9 @@ type Facts struct {
 	Aside []AsideData
 	// MemberFile is the content of musterd's member.json, without line breaks and indentation.
 	MemberFile string
-	Guard      GuardFact
+	// CopyOf is the ID of the member whose data was being copied into the data directory.
+	CopyOf string
+	Guard  GuardFact
 	// Removed says that the data is that of a member which knows that it was removed.
 	Removed bool
 	// Sync is what flushing one small write to disk takes; 0 when not

@@ -33,7 +33,14 @@ type Record struct {
 	// clusters that it has replaced, separated by commas.
 	Began    int64  `json:"began,omitempty"`
 	Replaces string `json:"replaces,omitempty"`
+	// Copy is set if the cluster was restored beside its running original. Spares is the backup place
+	// of that original, to which the members must not write.
+	Copy   bool   `json:"copy,omitempty"`
+	Spares string `json:"spares,omitempty"`
 }
+
+// Reclaimed reports a record that was derived from the data, and is not on the host yet.
+func (r Record) Reclaimed() bool { return r.CA == "" && r.ClusterID != "" }
 
 // recordFormat is the form of the hosts' records that this version reads. They
 // name theirs from the second one on.

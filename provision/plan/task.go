@@ -38,6 +38,8 @@ const (
 	SetGuard
 	// RetireOldData keeps etcd from starting with its data from before an adoption.
 	RetireOldData
+	// MoveData moves the data to another directory, and restarts the member there.
+	MoveData
 )
 
 // IsOneOf reports whether the change has one of the tasks.

@@ -140,6 +140,8 @@ func Addresses(unit string, want desired.Member) desired.Member {
 		switch f.name {
 		case "advertise-client-urls":
 			want.ClientURL = first
+		case "data-dir":
+			want.DataDir = f.value
 		case "initial-advertise-peer-urls":
 			want.PeerURL = first
 		case "listen-metrics-urls":

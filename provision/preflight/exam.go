@@ -9,6 +9,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/engine"
+	"muster/provision/internal/ownership"
 	"muster/provision/observed"
 )
 
@@ -19,6 +20,7 @@ type Exam struct {
 	store   *pki.Store
 	trusted []string // fingerprints of the CAs on the workstation
 	found   *Error
+	owner   ownership.Owner
 }
 
 // Check looks for one kind of problem. An error means that it could not look.
@@ -37,8 +39,9 @@ func (x Examiner) Examine(hosts []*engine.Host, checks ...Check) (*Error, error)
 	if err != nil {
 		return nil, err
 	}
+	owner := ownership.Of(x.Run)
 	for _, h := range hosts {
-		e := &Exam{Host: h, run: x.Run, store: x.Store, trusted: trusted, found: found}
+		e := &Exam{Host: h, run: x.Run, store: x.Store, trusted: trusted, found: found, owner: owner}
 		for _, check := range checks {
 			if err := check(e); err != nil {
 				return nil, engine.Local(err)
@@ -83,10 +86,4 @@ func trustedCAs(dir string) ([]string, error) {
 		return nil, engine.Local(fmt.Errorf("%s: %w", path, err))
 	}
 	return sums, nil
-}
-
-// formerCAs returns the fingerprints of the CAs that rotations have replaced.
-func formerCAs(dir string) []string {
-	sums, _ := observed.Fingerprints(pki.FormerCAs(dir)) // an error means none
-	return sums
 }

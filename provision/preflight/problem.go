@@ -35,9 +35,12 @@ func (e *Error) Error() string {
 	return text
 }
 
-// Hint says what to do about it.
+// Hint names the fix of the first problem.
 func (e *Error) Hint() string {
-	return "no host was changed; correct the problems and run the same command again"
+	if len(e.Problems) == 0 || e.Problems[0].Hint == "" {
+		return "no host was changed; correct the problems and run the same command again"
+	}
+	return "no host was changed; " + e.Problems[0].Host + ": " + e.Problems[0].Hint
 }
 
 // Add adds a problem.

@@ -3,7 +3,6 @@ package preflight
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"muster/provision/observed"
@@ -15,20 +14,12 @@ func Record(e *Exam) error {
 	if record == (observed.Record{}) {
 		return nil
 	}
-	if record.Cluster != cluster.Name || record.Token != cluster.Token {
-		e.Problem(fmt.Sprintf("this host belongs to cluster %q (token %q), not to %q (token %q)", record.Cluster, record.Token, cluster.Name, cluster.Token),
-			"use the inventory of that cluster, or remove the host from that cluster with muster reset --data")
+	if m := e.owner.Mismatch(e.Host); m != nil {
+		e.Problem(m.Text, m.Hint)
 		return nil
 	}
-	if record.Member != e.Name {
-		e.Problem(fmt.Sprintf("this host is member %q and cannot be renamed to %q", record.Member, e.Name), fmt.Sprintf("write name: %s in the inventory", record.Member))
-	}
-	if record.DataDir != e.Want.Member.DataDir {
-		e.Problem("the member's data is in "+record.DataDir, fmt.Sprintf("set dataDir: %s, or stop the member, move the data and correct %s", record.DataDir, e.Want.Paths.Record))
-	}
 	switch {
-	case slices.Contains(e.trusted, record.CA):
-	case len(e.trusted) > 0 && slices.Contains(formerCAs(cluster.PKI.Dir), record.CA): // the host has missed a rotation
+	case e.owner.Trusts(e.Host), record.Reclaimed(): // a host may have missed a rotation
 	case len(e.trusted) == 0:
 		e.Problem(fmt.Sprintf("the CA that this host trusts (SHA-256 %.16s...) is not in %s, which is empty", record.CA, cluster.PKI.Dir),
 			"restore that directory, set pki.dir to the directory that has the CA, or run muster certs recover")

@@ -6,23 +6,22 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"muster/provision/archive"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/observed"
 	"muster/provision/restore"
 	"muster/provision/service"
 )
 
 // Copy is the data that a host has.
 type Copy copies.Copy
-
-func byCompleteness(a, b Copy) int { return copies.ByCompleteness(copies.Copy(a), copies.Copy(b)) }
 
 // Find is what is there to rebuild a cluster from.
 type Find struct {
@@ -64,27 +63,35 @@ type Recovery struct {
 	quorum error // the refusal that stands unless the histories differ
 	ask    func(Find) (bool, error)
 	chosen *Find
-	spans  []archive.Span // of the continuous backup
-
-	mu     sync.Mutex
-	copies []Copy
+	seen   *checkup.Result
+	// inMemory reports that the chosen copy exists only in its running member.
+	inMemory bool
 }
 
-// RefuseQuorum refuses a cluster that still serves requests. If a host was named, Choose does it:
-// that host may have a history which the others have lost.
+// RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
+// host was named, Choose does it: that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
-	if r.From != "" && len(r.Findings.With(diagnosis.HistoryDiffers, diagnosis.SetBack, diagnosis.DataDiffers)) > 0 {
-		return nil // the cluster serves, but not all of its writes
+	r.seen = checkup.Run(ctx, r.State, checkup.Options{Looked: true, Compare: r.From != "", Tools: &r.tools})
+	r.Findings = r.seen.Findings
+	if err := r.seen.CheckHosts(r.State); err != nil {
+		return err
+	}
+	_, rebuilds := r.Findings.Rebuild()
+	if r.From != "" && (rebuilds || len(r.Findings.With(diagnosis.DataDiffers)) > 0) {
+		return nil
+	}
+	fix := "run muster replace HOST for a lost member, or muster restore FILE to return to a backup"
+	if f, found := r.Findings.First(); found && f.Next != "muster recover" {
+		fix = f.Remedy
 	}
 	const patience = 3 * time.Second
 	r.quorum = r.On(r.Hosts, func(h *engine.Host) error {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		if !h.Facts.Unit.Running() || !(service.Readiness{}).Within(ctx, h) {
+		if !h.Facts.Unit.Running() || r.observed(h.Name).CloneOf != "" || !(service.Readiness{}).Within(ctx, h) {
 			return nil
 		}
-		return hint.Add(fmt.Errorf("%s serves requests, so the cluster has a quorum", h.Name),
-			"run muster replace HOST for a lost member, or muster restore FILE to return to a backup")
+		return engine.Local(hint.Add(fmt.Errorf("%s serves requests, so the cluster has a quorum", h.Name), fix))
 	})
 	if r.From != "" {
 		return nil
@@ -92,49 +99,25 @@ func (r *Recovery) RefuseQuorum(ctx context.Context) error {
 	return r.quorum
 }
 
-// Inspect determines how complete the data of a host is.
-func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
-	found, err := r.tools.Inspect(ctx, r.State, h)
-	if found != nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.copies = append(r.copies, Copy(*found))
-	}
-	return err
+func (r *Recovery) observed(host string) *diagnosis.Host {
+	return &r.seen.Hosts[slices.IndexFunc(r.seen.Hosts, func(h diagnosis.Host) bool { return h.Name == host })]
 }
 
-// Choose puts the copies in order and asks whether to use the first one.
-func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) error {
-	return func(ctx context.Context) error {
-		find, err := r.find(ctx)
-		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {
-			return r.quorum
-		}
-		if err != nil {
-			return err
-		}
-		for _, h := range r.Hosts {
-			if !slices.ContainsFunc(find.Copies, func(c Copy) bool { return c.Host == h.Name }) {
-				find.Without = append(find.Without, h.Name)
-			}
-		}
-		var found []copies.Copy
-		for _, c := range r.copies {
-			found = append(found, copies.Copy(c))
-		}
-		r.Past.Learn(ctx, r.State, found)
-		find.Moves = r.Past.Moves(r.Hosts)
-		if err := r.doubt(ctx, find); err != nil {
-			return err
-		}
-		r.chosen, r.ask = find, ask
-		ok, err := ask(*find)
-		if err != nil {
-			return engine.Local(err)
-		}
-		if !ok {
-			return engine.ErrDeclined
-		}
-		return nil
+// Inspect reports why the data of a host cannot be used.
+func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
+	if r.seen == nil {
+		return nil // Choose reads the evidence
 	}
+	switch seen := r.observed(h.Name); {
+	case seen.Member.Serves:
+	case seen.DataError != "":
+		h.Warn(seen.DataError)
+	case seen.Data != nil && seen.Data.Problem != "":
+		h.Warn("the data cannot be used: " + seen.Data.Problem)
+	case seen.Data == nil && h.Facts.Data == observed.DataFilled: // a copy that was not read may be the best one
+		var err error
+		seen.Data, err = r.tools.Inspect(ctx, r.State, h)
+		return err
+	}
+	return nil
 }

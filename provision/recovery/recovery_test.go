@@ -1,10 +1,13 @@
 package recovery
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 
+	"muster/kvserver/report"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 )
 
 func TestChoose(t *testing.T) {
@@ -14,7 +17,9 @@ func TestChoose(t *testing.T) {
 	learner := Copy{Host: "d", Cluster: "1", Term: 5, Index: 101, Voters: 3}
 	other := Copy{Host: "e", Cluster: "2", Term: 9, Index: 9, Voters: 1, Votes: true}
 	forked := Copy{Host: "f", Cluster: "1", Term: 4, Index: 200, Revision: 150, Voters: 3, Votes: true, Differs: true}
-	const kept = "; the other one is saved as a snapshot"
+	choice := func(host string) string {
+		return "each side has writes that the others lack, so choose one: run muster recover --from " + host + ", or muster recover --from a for the data on a"
+	}
 	withoutLog := c
 	withoutLog.LogLost = true
 	original, clone := a, c
@@ -31,15 +36,26 @@ func TestChoose(t *testing.T) {
 		"two of three have them all":              {[]Copy{b, a}, "", []string{"a", "b"}, true, ""},
 		"a learner is no part of the quorum":      {[]Copy{a, learner}, "", []string{"d", "a"}, false, ""},
 		"a copy that was named":                   {[]Copy{a, b, other}, "b", []string{"b", "e", "a"}, false, ""},
-		"two clusters":                            {[]Copy{a, other}, "", nil, false, "choose one: muster recover --from e, or muster recover --from a" + kept},
-		"two histories":                           {[]Copy{a, forked}, "", nil, false, "choose one: muster recover --from f, or muster recover --from a" + kept},
+		"two clusters":                            {[]Copy{a, other}, "", nil, false, choice("e for the data on e")},
+		"two histories":                           {[]Copy{a, forked}, "", nil, false, choice("f for the data on f (revision 150)")},
 		"a clone is no second vote":               {[]Copy{original, clone}, "", []string{"a", "c"}, false, ""},
 		"a lost log is no vote":                   {[]Copy{a, withoutLog}, "", []string{"a", "c"}, false, ""},
 		"no such copy":                            {[]Copy{a}, "b", nil, false, "choose one of the others, or omit --from"},
 		"no copy":                                 {nil, "", nil, false, "restore the last backup: muster restore FILE"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			find, err := choose("test", test.copies, test.from)
+			var seen diagnosis.Observation
+			for _, c := range test.copies {
+				history := report.Lineage{ID: 1}
+				if c.Differs {
+					history = report.Lineage{ID: 2, Terms: []report.Term{{Number: c.Term, Last: c.Index, Revision: c.Revision}}}
+				}
+				lineage, _ := history.MarshalText()
+				seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: c.Host, HasData: true, Data: &report.Data{
+					Cluster: c.Cluster, Member: cmp.Or(c.Member, c.Host), Term: c.Term, Index: c.Index, Voters: c.Voters, Votes: c.Votes, LogLost: c.LogLost, Lineage: string(lineage),
+				}})
+			}
+			find, err := findOf("test", diagnosis.Rebuild(seen, diagnosis.Request{From: test.from}), test.from)
 			if hint.Of(err) != test.hint {
 				t.Fatalf("%v", err)
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -23,26 +24,30 @@ func (r *Recovery) Resume(ctx context.Context) error {
 	return err
 }
 
-// Stop stops all members. Without a quorum they serve nobody.
+// Stop stops all members. If the files of the chosen member were deleted, it first saves its data.
 func (r *Recovery) Stop(ctx context.Context) error {
+	if r.inMemory {
+		saved, err := r.Members.Save(ctx, snapshot.Place{Dir: r.Members.BackupDir("recover"), File: fmt.Sprintf("running-%d.db", time.Now().UnixMilli())})
+		if err != nil {
+			return hint.Add(err, "the members still run, and lose their data when they stop; if no snapshot can be saved, run muster restore with the last backup")
+		}
+		r.File = saved.Path
+	}
 	return r.On(r.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) })
 }
 
 // Save saves the copy that was chosen as a snapshot on the workstation. If it turns out to be
 // damaged, the next one is used: without a question if it goes as far.
 func (r *Recovery) Save(ctx context.Context) error {
+	if r.inMemory {
+		return r.saveOtherHistory(ctx)
+	}
 	for {
 		used := r.chosen.Copies[0]
-		file, contents, err := r.tools.Save(ctx, r.State, copies.Copy(used), r.Members.BackupDir("recover"))
+		file, contents, err := r.tools.Save(ctx, r.State, used.Host, r.Members.BackupDir("recover"))
 		if err == nil {
 			r.File = file
 			r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
-			// Only the snapshot tells the exact revision of the copy.
-			if newer := beyond(r.spans, used, contents.Revision); newer != nil && r.From == "" {
-				return backupIsNewer(newer, used)
-			} else if newer != nil && r.chosen.Backup == nil {
-				r.Report(engine.Warning, "save", "", fmt.Sprintf("the continuous backup has newer writes, up to revision %d; muster restore --history %s returns to them", newer.Revision, newer.Name()))
-			}
 			return r.saveOtherHistory(ctx)
 		}
 		switch {
@@ -54,8 +59,9 @@ func (r *Recovery) Save(ctx context.Context) error {
 			return hint.Add(err, "choose another copy with --from HOST")
 		}
 		r.Report(engine.Warning, "save", used.Host, err.Error())
-		r.copies = slices.DeleteFunc(r.copies, func(c Copy) bool { return c.Host == used.Host })
-		if next := r.chosen.Copies[1]; next.Term == used.Term && next.Index == used.Index {
+		seen := r.observed(used.Host)
+		seen.Data, seen.DataError = nil, err.Error()
+		if next := r.chosen.Copies[1]; next.Term == used.Term && next.Index == used.Index && !r.chosen.isOther(next) {
 			r.chosen.Copies = r.chosen.Copies[1:]
 		} else if err := r.Choose(r.ask)(ctx); errors.Is(err, engine.ErrDeclined) {
 			return hint.Add(errors.New("the next copy was not accepted, and the members are stopped"), "run muster recover again, or muster restore")
@@ -72,7 +78,7 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 		return nil
 	}
 	other := r.chosen.Copies[at]
-	file, contents, err := r.tools.Keep(ctx, r.State, copies.Copy(other), r.Members.BackupDir("before-restore"))
+	file, contents, err := r.tools.Keep(ctx, r.State, other.Host, r.Members.BackupDir("before-restore"))
 	if err != nil {
 		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other history cannot be saved (%v); its data is only moved aside", err))
 		return ctx.Err()

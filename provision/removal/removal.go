@@ -12,6 +12,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/ledger"
+	"muster/provision/internal/ownership"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -154,12 +156,20 @@ func (r *Removal) Preflight(context.Context) error {
 
 func (r *Removal) checkOwner(e *preflight.Exam) error {
 	record, dir := e.Facts.Record, e.Want.Member.DataDir
-	switch {
-	case record != (observed.Record{}) && record.Cluster != r.Cluster.Name:
-		e.Problem(fmt.Sprintf("this host belongs to cluster %q, not to %q", record.Cluster, r.Cluster.Name), "use the inventory of that cluster")
+	owner := ownership.Of(r.Run)
+	known, _ := ledger.Read(r.Cluster) // the CA decides without it
+	proven := record == observed.Record{} || owner.Trusts(e.Host) || record.ClusterID != "" && record.ClusterID == known.ClusterID
+	if !proven && !owner.HasCA() {
+		e.Warn(fmt.Sprintf("%s has no CA, so only the name %q shows that this host belongs to the cluster of the inventory", r.Cluster.PKI.Dir, record.Cluster))
+	}
+	switch foreign := owner.Foreign(e.Host); {
+	case foreign != nil:
+		e.Problem(foreign.Text, foreign.Hint)
+	case !proven && owner.HasCA():
+		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s, so it belongs to another cluster", record.CA, r.Cluster.PKI.Dir), ownership.LeaveOut)
 	case record == (observed.Record{}) && r.Data && e.Facts.Data == observed.DataFilled:
 		e.Problem(dir+" contains data, and no record says that it belongs to this cluster", "remove it by hand if it is not needed")
-	case r.Data && record != (observed.Record{}) && record.DataDir != dir:
+	case r.Data && record != (observed.Record{}) && record.DataDir != dir && e.Facts.Data == observed.DataFilled:
 		e.Problem(fmt.Sprintf("the member's data is in %s, but the inventory says %s", record.DataDir, dir), "set dataDir: "+record.DataDir)
 	case r.Data && e.Facts.Data == observed.DataLink:
 		e.Problem(dir+" is a symbolic link", "set dataDir to the real directory")

@@ -22,7 +22,7 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 	if missing != nil && err == nil {
 		s.warnOfNewCA()
 	}
-	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 {
+	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 && !s.Copy.Is {
 		begun, _ := s.PKI.Rotation(ctx)
 		noKey := errors.Is(err, pki.ErrKeyMissing)
 		switch {

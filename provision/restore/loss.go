@@ -30,6 +30,8 @@ type Loss struct {
 	Source Source `json:"source"`
 	// Newer is a member from which a recovery would lose less; nil for none.
 	Newer *Newer `json:"newer,omitempty"`
+	// Further describes the other places with writes that the snapshot lacks.
+	Further []string `json:"further,omitempty"`
 }
 
 // Current is the state of a cluster as one of its members knows it.
@@ -49,15 +51,19 @@ type Aside struct {
 // Confirm shows what will be lost, and goes on only if that is accepted. Where
 // there is no data, it warns and nobody is asked.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
-	return func(context.Context) error {
-		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.seen().now, Newer: s.newer()}
+	return func(ctx context.Context) error {
+		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.seen().now}
+		s.compare(ctx, &loss)
 		for _, h := range s.Hosts {
 			if h.Facts.Data == observed.DataFilled && !s.continues(h) {
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})
 			}
 		}
 		if len(loss.Aside) == 0 {
-			if !s.Recovers {
+			if !s.Recovers && !s.Copy.Is {
+				for _, text := range loss.Further {
+					s.Report(engine.Warning, "confirm", "", text)
+				}
 				s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
 			}
 			return nil
@@ -121,9 +127,12 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		return err
 	}
+	if err := s.evidence(ctx).CheckHosts(s.State); err != nil {
+		return err
+	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkRoom,
-		preflight.AsRoot(preflight.Ports, preflight.Mounted, preflight.OwnData, preflight.Record, preflight.StoreKeys),
+		preflight.AsRoot(preflight.Ports),
 	)
 	if err != nil {
 		return err

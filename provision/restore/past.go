@@ -42,6 +42,11 @@ func (p *Past) addClusters(ids ...string) {
 	}
 }
 
+// spare forgets a cluster that goes on beside the restored one.
+func (p *Past) spare(id string) {
+	p.Members, p.Clusters = nil, slices.DeleteFunc(p.Clusters, func(other string) bool { return other == id })
+}
+
 func (p *Past) addMember(m Member) {
 	if !slices.ContainsFunc(p.Members, func(other Member) bool { return other.ClientURL == m.ClientURL }) {
 		p.Members = append(p.Members, m)
@@ -51,7 +56,10 @@ func (p *Past) addMember(m Member) {
 // Learn adds what the workstation, the records of the hosts, copies of the data and running
 // members tell.
 func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy) {
-	known, _ := ledger.Read(s.Cluster) // Examine warns
+	known, _ := ledger.Read(s.Cluster)              // Examine warns
+	if s.Copy.Is && !ledger.IsSeparate(s.Cluster) { // it describes the original
+		known = ledger.Entry{}
+	}
 	p.addClusters(known.Replaced...)
 	for _, h := range s.Hosts {
 		p.addClusters(strings.Split(h.Facts.Record.Replaces+","+h.Facts.Restoring.Replaces, ",")...)
@@ -159,7 +167,7 @@ func (s *Restore) Remember(context.Context) error {
 		return nil
 	}
 	s.replaces = strings.Join(s.seen().past.Clusters, ",")
-	ledger.Note(s.Cluster, s.Log, func(e *ledger.Entry) {
+	s.Note(func(e *ledger.Entry) {
 		e.Replace(s.seen().past.Clusters, s.seen().moves.LeftBehind)
 		e.Revision = max(e.Revision, s.seen().past.Revision, s.Contents.Revision)
 	})

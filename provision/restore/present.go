@@ -1,16 +1,19 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"muster/kvserver/report"
+	"muster/provision/archive"
+	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/observed"
 	"muster/provision/snapshot"
@@ -52,12 +55,12 @@ func (s Source) describe(c snapshot.Contents) string {
 
 // present is what a restore finds on the hosts.
 type present struct {
-	past  Past
-	moves Moves
-	now   *Current // nil if no member answers
-	live  bool     // that member has a leader
-	found []copies.Copy
-	tools copies.Reader
+	past     Past
+	moves    Moves
+	now      *Current // nil if no member answers
+	live     bool     // that member has a leader
+	evidence *checkup.Result
+	tools    copies.Reader
 	// presentDone reports that SavePresent has done what it can.
 	presentDone bool
 }
@@ -79,8 +82,10 @@ func (s *Restore) Moves() Moves { return s.seen().moves }
 // FindPresent names the source, and finds out what the restore replaces.
 func (s *Restore) FindPresent(ctx context.Context) error {
 	s.Report(engine.Note, "examine", "", s.Source.describe(s.Saved))
-	known, err := ledger.Read(s.Cluster)
-	if err != nil {
+	seen := s.evidence(ctx)
+	known := seen.Ledger
+	s.decideCopy(seen)
+	if err := seen.LedgerError; err != nil {
 		s.Report(engine.Warning, "examine", "", err.Error()+", so the revisions that this workstation has seen are unknown")
 	}
 	s.seen().now = s.current(ctx)
@@ -92,13 +97,14 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	}
 	if s.seen().now != nil {
 		s.seen().past.saw(s.seen().now.Revision)
-		s.seen().live = s.hasLeader(ctx)
+		s.seen().live = slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	}
-	if !s.Recovers {
-		s.inspect(ctx, s.Only(func(h *engine.Host) bool { return !s.seen().live || h.Facts.Unit.Active != "active" }))
-	}
-	s.seen().past.Learn(ctx, s.State, s.seen().found)
+	s.seen().past.Learn(ctx, s.State, copies.Found(seen.Observation))
 	s.recall(ctx, known)
+	if seen.Original != nil {
+		s.seen().past.spare(seen.Original.ClusterID)
+		return ctx.Err()
+	}
 	s.seen().moves = s.seen().past.Moves(s.Hosts)
 	if !s.Recovers && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
 		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
@@ -108,39 +114,32 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 
 func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFilled }
 
-func (s *Restore) hasLeader(ctx context.Context) bool {
-	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		if h.Name != s.seen().now.Member {
-			return false
-		}
-		status, err := s.Members.Status(ctx, h)
-		return err == nil && status.Leader != 0
-	})
+// evidence reads the hosts and the backup store, once.
+func (s *Restore) evidence(ctx context.Context) *checkup.Result {
+	if s.seen().evidence == nil {
+		s.seen().evidence = checkup.Run(ctx, s.State, checkup.Options{Looked: true, Tools: &s.seen().tools})
+	}
+	return s.seen().evidence
 }
 
-// inspect reads the data directories of hosts. The restore needs none of them.
-func (s *Restore) inspect(ctx context.Context, hosts []*engine.Host) {
-	var mu sync.Mutex
-	var found []copies.Copy
-	_ = s.On(hosts, func(h *engine.Host) error { // none fails
-		c, err := s.seen().tools.Inspect(ctx, s.State, h)
-		if err != nil && ctx.Err() == nil {
-			h.Warn("the data cannot be read: " + err.Error())
+// decideCopy determines whether the restored cluster is a copy. An inventory that has made one always
+// does: the original may only be out of reach.
+func (s *Restore) decideCopy(seen *checkup.Result) {
+	switch original := seen.Original; {
+	case original != nil:
+		s.Report(engine.Note, "examine", "", original.Notice())
+		s.Copy.Is = true
+		shared := slices.ContainsFunc(seen.Spans(), func(span archive.Span) bool { return span.Cluster == original.ClusterID })
+		if shared || seen.Backup != nil && seen.Backup.ReadError != "" {
+			s.Copy.Spares = s.Cluster.Backup.To
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		if c != nil {
-			found = append(found, *c)
-		}
-		return nil
-	})
-	slices.SortFunc(found, func(a, b copies.Copy) int {
-		if a.Cluster != b.Cluster {
-			return cmp.Compare(b.Revision, a.Revision)
-		}
-		return copies.ByCompleteness(a, b)
-	})
-	s.seen().found = found
+	case !s.Recovers && !s.resumes() && !ledger.IsSeparate(s.Cluster):
+		s.Copy = converge.Copy{}
+	}
+	s.Copy.Decided = true
+	if s.SparesPlace() {
+		s.Report(engine.Note, "examine", "", "the copy has no continuous backup, because "+s.Copy.Spares+" belongs to the original")
+	}
 }
 
 // Newer is a member that no cluster serves the data of, and whose data goes further than the
@@ -153,25 +152,31 @@ type Newer struct {
 	Outvoted bool `json:"outvoted,omitempty"`
 }
 
-func (s *Restore) newer() *Newer {
-	if s.resumes() {
-		return nil
+// compare adds the sources with writes that the snapshot lacks.
+func (s *Restore) compare(ctx context.Context, loss *Loss) {
+	if s.resumes() || s.Recovers {
+		return
 	}
-	least := s.Saved.Revision
-	if s.seen().live {
-		least = max(least, s.seen().now.Revision)
-	}
-	for _, c := range s.seen().found {
-		further := !s.seen().live && c.Revision == 0 && c.Cluster == s.Source.ClusterID &&
-			(s.Source.Index > 0 && c.Index > s.Source.Index || s.Source.Index == 0 && c.Time != nil && c.Time.After(s.Source.Time))
-		if c.Revision > least || further {
-			return &Newer{Host: c.Host, Revision: c.Revision, Outvoted: s.seen().live}
+	seen := s.evidence(ctx)
+	at := report.Position{Cluster: s.Source.ClusterID, Index: s.Source.Index}
+	for _, span := range seen.Spans() {
+		if span.Name() == s.Source.History {
+			at = diagnosis.HeadOf(span).MovedTo(s.Source.Index)
 		}
 	}
-	if !s.seen().live && s.seen().now != nil && s.seen().now.Revision > least {
-		return &Newer{Host: s.seen().now.Member, Revision: s.seen().now.Revision}
+	at.Revision, at.Estimated = s.Saved.Revision, false
+	decision := diagnosis.Rebuild(seen.Observation, diagnosis.Request{Snapshot: &at})
+	for _, other := range decision.Losses {
+		switch {
+		case !slices.ContainsFunc(decision.Best, func(best diagnosis.Source) bool { return best.Name == other.Name }):
+		case other.Serves:
+			loss.Further = append(loss.Further, other.Loss())
+		case other.Kind == diagnosis.Copy && loss.Newer == nil:
+			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.seen().live || len(decision.Best) > 1}
+		default:
+			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other)+" keeps them")
+		}
 	}
-	return nil
 }
 
 // beforeDir is the directory of the cluster's backups with the states that restores have
@@ -219,15 +224,15 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 }
 
 func (s *Restore) saveStopped(ctx context.Context, dir string) error {
-	if s.seen().live || s.seen().now != nil { // the logs may have grown
-		s.inspect(ctx, s.Hosts)
+	if s.seen().now != nil { // the logs may have grown
+		s.seen().evidence = nil
 	}
 	err := errors.New("no host has data that can be read")
-	for _, c := range s.seen().found {
+	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
 		var contents snapshot.Contents
-		if s.Before, contents, err = s.seen().tools.Keep(ctx, s.State, c, dir); err == nil {
+		if s.Before, contents, err = s.seen().tools.Keep(ctx, s.State, c.Name, dir); err == nil {
 			s.seen().past.saw(contents.Revision)
-			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Host))
+			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Name))
 			return nil
 		}
 	}

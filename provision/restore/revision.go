@@ -99,7 +99,10 @@ func (s *Restore) recall(ctx context.Context, known ledger.Entry) {
 	if s.Margin == nil {
 		return
 	}
-	spans := backupstore.Spans(ctx, s.State, &s.seen().tools, "which revisions it has")
+	spans := s.evidence(ctx).Spans()
+	if b := s.evidence(ctx).Backup; b != nil && b.ReadError != "" {
+		s.Report(engine.Warning, "examine", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s), so it is unknown which revisions it has", s.Cluster.Backup.To, b.ReadError))
+	}
 	for _, span := range spans {
 		s.seen().past.saw(span.Revision)
 	}

@@ -26,7 +26,7 @@ func tools() map[string]tool {
 		// files
 		"cat": catTool, "chmod": chmodTool, "chown": chownTool, "dd": ddTool, "df": dfTool, "du": duTool,
 		"flock": flockTool, "install": installTool, "ln": lnTool, "ls": lsTool, "mkdir": mkdirTool, "mktemp": mktempTool,
-		"mv": mvTool, "readlink": readlinkTool, "rm": rmTool, "rmdir": rmdirTool, "stat": statTool, "sync": syncTool, "touch": touchTool,
+		"cp": cpTool, "mv": mvTool, "readlink": readlinkTool, "rm": rmTool, "rmdir": rmdirTool, "stat": statTool, "sync": syncTool, "touch": touchTool,
 		// text
 		"cut": cutTool, "grep": grepTool, "gzip": gzipTool,
 		"head": headTool, "sha256sum": sha256sumTool, "tail": tailTool, "tee": teeTool, "wc": wcTool,

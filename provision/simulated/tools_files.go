@@ -142,6 +142,37 @@ func (c *call) copy(from, to string, mode fs.FileMode) error {
 	return errors.Join(err, out.Close(), in.Close())
 }
 
+func cpTool(c *call) error {
+	f := c.flags()
+	all := f.BoolP("archive", "a", false, "")
+	if err := c.parse(f); err != nil {
+		return err
+	}
+	if !*all || f.NArg() != 2 {
+		return c.fail(1, "simulated host: only cp -a with one source and one target is supported")
+	}
+	return c.copyTree(c.path(f.Arg(0)), c.target(f.Arg(0), f.Arg(1)))
+}
+
+func (c *call) copyTree(from, to string) error {
+	if target, err := c.files.readlink(from); err == nil {
+		return c.files.symlink(target, to)
+	}
+	info, err := c.files.stat(from, false)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() {
+		return c.copy(from, to, info.Mode().Perm())
+	}
+	entries, err := c.files.readDir(from)
+	err = errors.Join(err, c.files.mkdir(to, info.Mode().Perm()))
+	for _, entry := range entries {
+		err = errors.Join(err, c.copyTree(path.Join(from, entry.Name()), path.Join(to, entry.Name())))
+	}
+	return err
+}
+
 func mvTool(c *call) error {
 	f := c.flags()
 	f.BoolP("force", "f", false, "")

@@ -194,13 +194,9 @@ func (h host) run(ctx context.Context, script string, args ...string) (stdout, s
 const patience = 20 * time.Second
 
 // Spans returns the spans of the cluster's continuous backup, for an operation that can go on
-// without them: if the store cannot be read, it warns and says what is unknown therefore.
-func Spans(ctx context.Context, s *converge.State, tools *copies.Reader, unknown string) (spans []archive.Span) {
-	place := Place(s.Cluster)
-	if place.URL == "" {
-		return nil
-	}
-	err := With(ctx, s, tools, place, func(r archive.Reader) (err error) {
+// without them.
+func Spans(ctx context.Context, s *converge.State, tools *copies.Reader) (spans []archive.Span, err error) {
+	err = With(ctx, s, tools, Place(s.Cluster), func(r archive.Reader) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		if spans, err = r.List(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -208,8 +204,8 @@ func Spans(ctx context.Context, s *converge.State, tools *copies.Reader, unknown
 		}
 		return err
 	})
-	if err != nil && !errors.Is(err, ErrEmpty) && ctx.Err() == nil {
-		s.Report(engine.Warning, s.Hosts[0].Step(), "", fmt.Sprintf("the continuous backup in %s cannot be read (%v), so it is unknown %s", place.URL, err, unknown))
+	if errors.Is(err, ErrEmpty) {
+		return nil, nil
 	}
-	return spans
+	return spans, err
 }

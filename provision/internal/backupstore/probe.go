@@ -51,9 +51,9 @@ func Verify(ctx context.Context, s *converge.State) error {
 				h.Warn(err.Error() + "; check the backup with muster status")
 				done.Store(true)
 			case err != nil:
-				return engine.Local(fmt.Errorf("the member runs, but the continuous backup in %s cannot be tested: %w", s.Cluster.Backup.To, err))
+				return engine.Local(fmt.Errorf("%s: the member runs, but the continuous backup in %s cannot be tested: %w", h.Name, s.Cluster.Backup.To, err))
 			case result.Error != "":
-				return engine.Local(fmt.Errorf("the member runs, but %w", result.failure(s)))
+				return engine.Local(fmt.Errorf("%s: the member runs, but %w", h.Name, result.failure(s)))
 			case result.Complete:
 				result.warn(h)
 				done.Store(true)

@@ -62,7 +62,10 @@ func (c *checkup) backup() {
 	if wanted == nil || wanted.To == "" {
 		return
 	}
-	b := &diagnosis.Backup{Every: wanted.Every.Duration()}
+	if c.SparesPlace() {
+		c.SparedPlace = wanted.To
+	}
+	b := &diagnosis.Backup{Every: wanted.Every.Duration(), Encrypted: wanted.Recipient != ""}
 	for i, a := range c.Answers {
 		seen := c.Observation.Hosts[i]
 		// The times are those of the host's clock. One in the future was taken while that was wrong.

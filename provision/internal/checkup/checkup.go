@@ -1,4 +1,6 @@
-// Package checkup observes a cluster for package diagnosis. It changes nothing on the hosts.
+// Package checkup is the one reader of evidence for package diagnosis: members, data directories,
+// records, the ledger and the backup store. It reads the slow parts only when a finding depends on
+// them, and leaves the hosts as they were.
 package checkup
 
 import (
@@ -9,12 +11,15 @@ import (
 	"sync"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/ownership"
 	"muster/provision/member"
 	"muster/provision/preflight"
 )
@@ -30,6 +35,11 @@ type Options struct {
 	Compare bool
 	// NoHashes omits the hashes from Compare.
 	NoHashes bool
+	// Tools, unless nil, has the data directories and the backup store read in any case, for an
+	// operation that rebuilds the cluster. That operation tidies up after the tools.
+	Tools *copies.Reader
+	// Undecided never reads them.
+	Undecided bool
 }
 
 // Result is what was observed, and what follows from it.
@@ -38,6 +48,9 @@ type Result struct {
 	Findings diagnosis.Findings
 	// Answers are in the order of Observation.Hosts.
 	Answers []Answer
+	// Ledger is zero if it describes another cluster. LedgerError says why it cannot be read.
+	Ledger      ledger.Entry
+	LedgerError error
 }
 
 // Answer is what a member has said. It is zero for a member that does not answer.
@@ -46,7 +59,7 @@ type Answer struct {
 	// Expires is the end of the certificate that it has shown.
 	Expires time.Time
 
-	history history
+	history report.History
 	metrics map[string]float64
 }
 
@@ -54,8 +67,7 @@ type Answer struct {
 type checkup struct {
 	*converge.State
 	Result
-	hosts  []*engine.Host
-	ledger ledger.Entry
+	hosts []*engine.Host
 	// client is nil if the members cannot be asked.
 	client *tls.Config
 }
@@ -80,11 +92,21 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 		*seen = diagnosis.Host{Name: h.Name, DataDir: h.Want.Member.DataDir, PeerURL: h.Want.Member.PeerURL}
 		if err != nil {
 			seen.Unreachable, seen.UnreachableHint = err.Error(), hint.Of(err)
-			return
 		}
-		readFacts(seen, h)
-		c.ask(ctx, h, seen, &c.Answers[i])
 	})
+	s.FindCopy()
+	owner := ownership.Of(s.Run)
+	c.each(func(i int, h *engine.Host) {
+		if seen := &c.Observation.Hosts[i]; seen.Unreachable == "" {
+			seen.CloneOf = c.cloneOf(ctx, h)
+			owner.Reclaim(h)
+			seen.Mismatch = owner.Mismatch(h)
+			readFacts(seen, h)
+			c.ask(ctx, h, seen, &c.Answers[i])
+		}
+	})
+	remembered := c.Ledger
+	c.useLedger()
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		c.Workstation.Outdated, c.Workstation.OutdatedHint = err.Error(), hint.Of(err)
 	}
@@ -96,11 +118,17 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 	var more sync.WaitGroup
 	more.Go(func() { c.findClosedPorts(ctx) })
 	more.Go(func() { c.findLeftBehind(ctx) })
+	more.Go(func() { c.findOutsiders(ctx) })
 	if o.Compare && !o.NoHashes {
 		more.Go(func() { c.compareKeys(ctx) })
 	}
 	more.Wait()
+	c.Undecided = o.Undecided
 	c.Result.Findings = diagnosis.Of(c.Observation)
+	if o.Tools != nil || !o.Undecided && c.needsSources() {
+		c.readSources(ctx, o.Tools, remembered)
+		c.Result.Findings = diagnosis.Of(c.Observation)
+	}
 	if o.Compare && c.findLargestConsumer(ctx) {
 		c.Result.Findings = diagnosis.Of(c.Observation)
 	}

@@ -40,6 +40,11 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
 	to.Interrupted = interrupted(f)
+	to.Replaces = strings.Split(f.Record.Replaces, ",")
+	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, to.DataDir+"/")
+	if h.Move != nil {
+		to.NewDataDir = h.Move.To
+	}
 	for name, file := range f.Files {
 		switch path.Base(name) {
 		case "ca.crt":

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -25,16 +24,6 @@ import (
 	"muster/provision/remote"
 	"muster/provision/service"
 )
-
-// history is the answer of musterd at /history. Earlier releases and etcd have none.
-type history struct {
-	History, Lineage string
-	Revision         int64
-	Conflicts        []string
-	Differs          bool
-	CommonRevision   int64
-	Voters           []diagnosis.Voter
-}
 
 func hexID(id uint64) string { return strconv.FormatUint(id, 16) }
 
@@ -121,22 +110,23 @@ func alarmsIn(texts []string) (alarms []diagnosis.Alarm) {
 // readHistory comes after the linearizable request of look, so that the member is not behind what
 // the ledger has.
 func (c *checkup) readHistory(ctx context.Context, h *engine.Host, seen *diagnosis.Host, answer *Answer) {
-	body, err := get(ctx, h, "/history?compare="+url.QueryEscape(c.ledger.Lineage))
-	if err != nil && c.ledger.Lineage != "" { // the ledger may be damaged
-		body, err = get(ctx, h, "/history")
-	}
+	body, err := get(ctx, h, "/history")
 	if err != nil || json.Unmarshal(body, &answer.history) != nil {
 		return
 	}
 	m, told := &seen.Member, answer.history
-	m.History, m.Conflicts, m.SetBack, m.CommonRevision = told.History, told.Conflicts, told.Differs, told.CommonRevision
+	m.History, m.Conflicts, m.Lineage = told.History, told.Conflicts, told.Lineage
 	m.Revision = max(m.Revision, told.Revision)
 }
 
 // get reads a path of the metrics port.
 func get(ctx context.Context, h *engine.Host, path string) ([]byte, error) {
-	client := &http.Client{Transport: &http.Transport{DialContext: h.Remote.DialContext, DisableKeepAlives: true}, Timeout: membership.CallTimeout}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, h.Serving.MetricsURL+path, nil)
+	return getURL(ctx, h, nil, h.Serving.MetricsURL+path)
+}
+
+func getURL(ctx context.Context, h *engine.Host, config *tls.Config, address string) ([]byte, error) {
+	client := &http.Client{Transport: &http.Transport{DialContext: h.Remote.DialContext, TLSClientConfig: config, DisableKeepAlives: true}, Timeout: membership.CallTimeout}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -146,15 +136,19 @@ func get(ctx context.Context, h *engine.Host, path string) ([]byte, error) {
 	}
 	defer response.Body.Close() //nolint:errcheck // nothing is lost
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s returns %s", path, response.Status)
+		return nil, fmt.Errorf("%s returns %s", address, response.Status)
 	}
 	return io.ReadAll(io.LimitReader(response.Body, 10<<20))
 }
 
 // metricsOf returns the metrics without labels.
 func metricsOf(ctx context.Context, h *engine.Host) map[string]float64 {
-	values := map[string]float64{}
 	body, _ := get(ctx, h, "/metrics") // the problem of the member has the reason
+	return parseMetrics(body)
+}
+
+func parseMetrics(body []byte) map[string]float64 {
+	values := map[string]float64{}
 	for lines := bufio.NewScanner(bytes.NewReader(body)); lines.Scan(); {
 		if name, value, ok := strings.Cut(lines.Text(), " "); ok && !strings.ContainsAny(name, "#{") {
 			values[name], _ = strconv.ParseFloat(value, 64)
@@ -182,9 +176,9 @@ func (c *checkup) listMembers() {
 		return
 	}
 	recorded := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.ClusterID != "" })
-	current := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.ClusterID == c.ledger.ClusterID && h.ClusterID != "" })
+	current := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.ClusterID == c.Ledger.ClusterID && h.ClusterID != "" })
 	if current {
-		for _, m := range c.ledger.Members {
+		for _, m := range c.Ledger.Members {
 			c.Voters = append(c.Voters, diagnosis.Voter{Name: m.Name})
 		}
 	}
@@ -211,7 +205,10 @@ func (c *checkup) listedVoters() (voters []diagnosis.Voter) {
 	var revision int64
 	for _, a := range c.Answers {
 		if len(a.history.Voters) > 0 && a.history.Revision > revision {
-			voters, revision = a.history.Voters, a.history.Revision
+			voters, revision = nil, a.history.Revision
+			for _, v := range a.history.Voters {
+				voters = append(voters, diagnosis.Voter(v))
+			}
 		}
 	}
 	return voters

@@ -7,7 +7,6 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/member"
 	"muster/provision/membership"
 )
 
@@ -42,29 +41,19 @@ func (c *checkup) findLeftBehind(ctx context.Context) {
 		return
 	}
 	from := c.hosts[at]
-	running := make([]bool, len(c.ledger.LeftBehind))
+	running := make([]bool, len(c.Ledger.LeftBehind))
 	var all sync.WaitGroup
-	for i, old := range c.ledger.LeftBehind {
+	for i, old := range c.Ledger.LeftBehind {
 		if slices.ContainsFunc(c.hosts, func(h *engine.Host) bool { return h.Want.Member.ClientURL == old.ClientURL }) {
 			continue // the host is examined like any other
 		}
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
-			defer cancel()
-			if !membership.IsListening(ctx, from, old.ClientURL) {
-				return
-			}
-			client, err := member.Connect(old.ClientURL, c.client, from.Remote.DialContext)
-			if err != nil {
-				return
-			}
-			defer client.Close() //nolint:errcheck // nothing is lost
-			status, err := client.Status(ctx, old.ClientURL)
-			running[i] = err == nil && hexID(status.Header.ClusterId) == old.ClusterID && old.ClusterID != c.ledger.ClusterID
+			status := c.statusAt(ctx, from, old.ClientURL)
+			running[i] = status != nil && hexID(status.Header.ClusterId) == old.ClusterID && old.ClusterID != c.Ledger.ClusterID
 		})
 	}
 	all.Wait()
-	for i, old := range c.ledger.LeftBehind {
+	for i, old := range c.Ledger.LeftBehind {
 		if running[i] {
 			c.LeftBehind = append(c.LeftBehind, diagnosis.LeftBehind{Name: old.Name, ClientURL: old.ClientURL, ClusterID: old.ClusterID})
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
@@ -13,11 +14,11 @@ import (
 // Remember notes in the ledger how far a cluster has come, so that a later checkup notices if all
 // members are set back. It keeps the older state while a finding depends on it.
 func (r *Result) Remember(s *converge.State) {
-	if len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted)) > 0 {
+	if len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted, diagnosis.OtherCluster)) > 0 {
 		return
 	}
 	var clusterID string
-	var newest history
+	var newest report.History
 	for i, h := range r.Hosts {
 		if m := h.Member; m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > newest.Revision {
 			clusterID, newest = m.ClusterID, r.Answers[i].history
@@ -32,22 +33,25 @@ func (r *Result) Remember(s *converge.State) {
 // RememberVerified is Remember for a cluster that an operation has just verified.
 func RememberVerified(ctx context.Context, s *converge.State) {
 	h := s.Hosts[0]
-	var told history
+	var told report.History
 	if body, err := get(ctx, h, "/history"); err == nil && json.Unmarshal(body, &told) == nil {
 		remember(s, hexID(s.Roster.Views[h.Name].ClusterID), told)
 	}
 }
 
-func remember(s *converge.State, clusterID string, told history) {
-	ledger.Note(s.Cluster, s.Log, func(e *ledger.Entry) {
-		if e.Lineage != "" && told.Lineage != "" && e.History != told.History { // created again, with the same cluster ID
+func remember(s *converge.State, clusterID string, told report.History) {
+	lineage, _ := told.Lineage.MarshalText() // it never fails
+	hasLineage := len(told.Lineage.Terms) > 0
+	s.Note(func(e *ledger.Entry) {
+		if e.ClusterID == clusterID && e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID
 			members := e.Members
 			e.End()
-			e.ClusterID, e.Members = clusterID, members
+			e.Saw(clusterID, 0, time.Now())
+			e.Members = members
 		}
 		e.Saw(clusterID, told.Revision, time.Now())
-		if told.Lineage != "" {
-			e.History, e.Lineage = told.History, told.Lineage
+		if hasLineage {
+			e.History, e.Lineage = told.History, string(lineage)
 		}
 	})
 }

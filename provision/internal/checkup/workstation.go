@@ -3,8 +3,12 @@ package checkup
 import (
 	"crypto/x509"
 	"encoding/pem"
+	"slices"
 	"time"
 
+	"muster/kvserver/report"
+	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/member"
 	"muster/provision/observed"
@@ -13,16 +17,10 @@ import (
 
 // workstation reads the ledger and the certificates.
 func (c *checkup) workstation() {
-	var err error
-	if c.ledger, err = ledger.Read(c.Cluster); err != nil {
-		c.Log.Info("ignoring the ledger", "error", err)
-	}
+	c.Ledger, c.LedgerError = ledger.Read(c.Cluster)
 	w, dir := &c.Workstation, c.Cluster.PKI.Dir
 	w.PKIDir, w.ExternalCA = dir, c.Cluster.PKI.External
-	w.ClusterID, w.History, w.Revision, w.Replaced = c.ledger.ClusterID, c.ledger.History, c.ledger.Reached, c.ledger.Replaced
-	if saved, _ := snapshot.List(ledger.Dir(c.Cluster), c.Cluster.Name); len(saved) > 0 { // an error means none
-		w.Snapshot = saved[0].Path
-	}
+	w.Snapshots, _ = snapshot.List(ledger.Dir(c.Cluster), c.Cluster.Name) // an error means none
 	ca, pair, err := c.PKI.OpenClient()
 	if err == nil {
 		w.CAs, err = observed.Fingerprints(ca)
@@ -41,14 +39,48 @@ func (c *checkup) workstation() {
 	}
 }
 
+// useLedger takes over the ledger, unless it describes another cluster of the same name.
+func (c *checkup) useLedger() {
+	w, known := &c.Workstation, c.Ledger
+	ours := slices.ContainsFunc(c.hosts, func(h *engine.Host) bool {
+		return known.Has(h.Want.Member.ClientURL) || h.Facts.Record.ClusterID == known.ClusterID
+	})
+	superseded := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool {
+		return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID)
+	})
+	switch {
+	case c.Copy.Is && !ledger.IsSeparate(c.Cluster):
+		c.Ledger = ledger.Entry{}
+	case !ours && superseded && len(known.Members) > 0:
+		c.Ledger, w.Elsewhere = ledger.Entry{}, endpoints(known.Members)
+	default:
+		w.ClusterID, w.Lineage, w.Revision = known.ClusterID, report.At("", known.Lineage).Lineage, known.Reached
+		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
+	}
+}
+
+func endpoints(members []ledger.Member) (urls []string) {
+	for _, m := range members {
+		urls = append(urls, m.ClientURL)
+	}
+	return urls
+}
+
 // Expiry returns the end of the first certificate in a PEM text; zero if it cannot be read.
 func Expiry(text []byte) time.Time {
-	if block, _ := pem.Decode(text); block != nil {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return cert.NotAfter
-		}
+	if cert := firstCertificate(text); cert != nil {
+		return cert.NotAfter
 	}
 	return time.Time{}
+}
+
+func firstCertificate(text []byte) *x509.Certificate {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil
+	}
+	cert, _ := x509.ParseCertificate(block.Bytes) // nil after an error
+	return cert
 }
 
 // lastEnd returns when the last certificate of a bundle expires.

@@ -3,17 +3,16 @@
 package copies
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/datadir"
@@ -21,38 +20,12 @@ import (
 	"muster/provision/remote"
 )
 
-// Copy is the data that a host has. Of two copies of one history, the one with the higher term
-// has every acknowledged write of the other; with equal terms it is the one with the higher index.
-type Copy struct {
-	Host    string     `json:"host"`
-	Server  string     `json:"server"`
-	Cluster string     `json:"cluster"` // ID, hexadecimal
-	Member  string     `json:"member"`  // ID, hexadecimal
-	Term    uint64     `json:"term"`
-	Index   uint64     `json:"index"`
-	Time    *time.Time `json:"time,omitempty"` // of the newest entry
-	Voters  int        `json:"voters,omitempty"`
-	Votes   bool       `json:"votes,omitempty"`
-	// History and Lineage identify the data, and Revision is one that it has at least. They are
-	// empty for the data of etcd and of earlier releases.
-	History  string `json:"history,omitempty"`
-	Lineage  string `json:"lineage,omitempty"`
-	Revision int64  `json:"revision,omitempty"`
-	// LogLost reports that the raft log lacks entries that the member had. Revision is 0 then, and
-	// Reached is the one that the member had.
-	LogLost bool  `json:"logLost,omitempty"`
-	Reached int64 `json:"reached,omitempty"`
-	// Differs reports that the copy belongs to another history than the one it was compared with.
-	Differs bool `json:"differs,omitempty"`
-}
-
-// ByCompleteness orders copies of one history, the most complete one first.
-func ByCompleteness(a, b Copy) int {
-	return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index), cmp.Compare(a.Host, b.Host))
-}
-
 // Reader runs musterd on hosts whose facts are known. Call Tidy for each host afterwards.
 type Reader struct {
+	// Unlocked is set by an operation that does not lock the hosts. It leaves the files of a
+	// recovery alone, which may run at the same time.
+	Unlocked bool
+
 	mu       sync.Mutex
 	programs map[string]string // path, by host
 }
@@ -73,8 +46,12 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 		return "", engine.Local(err)
 	}
 	name := converge.ProgramPath(h, converge.ServerProgram)
-	if have := h.Facts.Files[name]; have.SHA256 != program.SHA256() || have.Mode&0o100 == 0 {
-		name, _ = Temporary(h)
+	installed, err := h.Remote.Run(ctx, remote.Command{Label: "look at " + name, Functions: remote.ChecksumFunction, Script: `[ ! -x "$1" ] || checksum "$1"`, Args: []string{name}})
+	if err != nil {
+		return "", err
+	}
+	if !strings.HasPrefix(installed.Stdout, program.SHA256()) {
+		name = r.temporary(h)[0]
 		if _, err := h.Remote.Run(ctx, remote.Command{Label: "create " + path.Dir(name), Script: `umask 022; mkdir -p "$1"`, Args: []string{path.Dir(name)}}); err != nil {
 			return "", err
 		}
@@ -97,43 +74,19 @@ func (r *Reader) program(h *engine.Host) string {
 	return r.programs[h.Name]
 }
 
-// Inspect returns the copy of a host; nil if it has none that can be read.
-func (r *Reader) Inspect(ctx context.Context, s *converge.State, h *engine.Host) (*Copy, error) {
+// Inspect returns how complete the data of a host is; nil if it has none.
+func (r *Reader) Inspect(ctx context.Context, s *converge.State, h *engine.Host) (*report.Data, error) {
 	if h.Facts.Data != observed.DataFilled {
 		return nil, nil
 	}
 	if _, err := r.Program(ctx, s, h); err != nil {
 		return nil, err
 	}
-	found, err := r.salvage(ctx, h, h.Want.Member.DataDir)
-	if ctx.Err() != nil || errors.Is(err, remote.ErrConnectionLost) {
-		return nil, errors.Join(err, ctx.Err())
-	}
-	if err != nil {
-		h.Warn("the data cannot be used: " + err.Error())
-	}
-	return found, nil
-}
-
-// Differs reports whether a copy that was inspected cannot belong to the history of a lineage.
-func (r *Reader) Differs(ctx context.Context, s *converge.State, c Copy, lineage string) (bool, error) {
-	if c.Lineage == "" || lineage == "" || c.Lineage == lineage {
-		return false, nil
-	}
-	h := hostOf(s, c)
-	found, err := r.salvage(ctx, h, "--compare="+lineage, h.Want.Member.DataDir)
-	if err != nil {
-		return false, engine.OnHost(h.Name, err)
-	}
-	return found.Differs, nil
-}
-
-func hostOf(s *converge.State, c Copy) *engine.Host {
-	return s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Host })]
+	return r.salvage(ctx, h, h.Want.Member.DataDir)
 }
 
 // salvage runs musterd's command of this name on the host.
-func (r *Reader) salvage(ctx context.Context, h *engine.Host, args ...string) (*Copy, error) {
+func (r *Reader) salvage(ctx context.Context, h *engine.Host, args ...string) (*report.Data, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{
 		Label: "read the data of the member", Script: `program=$1; shift; exec "$program" salvage "$@"`,
 		Args: append([]string{r.program(h)}, args...),
@@ -142,13 +95,13 @@ func (r *Reader) salvage(ctx context.Context, h *engine.Host, args ...string) (*
 	if errors.As(err, &failed) {
 		if _, text, found := strings.Cut(failed.Stderr, "error: "); found {
 			cause, _, _ := strings.Cut(text, "\n")
-			return nil, fmt.Errorf("%s: %s", h.Name, cause)
+			return nil, fmt.Errorf("%w: %s: %s", ErrUnreadable, h.Name, cause)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	found := &Copy{Host: h.Name}
+	found := &report.Data{}
 	if err := json.Unmarshal([]byte(result.Stdout), found); err != nil {
 		return nil, fmt.Errorf("%s: read the state of the data: %w", h.Name, err)
 	}
@@ -160,7 +113,25 @@ func (r *Reader) Tidy(ctx context.Context, h *engine.Host) error {
 	if r.program(h) == "" {
 		return nil
 	}
-	program, snapshot := Temporary(h)
-	_, err := h.Remote.Run(ctx, remote.Command{Label: "remove the temporary files", Script: `rm -f -- "$@"`, Args: []string{program, snapshot}})
+	_, err := h.Remote.Run(ctx, remote.Command{Label: "remove the temporary files", Script: `rm -f -- "$@"`, Args: r.temporary(h)})
 	return err
+}
+
+// temporary returns the files of this reader on a host, the program first.
+func (r *Reader) temporary(h *engine.Host) []string {
+	program, snapshot := Temporary(h)
+	if r.Unlocked {
+		return []string{program + "-look"}
+	}
+	return []string{program, snapshot}
+}
+
+// TidyAll is Tidy for all hosts, also when the operator has declined or interrupted.
+func (r *Reader) TidyAll(ctx context.Context, run *engine.Run) {
+	const patience = 5 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	if err := run.On(run.Hosts, func(h *engine.Host) error { return r.Tidy(ctx, h) }); err != nil {
+		run.Log.Info("cannot remove temporary files", "error", err)
+	}
 }

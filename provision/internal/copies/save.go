@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"muster/pki"
@@ -22,20 +23,23 @@ import (
 // ErrUnreadable is wrapped when the data of a host cannot be made into a snapshot.
 var ErrUnreadable = errors.New("the data cannot be read")
 
-// Save saves a copy that was inspected, and whose member is stopped, in a directory of the
+// Save saves the data of a host whose member is stopped in a directory of the
 // cluster's backups on the workstation. The file is named after its checksum.
-func (r *Reader) Save(ctx context.Context, s *converge.State, c Copy, dir string) (string, snapshot.Contents, error) {
-	h := hostOf(s, c)
+func (r *Reader) Save(ctx context.Context, s *converge.State, host, dir string) (string, snapshot.Contents, error) {
+	h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == host })]
+	if _, err := r.Program(ctx, s, h); err != nil {
+		return "", snapshot.Contents{}, engine.OnHost(h.Name, err)
+	}
 	_, saved := Temporary(h)
 	args := []string{h.Want.Member.DataDir, saved}
-	if c.Server != converge.ServerProgram {
+	if h.Facts.MemberFile == "" { // etcd has none
 		if h.Unit().IsPod() {
 			return "", snapshot.Contents{}, engine.OnHost(h.Name, hint.Add(errors.New("the data of an etcd in a static pod cannot be read"), "restore the last backup: muster restore FILE"))
 		}
 		args = append([]string{"--etcd", converge.ProgramPath(h, converge.ServerProgram)}, args...)
 	}
 	if _, err := r.salvage(ctx, h, args...); err != nil {
-		if ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) {
+		if ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) && !errors.Is(err, ErrUnreadable) {
 			err = fmt.Errorf("%w: %w", ErrUnreadable, err)
 		}
 		return "", snapshot.Contents{}, engine.OnHost(h.Name, err)
@@ -44,8 +48,8 @@ func (r *Reader) Save(ctx context.Context, s *converge.State, c Copy, dir string
 }
 
 // Keep is Save for a snapshot that this run does not read. The recipient of the inventory encrypts it.
-func (r *Reader) Keep(ctx context.Context, s *converge.State, c Copy, dir string) (string, snapshot.Contents, error) {
-	file, contents, err := r.Save(ctx, s, c, dir)
+func (r *Reader) Keep(ctx context.Context, s *converge.State, host, dir string) (string, snapshot.Contents, error) {
+	file, contents, err := r.Save(ctx, s, host, dir)
 	if err == nil {
 		file, err = snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo())
 	}

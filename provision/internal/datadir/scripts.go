@@ -10,7 +10,7 @@ import "muster/provision/remote"
 //	mount_of PATH     the mount point of the file system that has the path, or would have it
 const LookFunctions = `is_data() {
 	case ${1##*/} in
-	lost+found | .muster-sync-probe | *` + ReplacedMark + `* | *` + RestoreMark + `*) return 1 ;;
+	lost+found | reserve | .muster-sync-probe | ` + CopyMark + ` | *` + ReplacedMark + `* | *` + RestoreMark + `*) return 1 ;;
 	*` + SnapshotSuffix + ` | *` + UnpackedSuffix + ` | *` + salvageSuffix + ` | *` + SalvagedSuffix + `*) return 1 ;;
 	esac
 	[ -e "$1" ] || [ -L "$1" ]

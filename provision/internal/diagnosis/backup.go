@@ -17,7 +17,7 @@ func (d *diagnosis) backups() {
 		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: "run " + next, Needs: Inspection, Next: next})
 	}
 	b := d.Backup
-	if b == nil || len(d.serving()) == 0 { // only a leader writes it
+	if b == nil || d.SparedPlace != "" || len(d.serving()) == 0 { // only a leader writes it
 		return
 	}
 	broken := func(what string, warning bool) {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"muster/kvserver/report"
 )
 
 // state is what the data directory of a host is good for.
@@ -25,7 +27,9 @@ type data struct {
 	state state
 	cause string
 	// fork is set for diverged.
-	fork *fork
+	fork *report.Divergence
+	// cluster is the ID of the cluster that the data belongs to.
+	cluster string
 	// clone reports foreign data that is a copy of another member of this cluster.
 	clone bool
 }
@@ -33,23 +37,17 @@ type data struct {
 // lost reports whether the member cannot run with this data.
 func (d data) lost() bool { return d.state >= emptied }
 
-// memberFile is what musterd records in member.json.
-type memberFile struct {
-	Cluster, Member, Name string
-	Removed, Replaced     bool
-	Diverged              *fork
+func (h Host) memberFile() (file report.MemberFile, err error) {
+	if h.MemberFile != "" {
+		err = json.Unmarshal([]byte(h.MemberFile), &file)
+	}
+	return file, err
 }
 
 // WasRemoved reports whether the data of a host is that of a member that was removed from the cluster.
 func (h Host) WasRemoved() bool {
-	var file memberFile
-	return json.Unmarshal([]byte(h.MemberFile), &file) == nil && file.Removed
-}
-
-// fork is where the history of a member and that of the cluster have parted.
-type fork struct {
-	Own            struct{ Revision int64 }
-	CommonRevision int64
+	file, err := h.memberFile()
+	return err == nil && file.Removed
 }
 
 func dataOf(h Host) data {
@@ -62,13 +60,15 @@ func dataOf(h Host) data {
 		return data{state: emptied, cause: fmt.Sprintf("%s is empty, but this host was member %s", h.DataDir, h.MemberID)}
 	case !h.HasData:
 		return data{state: bare}
+	case h.GuardRefuses:
+		return data{state: emptied, cause: fmt.Sprintf("files of member %s were deleted from %s", h.MemberID, h.DataDir)}
 	}
-	var file memberFile
-	if h.MemberFile != "" && json.Unmarshal([]byte(h.MemberFile), &file) != nil {
+	file, err := h.memberFile()
+	if err != nil {
 		return data{state: damaged, cause: "member.json in " + h.DataDir + " cannot be read"}
 	}
 	// The log says whether the checksum of the file is right, so it comes before the content.
-	if line := exitLine(h); damageText.MatchString(line) {
+	if line := exitLine(h); report.ReasonIn(line) == report.Damaged {
 		return data{state: damaged, cause: line}
 	}
 	switch {
@@ -83,17 +83,16 @@ func dataOf(h Host) data {
 		return data{state: foreign, cause: fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, file.Member)}
 	case file.Cluster != "" && h.ClusterID != "" && file.Cluster != h.ClusterID:
 		return data{state: foreign, cause: fmt.Sprintf("%s has data of cluster %s, but this host belongs to cluster %s", h.DataDir, file.Cluster, h.ClusterID)}
-	case strings.Contains(exitLine(h), "its data directory is empty now"):
+	case report.ReasonIn(exitLine(h)) == report.Emptied:
 		return data{state: emptied, cause: h.DataDir + " was emptied, and the other members refuse this one"}
+	case h.Data != nil && h.Data.Problem != "" && !h.Member.Serves:
+		return data{state: damaged, cause: h.Data.Problem}
 	}
 	return data{state: intact}
 }
 
-var (
-	// exitText is the line with which a member ends, on standard error or in its log.
-	exitText   = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b`)
-	damageText = regexp.MustCompile(`is damaged|the data of this member is corrupt|cannot read the raft log|has data, but its .* is missing|but no member\.json|no marker\.`)
-)
+// exitText is the line with which a member ends, on standard error or in its log.
+var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b`)
 
 // exitLine returns why a member has ended, unless a person has stopped it or it has run well since.
 func exitLine(h Host) string {

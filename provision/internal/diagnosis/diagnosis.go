@@ -1,11 +1,12 @@
 // Package diagnosis turns what was observed of a cluster into findings: causes, each with the next
-// command. It is pure. status, doctor, heal, apply and replace all use it, so they agree.
+// command. It is pure. All commands that inspect or repair a cluster use it, so they agree.
 //
 // It prefers the way that loses least: starting a machine to replacing its member, replacing a
 // member to a recovery, a recovery to a restore.
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,12 +16,8 @@ import (
 // Of returns the findings in the order in which to act on them. A cluster is healthy if all of
 // them are warnings.
 func Of(o Observation) Findings {
-	d := &diagnosis{Observation: o}
-	for _, h := range o.Hosts {
-		d.hosts = append(d.hosts, host{h, dataOf(h)})
-	}
-	d.markOtherClusters()
-	if d.nothingInstalled() {
+	d := newDiagnosis(o)
+	if d.otherClusters() || d.outsiders() || d.nothingInstalled() {
 		return d.found
 	}
 	for _, check := range []func(){
@@ -35,8 +32,22 @@ func Of(o Observation) Findings {
 		}
 	}
 	d.backups()
+	d.newDataDirs()
+	d.relatives()
 	d.behindHosts()
 	return d.found
+}
+
+func newDiagnosis(o Observation) *diagnosis {
+	d := &diagnosis{Observation: o}
+	for _, h := range o.Hosts {
+		state := dataOf(h)
+		file, _ := h.memberFile() // dataOf reports a damaged one
+		state.cluster = cmp.Or(file.Cluster, h.ClusterID)
+		d.hosts = append(d.hosts, host{h, state})
+	}
+	d.markOtherClusters()
+	return d
 }
 
 type diagnosis struct {
@@ -83,7 +94,7 @@ func (d *diagnosis) nothingInstalled() bool {
 	if len(d.only(func(h host) bool { return h.Unreachable != "" || h.Installed || h.Interrupted != "" || h.data.lost() })) > 0 {
 		return false
 	}
-	if d.Workstation.ClusterID != "" && len(d.only(func(h host) bool { return h.HasData })) == 0 {
+	if (d.Workstation.ClusterID != "" || d.hasBackup()) && len(d.only(func(h host) bool { return h.HasData })) == 0 {
 		return false
 	}
 	d.add(Finding{Where: Cluster, Code: NotInstalled, What: "nothing is installed on the hosts", Remedy: "run " + apply, Next: apply})
@@ -187,8 +198,11 @@ func (d *diagnosis) missingImages() {
 func (d *diagnosis) stopped() {
 	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Started && !d.explained(h) }) {
 		next := apply
-		if h.Start != "" && h.Installed && len(d.only(d.needsReplacement)) > 0 { // apply refuses to work then
+		switch lost := d.only(d.needsReplacement); { // apply refuses to work beside a lost member
+		case len(lost) > 0 && h.Start != "" && h.Installed:
 			next = fmt.Sprintf("muster exec %s -- %s", h.Name, h.Start)
+		case len(lost) > 0 && len(d.serving()) > 0:
+			next = "muster replace " + names(lost, " ")
 		}
 		d.add(Finding{
 			Where: h.Name, Code: MemberStopped, What: h.Unit + " is " + h.UnitState, Next: next,

@@ -5,6 +5,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/archive"
+	"muster/provision/snapshot"
 )
 
 var now = time.Date(2026, 12, 18, 14, 0, 0, 0, time.UTC)
@@ -13,7 +17,7 @@ var now = time.Date(2026, 12, 18, 14, 0, 0, 0, time.UTC)
 func healthy(n int) Observation {
 	year := now.AddDate(1, 0, 0)
 	o := Observation{Now: now, Listed: true, Workstation: Workstation{
-		PKIDir: "pki", CAs: []string{"ca"}, CAExpires: year, ClientExpires: year, CanSign: true, ClusterID: "c1", History: "h1", Revision: 90,
+		PKIDir: "pki", CAs: []string{"ca"}, CAExpires: year, ClientExpires: year, CanSign: true, ClusterID: "c1", Lineage: upTo(90), Revision: 90,
 	}}
 	for i := range n {
 		name := string(rune('a' + i))
@@ -23,10 +27,38 @@ func healthy(n int) Observation {
 			Name: name, DataDir: "/data", PeerURL: url, InstalledPeerURL: url, Unit: "musterd.service", UnitState: "active", Start: "start",
 			Installed: true, Started: true, Running: true, ClusterID: "c1", MemberID: name, CA: "ca", CertificatesExpire: year, CAExpires: year,
 			HasData: true, MemberFile: fmt.Sprintf(`{"cluster": "c1", "name": %q}`, name), Free: 10 << 30, DiskBytes: 20 << 30,
-			Member: Member{Serves: true, ID: name, ClusterID: "c1", Revision: 100, InUse: 1 << 20, Quota: 2 << 30, History: "h1", Hash: "1"},
+			Member: Member{Serves: true, ID: name, ClusterID: "c1", Revision: 100, InUse: 1 << 20, Quota: 2 << 30, Lineage: upTo(100), Hash: "1"},
 		})
 	}
 	return o
+}
+
+// upTo returns the lineage of a cluster with one term, in which each entry is a write.
+func upTo(revision int64) report.Lineage {
+	return report.Lineage{ID: 1, Terms: []report.Term{{Number: 2, ID: 2, First: 1, Last: uint64(revision), Revision: revision}}}
+}
+
+func text(l report.Lineage) string {
+	encoded, _ := l.MarshalText()
+	return string(encoded)
+}
+
+func spanOf(name string, l report.Lineage) archive.Span {
+	return archive.Span{Cluster: "c1", History: name, Index: l.Tip().Last, Revision: l.Tip().Revision, Lineage: text(l)}
+}
+
+func holds(l report.Lineage) func(*Host) {
+	return func(h *Host) {
+		h.Data = &report.Data{Cluster: "c1", Member: h.Name, Term: l.Tip().Number, Index: l.Tip().Last, Voters: 3, Votes: true, Lineage: text(l), Replayed: text(l)}
+	}
+}
+
+// setBackTo lets a member reach revision 100 again, with other writes.
+func setBackTo(revision int64) func(*Host) {
+	return func(h *Host) {
+		h.Member.Lineage = upTo(revision)
+		h.Member.Lineage.Terms = append(h.Member.Lineage.Terms, report.Term{Number: 3, ID: 3, First: uint64(revision) + 1, Last: 101, Revision: 100})
+	}
 }
 
 type accident func(*Observation)
@@ -69,8 +101,10 @@ func alarm(kind, id string) accident {
 
 func backup(change func(*Backup)) accident {
 	return func(o *Observation) {
-		o.Backup = &Backup{Every: 10 * time.Second, Complete: now.Add(-10 * time.Second), Verified: now.Add(-20 * time.Hour), Started: now.Add(-time.Hour)}
-		change(o.Backup)
+		o.Backup = &Backup{Every: 10 * time.Second, Complete: now.Add(-10 * time.Second), Verified: now.Add(-20 * time.Hour), Started: now.Add(-time.Hour), Spans: []archive.Span{spanOf("c1", upTo(90))}}
+		if change(o.Backup); o.Backup.ReadError != "" {
+			o.Backup.Spans = nil
+		}
 	}
 }
 
@@ -138,25 +172,35 @@ func TestFindings(t *testing.T) {
 			"cluster majority-lost: recover (backup-store) blocks"},
 		"majority moved, store down": {3, []accident{on("abc", waits), on("bc", move), backup(func(b *Backup) { b.ReadError = "connection refused" })},
 			"cluster address-changed: recover (backup-store) blocks"},
-		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Empty = true }), workstation(func(w *Workstation) { w.Snapshot = "s.db" })},
+		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Spans = nil }), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "s.db"}} })},
 			"cluster data-lost: restore s.db blocks"},
-		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshot = "my backups/s.db" })},
+		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "my backups/s.db"}} })},
 			"cluster data-lost: restore 'my backups/s.db' blocks"},
 		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = "muster restore" })}, "cluster interrupted: restore"},
 
 		"both sides have writes": {3, []accident{on("c", forks(80, 70))}, "c history-differs: recover --from c (choice) blocks"},
 		"only the stopped side":  {3, []accident{on("c", forks(120, 100))}, "c history-differs: recover --from c blocks"},
 		"only the cluster":       {3, []accident{on("c", forks(70, 70))}, "c member-foreign: replace c"},
-		"two histories serve":    {3, []accident{on("c", func(h *Host) { h.Member.History = "h2" })}, "cluster history-differs: recover --from a (choice) blocks"},
-		"set back":               {1, []accident{on("a", func(h *Host) { h.Member.SetBack, h.Member.CommonRevision = true, 50 })}, "cluster set-back: recover --from a (choice) blocks"},
-		"set back, nothing lost": {1, []accident{on("a", func(h *Host) { h.Member.SetBack, h.Member.CommonRevision = true, 90 })}, ""},
+		"two histories serve":    {3, []accident{on("c", func(h *Host) { h.Member.Lineage.ID = 2 })}, "cluster history-differs: recover --from a (choice) blocks"},
+		"set back":               {1, []accident{on("a", setBackTo(50))}, "cluster set-back: recover --from a (choice) blocks"},
+		"set back, nothing lost": {1, []accident{on("a", setBackTo(90))}, ""},
 		"set back, store down": {1, []accident{
-			on("a", func(h *Host) { h.Member.SetBack, h.Member.CommonRevision = true, 50 }),
-			backup(func(b *Backup) { b.Complete, b.Failed = time.Time{}, true }),
+			on("a", setBackTo(50)),
+			backup(func(b *Backup) { b.Complete, b.Failed, b.ReadError = time.Time{}, true, "connection refused" }),
 		}, "cluster set-back: status (backup-store) blocks; cluster backup-broken: logs (backup-store)"},
-		"set back, by the backup":   {1, []accident{backup(func(b *Backup) { b.Missing = 3 })}, "cluster set-back: restore (choice) blocks"},
+		"set back, by the backup": {1, []accident{on("a", setBackTo(87)), backup(func(b *Backup) { b.Missing = 3 })}, "cluster set-back: restore --history c1 (choice) blocks"},
+		"images from different moments": {3, []accident{on("ab", setBackTo(50)), on("c", forks(60, 50)), on("c", holds(upTo(60))), backup(func(*Backup) {})},
+			"c history-differs: restore --history c1 (choice) blocks"},
+		"the backup is ahead of the last copy": {3, []accident{on("a", waits), on("a", holds(upTo(60))), on("bc", empties), backup(func(*Backup) {})},
+			"cluster majority-lost: restore --history c1 blocks"},
+		"no store can be opened": {1, []accident{on("a", exits(damage)), on("a", func(h *Host) { h.Data = &report.Data{Problem: "open the store"} })},
+			"cluster data-lost: restore FILE (snapshot) blocks"},
+		"emptied while it runs":      {3, []accident{on("c", func(h *Host) { h.GuardRefuses = true })}, "c member-emptied: replace c"},
+		"all emptied while they run": {3, []accident{on("abc", func(h *Host) { h.HasData = false })}, "cluster majority-lost: recover --from a blocks"},
+		"an old inventory": {3, []accident{on("c", empties), func(o *Observation) { o.Outsiders, o.OldInventory = []string{"c"}, true }},
+			"cluster members-differ: status (inventory) blocks"},
 		"set back before a restore": {1, []accident{workstation(func(w *Workstation) { w.ClusterID, w.Replaced = "c2", []string{"c1"} })}, "cluster set-back: recover --from a (choice) blocks"},
-		"created again elsewhere":   {1, []accident{on("a", func(h *Host) { h.Member.History, h.Member.SetBack, h.Member.Revision = "h2", true, 5 })}, ""},
+		"created again elsewhere":   {1, []accident{on("a", func(h *Host) { h.Member.Lineage.ID, h.Member.Revision = 2, 5 })}, ""},
 		"keys differ":               {3, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "a data-differs: replace a"},
 		"keys differ, no majority":  {2, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "cluster data-differs: recover --from a (choice) blocks"},
 		"keys not compared":         {3, []accident{on("b", func(h *Host) { h.Member.HashError = "timeout" })}, "b not-compared: status (inspection)"},

@@ -16,6 +16,8 @@ type Finding struct {
 	Warning bool
 	// Blocks is set if apply and replace cannot help and must not try.
 	Blocks bool
+	// Rebuilds is set if the fix is a result of Rebuild, which needs the data directories and the backups.
+	Rebuilds bool
 }
 
 // Cluster is the place of a finding that is not about one host.
@@ -53,6 +55,23 @@ const (
 	QuotaAlmostFull     Code = "quota-almost-full"
 	LeftRunning         Code = "left-behind"
 	BackupBroken        Code = "backup-broken"
+	OtherCluster        Code = "other-cluster"
+	IsCopy              Code = "copy"
+	DataDirChanged      Code = "data-dir-changed"
+)
+
+// The kinds of findings that only doctor looks for.
+const (
+	HostUnfit           Code = "host-unfit"
+	HostLocked          Code = "host-locked"
+	InstallationDiffers Code = "installation-differs"
+	MemberRestarted     Code = "member-restarted"
+	CertificateWrong    Code = "certificate-wrong"
+	NoRenewal           Code = "no-renewal"
+	OldInstaller        Code = "old-installer"
+	SlowDisk            Code = "slow-disk"
+	ShortTimeouts       Code = "short-timeouts"
+	NotChecked          Code = "not-checked"
 )
 
 // Need is what only a person can provide. Scripts depend on the values.
@@ -91,6 +110,11 @@ func (all Findings) First() (Finding, bool) {
 // Blocking returns the first finding that keeps apply and replace from working.
 func (all Findings) Blocking() (Finding, bool) {
 	return all.first(func(f Finding) bool { return f.Blocks })
+}
+
+// Rebuild returns the finding whose fix is a recovery or a restore.
+func (all Findings) Rebuild() (Finding, bool) {
+	return all.first(func(f Finding) bool { return f.Rebuilds })
 }
 
 // About returns the first finding about a host.

@@ -1,6 +1,12 @@
 package diagnosis
 
-import "time"
+import (
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/archive"
+	"muster/provision/snapshot"
+)
 
 // Observation is what was seen of a cluster at one time. IDs are hexadecimal.
 type Observation struct {
@@ -19,7 +25,26 @@ type Observation struct {
 	LeftBehind []LeftBehind
 	// Largest is nil unless the quota is almost full, and the keys could be counted.
 	Largest *Consumer
+	// Outsiders are the names of the healthy members on machines that the inventory lacks.
+	// OldInventory reports that it was written before one of them joined.
+	Outsiders    []string
+	OldInventory bool
+	// Original is the cluster that still has a quorum, although no host of the inventory is in it.
+	Original *Original
+	// SparedPlace is the backup place of the inventory, if the cluster is a copy that must not write there.
+	SparedPlace string
+	// Undecided reports that the data directories and the backups were not read.
+	Undecided bool
 }
+
+// Original is a cluster that runs on other machines.
+type Original struct {
+	ClusterID string
+	Endpoints []string
+}
+
+// Mismatch says why a host is not the member that the inventory describes, and what to do.
+type Mismatch struct{ Text, Hint string }
 
 // Consumer is a resource in a namespace, or a prefix, with the bytes of its keys and values.
 type Consumer struct {
@@ -28,10 +53,7 @@ type Consumer struct {
 }
 
 // Voter is an entry of the member list. Only Name is certain to be known.
-type Voter struct {
-	Name, PeerURL string
-	Started       bool
-}
+type Voter report.Voter
 
 // LeftBehind is a member of a cluster that a restore or a recovery has replaced.
 type LeftBehind struct{ Name, ClientURL, ClusterID string }
@@ -50,13 +72,18 @@ type Workstation struct {
 	// CanSign reports that the key of the CA is there. ExternalCA says that a person has to sign.
 	CanSign, ExternalCA bool
 
-	// ClusterID, History and Revision are what the workstation has last seen of the cluster.
-	ClusterID, History string
-	Revision           int64
+	// ClusterID, Lineage and Revision are what the workstation has last seen of the cluster. Since is
+	// when it first saw that history, and Deleted when the operator deleted the last one.
+	ClusterID      string
+	Lineage        report.Lineage
+	Revision       int64
+	Since, Deleted time.Time
+	// Elsewhere are the endpoints of a later cluster of this name, which the ledger describes instead.
+	Elsewhere []string
 	// Replaced are the IDs of the clusters that restores have replaced.
 	Replaced []string
-	// Snapshot is the path of the newest snapshot; empty if there is none.
-	Snapshot string
+	// Snapshots are those of muster backup, the newest first.
+	Snapshots []snapshot.Manifest
 }
 
 // Host is one host of the inventory.
@@ -84,6 +111,13 @@ type Host struct {
 
 	// ClusterID, MemberID and CA are from the record of the host.
 	ClusterID, MemberID, CA string
+	// Replaces are the IDs of the clusters that its cluster has replaced.
+	Replaces []string
+	Mismatch *Mismatch
+	// CloneOf is the client URL at which the member of this host runs on another machine.
+	CloneOf string
+	// NewDataDir is that of the inventory, while the data is still in DataDir.
+	NewDataDir string
 	// Interrupted is the command that has not ended on this host, such as "muster restore".
 	Interrupted string
 	// CertificatesExpire is when the first certificate of the member expires; CAExpires likewise
@@ -91,6 +125,11 @@ type Host struct {
 	CertificatesExpire, CAExpires time.Time
 
 	HasData bool
+	// GuardRefuses reports that the file is missing without which the member does not start.
+	GuardRefuses bool
+	// Data is nil unless the data directory was read. DataError says why that has failed.
+	Data      *report.Data
+	DataError string
 	// MemberFile is the content of member.json in the data directory.
 	MemberFile string
 	// MissingMount is where the disk of the data should be mounted, if it is not.
@@ -117,10 +156,7 @@ type Member struct {
 	History string
 	// Conflicts are the IDs of the members whose history differs from that of this one.
 	Conflicts []string
-	// SetBack reports that the history contradicts the one that the workstation has last seen.
-	// Both have CommonRevision; 0 if that is unknown.
-	SetBack        bool
-	CommonRevision int64
+	Lineage   report.Lineage
 	// Hash is that of the keys, at the same revision on all members. It is empty if the members
 	// were not compared; HashError says why that has failed.
 	Hash, HashError string
@@ -140,8 +176,9 @@ type Backup struct {
 	Complete, Verified, Started time.Time
 	// Failed reports that an attempt to write it has failed since then.
 	Failed, Damaged bool
-	// Empty reports that it is known to have no state that can be restored.
-	Empty bool
+	// Spans are what it can restore, if it was read.
+	Spans     []archive.Span
+	Encrypted bool
 	// ReadError says why the workstation could not list it, if that was tried.
 	ReadError string
 	// Missing is the number of revisions that the backup has and the cluster has lost.

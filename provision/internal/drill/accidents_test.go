@@ -276,3 +276,45 @@ func (e *episode) deleteObject(a accident) {
 	e.store.incomplete = true
 	e.must(err)
 }
+
+// reinstall keeps only the data directory.
+func (e *episode) reinstall(a accident) {
+	e.whileOff(a, func(victims []*machine) {
+		for _, m := range victims {
+			for _, pattern := range []string{"root/etc/muster", "root/etc/systemd/system/muster*", "root/etc/systemd/system/*/muster*", "root/usr/local/bin/*", "journal/*"} {
+				files, _ := filepath.Glob(filepath.Join(m.dir, pattern))
+				for _, file := range files {
+					e.must(os.RemoveAll(file))
+				}
+			}
+		}
+	})
+}
+
+// emptyRunning leaves the file that a running member creates again.
+func (e *episode) emptyRunning(a accident) {
+	for _, m := range e.victims(a) {
+		m.emptyData()
+		os.WriteFile(filepath.Join(m.storedData(), "reserve"), nil, 0o600) // a new machine lacks the directory
+	}
+}
+
+// setAllBack returns all machines to their images. The majority with the oldest images starts first.
+func (e *episode) setAllBack(a accident) {
+	a.variant, a.victims = wholeMachine, nil
+	var running []*machine
+	for i, m := range e.machines {
+		if a.victims = append(a.victims, i); m.on() {
+			running = append(running, m)
+		}
+		m.stop()
+	}
+	e.setBack(a)
+	for i, m := range running {
+		if m.start(); i == e.members/2 {
+			if serving := e.settle(running); a.writes {
+				e.write(serving)
+			}
+		}
+	}
+}

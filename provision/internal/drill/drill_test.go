@@ -30,7 +30,7 @@ var (
 )
 
 // fixedSeeds run in every go test.
-var fixedSeeds = []uint64{6, 11, 45, 48, 74, 84, 93, 99, 159, 183, 265, 1748, 1769, 6912}
+var fixedSeeds = []uint64{6, 11, 45, 48, 74, 84, 93, 99, 159, 183, 265, 1340, 1748, 1769, 2142, 2175, 6912}
 
 // namespaceVariable is set for the process that has its own mount namespace.
 const namespaceVariable = "MUSTER_DRILL_NAMESPACE"
@@ -103,7 +103,7 @@ func chosenSeeds(t *testing.T) (seeds []uint64) {
 		return seeds
 	}
 	if *episodesFlag == 0 {
-		return fixedSeeds
+		return slices.Concat(fixedSeeds, slices.Sorted(maps.Keys(writtenPlans())))
 	}
 	first := *seedFlag
 	if first == 0 {
@@ -118,14 +118,14 @@ func chosenSeeds(t *testing.T) (seeds []uint64) {
 
 func TestFixedSeedsCoverEveryAccident(t *testing.T) {
 	seen, sizes := map[string]bool{}, map[int]bool{}
-	for _, seed := range fixedSeeds {
+	for _, seed := range slices.Concat(fixedSeeds, slices.Collect(maps.Keys(writtenPlans()))) {
 		p := planOf(seed)
-		sizes[p.members] = true
+		sizes[p.members], seen[p.mistake.name] = true, true
 		for _, a := range p.accidents {
 			seen[a.name] = true
 		}
 	}
-	for _, k := range kinds() {
+	for _, k := range slices.Concat(kinds(), laterKinds(), mistakeKinds()) {
 		if !seen[k.name] {
 			t.Errorf("no fixed seed has the accident %q", k.name)
 		}

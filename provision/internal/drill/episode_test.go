@@ -26,6 +26,11 @@ const (
 	revisionReused verdict = "3 one revision with two contents"
 	wrongBackup    verdict = "4 the backup does not restore"
 	lastCopy       verdict = "5 last copy deleted"
+	otherChanged   verdict = "6 the other cluster was changed"
+	adviceDiffers  verdict = "7 the commands disagree"
+	adviceRefused  verdict = "7 the suggested command refuses"
+	healthyRemoved verdict = "8 a healthy member is removed"
+	noProgress     verdict = "8 suggested twice without progress"
 	brokenDrill    verdict = "the episode could not be played"
 )
 
@@ -46,6 +51,9 @@ type episode struct {
 	store       *store // nil without a continuous backup
 	model       *model
 	client      *client
+	// other is the second cluster; nil if there is none.
+	other   *otherCluster
+	dataDir string
 
 	// killAfter is after how many changes the next command is killed; 0 for never.
 	killAfter int
@@ -58,7 +66,7 @@ type episode struct {
 }
 
 func newEpisode(t *testing.T, p plan, programs programs) *episode {
-	e := &episode{plan: p, t: t, programs: programs, dir: t.TempDir(), began: time.Now(), model: newModel()}
+	e := &episode{plan: p, t: t, programs: programs, dir: t.TempDir(), began: time.Now(), model: newModel(), dataDir: "/var/lib/muster"}
 	e.network = fmt.Sprintf("127.%d.%d", 1+rand.IntN(250), rand.IntN(250))
 	e.client = &client{model: e.model}
 	t.Cleanup(func() {
@@ -83,6 +91,7 @@ func (e *episode) play() {
 		}
 	}
 	e.checkBackups()
+	e.checkOther()
 }
 
 // install creates the cluster, with writes before and after everything that can be returned to.
@@ -103,8 +112,15 @@ func (e *episode) install() {
 		e.must(copyTree(e.workstation.snapshots()[0], e.savedSnapshot()))
 		e.write(e.machines)
 	}
-	if e.has("data set back") {
-		for _, m := range e.machines {
+	if e.mistake.cause != nil {
+		e.note("MISTAKE: %v", e.mistake)
+		e.mistake.cause(e, e.mistake)
+	}
+	if e.has("data set back") || e.has(imagesDiffer) {
+		for i, m := range e.machines {
+			if e.has(imagesDiffer) && i > 0 {
+				e.write(e.machines)
+			}
 			m.saveImage()
 		}
 	}

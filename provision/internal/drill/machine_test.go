@@ -70,7 +70,7 @@ func (m *machine) on() bool { return m.host != nil }
 
 func (m *machine) path(name string) string { return filepath.Join(m.dir, "root", name) }
 
-func (m *machine) data() string { return m.path("var/lib/muster") }
+func (m *machine) data() string { return m.path(m.episode.dataDir) }
 
 // storedData is the data directory, also if its disk is not mounted.
 func (m *machine) storedData() string {
@@ -168,7 +168,7 @@ func (m *machine) saveImage() {
 
 // loadImage sets the data directory of a stopped machine back, or the whole machine.
 func (m *machine) loadImage(whole bool) {
-	m.replaceData(filepath.Join(m.image(), "root/var/lib/muster"))
+	m.replaceData(filepath.Join(m.image(), "root", m.episode.dataDir))
 	if !whole {
 		return
 	}

@@ -53,7 +53,7 @@ func (e *episode) provide(need string) answer {
 		}
 	case "choice":
 		if e.forked {
-			return unavailable // the operator has no preference, and takes the command that is offered
+			return unavailable // the operator takes one of the commands that are offered
 		}
 	}
 	if done {

@@ -15,12 +15,20 @@ import (
 
 // finding is a problem that muster status reports.
 type finding struct {
-	Where, What, Code, Next, Needs string
+	Where, What, Remedy, Code, Next, Needs string
 }
 
 type status struct {
 	result
 	Findings []finding
+}
+
+// first returns the first finding that asks for something.
+func (s status) first() finding {
+	if i := slices.IndexFunc(s.Findings, func(f finding) bool { return f.Next != "" || f.Needs != "" }); i >= 0 {
+		return s.Findings[i]
+	}
+	return finding{}
 }
 
 func (e *episode) status() status {
@@ -45,6 +53,9 @@ const (
 type repair struct {
 	*episode
 	steps int
+	// followed is the finding whose command has run last. refusal is set if that changed nothing and failed.
+	followed finding
+	refusal  verdict
 	// failures counts the runs of a command that have ended with the same error.
 	failures map[string]int
 	// provided are the needs that the operator has met.
@@ -92,21 +103,25 @@ func (r *repair) step() (verdict, string) {
 	if r.programs.onlyHints {
 		return r.followHints(s)
 	}
-	i := slices.IndexFunc(s.Findings, func(f finding) bool { return f.Next != "" || f.Needs != "" })
+	f := s.first()
 	if args := r.suggestion(hints(s.text)); len(s.Findings) == 0 && args != nil { // no certificates and no member
 		r.note("muster status: %s", s.problem())
 		r.follow(args)
 		return "", ""
 	}
-	if i < 0 {
+	if f == (finding{}) {
 		return noWayOut, "status fails and suggests nothing: " + s.problem() + describe(s.Findings...)
 	}
-	f := s.Findings[i]
 	r.note("muster status: %s", describe(f))
+	if repairCommand.MatchString(f.Next) && slices.Contains([]string{"", "choice", "backup-store"}, f.Needs) {
+		if how := r.disagreement(f); how != "" {
+			return adviceDiffers, how
+		}
+	}
 	if f.Needs != "" {
 		switch answer := r.provide(f.Needs); {
 		case answer == provided:
-			r.provided[f.Needs] = true
+			r.provided[f.Needs], r.followed = true, finding{}
 			r.settle(r.machines)
 			return "", ""
 		case answer == unavailable && (f.Next == "" || f.Needs == "snapshot"):
@@ -117,14 +132,18 @@ func (r *repair) step() (verdict, string) {
 			return wrongDemand, "nothing of this kind is missing: " + describe(f)
 		}
 	}
-	words, err := shell.Fields(f.Next, func(string) string { return "" })
+	next := f.Next
+	if f.Needs == "choice" {
+		next = r.choose(f)
+	}
+	words, err := shell.Fields(next, func(string) string { return "" })
 	if err != nil || len(words) < 2 || words[0] != "muster" {
 		r.fail(noWayOut, "%q is no command of muster", f.Next)
 	}
 	if slices.Contains([]string{"status", "logs", "doctor"}, words[1]) {
 		return noWayOut, "the finding stays, and its command changes nothing: " + describe(f)
 	}
-	r.follow(words[1:])
+	r.followFinding(f, words[1:])
 	return "", ""
 }
 
@@ -141,24 +160,7 @@ func quoted(s string) string { return `"` + s + `"` }
 // follow runs a suggested command and, if that fails, the command in its hint.
 func (r *repair) follow(args []string) {
 	for args != nil {
-		if r.steps == maxSteps {
-			r.fail(noWayOut, "after %d steps muster suggests: muster %s", maxSteps, strings.Join(args, " "))
-		}
-		if slices.Contains(confirmation(args), "--yes-lose-writes") || slices.Contains(args, "--new-cluster") || args[0] == "replace" {
-			r.findLosslessWay()
-		}
-		outcome := r.command(args...)
-		if !outcome.killed {
-			r.steps++
-		}
-		if failure := strings.Join(args, " ") + outcome.problem(); outcome.code > 0 {
-			if r.failures[failure]++; r.failures[failure] == 3 {
-				r.fail(noWayOut, "the suggested command has failed three times in the same way")
-			}
-		}
-		if serving := r.settle(r.machines); r.busy {
-			r.write(serving)
-		}
+		outcome := r.attempt(args)
 		next := r.suggestion(hints(outcome.text))
 		if history := r.chooseHistory(hints(outcome.text)); history != "" {
 			next = slices.Concat(args, []string{"--history", history})
@@ -170,6 +172,29 @@ func (r *repair) follow(args []string) {
 		}
 		args = next
 	}
+}
+
+// attempt runs one suggested command.
+func (r *repair) attempt(args []string) result {
+	if r.steps == maxSteps {
+		r.fail(noWayOut, "after %d steps muster suggests: muster %s", maxSteps, strings.Join(args, " "))
+	}
+	if slices.Contains(confirmation(args), "--yes-lose-writes") || slices.Contains(args, "--new-cluster") || args[0] == "replace" {
+		r.findLosslessWay()
+	}
+	outcome := r.command(args...)
+	if !outcome.killed {
+		r.steps++
+	}
+	if failure := strings.Join(args, " ") + outcome.problem(); outcome.code > 0 {
+		if r.failures[failure]++; r.failures[failure] == 3 {
+			r.fail(noWayOut, "the suggested command has failed three times in the same way")
+		}
+	}
+	if serving := r.settle(r.machines); r.busy {
+		r.write(serving)
+	}
+	return outcome
 }
 
 // finish ends a repair with a healthy cluster, which must take writes.

@@ -18,7 +18,9 @@ type plan struct {
 	// continuous is a continuous backup; snapshot is one that the operator has saved.
 	continuous, snapshot bool
 	// busy makes the client write while commands run.
-	busy      bool
+	busy bool
+	// mistake happens to the healthy cluster, before the accidents. It has no cause if there is none.
+	mistake   accident
 	accidents []accident
 }
 
@@ -75,7 +77,32 @@ const (
 	applyByPipeline = "apply by a pipeline"
 )
 
+// writtenPlans have one situation each in which wrong advice does harm.
+func writtenPlans() map[uint64]plan {
+	all := slices.Concat(kinds(), laterKinds(), mistakeKinds())
+	of := func(name, variant string, victims ...int) accident {
+		k := all[slices.IndexFunc(all, func(k kind) bool { return k.name == name })]
+		return accident{kind: k, variant: variant, victims: victims, repair: name != "backup store down"}
+	}
+	return map[uint64]plan{
+		9901: {members: 3, continuous: true, accidents: []accident{of(imagesDiffer, "")}},
+		9902: {members: 1, continuous: true, snapshot: true, mistake: of("restore drill", sameDirectory), accidents: []accident{of("data emptied", "", 0)}},
+		9903: {members: 3, mistake: of("machines cloned", "")},
+		9904: {members: 1, snapshot: true, mistake: of("host of another cluster", "")},
+		9905: {members: 3, accidents: []accident{of("new operating system", "", 0, 1, 2)}},
+		9906: {members: 3, mistake: of("old inventory", "")},
+		9907: {members: 3, disks: true, busy: true, mistake: of("inventory edited", newDataDir)},
+		9908: {members: 3, mistake: of("inventory edited", "name: controller-0"), accidents: []accident{of("data emptied under the member", "", 1)}},
+		9909: {members: 3, continuous: true, accidents: []accident{of("backup store down", ""), of("data emptied", "", 0, 1)}},
+		9910: {members: 1, continuous: true, snapshot: true, mistake: of("restore drill", ""), accidents: []accident{of("data emptied under the member", "", 0)}},
+	}
+}
+
 func planOf(seed uint64) plan {
+	if p, written := writtenPlans()[seed]; written {
+		p.seed = seed
+		return p
+	}
 	r := rand.New(rand.NewPCG(seed, 0))
 	chance := func(percent int) bool { return r.IntN(100) < percent }
 	p := plan{seed: seed, members: pick(r, 1, 1, 3, 3, 3, 3, 5), disks: chance(15), continuous: chance(70), snapshot: chance(50), busy: chance(40)}
@@ -110,7 +137,48 @@ func planOf(seed uint64) plan {
 		}
 	}
 	p.accidents[len(p.accidents)-1].repair = true
+	if seed >= firstWithMistakes {
+		p.addMistakes(r)
+	}
 	return p
+}
+
+// firstWithMistakes keeps the plans of the lower seeds, which are regression tests.
+const firstWithMistakes = 10000
+
+func mistakeKinds() []kind {
+	return []kind{
+		{name: "restore drill", snapshot: true, cause: (*episode).drillRestore, variants: []string{sameDirectory, "in another directory"}},
+		{name: "machines cloned", cause: (*episode).cloneMachines},
+		{name: "host of another cluster", snapshot: true, cause: (*episode).enterOtherHost, variants: []string{samePlace, "without a backup"}},
+		{name: "old inventory", cause: (*episode).useOldInventory, variants: []string{memberAdded, "a member has moved"}},
+		{name: "inventory edited", cause: (*episode).editInventory, variants: []string{newDataDir, "name: controller-0", "cluster: " + clusterName}},
+	}
+}
+
+const imagesDiffer = "images from different moments"
+
+// laterKinds are the accidents that only plans with mistakes have.
+func laterKinds() []kind {
+	return []kind{
+		{name: "new operating system", ofHosts: true, cause: (*episode).reinstall},
+		{name: "data emptied under the member", ofHosts: true, cause: (*episode).emptyRunning},
+		{name: imagesDiffer, ofHosts: true, cause: (*episode).setAllBack},
+	}
+}
+
+func (p *plan) addMistakes(r *rand.Rand) {
+	if r.IntN(100) < 35 {
+		p.mistake.kind = pick(r, mistakeKinds()...)
+		if len(p.mistake.variants) > 0 {
+			p.mistake.variant = pick(r, p.mistake.variants...)
+		}
+		p.snapshot = p.snapshot || p.mistake.snapshot
+	}
+	if a := &p.accidents[r.IntN(len(p.accidents))]; r.IntN(100) < 30 {
+		a.kind, a.variant = pick(r, laterKinds()...), ""
+		a.victims = slices.Sorted(slices.Values(r.Perm(p.members)[:pick(r, 1, p.members/2+1, p.members)]))
+	}
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }

@@ -66,9 +66,22 @@ const quota = 1 << 20
 
 // writeInventory lists the present machines, and gives the client their addresses.
 func (e *episode) writeInventory() {
+	e.writeInventoryOf(e.workstation.inventory(), e.machines)
+	e.client.use(e.machines)
+}
+
+func (w *workstation) inventory() string { return filepath.Join(w.dir, "muster.yaml") }
+
+// edit replaces a text in an inventory.
+func (e *episode) edit(file, old, text string) {
+	content, err := os.ReadFile(file)
+	e.must(errors.Join(err, os.WriteFile(file, bytes.Replace(content, []byte(old), []byte(text), 1), 0o600)))
+}
+
+func (e *episode) writeInventoryOf(file string, machines []*machine) {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "cluster: %s\npractice: true\nheal: true\nssh: {user: root, identityFile: ../id_ed25519}\n", clusterName)
-	fmt.Fprintf(&b, "server:\n  flags:\n    snapshot-count: %d\n", e.workstation.snapshotCount)
+	fmt.Fprintf(&b, "server:\n  dataDir: %s\n  flags:\n    snapshot-count: %d\n", e.dataDir, e.workstation.snapshotCount)
 	if e.has(quotaFull) {
 		fmt.Fprintf(&b, "    quota-backend-bytes: %d\n", quota)
 	}
@@ -76,13 +89,12 @@ func (e *episode) writeInventory() {
 		fmt.Fprintf(&b, "backup: {to: %q, endpoint: %q, credentials: %q, every: 1s}\n", place, e.store.url, e.storeKeys())
 	}
 	b.WriteString("controllers:\n")
-	for _, m := range e.machines {
+	for _, m := range machines {
 		fmt.Fprintf(&b, "  - {name: %s, address: %s, ssh: {port: %d, hostKey: %q}, server: {clientPort: %d, peerPort: %d, metricsPort: %d}}\n",
 			m.name, m.listed, m.ports.SSH, m.hostKey, m.ports.Client, m.ports.Peer, m.ports.Metrics)
 	}
-	e.must(os.MkdirAll(e.workstation.dir, 0o700))
-	e.must(os.WriteFile(filepath.Join(e.workstation.dir, "muster.yaml"), b.Bytes(), 0o600))
-	e.client.use(e.machines)
+	e.must(os.MkdirAll(filepath.Dir(file), 0o700))
+	e.must(os.WriteFile(file, b.Bytes(), 0o600))
 }
 
 // result is how a command has ended.

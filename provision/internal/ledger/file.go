@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,8 +35,38 @@ func Dir(cluster *inventory.Cluster) string {
 	return backupdir.BesideInventory(cluster)
 }
 
-// Path returns the file of the cluster's ledger.
-func Path(cluster *inventory.Cluster) string { return filepath.Join(Dir(cluster), "ledger.json") }
+// Path returns the file of the cluster's ledger. A copy of a cluster can have the same name and
+// directory as the original, and has a file of its own.
+func Path(cluster *inventory.Cluster) string {
+	return cmp.Or(ofCopy(cluster), filepath.Join(Dir(cluster), "ledger.json"))
+}
+
+// copyPath names the ledger of a copy after its inventory and one of its hosts. Neither alone will
+// do: an inventory can be edited for a drill, and the host of a drill can join the original.
+func copyPath(cluster *inventory.Cluster, h inventory.Host) string {
+	sum := sha256.Sum256([]byte(filepath.Base(cluster.File()) + " " + h.ClientURL()))
+	return filepath.Join(Dir(cluster), fmt.Sprintf("ledger-%x.json", sum[:6]))
+}
+
+func ofCopy(cluster *inventory.Cluster) string {
+	for _, h := range cluster.Hosts {
+		if path := copyPath(cluster, h); fileutil.Exist(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+// IsSeparate reports whether Separate was called for the inventory.
+func IsSeparate(cluster *inventory.Cluster) bool { return ofCopy(cluster) != "" }
+
+// Separate gives the copy of a cluster an empty ledger of its own, once.
+func Separate(cluster *inventory.Cluster) error {
+	if IsSeparate(cluster) {
+		return nil
+	}
+	return update(cluster, copyPath(cluster, cluster.Hosts[0]), func(e *Entry) { *e = Entry{} })
+}
 
 // Read returns what is remembered of a cluster: the zero Entry if nothing is, and with an error.
 func Read(cluster *inventory.Cluster) (Entry, error) {
@@ -60,7 +92,7 @@ func Read(cluster *inventory.Cluster) (Entry, error) {
 // Update changes what is remembered of a cluster. Other processes see all of the change or
 // nothing. A damaged file is replaced; one of a newer format is left as it is.
 func Update(cluster *inventory.Cluster, change func(*Entry)) error {
-	if err := update(cluster, change); err != nil {
+	if err := update(cluster, Path(cluster), change); err != nil {
 		return fmt.Errorf("update the ledger of cluster %s: %w", cluster.Name, err)
 	}
 	return nil
@@ -73,7 +105,7 @@ func Note(cluster *inventory.Cluster, log *slog.Logger, change func(*Entry)) {
 	}
 }
 
-func update(cluster *inventory.Cluster, change func(*Entry)) error {
+func update(cluster *inventory.Cluster, path string, change func(*Entry)) error {
 	dir := Dir(cluster)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -103,5 +135,5 @@ func update(cluster *inventory.Cluster, change func(*Entry)) error {
 	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
 		return err
 	}
-	return os.Rename(part.Name(), Path(cluster))
+	return os.Rename(part.Name(), path)
 }

@@ -12,8 +12,7 @@ import (
 type Entry struct {
 	// ClusterID is empty if no cluster was seen, or if it was deleted on purpose.
 	ClusterID string `json:"clusterID,omitempty"`
-	// History and Lineage are what a member of that cluster has last reported. Only musterd
-	// can read the lineage.
+	// History and Lineage are what a member of that cluster has last reported.
 	History string `json:"history,omitempty"`
 	Lineage string `json:"lineage,omitempty"`
 	// Reached is the highest revision of that cluster, and Seen is when it last answered.
@@ -21,6 +20,12 @@ type Entry struct {
 	Seen    time.Time `json:"seen,omitzero"`
 	// Members are those of that cluster when it was last verified.
 	Members []Member `json:"members,omitempty"`
+	// MembersChanged is when a command of this workstation last changed them.
+	MembersChanged time.Time `json:"membersChanged,omitzero"`
+	// Since is when that cluster was first seen. Deleted is when the last one was deleted on purpose,
+	// until another one is seen.
+	Since   time.Time `json:"since,omitzero"`
+	Deleted time.Time `json:"deleted,omitzero"`
 
 	// Revision is the highest one of this cluster and of all that it has replaced.
 	Revision int64 `json:"revision,omitempty"`
@@ -32,6 +37,8 @@ type Entry struct {
 
 	// RenewalRun is when certs renew or heal has last left no certificate due.
 	RenewalRun time.Time `json:"renewalRun,omitzero"`
+	// Spares is the backup place of the original, in the ledger of a copy.
+	Spares string `json:"spares,omitempty"`
 }
 
 // Member is a member of a cluster, and where its clients reach it.
@@ -45,6 +52,7 @@ type Member struct {
 func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 	if e.ClusterID != clusterID {
 		e.End()
+		e.Since = now.UTC().Truncate(time.Second)
 	}
 	e.ClusterID, e.Seen = clusterID, now.UTC().Truncate(time.Second)
 	e.Reached, e.Revision = max(e.Reached, revision), max(e.Revision, revision)
@@ -53,7 +61,7 @@ func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 // End notes that the cluster was ended on purpose. Its successor can have the same ID. The
 // highest revision stays: clients may remember it.
 func (e *Entry) End() {
-	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, RenewalRun: e.RenewalRun}
+	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, RenewalRun: e.RenewalRun, Spares: e.Spares}
 }
 
 // Delete is End for a cluster whose data an operator has given up. A later restore replaces it, so
@@ -61,6 +69,7 @@ func (e *Entry) End() {
 func (e *Entry) Delete() {
 	e.Replace([]string{e.ClusterID}, nil)
 	e.End()
+	e.Deleted = time.Now().UTC()
 }
 
 // Replace notes that a restore replaces clusters and leaves members behind.
@@ -71,12 +80,20 @@ func (e *Entry) Replace(clusterIDs []string, left []Member) {
 // Verified notes the members of the cluster. An address that one of them uses is no longer that
 // of a member which was left behind.
 func (e *Entry) Verified(members []Member) {
+	if len(e.Members) > 0 && slices.ContainsFunc(members, func(m Member) bool { return !e.Has(m.ClientURL) }) {
+		e.MembersChanged = time.Now().UTC()
+	}
 	e.Members = members
 	// A cluster that is created again has the ID of the first one.
 	e.Replaced = slices.DeleteFunc(e.Replaced, func(id string) bool { return id == e.ClusterID })
 	e.LeftBehind = slices.DeleteFunc(e.LeftBehind, func(old Member) bool {
 		return slices.ContainsFunc(members, func(m Member) bool { return m.ClientURL == old.ClientURL })
 	})
+}
+
+// Has reports whether a member has a client URL.
+func (e *Entry) Has(clientURL string) bool {
+	return slices.ContainsFunc(e.Members, func(m Member) bool { return m.ClientURL == clientURL })
 }
 
 func union[T comparable](all, more []T) []T {

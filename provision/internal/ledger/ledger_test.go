@@ -72,7 +72,7 @@ func TestAnotherClusterKeepsOnlyWhatOutlivesOne(t *testing.T) {
 	e.Saw("b", 7, now)
 	members := []Member{{"b", "new", "https://m1"}}
 	e.Verified(members)
-	want := Entry{ClusterID: "b", Reached: 7, Seen: now, Members: members, Revision: 50, Replaced: []string{"a"}, LeftBehind: []Member{gone}}
+	want := Entry{ClusterID: "b", Reached: 7, Seen: now, Since: now, Members: members, Revision: 50, Replaced: []string{"a"}, LeftBehind: []Member{gone}}
 	if !reflect.DeepEqual(e, want) {
 		t.Errorf("%+v, want %+v", e, want)
 	}

@@ -32,6 +32,8 @@ type Verification struct {
 	// Compared reports whether the cluster still has the history up to the revision. If it
 	// has, its keys are equal.
 	Compared bool `json:"compared"`
+	// Unreached says why no member could be asked.
+	Unreached string `json:"unreached,omitempty"`
 }
 
 // loaded is a snapshot with the hash of its keys.
@@ -42,8 +44,8 @@ type loaded struct {
 }
 
 // Verify loads a snapshot on this machine, whose operating system is goos, and compares the hash of
-// its keys with that of the cluster at the same revision. It is an error if the hashes differ, if
-// no member answers, or if a continuous backup has a gap.
+// its keys with that of the cluster at the same revision. It is an error if the hashes differ, or
+// if a continuous backup has a gap or cannot be compared.
 func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options, opened Opened, goos string) (*Verification, error) {
 	begun, file := time.Now(), opened.Name
 	backup, err := load(ctx, o, opened.File, goos)
@@ -59,6 +61,10 @@ func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options
 		return result, opened.gap(cluster)
 	case err != nil:
 		cause := strings.ReplaceAll(err.Error(), "\n", "; ") // it has a line for each host
+		if opened.State == nil {                             // an off-site check of a file has no cluster
+			result.Unreached = cause
+			return result, nil
+		}
 		return nil, hint.Add(fmt.Errorf("%s can be restored, but its keys cannot be compared with cluster %s: %s", file, cluster.Name, cause), "run muster status to see why no member answers")
 	}
 	result.Compared = current.CompactRevision == backup.compactRevision

@@ -82,7 +82,10 @@ func (s Source) readInventory(name string, opts ...inventory.Option) ([]*invento
 // name.
 func (s Source) inventoryFiles() ([]string, error) {
 	var files []string
-	for _, name := range s.Files {
+	for i, name := range s.Files {
+		if slices.Contains(s.Files[:i], name) { // a script adds its own --file to a printed command
+			continue
+		}
 		if info, err := os.Stat(name); name == StandardInput || err != nil || !info.IsDir() {
 			files = append(files, name)
 			continue

@@ -1,0 +1,37 @@
+package datadir
+
+import "muster/provision/remote"
+
+// CopyMark is a file in a directory that Copy is filling. It has the ID of the member.
+const CopyMark = ".muster-copy"
+
+// copyScript deletes only what an interrupted copy of the same member has left. The mark must not show
+// up in the source: two paths can be one directory.
+const copyScript = `from=$1 to=$2 id=$3
+rm -f "$from/` + CopyMark + `"
+if has_data "$to" && [ "$(cat "$to/` + CopyMark + `")" != "$id" ]; then
+	echo "$to is not empty" >&2
+	exit 1
+fi
+umask 022
+mkdir -p "${to%/*}/"
+install -d -m 0700 -o "$4" -g "$5" "$to"
+echo "$id" >"$to/` + CopyMark + `"
+sync "$to/` + CopyMark + `"
+for entry in "$to"/* "$to"/.[!.]*; do
+	if is_data "$entry"; then rm -rf -- "$entry"; fi
+done
+for entry in "$from"/* "$from"/.[!.]*; do
+	if is_data "$entry"; then cp -a "$entry" "$to/${entry##*/}"; fi
+done
+sync -f "$to"`
+
+// Copy returns the command that copies the data of a stopped member to another directory.
+func Copy(from, to, memberID, user, group string) remote.Command {
+	return remote.Command{Label: "copy the data", Functions: MoveFunctions, Script: copyScript, Args: []string{from, to, memberID, user, group}}
+}
+
+// EndCopy returns the command that moves the source of a copy aside, after the member runs with the copy.
+func EndCopy(from, to, aside string) remote.Command {
+	return remote.Command{Label: "move the former data aside", Functions: MoveFunctions, Script: `rm -f "$2/` + CopyMark + `"; put_aside "$1" "$3"`, Args: []string{from, to, aside}}
+}

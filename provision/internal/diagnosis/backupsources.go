@@ -1,0 +1,93 @@
+package diagnosis
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/archive"
+)
+
+// backupsOf returns the backups that belong to the cluster of some known sources. A place or a directory
+// can also have backups of other clusters. Those are the last resort.
+func (d *diagnosis) backupsOf(known []Source) []Source {
+	known = slices.Clone(known)
+	for _, h := range d.hosts {
+		described := slices.ContainsFunc(known, func(s Source) bool { return s.Holds.Cluster == h.ClusterID })
+		if h.ClusterID != "" && h.Mismatch == nil && !described && !d.replaced(h.ClusterID) {
+			known = append(known, newSource(Witness, "", report.Position{Cluster: h.ClusterID}))
+		}
+	}
+	ours, others := d.histories(known)
+	if saved, ok := d.snapshotOf(known); ok {
+		ours = append(ours, saved)
+	}
+	if len(ofKind(slices.Concat(known, ours), Copy, Continuous, File)) > 0 {
+		return ours
+	}
+	if earlier := slices.DeleteFunc(slices.Clone(others), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }); len(earlier) > 0 {
+		return earlier
+	}
+	if saved := d.Workstation.Snapshots; len(others) == 0 && len(saved) > 0 {
+		return []Source{newSource(File, saved[0].Path, report.Position{Cluster: saved[0].ClusterID, Revision: saved[0].Revision})}
+	}
+	return others
+}
+
+// histories returns the end of each history in the continuous backup that no restore has replaced.
+func (d *diagnosis) histories(known []Source) (ours, others []Source) {
+	if d.Backup == nil {
+		return nil, nil
+	}
+	own := map[string]bool{}
+	var successors []time.Time
+	for _, span := range d.Backup.Spans {
+		if slices.ContainsFunc(successors, span.From.Equal) || slices.ContainsFunc(known, func(s Source) bool { return related(s.Holds, HeadOf(span)) }) {
+			if own[span.Name()] = true; !span.Replaced.IsZero() {
+				successors = append(successors, span.Replaced)
+			}
+		}
+	}
+	ends := archive.Candidates(d.Backup.Spans, time.Time{})
+	for _, span := range ends {
+		head := HeadOf(span)
+		s := newSource(Continuous, span.Name(), head.MovedTo(span.Index))
+		s.Span, s.only, s.encrypted = span, len(ends) == 1, d.Backup.Encrypted
+		switch {
+		case own[s.Name] && head.Index > span.Index:
+			ours = append(ours, s, newSource(Witness, "the missing end of history "+s.Name, head))
+		case own[s.Name]:
+			ours = append(ours, s)
+		case !span.From.Before(d.Workstation.Deleted):
+			others = append(others, s)
+		}
+	}
+	return ours, others
+}
+
+// HeadOf returns the last position that is recorded for the history of a span.
+func HeadOf(span archive.Span) report.Position {
+	head := report.At(span.Cluster, span.Lineage)
+	if span.Lineage == "" { // of an earlier release
+		head.Lineage.ID, _ = strconv.ParseUint(span.Origin, 16, 64)
+		if head.Index = span.Index; !span.Broken {
+			head.Revision = span.Revision
+		}
+	}
+	return head
+}
+
+// snapshotOf returns the newest snapshot of the history in the ledger. A snapshot has no lineage, so
+// its time shows that it is not of an earlier cluster with the same ID.
+func (d *diagnosis) snapshotOf(known []Source) (Source, bool) {
+	w := d.Workstation
+	at, current := d.remembered(ofKind(known, Copy))
+	for _, saved := range w.Snapshots {
+		if current && saved.ClusterID == w.ClusterID && saved.Revision <= w.Revision && !saved.Time.Before(w.Since) {
+			at.Revision = saved.Revision
+			return newSource(File, saved.Path, at), true
+		}
+	}
+	return Source{}, false
+}

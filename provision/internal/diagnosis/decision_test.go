@@ -1,0 +1,124 @@
+package diagnosis
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/kvserver/report"
+	"muster/provision/archive"
+)
+
+// moment is a state of a cluster, with the numbers of its writes.
+type moment struct {
+	lineage report.Lineage
+	writes  []int
+}
+
+func (m moment) lacks(other moment) bool {
+	return slices.ContainsFunc(other.writes, func(w int) bool { return !slices.Contains(m.writes, w) })
+}
+
+// moments returns the states of a cluster that writes, elects, and is set back at random.
+func moments(r *rand.Rand) []moment {
+	all := []moment{{lineage: upTo(1)}}
+	for step := range 2 + r.IntN(25) {
+		from, elects := all[len(all)-1], r.IntN(4) == 0
+		if elects && r.IntN(2) == 0 {
+			from = all[r.IntN(len(all))]
+		}
+		next := moment{report.Lineage{ID: 1, Terms: slices.Clone(from.lineage.Terms)}, slices.Clone(from.writes)}
+		if tip := &next.lineage.Terms[len(next.lineage.Terms)-1]; elects {
+			tip.Ended = true
+			next.lineage.Terms = append(next.lineage.Terms, report.Term{Number: tip.Number + 1 + r.Uint64N(2), ID: uint64(100 + step), First: tip.Last + 2, Last: tip.Last + 2, Revision: tip.Revision})
+		} else {
+			tip.Last, tip.Revision, next.writes = tip.Last+1, tip.Revision+1, append(next.writes, step)
+		}
+		all = append(all, next)
+	}
+	return all
+}
+
+func TestDecisionNamesEveryLoss(t *testing.T) {
+	for seed := range uint64(5000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		all, truth := moments(r), map[string]moment{}
+		place := func(name string) report.Lineage {
+			truth[name] = all[r.IntN(len(all))]
+			return truth[name].lineage
+		}
+		o := healthy(3)
+		on("abc", waits)(&o)
+		on("abc", func(h *Host) {
+			switch kind := r.IntN(4); {
+			case kind == 0 && h.Name == "a":
+				l := place(h.Name)
+				h.Member = Member{Serves: true, ClusterID: "c1", Lineage: l, Revision: l.Tip().Revision}
+			case kind == 0:
+				empties(h)
+			default:
+				holds(place(h.Name))(h)
+			}
+		})(&o)
+		o.Backup = &Backup{}
+		for _, name := range []string{"c1", "c1.1"}[:r.IntN(3)] {
+			o.Backup.Spans = append(o.Backup.Spans, spanOf(name, place(name)))
+		}
+		usable := maps.Clone(truth)
+		o.Workstation.Lineage = place("the ledger of this workstation")
+		o.Workstation.Revision = o.Workstation.Lineage.Tip().Revision
+
+		for _, from := range []string{"", "a"} {
+			d := Rebuild(o, Request{From: from})
+			for name, other := range truth {
+				named := slices.ContainsFunc(d.Losses, func(s Source) bool { return s.Name == name })
+				if lost := truth[d.Source.Name].lacks(other); lost != named || lost && d.Complete {
+					t.Fatalf("seed %d: %s lacks writes of %s: %v, but the losses are %v, complete %v", seed, d.Source, name, lost, d.Losses, d.Complete)
+				}
+			}
+			for name, other := range usable {
+				if !slices.ContainsFunc(d.Best, func(s Source) bool { return !truth[s.Name].lacks(other) }) {
+					t.Fatalf("seed %d: none of %v has the writes of %s", seed, d.Best, name)
+				}
+				if slices.ContainsFunc(d.Best, func(s Source) bool { return truth[s.Name].lacks(other) && !other.lacks(truth[s.Name]) }) {
+					t.Fatalf("seed %d: %s loses less than one of %v", seed, name, d.Best)
+				}
+			}
+		}
+	}
+}
+
+func TestBackupBesideACopyThatWasSetBack(t *testing.T) {
+	setBack := func(revision int64) report.Lineage {
+		l := upTo(7)
+		l.Terms = append(l.Terms, report.Term{Number: 9, ID: 9, First: 8, Last: 30, Revision: revision})
+		return l
+	}
+	broken, earlierLife := spanOf("lost", upTo(11)), upTo(80)
+	broken.Index, broken.Broken, earlierLife.ID = 6, true, 5
+	for name, c := range map[string]struct {
+		revision int64
+		span     archive.Span
+		want     string
+	}{
+		"higher revision, lower index": {7, spanOf("lost", upTo(11)), "lost"},
+		"same revision":                {7, spanOf("lost", upTo(7)), "a"},
+		"entries are missing":          {7, broken, "a"},
+		"earlier life of the cluster":  {7, spanOf("lost", earlierLife), "a"},
+		"the copy has overtaken it":    {20, spanOf("lost", upTo(8)), "a lost"},
+	} {
+		o := healthy(1)
+		waits(&o.Hosts[0])
+		holds(setBack(c.revision))(&o.Hosts[0])
+		o.Backup = &Backup{Spans: []archive.Span{c.span, spanOf("present", setBack(c.revision))}}
+		var got []string
+		for _, s := range Rebuild(o, Request{}).Best {
+			got = append(got, s.Name)
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: %q, want %s", name, got, c.want)
+		}
+	}
+}

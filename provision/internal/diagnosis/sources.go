@@ -1,0 +1,177 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"muster/kvserver/report"
+	"muster/provision/archive"
+)
+
+// Kind is a kind of source.
+type Kind int
+
+// Of two sources with the same writes, the earlier kind is preferred.
+const (
+	Copy       Kind = iota // the data of a member
+	Continuous             // a history in the continuous backup
+	File                   // a snapshot
+	Witness                // a trace of writes, from which they cannot be restored
+)
+
+// Source is a place that has writes of the cluster.
+type Source struct {
+	Kind Kind
+	// Name is that of the host, the history or the file, or describes the witness.
+	Name string
+	// Holds is what a cluster has that is built from the source. A raft log can end with entries
+	// that were never committed, so acknowledged can be less.
+	Holds, acknowledged report.Position
+	// Serves reports a copy whose member is part of a quorum, and InMemory that its files are deleted.
+	Serves, InMemory bool
+	Data             report.Data  // of a copy
+	Span             archive.Span // of a history
+
+	unread, damaged, removed bool
+	fork                     *report.Divergence // of a copy that was not read
+	// only reports the history that restore takes without a question.
+	only, encrypted bool
+}
+
+func (s Source) String() string {
+	text := fmt.Sprintf([...]string{"the data on %s", "history %s of the continuous backup", "the snapshot %s", "%s"}[s.Kind], s.Name)
+	if s.Holds.Revision > 0 && !s.Holds.Estimated {
+		text += fmt.Sprintf(" (revision %d)", s.Holds.Revision)
+	}
+	return text
+}
+
+func newSource(kind Kind, name string, at report.Position) Source {
+	return Source{Kind: kind, Name: name, Holds: at, acknowledged: at}
+}
+
+func ofKind(all []Source, kinds ...Kind) []Source {
+	return slices.DeleteFunc(slices.Clone(all), func(s Source) bool { return !slices.Contains(kinds, s.Kind) })
+}
+
+// byCompleteness is raft's order of logs: of two copies of one history, the first one has every
+// acknowledged write of the second.
+func byCompleteness(a, b Source) int {
+	return cmp.Or(cmp.Compare(b.Data.Term, a.Data.Term), cmp.Compare(b.Data.Index, a.Data.Index))
+}
+
+// replaced reports whether a restore has replaced a cluster. A cluster that is created again has the
+// ID of the first one, so the record of a cluster that has ended itself does not count.
+func (d *diagnosis) replaced(cluster string) bool {
+	ended := func(id string) bool {
+		return id != d.Workstation.ClusterID && slices.Contains(d.Workstation.Replaced, id)
+	}
+	return cluster != "" && (ended(cluster) || slices.ContainsFunc(d.hosts, func(h host) bool {
+		return h.ClusterID != cluster && !ended(h.ClusterID) && slices.Contains(h.Replaces, cluster)
+	}))
+}
+
+// sources returns all sources of this cluster, in the order of preference.
+func (d *diagnosis) sources(from string) (all []Source) {
+	for _, h := range d.hosts {
+		all = append(all, d.sourcesOn(h)...)
+	}
+	// The operator has given up the data of a replaced cluster.
+	if slices.ContainsFunc(ofKind(all, Copy), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }) {
+		all = slices.DeleteFunc(all, func(s Source) bool { return d.replaced(s.Holds.Cluster) && !s.Serves && s.Name != from })
+	}
+	if seen, ok := d.remembered(all); ok {
+		all = append(all, newSource(Witness, "the ledger of this workstation", seen))
+	}
+	all = append(all, d.backupsOf(all)...)
+	slices.SortStableFunc(all, func(a, b Source) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), falseFirst(!a.Serves, !b.Serves), byCompleteness(a, b), falseFirst(a.damaged, b.damaged))
+	})
+	return all
+}
+
+func (d *diagnosis) sourcesOn(h host) []Source {
+	m, read := h.Member, h.Data
+	if h.Mismatch != nil {
+		return nil
+	}
+	if m.Serves && (read == nil || read.Problem != "" || m.Revision > 0) {
+		at := report.End(cmp.Or(m.ClusterID, h.data.cluster), m.Lineage)
+		at.Revision = m.Revision
+		s := newSource(Copy, h.Name, at)
+		if s.Serves, s.InMemory = true, h.data.state == emptied; read != nil {
+			s.Data = *read
+		}
+		return []Source{s}
+	}
+	if read == nil {
+		s := newSource(Copy, h.Name, report.Position{Cluster: h.data.cluster})
+		if s.unread, s.fork = true, h.data.fork; s.fork != nil {
+			s.acknowledged.Revision = s.fork.Own.Revision
+		}
+		successor := h.data.state == foreign && h.data.cluster == h.ClusterID && slices.ContainsFunc(d.serving(), func(live host) bool { return slices.Contains(h.Replaces, live.data.cluster) })
+		if h.DataError != "" || h.data.state != intact && h.data.state != diverged && !h.data.clone && !successor {
+			return nil
+		}
+		return []Source{s}
+	}
+	applied := report.At(read.Cluster, read.Lineage)
+	trace := newSource(Witness, "the damaged data on "+h.Name, applied)
+	s := Source{Name: h.Name, Holds: applied.MovedTo(read.Index), acknowledged: applied, Data: *read, Serves: m.Serves, damaged: h.data.state == damaged, removed: h.WasRemoved()}
+	if read.Replayed != "" {
+		s.Holds = report.At(read.Cluster, read.Replayed)
+	}
+	switch {
+	case read.Problem != "":
+		return []Source{trace}
+	case read.LogLost:
+		s.acknowledged = s.Holds
+		return []Source{s, trace}
+	}
+	return []Source{s}
+}
+
+// remembered returns what the workstation has seen, unless the hosts have a cluster that was created
+// or restored since.
+func (d *diagnosis) remembered(onHosts []Source) (report.Position, bool) {
+	w := d.Workstation
+	seen := report.Position{Cluster: w.ClusterID, Lineage: w.Lineage, Revision: w.Revision}
+	current := slices.DeleteFunc(slices.Clone(onHosts), func(s Source) bool { return d.replaced(s.Holds.Cluster) })
+	same := slices.ContainsFunc(current, func(s Source) bool {
+		// Without a lineage, a cluster that was created again looks like one that was set back.
+		certain := len(w.Lineage.Terms) > 0 && w.Lineage.ID == s.Holds.Lineage.ID
+		return related(s.Holds, seen) && (certain || !s.Serves)
+	})
+	return seen, w.ClusterID != "" && !d.replaced(w.ClusterID) && (same || len(current) == 0)
+}
+
+func related(a, b report.Position) bool {
+	relation, _ := report.Compare(a, b)
+	return relation != report.Unrelated
+}
+
+// unknowns names the places that could not be read.
+func (d *diagnosis) unknowns() (doubts []string) {
+	if d.Backup != nil && d.Backup.ReadError != "" {
+		doubts = append(doubts, "the continuous backup cannot be read: "+d.Backup.ReadError)
+	}
+	if away := d.only(func(h host) bool { return h.data.state == unknown && h.Mismatch == nil }); len(away) > 0 {
+		doubts = append(doubts, "the data on "+names(away, ", ")+" is out of reach")
+	}
+	return doubts
+}
+
+// flaws are the signs in a source itself that it lacks writes.
+func (d *diagnosis) flaws(s Source) (doubts []string) {
+	if s.Name != "" && d.replaced(s.Holds.Cluster) {
+		doubts = append(doubts, fmt.Sprintf("a restore has replaced cluster %s, and %s has nothing that was written since", s.Holds.Cluster, s))
+	}
+	if s.Data.LogLost {
+		doubts = append(doubts, "the raft log on "+s.Name+" has lost entries, and the copy lacks the newest writes unless its store has them")
+	}
+	if s.removed {
+		doubts = append(doubts, "the member on "+s.Name+" was removed, so the cluster may run on hosts that this inventory lacks")
+	}
+	return doubts
+}

@@ -1,0 +1,79 @@
+//go:build linux
+
+package drill
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// disagreement is the first half of check 7. It says how doctor or plan differ from a finding of status.
+func (r *repair) disagreement(f finding) string {
+	var doctor status
+	json.Unmarshal(r.muster("doctor", "-o", "json").stdout, &doctor)
+	if first := doctor.first(); f.Code != "not-installed" && (first.Next != f.Next || first.Needs != f.Needs) {
+		return fmt.Sprintf("status: %s; doctor: %s", describe(f), describe(first))
+	}
+	plan := r.muster("plan")
+	lines := strings.Split(strings.TrimSpace(plan.text), "\n")
+	last := lines[len(lines)-1]
+	switch command := strings.Fields(f.Next)[1]; {
+	case plan.code != 1 && !slices.Contains([]string{"recover", "restore"}, command):
+	case plan.code == 1 && command != "apply" && f.Needs != "backup-store" && strings.Contains(last, f.Next):
+	case plan.code == 1 && f.Needs == "backup-store" && strings.Contains(last, "check the backup store"):
+	default:
+		return fmt.Sprintf("status: %s; plan exits with %d: %s", describe(f), plan.code, last)
+	}
+	return ""
+}
+
+var removalLine = regexp.MustCompile(`removed the member (\S+) \(\w+ at https://([\d.]+):`)
+
+// followFinding runs the command of a finding, with the second half of check 7, and check 8.
+func (r *repair) followFinding(f finding, args []string) {
+	if r.followed == f {
+		r.fail(cmp.Or(r.refusal, noProgress), "%s", describe(f))
+	}
+	healthy := slices.DeleteFunc(r.client.serving(r.machines), func(m *machine) bool {
+		_, emptied := os.Stat(filepath.Join(m.storedData(), "member.json"))
+		return emptied != nil || m.damaged
+	})
+	outcome := r.attempt(args)
+	if strings.Contains(hints(outcome.text), "the same command with --new-ca") { // a question: the key may be kept elsewhere
+		outcome = r.attempt(append(args, "--new-ca"))
+	}
+	for _, removed := range removalLine.FindAllStringSubmatch(outcome.text, -1) {
+		if slices.ContainsFunc(healthy, func(m *machine) bool { return m.address == removed[2] }) {
+			r.fail(healthyRemoved, "%s", removed[1])
+		}
+	}
+	// The cluster can change between two commands. A refusal counts if status then says the same.
+	if r.followed, r.refusal = f, ""; outcome.killed {
+		r.followed = finding{}
+	} else if outcome.code != 0 && !changeLine.MatchString(outcome.text) {
+		r.refusal = adviceRefused
+	}
+}
+
+var offeredCommand = regexp.MustCompile(`muster (?:recover --from|restore --history|restore) (\S+)(?: --at \S+)?`)
+
+// choose returns the command that keeps most, of those that a finding offers. Only the operator knows
+// which writes matter.
+func (r *repair) choose(f finding) string {
+	next, most := f.Next, -1
+	sources := r.sources()
+	for _, offer := range offeredCommand.FindAllStringSubmatch(f.Remedy, -1) {
+		for _, s := range sources {
+			if kept := len(s.writes.within(r.model.required())); strings.HasSuffix(s.name, offer[1]) && kept > most {
+				next, most = offer[0], kept
+			}
+		}
+	}
+	return next
+}
