@@ -40,7 +40,7 @@ SCRIPTS += $(addprefix provision/internal/kubeadm/lifecycle/testdata/,prepare no
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-packages test-lifecycle test-recovery test-kubernetes test-kubeadm test-hosts fuzz
+  test-clients test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -212,6 +212,10 @@ test-recovery: build ## restore a cluster under load after the loss of machines 
 test-partial-restore: build $(KUBERNETES) ## restore namespaces beside a real kube-apiserver and controller manager, with SEEDS (50; micromamba)
 	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
 	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)
+
+.PHONY: test-runaway
+test-runaway: $(KUBERNETES) ## fill the quota of musterd and of etcd through a real kube-apiserver (10 minutes; micromamba)
+	$(GO) test -count=1 -v -timeout 30m -run TestRunawayController ./kvserver/test/overload -overload.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS)
 
 test-kubernetes: test-partial-restore $(LINT) ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
 	examples/lab/require docker:docker.io dockerd:docker.io debootstrap:debootstrap iptables:iptables \

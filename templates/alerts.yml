@@ -94,6 +94,21 @@ groups:
           summary: The database of cluster {{ $labels.cluster }} is {{ $value | humanizePercentage }} full
           description: At 100% the cluster refuses writes (NOSPACE). Compact it, or set a larger quota-backend-bytes.
           runbook_url: docs/runbook.md#musterdatabasealmostfull
+      - alert: MusterGrowthLimited
+        expr: max by (cluster, resource, cause) (muster_growth_limited{job=~"muster-.+"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} refuses the growth of {{ $labels.resource }}
+          description: Its {{ $labels.cause }} have almost filled the quota. Run muster top.
+          runbook_url: docs/runbook.md#mustergrowthlimited
+      - alert: MusterWatchDelayed
+        expr: muster_watch_delay_seconds{job=~"muster-.+"} > 3
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A watch on {{ $labels.instance }} in cluster {{ $labels.cluster }} is {{ $value | humanizeDuration }} late
+          description: A kube-apiserver with a late watch sends its lists to the store. Run muster top.
+          runbook_url: docs/runbook.md#musterwatchdelayed
       - alert: MusterCertificateExpires
         expr: muster_certificate_expiry_timestamp_seconds{job=~"muster-.+"} - time() < 14 * 24 * 3600
         labels: {severity: warning}

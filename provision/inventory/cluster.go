@@ -84,6 +84,10 @@ type Cluster struct {
 	// as 8GiB. The flag quota-backend-bytes under server.flags takes
 	// precedence. Defaults to 2GiB, as in etcd.
 	Quota string `yaml:"quota,omitempty" json:"quota,omitempty"`
+	// LimitGrowth refuses, shortly before the quota, only the growth of the
+	// resource that is filling it. It has no effect with server.binary.
+	// Defaults to false.
+	LimitGrowth *bool `yaml:"limitGrowth,omitempty" json:"limitGrowth,omitempty"`
 	// PKI says where the certificates are stored and how they are created.
 	PKI PKI `yaml:"pki,omitempty" json:"pki,omitzero"`
 	// Backup makes every host save snapshots of the cluster.

@@ -46,6 +46,7 @@ func (d *document) fillDefaults(c *Cluster) {
 		h.SSH.inherit(c.SSH)
 		h.Server.inherit(c.Server)
 		h.Server.fillQuota(c.Quota)
+		h.Server.fillGrowthLimit(c.LimitGrowth)
 	}
 	d.fillKubernetes(c)
 }

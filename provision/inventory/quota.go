@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+
+	"muster/provision/serverflag"
 )
 
 const (
@@ -23,14 +25,25 @@ func parseQuota(text string) (bytes uint64, valid bool) {
 
 // fillQuota passes the quota of the cluster to a server that has none in its flags.
 func (s *Server) fillQuota(quota string) {
-	bytes, valid := parseQuota(quota)
-	if _, own := s.Flags[quotaFlag]; own || !valid {
-		return
+	if bytes, valid := parseQuota(quota); valid {
+		s.fillFlag(quotaFlag, strconv.FormatUint(bytes, 10))
 	}
+}
+
+// fillGrowthLimit leaves out another program, which would not start with an unknown flag.
+func (s *Server) fillGrowthLimit(on *bool) {
+	if on != nil && *on && s.Binary == "" {
+		s.fillFlag(serverflag.LimitGrowth, "true")
+	}
+}
+
+func (s *Server) fillFlag(name, value string) {
 	if s.Flags == nil {
 		s.Flags = map[string]string{}
 	}
-	s.Flags[quotaFlag] = strconv.FormatUint(bytes, 10)
+	if _, own := s.Flags[name]; !own {
+		s.Flags[name] = value
+	}
 }
 
 func (d *document) checkQuota(c *Cluster) {

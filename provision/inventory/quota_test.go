@@ -46,3 +46,21 @@ func TestOverriddenQuotaHasWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitGrowth(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                   "",
+		"limitGrowth: false": "",
+		"limitGrowth: true":  "true",
+		"limitGrowth: true\nserver: {binary: /usr/bin/etcd}":        "",
+		"limitGrowth: true\nserver: {flags: {limit-growth: false}}": "false",
+	} {
+		c, _, err := Load("muster.yaml", strings.NewReader("cluster: c\ncontrollers: [10.0.0.1]\n"+text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Hosts[0].Server.Flags["limit-growth"]; got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}

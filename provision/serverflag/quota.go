@@ -5,6 +5,9 @@ import "strconv"
 // defaultQuota is that of etcd and musterd. etcd tells its quota since version 3.6.
 const defaultQuota = 2 << 30
 
+// LimitGrowth is the flag of musterd that the inventory key limitGrowth sets.
+const LimitGrowth = "limit-growth"
+
 // Quota returns the quota in bytes of a server with these flags; it is negative if there is none.
 func Quota(flags map[string]string) int64 {
 	if bytes, _ := strconv.ParseInt(flags["quota-backend-bytes"], 0, 64); bytes != 0 {

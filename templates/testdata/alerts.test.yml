@@ -166,6 +166,32 @@ tests:
               summary: Cluster prod refuses writes (alarm CORRUPT)
               description: The data of a member differs from that of the others. Run muster status.
               runbook_url: docs/runbook.md#mustercorruptalarm
+  - name: noisy neighbours
+    interval: 1m
+    input_series:
+      - series: muster_growth_limited{job="muster-prod", cluster="prod", instance="a:2379", resource="/registry/events/", cause="new keys"}
+        values: 1x5
+      - series: muster_watch_delay_seconds{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 9 0 5x3
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: MusterGrowthLimited
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod, resource: /registry/events/, cause: new keys}
+            exp_annotations:
+              summary: Cluster prod refuses the growth of /registry/events/
+              description: Its new keys have almost filled the quota. Run muster top.
+              runbook_url: docs/runbook.md#mustergrowthlimited
+      - eval_time: 3m
+        alertname: MusterWatchDelayed
+      - eval_time: 5m
+        alertname: MusterWatchDelayed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "a:2379"}
+            exp_annotations:
+              summary: A watch on a:2379 in cluster prod is 5s late
+              description: A kube-apiserver with a late watch sends its lists to the store. Run muster top.
+              runbook_url: docs/runbook.md#musterwatchdelayed
   - name: differing histories
     interval: 1m
     input_series:

@@ -2,7 +2,7 @@
 //
 // Growth counts while more than four fifths of the quota are in use. A resource is limited when it
 // has grown by more than the room that is left, so each one can take about half of the room that the
-// one before it has left. The limit ends when the room is twice its growth.
+// one before it has left. The limit ends when the room is twice its growth, or half of the quota.
 //
 // Every member sees all writes, and decides for its own clients before it proposes a write. Nothing
 // is replicated or stored, so members may differ in flags and releases.
@@ -169,7 +169,7 @@ func (g *Guard) review(space Space, newMinute bool) {
 				a.kept -= (a.kept + fadeShare - 1) / fadeShare
 			}
 		}
-		if a.cause != "" && room > 2*a.growth() {
+		if a.cause != "" && room > min(2*a.growth(), g.quota/2) {
 			a.cause, a.enlarged = "", 0
 			g.limited.Add(-1)
 			g.logger.Info("the resource may grow again", "resource", a.limit().Resource)

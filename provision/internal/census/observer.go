@@ -102,6 +102,9 @@ func (o *Observer) observe(parent context.Context, c *connection) (*Report, erro
 		r.Notes = append(r.Notes, "this server does not list the sizes of its keys, so they are from a snapshot, which was copied to a temporary file and deleted")
 	}
 	r.addQuota(c.Member, o.fromSnapshot && !c.Musterd, after, o.growthPerSecond(growth{grown(before, after, w.bytes), window}))
+	if r.Quota != nil {
+		r.GrowthLimits = c.growthLimits(parent)
+	}
 	return r, nil
 }
 

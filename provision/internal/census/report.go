@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/keyname"
 )
 
@@ -45,6 +46,8 @@ type Report struct {
 	WindowSeconds float64 `json:"windowSeconds,omitempty"`
 	// Quota is nil if it is unknown, or if there is none.
 	Quota *Quota `json:"quota,omitempty"`
+	// GrowthLimits are the resources whose growth the member refuses.
+	GrowthLimits []report.GrowthLimit `json:"growthLimits,omitempty"`
 	// LargestConsumer is the resource in a namespace, or the prefix, with the most bytes; nil without keys.
 	LargestConsumer *Group `json:"largestConsumer,omitempty"`
 	// The groups are complete, and sorted by their bytes. Prefixes have the keys that are not of Kubernetes.

@@ -32,6 +32,9 @@ func View(u *provision.Usage, limit int) templates.PageUsage {
 		default:
 			v.Quota += fmt.Sprintf("full in %s at %s/s, unless it is compacted", period(*q.SecondsUntilFull), size(int64(q.GrowthPerSecond)))
 		}
+		for _, limited := range u.GrowthLimits {
+			v.Quota += "; " + limited.String()
+		}
 	}
 	for _, t := range []templates.PageTable{
 		groupTable("RESOURCE", u.Resources, u.Bytes(), limit),

@@ -1,0 +1,149 @@
+package overload
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/wait"
+)
+
+var (
+	kubernetes = flag.String("overload.kubernetes", "", "directory with kube-apiserver and kubectl, for TestRunawayController")
+	refusedFor = flag.Duration("overload.refused-for", 5*time.Minute, "how long that test uses the cluster after the first refusal")
+)
+
+type apiServer struct {
+	url, dir string
+	client   http.Client
+}
+
+func startAPIServer(t *testing.T, store string) *apiServer {
+	address := loopback.Address(t)
+	s := &apiServer{url: "https://" + address, dir: t.TempDir()}
+	s.client = http.Client{Timeout: wait.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(s.dir, "key"), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
+	must(t, os.WriteFile(filepath.Join(s.dir, "tokens"), []byte("test,admin,1,system:masters\n"), 0o600))
+	host, port, _ := net.SplitHostPort(address)
+	command := exec.Command(filepath.Join(*kubernetes, "kube-apiserver"), "--etcd-servers="+store, "--etcd-compaction-interval=20s",
+		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port, "--cert-dir=.", "--token-auth-file=tokens",
+		"--service-account-key-file=key", "--service-account-signing-key-file=key", "--service-account-issuer=test",
+		"--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount")
+	command.Dir = s.dir
+	processes.Start(t, filepath.Join(s.dir, "log"), command)
+	wait.NoError(t, "the kube-apiserver", func() error { return s.call(http.MethodGet, "/readyz", "") })
+	return s
+}
+
+func (s *apiServer) call(method, path, format string, args ...any) error {
+	request, _ := http.NewRequest(method, s.url+path, strings.NewReader(fmt.Sprintf(format, args...)))
+	request.Header.Set("Authorization", "Bearer test")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	response, err := s.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode > http.StatusCreated {
+		return fmt.Errorf("%s: %.500s", response.Status, body)
+	}
+	return err
+}
+
+func (s *apiServer) kubectl(args ...string) error {
+	command := exec.Command(filepath.Join(*kubernetes, "kubectl"), append(args, "--server="+s.url, "--token=test", "--insecure-skip-tls-verify")...)
+	command.Env = []string{"HOME=" + s.dir}
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %.300s", err, output)
+	}
+	return nil
+}
+
+// The failures of etcd are only reported.
+func TestRunawayController(t *testing.T) {
+	if *kubernetes == "" {
+		t.Skip("run make test-runaway")
+	}
+	const quota = "--quota-backend-bytes=67108864"
+	t.Run("musterd", func(t *testing.T) {
+		t.Parallel()
+		runAway(t, processes.StartCluster(t, processes.Musterd(t), 3, quota, "--limit-growth"), t.Errorf)
+	})
+	t.Run("etcd", func(t *testing.T) {
+		t.Parallel()
+		runAway(t, processes.StartCluster(t, processes.Etcd(t), 3, quota), t.Logf)
+	})
+}
+
+func runAway(t *testing.T, store *processes.Cluster, report func(string, ...any)) {
+	const widgets, leases = "/apis/example.com/v1/widgets", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+	var urls []string
+	for _, m := range store.Members {
+		urls = append(urls, m.ClientURL)
+	}
+	s, created := startAPIServer(t, strings.Join(urls, ",")), 0
+	must(t, s.call(http.MethodPost, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{"metadata":{"name":"widgets.example.com"},
+		"spec":{"group":"example.com","scope":"Cluster","names":{"plural":"widgets","kind":"Widget"},"versions":[{"name":"v1","served":true,"storage":true,
+		"schema":{"openAPIV3Schema":{"type":"object","properties":{"data":{"type":"string"}}}}}]}}`))
+	create := func() error {
+		err := s.call(http.MethodPost, widgets, `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"w%d","finalizers":["example.com/hold"]},"data":"%0100000d"}`, created, 0)
+		if err == nil {
+			created++
+		}
+		return err
+	}
+	wait.NoError(t, "the Lease", func() error { return s.call(http.MethodPost, leases, `{"metadata":{"name":"node"}}`) })
+	wait.NoError(t, "the first widget", create)
+	for create() == nil {
+	}
+	t.Logf("after %d widgets: %v", created, create())
+
+	tried, failed := map[string]int{}, map[string][]error{}
+	note := func(what string, err error) {
+		if tried[what]++; err != nil {
+			failed[what] = append(failed[what], err)
+		}
+	}
+	for end := time.Now().Add(*refusedFor); time.Now().Before(end); <-time.After(time.Second) {
+		create() // the controller goes on
+		note("renew the Lease", s.call(http.MethodPatch, leases+"/node", `{"spec":{"renewTime":%q}}`, time.Now().UTC().Format("2006-01-02T15:04:05.000000Z")))
+		note("create a Pod", s.call(http.MethodPost, "/api/v1/namespaces/default/pods", `{"metadata":{"generateName":"p"},"spec":{"containers":[{"name":"c","image":"c"}]}}`))
+		note("/readyz", s.call(http.MethodGet, "/readyz", ""))
+	}
+	note("kubectl delete", s.kubectl("delete", "widgets", "--all", "--wait=false"))
+	for i := range created {
+		note("remove a finalizer", s.call(http.MethodPatch, fmt.Sprint(widgets, "/w", i), `{"metadata":{"finalizers":null}}`))
+	}
+	deleted := time.Now()
+	for create() != nil && time.Since(deleted) < 2*wait.Patience {
+		<-time.After(time.Second)
+	}
+	note(fmt.Sprintf("create a widget %.0f s after the deletion", time.Since(deleted).Seconds()), create())
+	for what, times := range tried {
+		if errs := failed[what]; len(errs) > 0 {
+			report("%s: %d of %d failed: %v", what, len(errs), times, errs[0])
+		} else {
+			t.Logf("%s: all %d succeeded", what, times)
+		}
+	}
+}
