@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -167,11 +166,10 @@ func TestUserCertificate(t *testing.T) {
 
 // A file without a usable key is named with the fix when no other key is accepted.
 func TestUnusableIdentity(t *testing.T) {
-	const block = "-----BEGIN %s-----\nAAAA\n-----END %[1]s-----\n"
 	for text, want := range map[string][2]string{
 		"":                                     {"is empty", "another key"},
 		"PuTTY-User-Key-File-3: ssh-ed25519\n": {"has the format of PuTTY", "puttygen"},
-		"hello\n": {"no key found", "created by ssh-keygen"},
+		"hello\n":                              {"no key found", "created by ssh-keygen"},
 	} {
 		w := newWorkstation(t)
 		_, target := pinned(t, w)
