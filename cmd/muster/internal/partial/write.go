@@ -9,7 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/hint"
 	"muster/provision/shellword"
 )
@@ -39,7 +38,7 @@ func (p *Plan) request(w Write) *pb.TxnRequest {
 		return r
 	}
 	r.Success = []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}}
-	if now := p.present[w.Key]; now.isObject() && now.key.Resource != kubeobject.Claims { // controllers react to the earlier deletions
+	if now := p.present[w.Key]; now.isObject() { // controllers react to the earlier deletions
 		r.Compare[0].Target, r.Compare[0].TargetUnion = pb.Compare_CREATE, &pb.Compare_CreateRevision{CreateRevision: now.created}
 	}
 	return r
