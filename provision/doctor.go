@@ -91,7 +91,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	defer finish(r, o)
 	ca, client, pkiErr := r.PKI.OpenClient()
 	r.Members.CA, r.Members.Client = ca, client
-	d := &doctor{run: r, checkup: Checkup{Cluster: cluster.Name, Findings: []Finding{}}}
+	d := &doctor{etcdPrefix: o.EtcdPrefix, run: r, checkup: Checkup{Cluster: cluster.Name, Findings: []Finding{}}}
 	d.diagnose(ctx, d.reach(ctx))
 	if _, wrong := r.Findings.With(diagnosis.OtherCluster).Blocking(); wrong { // every further fix would be for the wrong hosts
 		return &d.checkup, ctx.Err()
@@ -119,9 +119,10 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 
 // doctor is one Doctor at work.
 type doctor struct {
-	run     *converge.State
-	mu      sync.Mutex
-	checkup Checkup
+	etcdPrefix string
+	run        *converge.State
+	mu         sync.Mutex
+	checkup    Checkup
 }
 
 func (d *doctor) find(code diagnosis.Code, where, what, remedy string) {
@@ -224,7 +225,7 @@ func (d *doctor) looked(i int) bool { return d.checkup.Hosts[i].Reached }
 
 // diagnose begins the findings with those that status has, too.
 func (d *doctor) diagnose(ctx context.Context, unreachable []error) {
-	found := checkup.Run(ctx, d.run, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true})
+	found := checkup.Run(ctx, d.run, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true, EtcdPrefix: d.etcdPrefix})
 	// Before the installation that is no problem.
 	d.run.Findings = slices.DeleteFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled || f.Code == diagnosis.IsCopy })
 	d.checkup.Findings = findingsOf(d.run.Findings)

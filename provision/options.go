@@ -54,6 +54,8 @@ type Options struct {
 	NewCluster bool
 	// Quick lets GetStatus omit the comparison of the members' keys, which reads all of their data.
 	Quick bool
+	// EtcdPrefix is as in UsageOptions, for the findings about the quota.
+	EtcdPrefix string
 	// Show is given the plan that is carried out; nil for nobody.
 	Show func(*plan.Plan)
 	// Fleet is shared with the operations on other clusters; nil for an

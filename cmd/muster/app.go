@@ -60,6 +60,7 @@ type app struct {
 	caIdentity string
 	// identityPassphrases has a function for each SSH key that asks for its passphrase once.
 	identityPassphrases sync.Map
+	pipes               pipeCopies
 
 	root *cobra.Command
 	// advice is set when the inventory is loaded.
@@ -112,6 +113,7 @@ func (a *app) start(command string) error {
 }
 
 func (a *app) close() {
+	a.pipes.close()
 	if a.logSink != nil {
 		a.logSink.Close()
 	}

@@ -17,7 +17,6 @@ import (
 	"muster/provision/archive"
 	"muster/provision/inventory"
 	"muster/provision/keyname"
-	"muster/provision/shellword"
 )
 
 func newBackupHistoryCommand(a *app) *cobra.Command {
@@ -79,8 +78,7 @@ func (a *app) keyHistory(ctx context.Context, source backups.Source, key, etcdPr
 			fmt.Fprintln(w, "note: the values are encrypted, so the start of a deletion is inferred from the order of the changes, once the key is gone")
 		}
 		if history.BeforeDeletion != nil {
-			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s %s %s\n",
-				invocation("muster"), shellword.Join(undeleteArgs(source, history)...), inventoryFlags(cluster, len(a.selected) > 0))
+			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, a.undeleteArgs(source, history)))
 		}
 	})
 }
@@ -102,7 +100,7 @@ func printChanges(w io.Writer, span archive.KeyChanges) {
 }
 
 // undeleteArgs returns the arguments of muster that restore what a deletion has deleted.
-func undeleteArgs(source backups.Source, h *backups.History) []string {
+func (a *app) undeleteArgs(source backups.Source, h *backups.History) []string {
 	args := []string{"restore"}
 	if source.File != "" {
 		args = append(args, source.File)
@@ -113,7 +111,7 @@ func undeleteArgs(source backups.Source, h *backups.History) []string {
 		args = append(args, "--history", h.BeforeDeletion.History)
 	}
 	if source.Identity != "" {
-		args = append(args, "--identity", reusableIdentity(source.Identity))
+		args = append(args, "--identity", a.pipes.reusable(source.Identity))
 	}
 	return args
 }

@@ -36,6 +36,7 @@ func (a *app) caKeys(ctx context.Context) pki.Keys {
 	if keys.IdentityFile == "" {
 		keys.IdentityFile = os.Getenv(identityVariable)
 	}
+	keys.IdentityFile = a.pipes.path(keys.IdentityFile)
 	if given := os.Getenv(passphraseVariable); given != "" {
 		keys.Passphrase = func(string) ([]byte, error) { return []byte(given), nil }
 	} else if a.canPrompt() {

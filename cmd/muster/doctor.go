@@ -45,6 +45,7 @@ is 1 if there is a problem.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.doctor(cmd.Context(), flags) },
 	}
 	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "measure with musterctl-linux-ARCH from this directory")
+	cmd.Flags().StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
 	return cmd
 }
 

@@ -28,6 +28,7 @@ type operationFlags struct {
 	timeout     readyTimeout
 	yes         bool
 	newCluster  bool
+	etcdPrefix  string
 	quick       bool
 	approved    string // the fingerprint of a plan
 }
@@ -85,6 +86,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		ReadyTimeout: f.timeout.Duration,
 		NewCluster:   f.newCluster,
 		Quick:        f.quick,
+		EtcdPrefix:   f.etcdPrefix,
 		Reporter:     a.reporter(r),
 		Log:          a.log,
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -201,19 +200,18 @@ func (a *app) prepareUndo(ctx context.Context, cluster *inventory.Cluster, plan 
 	result.Undo = journal.Path
 	args := []string{"restore", "--undo", journal.Path}
 	if strings.HasSuffix(result.Before, snapshot.EncryptedSuffix) {
-		args = append(args, "--identity", reusableIdentity(identity))
+		args = append(args, "--identity", a.pipes.reusable(identity))
 	}
-	fmt.Fprintf(a.err, "to undo this restore:\n  %s %s %s\n", invocation("muster"), shellword.Join(args...), inventoryFlags(cluster, len(a.selected) > 0))
+	fmt.Fprintf(a.err, "to undo this restore:\n  %s\n", a.commandLine(cluster, args))
 	return journal, nil
 }
 
-// reusableIdentity returns the path of an identity for a printed command, or a placeholder if
-// another process cannot read it.
-func reusableIdentity(path string) string {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/") {
-		return "IDENTITY-FILE"
+// commandLine returns a command of muster for the same cluster, with the same access to its certificates.
+func (a *app) commandLine(cluster *inventory.Cluster, args []string) string {
+	if a.caIdentity != "" {
+		args = append(args, "--ca-identity", a.pipes.reusable(a.caIdentity))
 	}
-	return path
+	return invocation("muster") + " " + shellword.Join(args...) + " " + inventoryFlags(cluster, len(a.selected) > 0)
 }
 
 func printPartPlan(w io.Writer, p *partial.Plan) {

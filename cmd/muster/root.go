@@ -109,7 +109,12 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes to mak
 		SuggestionsMinimumDistance: 2,
 		SilenceErrors:              true,
 		SilenceUsage:               true,
-		PersistentPreRunE:          func(cmd *cobra.Command, _ []string) error { return a.start(cmd.CommandPath()) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if identity := cmd.Flags().Lookup("identity"); identity != nil {
+				_ = identity.Value.Set(a.pipes.path(identity.Value.String())) // it takes any string
+			}
+			return a.start(cmd.CommandPath())
+		},
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetIn(a.in)

@@ -52,6 +52,7 @@ inventory can have several.`,
 	cmd.Flags().BoolVar(&flags.quick, "quick", false, "omit the comparison of the keys, which takes minutes with a large database")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "repeat the query until interrupted")
 	cmd.Flags().Var(newDuration(&interval, 2*time.Second), "interval", "with --watch, time between two queries")
+	cmd.Flags().StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
 	return cmd
 }
 

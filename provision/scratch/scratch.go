@@ -11,8 +11,19 @@ import (
 )
 
 // File creates an empty file as os.CreateTemp does, and passes it to Take.
-func File(pattern string) (path string, remove func(), err error) {
-	file, err := os.CreateTemp("", pattern)
+func File(pattern string) (path string, remove func(), err error) { return fileIn("", pattern) }
+
+// Secret is File for a key, which stays in memory if the system has /dev/shm.
+func Secret() (path string, remove func(), err error) {
+	const pattern = "muster-key-"
+	if path, remove, err = fileIn("/dev/shm", pattern); err != nil {
+		return File(pattern)
+	}
+	return path, remove, nil
+}
+
+func fileIn(dir, pattern string) (path string, remove func(), err error) {
+	file, err := os.CreateTemp(dir, pattern)
 	if err != nil {
 		return "", nil, err
 	}

@@ -217,13 +217,13 @@ func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } 
 
 // LargestConsumer returns Report.LargestConsumer of a running cluster, without waiting for writes.
 // Unless maySnapshot, it fails for a server that does not list the sizes of its keys.
-func LargestConsumer(ctx context.Context, members []Member, maySnapshot bool) (*Group, error) {
+func LargestConsumer(ctx context.Context, members []Member, etcdPrefix string, maySnapshot bool) (*Group, error) {
 	c, err := choose(ctx, members)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
-	s, _, err := c.readSizes(ctx, Options{}, maySnapshot)
+	s, _, err := c.readSizes(ctx, Options{EtcdPrefix: etcdPrefix}, maySnapshot)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Name, err)
 	}

@@ -35,6 +35,8 @@ type Options struct {
 	Compare bool
 	// NoHashes omits the hashes from Compare.
 	NoHashes bool
+	// EtcdPrefix is as in census.Options.
+	EtcdPrefix string
 	// Tools, unless nil, has the data directories and the backup store read in any case, for an
 	// operation that rebuilds the cluster. That operation tidies up after the tools.
 	Tools *copies.Reader
@@ -129,7 +131,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 		c.readSources(ctx, o.Tools, remembered)
 		c.Result.Findings = diagnosis.Of(c.Observation)
 	}
-	if o.Compare && c.findLargestConsumer(ctx) {
+	if o.Compare && c.findLargestConsumer(ctx, o.EtcdPrefix) {
 		c.Result.Findings = diagnosis.Of(c.Observation)
 	}
 	c.Result.Findings = append(c.Result.Findings, diagnosis.OfAccess(s.PKI.Exposure(desired.Certificates(s.Cluster)), s.Cluster.PKI.External)...)

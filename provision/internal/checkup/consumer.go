@@ -14,7 +14,7 @@ const consumerTimeout = 30 * time.Second
 
 // findLargestConsumer counts the keys if the findings are about the quota, and reports whether it
 // has. A snapshot, which etcd needs for that, is taken only when writes are already refused.
-func (c *checkup) findLargestConsumer(ctx context.Context) bool {
+func (c *checkup) findLargestConsumer(ctx context.Context, etcdPrefix string) bool {
 	at := slices.IndexFunc(c.Result.Findings, func(f diagnosis.Finding) bool { return f.Needs == diagnosis.Quota })
 	if at < 0 {
 		return false
@@ -27,7 +27,7 @@ func (c *checkup) findLargestConsumer(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, consumerTimeout)
 	defer cancel()
-	largest, err := census.LargestConsumer(ctx, members, c.Result.Findings[at].Code == diagnosis.NoSpace)
+	largest, err := census.LargestConsumer(ctx, members, etcdPrefix, c.Result.Findings[at].Code == diagnosis.NoSpace)
 	if largest == nil {
 		c.Log.Info("cannot find the largest consumer of the quota", "error", err)
 		return false

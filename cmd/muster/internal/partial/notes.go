@@ -20,6 +20,11 @@ func (p *Plan) addNotes() {
 		p.noteOn(p.wanted[key])
 	}
 	p.Notes = append(p.Notes, p.source.notes...)
+	for _, key := range slices.Sorted(slices.Values(p.source.maybeOwned)) {
+		if p.present[key] == nil {
+			p.Notes = append(p.Notes, keyname.Printable(key)+" is missing too, but its owners are encrypted; add it with --key if it is a dependent")
+		}
+	}
 	if slices.ContainsFunc(p.LeftOut, func(left LeftOut) bool { return strings.HasPrefix(left.Reason, createdAgain) }) {
 		p.note("to replace an object that was created again, delete it with kubectl and restore again; the deletion of a claim or a namespace can delete volumes")
 	}

@@ -265,6 +265,11 @@ func TestPlan(t *testing.T) {
 			want: "create deployments/bank/web, create replicasets/bank/set\nleave out pods/bank/a-pod",
 		},
 		{
+			name: "an encrypted dependent is named", selection: Selection{Keys: []string{"/registry/a.b/ws/bank/w"}, Dependents: true},
+			backup: keys{"/registry/a.b/ws/bank/w": object("w"), "/registry/secrets/bank/s": sealed("1", "s")},
+			want:   "create a.b/ws/bank/w\n.\nsecrets/bank/s is missing too",
+		},
+		{
 			name: "an object without its namespace", selection: secrets, backup: workload,
 			want: "leave out secrets/bank/db: namespaces/bank is missing; add it with --key",
 		},

@@ -32,6 +32,8 @@ type Source struct {
 	consulted map[string]bool
 	related   versions
 	notes     []string
+	// maybeOwned are the encrypted objects beside the selected ones, for Dependents.
+	maybeOwned []string
 	// undone is nil unless an earlier restore is undone.
 	undone *Journal
 }
@@ -104,9 +106,8 @@ func (s *Source) addDependents(ctx context.Context, file string, selected func(s
 		}
 	}
 	for key, v := range all {
-		if v.encrypted() && !keys[key] && namespaces[v.key.NamespaceKey()] {
-			s.notes = append(s.notes, "--dependents cannot read the owners of encrypted values; muster backup diff --keys FROM TO lists deleted keys, and --key adds one")
-			break
+		if v.encrypted() && !v.leased && !keys[key] && namespaces[v.key.NamespaceKey()] {
+			s.maybeOwned, s.consulted[key] = append(s.maybeOwned, key), true
 		}
 	}
 	return nil
