@@ -297,9 +297,16 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	if found.CA == nil {
 		return nil, hint.Add(errors.New("no host has a certificate of this cluster"), "check that this is the right inventory")
 	}
+	wasShared := r.PKI.Shared()
 	changes, missing, err := r.PKI.Restore(ctx, desired.Certificates(cluster), found)
 	if err != nil {
 		return nil, err
+	}
+	if !wasShared && r.PKI.Shared() { // no plan has named these recipients, and none will
+		for _, line := range cluster.PKI.Recipients {
+			recipient, _ := pki.ParseRecipient(line) // the inventory has checked it
+			r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s is in pki.recipients, and can decrypt the recovered keys", recipient))
+		}
 	}
 	return &Recovery{Changes: changes, Missing: missing}, nil
 }

@@ -32,8 +32,9 @@ client certificate of the cluster:
     muster ctl -- member list -w table
     muster ctl -- get --prefix --keys-only /registry/pods
 
-If this workstation reaches no client port, ctl connects through SSH. The exit
-code is that of the client.`,
+If this workstation reaches no client port, ctl connects through SSH. The endpoints
+are then local ports, and --endpoints can name one member. The exit code is that of
+the client.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage.Error(errors.New("ctl needs a command of the client"), "put it after --: muster ctl -- member list")

@@ -58,7 +58,7 @@ type Backup struct {
 	Every Lifetime `yaml:"every,omitempty" json:"every,omitempty"`
 	// Reach is how long the continuous backup reaches back. Defaults to 1w.
 	Reach Lifetime `yaml:"reach,omitempty" json:"reach,omitempty"`
-	// Recipient is the age public key that encrypts the continuous backup and the
+	// Recipient is the public key (age or SSH) that encrypts the continuous backup and the
 	// snapshots. Defaults to no encryption.
 	Recipient string `yaml:"recipient,omitempty" json:"recipient,omitempty"`
 

@@ -23,11 +23,12 @@ nft 'table ip cloud { chain output { type nat hook output priority -100; }; }'`)
 	if out := c.Must("! muster plan"); !strings.Contains(out, "internalAddress: "+c.machines[2].Address) {
 		t.Errorf("plan does not name the host's own address:\n%s", out)
 	}
-	t.Log(c.Must("muster apply --yes; cat muster.yaml"))
-	t.Log(c.Must(`set -x
+	c.Must("muster apply --yes")
+	c.Must(`set -x
 muster plan
 muster status
 muster ctl put key value
 muster ctl -- --endpoints "https://$1:2379" get key | grep value
-muster ctl -- endpoint health --cluster`, c.machines[1].Address))
+muster ctl -- endpoint health --cluster
+muster ctl -- endpoint status --cluster`, c.machines[1].Address)
 }

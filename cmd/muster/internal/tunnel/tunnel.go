@@ -52,20 +52,19 @@ func Direct(urls []string) []string {
 }
 
 // Open returns the endpoints and the environment variables for a client, which work until the
-// context ends. It is a proxy, so that the client can also use the addresses of the member list.
+// context ends. Each member gets a local port: through a proxy, gRPC expects the name of the first
+// endpoint from all of them. The proxy serves commands that call one member at its own address.
 func Open(ctx context.Context, members provision.MemberDialers) (urls, environment []string, err error) {
 	proxy, err := listen(ctx, func(client net.Conn) (net.Conn, error) { return connect(ctx, client, members) })
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, address := range slices.Sorted(maps.Keys(members)) {
-		dial := members[address]
-		if host, _, _ := net.SplitHostPort(address); host == "localhost" || net.ParseIP(host).IsLoopback() { // gRPC uses no proxy for it
-			if address, err = listen(ctx, func(net.Conn) (net.Conn, error) { return dial(ctx) }); err != nil {
-				return nil, nil, err
-			}
+		local, err := listen(ctx, func(net.Conn) (net.Conn, error) { return members[address](ctx) })
+		if err != nil {
+			return nil, nil, err
 		}
-		urls = append(urls, "https://"+address)
+		urls = append(urls, "https://"+local)
 	}
 	return urls, []string{"HTTPS_PROXY=http://" + proxy, "https_proxy=http://" + proxy, "NO_PROXY=", "no_proxy="}, nil
 }

@@ -20,7 +20,7 @@ func TestClientReachesOnlyMembers(t *testing.T) {
 		t.Error("a server of another CA is taken for a member")
 	}
 	dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
-	urls, environment, err := Open(t.Context(), provision.MemberDialers{"127.0.0.1:1": dial, "member.invalid:2379": dial})
+	urls, environment, err := Open(t.Context(), provision.MemberDialers{"member.invalid:2379": dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestClientReachesOnlyMembers(t *testing.T) {
 		}
 		return url.Parse(strings.TrimPrefix(environment[0], "HTTPS_PROXY="))
 	}
-	for i, target := range append(urls, "https://other.invalid:2379") {
+	for i, target := range append(urls, "https://member.invalid:2379", "https://other.invalid:2379") {
 		response, err := server.Client().Get(target)
 		if err == nil {
 			response.Body.Close()
