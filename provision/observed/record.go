@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"muster/provision/hint"
 )
@@ -33,6 +34,8 @@ type Record struct {
 	// clusters that it has replaced, separated by commas.
 	Began    int64  `json:"began,omitempty"`
 	Replaces string `json:"replaces,omitempty"`
+	// Restored is when the members of those clusters had been stopped.
+	Restored time.Time `json:"restored,omitzero"`
 	// Copy is set if the cluster was restored beside its running original. Spares is the backup place
 	// of that original, to which the members must not write.
 	Copy   bool   `json:"copy,omitempty"`

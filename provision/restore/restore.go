@@ -178,7 +178,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 	}
 	record := h.Facts.Record
 	record.ClusterID, record.MemberID, record.Snapshot = "", "", s.Contents.SHA256
-	record.Began, record.Replaces = s.Contents.Revision, s.replaces
+	record.Began, record.Replaces, record.Restored = s.Contents.Revision, s.replaces, state.Begun
 	if err := install.Record(ctx, h, record, "removed the cluster ID and the member ID from "+h.Want.Paths.Record); err != nil {
 		return err
 	}

@@ -111,8 +111,9 @@ type Host struct {
 
 	// ClusterID, MemberID and CA are from the record of the host.
 	ClusterID, MemberID, CA string
-	// Replaces are the IDs of the clusters that its cluster has replaced.
+	// Replaces are the IDs of the clusters that its cluster has replaced, at the time Restored.
 	Replaces []string
+	Restored time.Time
 	Mismatch *Mismatch
 	// CloneOf is the client URL at which the member of this host runs on another machine.
 	CloneOf string

@@ -77,9 +77,9 @@ func (d *diagnosis) sources(from string) (all []Source) {
 	for _, h := range d.hosts {
 		all = append(all, d.sourcesOn(h)...)
 	}
-	// The operator has given up the data of a replaced cluster.
+	// The operator has given up the data of a replaced cluster, but not what that has written since.
 	if slices.ContainsFunc(ofKind(all, Copy), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }) {
-		all = slices.DeleteFunc(all, func(s Source) bool { return d.replaced(s.Holds.Cluster) && !s.Serves && s.Name != from })
+		all = slices.DeleteFunc(all, func(s Source) bool { return d.replaced(s.Holds.Cluster) && !d.revived(s) && s.Name != from })
 	}
 	if seen, ok := d.remembered(all); ok {
 		all = append(all, newSource(Witness, "the ledger of this workstation", seen))
@@ -89,6 +89,11 @@ func (d *diagnosis) sources(from string) (all []Source) {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), falseFirst(!a.Serves, !b.Serves), byCompleteness(a, b), falseFirst(a.damaged, b.damaged))
 	})
 	return all
+}
+
+// revived reports whether the copy of a replaced cluster has been part of a quorum since the restore.
+func (d *diagnosis) revived(s Source) bool {
+	return s.Serves || s.Data.Time != nil && slices.ContainsFunc(d.hosts, func(h host) bool { return !h.Restored.IsZero() && s.Data.Time.After(h.Restored) })
 }
 
 func (d *diagnosis) sourcesOn(h host) []Source {
