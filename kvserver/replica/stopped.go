@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -260,6 +261,25 @@ func copyFile(from, to string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(target, source)
-	return errors.Join(err, target.Close())
+	return errors.Join(copySparse(target, source), target.Close())
+}
+
+// copySparse leaves holes for zeros. The files of the log are allocated in advance, and the disk of a
+// member that needs a rescue is often almost full.
+func copySparse(target *os.File, source io.Reader) error {
+	const blockBytes = 256 << 10
+	block, zeros := make([]byte, blockBytes), make([]byte, blockBytes)
+	for size := int64(0); ; {
+		n, err := source.Read(block)
+		if errors.Is(err, io.EOF) {
+			return target.Truncate(size)
+		}
+		if err == nil && !bytes.Equal(block[:n], zeros[:n]) {
+			_, err = target.WriteAt(block[:n], size)
+		}
+		if err != nil {
+			return err
+		}
+		size += int64(n)
+	}
 }
