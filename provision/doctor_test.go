@@ -4,6 +4,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,11 @@ func (l *lab) doctor() *Checkup {
 	c, err := Doctor(l.context(), l.cluster, l.opts)
 	if err != nil {
 		l.t.Fatal(err)
+	}
+	for _, f := range slices.Concat(c.Findings, c.Warnings) {
+		if f.Code == "" {
+			l.t.Errorf("no code: %+v", f)
+		}
 	}
 	l.t.Logf("doctor took %v", time.Since(begun).Round(time.Millisecond))
 	return c

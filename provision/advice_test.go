@@ -1,0 +1,55 @@
+package provision
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestStackedMemberEmptiedWhileItRuns(t *testing.T) {
+	t.Parallel()
+	l := newStackedLab(t, 3)
+	l.mustApply()
+	l.put(0, "k1", "v")
+	dir := l.cluster.Hosts[1].Server.DataDir
+	l.sh(1, "rm -rf "+dir+"/*; touch "+dir+"/reserve")
+	if f := l.mustSuggest("muster replace controller-1").Findings[0]; f.Code != "member-emptied" {
+		t.Errorf("%+v", f)
+	}
+	l.mustReplace("controller-1")
+	if s := l.status(); !s.Healthy || l.keys(1)["k1"] != "v" {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestStackedDataMovesThereAndBack(t *testing.T) {
+	t.Parallel()
+	l := newStackedLab(t, 1)
+	l.mustApply()
+	from := l.cluster.Hosts[0].Server.DataDir
+	for i, to := range []string{"/mnt/ssd/etcd", from} {
+		l.put(0, fmt.Sprint("k", i), "v")
+		l.cluster.Hosts[0].Server.DataDir = to
+		l.mustApply()
+		if len(l.glob(0, from+"/member.json")) != 0 || len(l.glob(0, to+"/member.json")) != 1 {
+			t.Errorf("the data has not moved from %s to %s", from, to)
+		}
+		l.mustBeDone()
+		from = to
+	}
+	l.mustHaveKeys("k0", "k1")
+}
+
+func TestRollbackRestoresThePeerURL(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	for i := range l.cluster.Hosts {
+		h := &l.cluster.Hosts[i]
+		h.InternalAddress, h.Server.Flags = fmt.Sprintf("127.0.46.%d", i+1), map[string]string{"no-such-flag": "1"}
+	}
+	l.mustFail("it was rolled back and is running")
+	l.load("")
+	if s := l.status(); !s.Healthy {
+		t.Errorf("%+v", s)
+	}
+}
