@@ -67,7 +67,8 @@ func (a *application) deploy(t *testing.T) {
 	replicas := 1 + random.IntN(3)
 	create(claims, "%s", claim())
 	create("deployments", `{metadata: {name: web, ownerReferences: [%s]}, spec: {replicas: %d, %s}}`, either("", "", owner), replicas, pods("web"))
-	create("statefulsets", `{metadata: {name: db}, spec: {%s, volumeClaimTemplates: [%s], persistentVolumeClaimRetentionPolicy: {whenDeleted: %s}}}`, pods("db"), claim(), either("Retain", "Delete"))
+	create("statefulsets", `{metadata: {name: db}, spec: {%s, volumeClaimTemplates: [%s], podManagementPolicy: Parallel,
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: %s}}}`, pods("db"), claim(), either("Retain", "Delete"))
 	create("jobs", `{metadata: {name: once}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: none}]}}}}`)
 	create("services", `{metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}`)
 	create("services", "%s", a.nodePortService("public"))

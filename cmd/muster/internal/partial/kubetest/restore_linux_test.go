@@ -166,6 +166,10 @@ func (e *episode) settings() string { return path(e.namespace, "configmaps") + "
 
 func (e *episode) overwrite(t *testing.T) {
 	e.must(t, http.MethodPatch, e.settings(), `{"data":{"state":"new"}}`)
+	if e.random.IntN(2) == 0 {
+		e.must(t, http.MethodPatch, path(e.namespace, "statefulsets")+"/db", `{"spec":{"replicas":2}}`)
+		eventually(t, "another volume", func() bool { return e.objects(t)[claims+"/data-db-1"].Status.Phase == "Bound" })
+	}
 	e.remember(t)
 	e.paste(t, e.command+" --overwrite --namespace "+e.namespace)
 }
