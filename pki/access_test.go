@@ -29,7 +29,7 @@ func TestReadersOfReleasedFiles(t *testing.T) {
 	one, both := specFor(alice), specFor(alice, bob)
 	for name, c := range map[string]struct {
 		listed, claimed, actual Spec
-		want                  string
+		want                    string
 	}{
 		"unchanged":               {both, both, both, "0 0 false"},
 		"added to both lists":     {both, one, one, "1 0 true"},

@@ -48,6 +48,6 @@ func (r *Rotation) warnOfOtherCAs() {
 // follow by itself, because other clients need new files between its phases.
 func (r *Rotation) warnOfFormerRecipients() {
 	if former := r.PKI.Exposure(desired.Certificates(r.Cluster)).Former; len(former) > 0 {
-		r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s still has access: the new CA was created before that removal; run muster certs rotate-ca once more", strings.Join(former, ", ")))
+		r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s still has access: the new CA was created before that removal; replace the CA once more: muster certs rotate-ca", strings.Join(former, ", ")))
 	}
 }

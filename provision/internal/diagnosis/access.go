@@ -46,7 +46,7 @@ func Replacement(externalCA, newCAKnown bool) string {
 	case externalCA:
 		return "your CA and all keys: delete the .key.age files and run muster certs csr"
 	case newCAKnown:
-		return "the CA, and also the new CA of the unfinished replacement: run muster certs rotate-ca twice"
+		return "the CA, and also the new CA of the unfinished replacement; run this twice: muster certs rotate-ca"
 	}
 	return "the CA: muster certs rotate-ca"
 }
