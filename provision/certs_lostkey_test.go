@@ -26,6 +26,7 @@ func TestRestoreWithoutCAKey(t *testing.T) {
 	l := newLab(t, 1)
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
+	l.hosts[0].Close()
 	l.hosts[0] = l.newMachine("controller-0", "new")
 	l.load("")
 	l.loseCAKey("controller-0")

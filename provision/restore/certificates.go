@@ -22,10 +22,12 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 	if missing != nil && err == nil {
 		s.warnOfNewCA()
 	}
-	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 && !s.Copy.Is {
+	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 {
 		begun, _ := s.PKI.Rotation(ctx)
 		noKey := errors.Is(err, pki.ErrKeyMissing)
 		switch {
+		case s.Copy.Is && (noKey || errors.Is(err, pki.ErrExpired)): // the original may use the same directory
+			err = engine.Local(hint.Add(err, "give the copy a CA of its own: set pki.dir in its inventory to a new directory"))
 		case errors.Is(err, pki.ErrExpired), begun.Expired, noKey && s.CAKeyLost:
 			err = s.replaceCA(ctx)
 		case noKey: // it may only be kept elsewhere

@@ -61,7 +61,11 @@ func (c *checkup) cloneOf(ctx context.Context, h *engine.Host) string {
 		return ""
 	}
 	own := started(installed.MetricsURL)
-	if listens(again.Facts, at) && (own == 0 || before == 0 || own == before) || started(at) != before {
+	local := listens(again.Facts, at)
+	if own != 0 && before != 0 { // this also holds behind NAT, and for a name that leads to another machine
+		local = own == before && listens(again.Facts, installed.MetricsURL)
+	}
+	if local || started(at) != before {
 		return ""
 	}
 	if h.Serving = h.Want.Member; h.Serving.ClientURL == at {
