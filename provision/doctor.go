@@ -113,6 +113,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	d.probeStore(ctx)
 	d.oldInstaller(ctx)
 	d.renewal()
+	d.growthLimit()
 	d.measure(ctx)
 	return &d.checkup, ctx.Err()
 }

@@ -50,6 +50,7 @@ func (c *checkup) ask(ctx context.Context, h *engine.Host, seen *diagnosis.Host,
 	if v := answer.View; v.MemberID != 0 {
 		m.ID, m.ClusterID = hexID(v.MemberID), hexID(v.ClusterID)
 		m.Revision, m.InUse, m.Quota, m.Alarms = v.Revision, v.DBInUse, v.Quota, alarmsIn(v.Errors)
+		readGrowthLimits(ctx, h, m)
 	}
 	if seen.Started {
 		c.readHistory(ctx, h, seen, answer)

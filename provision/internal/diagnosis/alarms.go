@@ -131,6 +131,9 @@ const quotaWarning = 80
 
 // quotaAlmostFull warns once, because all members have the same data.
 func (d *diagnosis) quotaAlmostFull() {
+	if d.growthLimited() {
+		return
+	}
 	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.InUse*100/m.Quota >= quotaWarning })
 	if len(full) == 0 || d.has(NoSpace) {
 		return

@@ -153,6 +153,8 @@ type Member struct {
 	Revision      int64
 	InUse, Quota  int64 // bytes; Quota is 0 if it is unknown
 	Alarms        []Alarm
+	// GrowthLimits describe the resources whose growth it refuses.
+	GrowthLimits []string
 
 	History string
 	// Conflicts are the IDs of the members whose history differs from that of this one.
