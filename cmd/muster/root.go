@@ -57,38 +57,23 @@ func suggest(root *cobra.Command, err error) error {
 	return err
 }
 
-// subcommands lists the constructor of every subcommand, in the order of the
-// help text.
-func subcommands() []func(*app) *cobra.Command {
-	return []func(*app) *cobra.Command{
-		newInitCommand,
-		newValidateCommand,
-		newTrustCommand,
-		newPlanCommand,
-		newApplyCommand,
-		newAdoptCommand,
-		newReplaceCommand,
-		newHealCommand,
-		newRemoveCommand,
-		newStatusCommand,
-		newTopCommand,
-		newDoctorCommand,
-		newLogsCommand,
-		newExecCommand,
-		newCtlCommand,
-		newBackupCommand,
-		newRecoverCommand,
-		newRestoreCommand,
-		newCertsCommand,
-		newMonitoringCommand,
-		newResetCommand,
-		newKubeadmCommand,
-		newImageCommand,
-		newDemoCommand,
-		newPracticeCommand,
-		newManCommand,
-		newVersionCommand,
+// addCommands groups the subcommands by purpose. cobra sorts each group.
+func addCommands(root *cobra.Command, a *app) {
+	group := func(title string, commands ...func(*app) *cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, construct := range commands {
+			cmd := construct(a)
+			cmd.GroupID = title
+			root.AddCommand(cmd)
+		}
 	}
+	group("Set up and change", newInitCommand, newValidateCommand, newTrustCommand, newPlanCommand, newApplyCommand, newAdoptCommand, newCertsCommand, newDemoCommand, newPracticeCommand)
+	group("Inspect (after an accident, start with status)", newStatusCommand, newDoctorCommand, newLogsCommand, newTopCommand, newCtlCommand, newExecCommand)
+	group("Repair", newReplaceCommand, newRecoverCommand, newHealCommand)
+	group("Back up and restore", newBackupCommand, newRestoreCommand)
+	group("Take down", newRemoveCommand, newResetCommand)
+	group("Integrate", newKubeadmCommand, newImageCommand, newMonitoringCommand)
+	root.AddCommand(newManCommand(a), newVersionCommand(a))
 }
 
 func newRootCommand(a *app) *cobra.Command {
@@ -133,9 +118,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes to mak
 	flags.Var(newDuration(&a.connectTimeout, remote.DefaultConnectTimeout), "connect-timeout", "SSH connection timeout per host")
 	flags.BoolVar(&a.noColor, "no-color", false, "disable colors (environment: NO_COLOR)")
 
-	for _, construct := range subcommands() {
-		root.AddCommand(construct(a))
-	}
+	addCommands(root, a)
 	return root
 }
 
