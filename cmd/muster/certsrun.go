@@ -18,16 +18,16 @@ import (
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
+	"muster/pki/userkey"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
 // The environment variables for encrypted keys.
 const (
-	passphraseVariable         = "MUSTER_CA_PASSPHRASE" //nolint:gosec // a name
-	newPassphraseVariable      = "MUSTER_CA_NEW_PASSPHRASE"
-	identityVariable           = "MUSTER_CA_IDENTITY"
-	identityPassphraseVariable = "MUSTER_CA_IDENTITY_PASSPHRASE"
+	passphraseVariable    = "MUSTER_CA_PASSPHRASE" //nolint:gosec // a name
+	newPassphraseVariable = "MUSTER_CA_NEW_PASSPHRASE"
+	identityVariable      = "MUSTER_CA_IDENTITY"
 )
 
 // caKeys returns how to decrypt the keys in the certificate directory. It asks for a passphrase only once.
@@ -51,9 +51,9 @@ func (a *app) caKeys(ctx context.Context) pki.Keys {
 	return keys
 }
 
-// identityPassphrase returns the source of the passphrases of SSH keys; nil if there is none.
+// identityPassphrase returns the source of the passphrases of identity files; nil if there is none.
 func (a *app) identityPassphrase(ctx context.Context) func(string) ([]byte, error) {
-	if given := os.Getenv(identityPassphraseVariable); given != "" {
+	if given := os.Getenv(userkey.PassphraseVariable); given != "" {
 		return func(string) ([]byte, error) { return []byte(given), nil }
 	}
 	if !a.canPrompt() {

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -69,7 +70,7 @@ func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadClos
 		}
 		var err error
 		if content, err = age.Decrypt(content, identities...); err != nil {
-			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "pass one identity file with the keys of all recipients around that time")
+			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "%s", cmp.Or(hint.Of(err), "pass one identity file with the keys of all recipients around that time"))
 		}
 	}
 	decoder, err := zstd.NewReader(content, zstd.WithDecoderConcurrency(1))
