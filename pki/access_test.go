@@ -71,6 +71,17 @@ func TestRemovalDuringARotation(t *testing.T) {
 	}
 }
 
+func TestDamagedClientOfTheNewCAIsReplaced(t *testing.T) {
+	s := Open(usedDirectory(t), Keys{})
+	must(t, os.Truncate(s.look().path(nextClient+".crt"), 0))
+	_, err := s.StartRotation(t.Context(), specFor())
+	must(t, err)
+	now, err := s.Rotation(t.Context())
+	must(t, err)
+	_, err = parseLeaf(now.NewClient)
+	must(t, err)
+}
+
 func TestEveryNewDirectoryKeepsKeysOutOfGit(t *testing.T) {
 	from, spec := filepath.Join(t.TempDir(), "pki"), specFor()
 	bundle, _, err := Ensure(t.Context(), from, spec)

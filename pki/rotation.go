@@ -74,7 +74,7 @@ func (s *Store) Rotation(ctx context.Context) (Rotation, error) {
 
 // StartRotation makes a new CA beside the present one, which goes on signing,
 // and a bundle of both to trust. The present one's key is not needed. In a
-// later phase it does nothing.
+// later phase it only replaces a damaged client of the new CA.
 func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) {
 	if spec.External {
 		return nil, &Error{errors.New("muster cannot replace the CA: the inventory sets pki.external"),
@@ -86,6 +86,9 @@ func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) 
 	var changes []Change
 	err := s.locked(ctx, func(d directory) error {
 		now, err := d.rotation()
+		if _, unfit := parseLeaf(now.NewClient); now.Phase == Trusting && unfit != nil {
+			return s.replaceNextClient(d, spec, now.NewCA)
+		}
 		if err != nil || now.Phase != Settled {
 			return err
 		}
@@ -145,6 +148,14 @@ func (s *Store) CancelRotation(ctx context.Context) error {
 		}
 		return d.write(caCert, rest, publicMode)
 	})
+}
+
+func (s *Store) replaceNextClient(d directory, spec Spec, cert []byte) error {
+	keys, err := s.decrypted(d, []string{nextKey})
+	if err != nil {
+		return fmt.Errorf("create %s.crt again: %w", nextClient, err)
+	}
+	return s.nextClient(d, spec, keys[0], cert)
 }
 
 func (s *Store) nextClient(d directory, spec Spec, key, cert []byte) error {
