@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -108,6 +109,9 @@ func (a *app) start(command string) error {
 		return err
 	}
 	a.print = output.Printer{Format: a.output, Out: a.out, Err: &quietWriter{mu: &a.screen, out: a.err}}
+	if command != "muster logs" && command != "muster exec" && !strings.HasPrefix(command, "muster kubeadm") { // their output is no advice
+		a.print.Edit = func(text string) string { return a.advice.Complete(text) }
+	}
 	a.started = true
 	return nil
 }

@@ -80,6 +80,10 @@ func TestVerifyOnMacOS(t *testing.T) {
 	// A cluster that does not answer is not one that has compacted the revision.
 	must(nil, hosts.Close())
 	got, err := backups.Verify(ctx, cluster, o, backups.Opened{Name: second, File: second}, "darwin")
+	if err != nil || got.Compared || got.Unreached == "" || got.Keys == 0 {
+		t.Errorf("a file without the cluster: %+v, %v", got, err)
+	}
+	got, err = backups.Verify(ctx, cluster, o, backups.Opened{Name: second, File: second, State: &provision.ArchivedState{}}, "darwin")
 	if err == nil || !strings.Contains(err.Error(), "cannot be compared with cluster") || !strings.Contains(hint.Of(err), "muster status") {
 		t.Errorf("without the cluster: %+v, %v", got, err)
 	}

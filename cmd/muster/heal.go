@@ -121,7 +121,6 @@ func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory
 	err = a.print.Line(result, func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s: %s\n", cluster.Name, healingText(healing))
 		if !healing.Status.Healthy {
-			completeFindings(a.advice, healing.Status.Findings)
 			printMembers(w, healing.Status)
 		}
 	})

@@ -70,7 +70,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 	}
 	r := a.lineReporter(a.err)
 	how.Confirm = func(find recovery.Find) (bool, error) {
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, output.Textf("%s", a.advice.Complete(findText(find)))); err != nil {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, output.Textf("%s", findText(find))); err != nil {
 			return false, err
 		}
 		return a.askName(ctx, find.Cluster, lose != "")
@@ -85,7 +85,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 	return a.print.Line(newRestoreResult(report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"), count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		printMembers(w, report.Status)
-		a.printAftermath(w, cluster, report)
+		printAftermath(w, cluster, report, len(a.selected) > 0)
 	})
 }
 

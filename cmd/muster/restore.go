@@ -139,7 +139,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	printLastWrite(a.err, source, state)
 	r := a.lineReporter(a.err)
 	how.Confirm = func(loss restore.Loss) (bool, error) {
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s", a.advice.Complete(lossText(loss)))); err != nil {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s", lossText(loss))); err != nil {
 			return false, err
 		}
 		return a.askName(ctx, loss.Cluster, lose != "")
@@ -158,7 +158,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		}
 		fmt.Fprintln(w)
 		printMembers(w, report.Status)
-		a.printAftermath(w, cluster, report)
+		printAftermath(w, cluster, report, len(a.selected) > 0)
 	})
 }
 
@@ -176,16 +176,16 @@ func newRestoreResult(r *provision.RestoreReport) restoreResult {
 }
 
 // printAftermath prints what is left for the operator to do after a restore or a recovery.
-func (a *app) printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport) {
+func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport, several bool) {
 	text := movesText(r.Moves)
 	if r.NewCA {
 		text += "the CA is new: every client needs new certificate files from " + restore.ClientFilesFrom(cluster) + "\n"
 	}
 	if r.Before != "" {
-		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, len(a.selected) > 0))
+		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))
 	}
 	if text != "" {
-		fmt.Fprint(w, "\n"+a.advice.Complete(text))
+		fmt.Fprint(w, "\n"+text)
 	}
 }
 

@@ -31,6 +31,8 @@ func Textf(format string, args ...any) Text {
 type Printer struct {
 	Format   string
 	Out, Err io.Writer
+	// Edit changes each text before it is written, unless it is nil.
+	Edit func(string) string
 
 	mu sync.Mutex
 }
@@ -86,6 +88,9 @@ func (p *Printer) text(to io.Writer, text Text) error {
 	}
 	var b bytes.Buffer
 	text(&b)
+	if p.Edit != nil {
+		return p.write(to, []byte(p.Edit(b.String())))
+	}
 	return p.write(to, b.Bytes())
 }
 
