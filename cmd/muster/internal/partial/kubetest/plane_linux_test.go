@@ -141,7 +141,10 @@ func (p *plane) rotate() {
 func (p *plane) settle() {
 	p.create(p.t, namespaces, `{metadata: {name: marker}}`)
 	p.create(p.t, path("marker", "secrets"), `{metadata: {name: orphan, ownerReferences: [{apiVersion: v1, kind: Secret, name: gone, uid: gone}]}}`)
-	eventually(p.t, "the garbage collector", func() bool { return !p.exists(path("marker", "secrets") + "/orphan") })
+	eventually(p.t, "the garbage collector", func() bool {
+		p.list(p.t, "/api/v1/secrets") // an unreadable Secret stops the collector
+		return !p.exists(path("marker", "secrets") + "/orphan")
+	})
 	p.must(p.t, http.MethodDelete, namespaces+"/marker", "")
 	eventually(p.t, "the namespace controller", func() bool { return !p.exists(namespaces + "/marker") })
 }
