@@ -40,25 +40,30 @@ type history interface {
 	AddPrevious(ctx context.Context, e *mvccpb.Event) error
 }
 
+// audience is the streams of a registry and their topics.
+type audience struct {
+	streams map[*Stream]struct{}
+	topics  map[selector]*topic
+	stop    context.CancelFunc // ends all of them; it needs no lock
+}
+
 // Registry manages all watchers of one state machine.
 type Registry struct {
 	machine     *machine.Machine
 	streamBytes int
 	feed        *feed
 	history     history
-	scanner     scanner
+	scanner     *scanner
 	reserve     atomic.Int64    // see queue
 	delivered   atomic.Int64    // events
 	ctx         context.Context // ends with Close
-	stop        context.CancelFunc
 	dispatcher  sync.WaitGroup
 	closing     sync.Once
 
 	// mu is taken before a stream's, and before the machine's: the machine
 	// calls only the feed.
 	mu         sync.Mutex
-	streams    map[*Stream]struct{}
-	topics     map[selector]*topic
+	*audience                // a pointer, so that the released type stays comparable
 	group      *group        // of the topics
 	synced     int           // watchers
 	watchers   int           // alive, synced or not; the machine is observed while there are any
@@ -82,12 +87,11 @@ func Start(m *machine.Machine, opts Options) *Registry {
 		streamBytes: opts.StreamBytes,
 		feed:        newFeed(opts.FeedBytes),
 		history:     m.History(),
-		streams:     map[*Stream]struct{}{},
-		topics:      map[selector]*topic{},
+		audience:    &audience{streams: map[*Stream]struct{}{}, topics: map[selector]*topic{}},
 		group:       newGroup(),
 	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
-	r.scanner.registry, r.scanner.idle = r, opts.Scans
+	r.scanner = &scanner{registry: r, idle: opts.Scans}
 	r.scanner.room.Store(int64(opts.FeedBytes))
 	r.reserve.Store(int64(opts.FeedBytes))
 	r.dispatcher.Go(r.run)
