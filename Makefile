@@ -111,8 +111,9 @@ check: ## vet and short tests of all packages; needs only Go (3 minutes)
 	CI= $(GO) test -short $(TESTFLAGS) ./...
 	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
 
-lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint and shellcheck (tools go into .cache)
+lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet, golangci-lint and shellcheck (tools go into .cache)
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
+	$(GO) vet ./...
 	$(LINT) run ./...
 	$(LINT) run --build-tags lab,grpcnotrace ./examples/lab
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
