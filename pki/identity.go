@@ -63,7 +63,7 @@ func (k *keyring) open(name string, sealed []byte) ([]byte, error) {
 		return nil, &Error{fmt.Errorf("decrypt %s: %s", name, err.Error()), unusable.Hint()}
 	case errors.As(err, &noMatch):
 		return nil, &Error{fmt.Errorf("decrypt %s: %w in %s is among its recipients", name, errNoMatch, strings.Join(k.files, ", ")),
-			identityHint + "; if you were added recently, have another recipient run muster apply, and get the directory again"}
+			identityHint + "; if you were added recently, have another recipient apply the inventory, and get the directory again"}
 	}
 	return nil, &Error{fmt.Errorf("decrypt %s: the file is damaged or has a merge conflict: %w", name, err), "restore the file from version control"}
 }

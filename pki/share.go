@@ -120,7 +120,7 @@ func (d directory) checkAccess(want recipients) error {
 		tried = "it has no public key of " + strings.Join(d.ring.files, ", ")
 	}
 	return &Error{fmt.Errorf("pki.recipients would lock you out of %s: %s", d.root, tried),
-		"add your public key to pki.recipients, or pass your private key with --ca-identity; to leave, let another recipient run muster apply"}
+		"add your public key to pki.recipients, or pass your private key with --ca-identity; to leave, let another recipient apply the inventory"}
 }
 
 // Share encrypts every key of the directory for exactly the recipients of the spec, and lets git

@@ -229,7 +229,7 @@ func TestIdentities(t *testing.T) {
 		"missing file":     {Keys{IdentityFile: "missing"}, "read the identity missing: no such file", "--ca-identity"},
 		"no key":           {Keys{IdentityFile: filepath.Join(dir, caCert)}, "contains no age identity", "--ca-identity"},
 		"key as its name":  {Keys{IdentityFile: string(readFile(t, withAge.file))}, "not the name of a file", "pass its path"},
-		"stranger":         {Keys{IdentityFile: stranger.file}, "is among its recipients", "have another recipient run muster apply"},
+		"stranger":         {Keys{IdentityFile: stranger.file}, "is among its recipients", "have another recipient apply the inventory"},
 		"wrong passphrase": {Keys{IdentityFile: locked.file, IdentityPassphrase: types("guess")}, "is wrong", "right passphrase"},
 		"no terminal":      {Keys{IdentityFile: locked.file}, "has a passphrase", "MUSTER_CA_IDENTITY_PASSPHRASE"},
 	} {

@@ -37,6 +37,10 @@ func TestStackedDataMovesThereAndBack(t *testing.T) {
 		from = to
 	}
 	l.mustHaveKeys("k0", "k1")
+	l.mustReset(ResetOptions{Data: true})
+	if left := l.glob(0, "/mnt/ssd/etcd*"); len(left) > 0 {
+		t.Errorf("the reset has left %q", left)
+	}
 }
 
 func TestRollbackRestoresThePeerURL(t *testing.T) {

@@ -54,6 +54,9 @@ func leaveOutLost(ctx context.Context, s *converge.State) error {
 		if !out && noKey { // apply needs a CA that can sign the new address
 			f, out = s.Findings.With(diagnosis.AddressChanged).About(h.Name)
 		}
+		if !out && h.Facts.Record.Reclaimed() {
+			f, out = s.Findings.With(diagnosis.MemberStopped).About(h.Name)
+		}
 		if out {
 			s.LeaveOut(h, fmt.Sprintf("this host is left out: %s; afterwards %s", f.What, f.Remedy))
 		}

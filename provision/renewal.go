@@ -26,7 +26,11 @@ func RenewalAdvice(cluster *inventory.Cluster) string {
 		return "have your CA sign the requests of muster certs csr in time, and install the certificates with muster certs renew"
 	}
 	file := filepath.Join(cluster.Dir(), filepath.Base(cluster.File()))
-	return "run this every day, from cron or a timer: " + shellword.Join("muster", "certs", "renew", "-f", file, "--cluster", cluster.Name)
+	how := "run this every day, from cron or a timer"
+	if len(cluster.PKI.Recipients) > 0 {
+		how += ", with the key of a recipient in MUSTER_CA_IDENTITY"
+	}
+	return how + ": " + shellword.Join("muster", "certs", "renew", "-f", file, "--cluster", cluster.Name)
 }
 
 // renewal warns if nothing renews the certificates. It goes by the runs that have succeeded, so it

@@ -128,7 +128,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if lose != "" && lose != cluster.Name {
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
-	a.announce("FULL RESTORE: all data of cluster %s is replaced, and its members restart", cluster)
+	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart", cluster)
 	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, nil), &how, func(states []provision.ArchivedState) (int, error) {
 		return a.chooseHistory(ctx, states)
 	})

@@ -10,11 +10,11 @@ import (
 	"muster/kvserver/internal/lineage"
 )
 
-// Lineage is the history of a member's data, and Term a part of it.
-type (
-	Lineage = lineage.Lineage
-	Term    = lineage.Term
-)
+// Lineage is the history of a member's data.
+type Lineage = lineage.Lineage
+
+// Term is a part of a lineage.
+type Term = lineage.Term
 
 // Position is how far some data goes. Any field may be unknown, and is zero then.
 type Position struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"muster/provision/engine"
@@ -93,6 +94,10 @@ func (s *State) move(ctx context.Context, h *engine.Host) error {
 		return hint.Add(errors.Join(err, service.Start(ctx, h)), "the member keeps its data in "+from.Path+"; correct the cause and run muster apply again")
 	}
 	former := from.Sibling(datadir.ReplacedMark + id + "-" + time.Now().UTC().Format(datadir.TimeFormat))
+	left := []string{former}
+	for _, earlier := range h.Facts.Aside {
+		left = append(left, earlier.Path)
+	}
 	if err := useDataDir(h, to, nil); err != nil {
 		return err
 	}
@@ -100,6 +105,7 @@ func (s *State) move(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	h.Facts.DataUnmounted = false // the record still has the former disk
+	h.Facts.Record.LeftAside += strings.Join(left, "\n") + "\n"
 	for _, do := range []func(context.Context, *engine.Host) error{s.Compare, install.Unit, s.InstallFiles, install.Backup, service.Start, s.Members.Ready.Await} {
 		if err := do(ctx, h); err != nil {
 			return err
@@ -108,6 +114,6 @@ func (s *State) move(ctx context.Context, h *engine.Host) error {
 	if err := h.ChangeByScript(ctx, "moved the former data aside, as "+former, datadir.EndCopy(from.Path, to, former)); err != nil {
 		return err
 	}
-	h.Note("to delete the former data: " + shellword.Join("muster", "exec", h.Name, "--", "rm", "-rf", former))
+	h.Note("to delete the former data: " + shellword.Join(append([]string{"muster", "exec", h.Name, "--", "rm", "-rf"}, left...)...))
 	return nil
 }

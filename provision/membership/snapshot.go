@@ -16,6 +16,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/backupdir"
+	"muster/provision/internal/ledger"
 	"muster/provision/snapshot"
 )
 
@@ -28,6 +29,9 @@ var ErrNoMember = hint.Add(errors.New("there is no healthy member to save a snap
 // BackupDir returns a directory for snapshots of the cluster, beside the directory of its
 // certificates.
 func (c *Cluster) BackupDir(name string) string {
+	if ledger.IsSeparate(c.Run.Cluster) { // the original may have the same directory
+		name += "-of-copy"
+	}
 	return filepath.Join(backupdir.BesidePKI(c.Run.Cluster), name)
 }
 

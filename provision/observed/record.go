@@ -36,6 +36,8 @@ type Record struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Restored is when the members of those clusters had been stopped.
 	Restored time.Time `json:"restored,omitzero"`
+	// LeftAside are the paths of data that was moved aside at former data directories, one on each line.
+	LeftAside string `json:"leftAside,omitempty"`
 	// Copy is set if the cluster was restored beside its running original. Spares is the backup place
 	// of that original, to which the members must not write.
 	Copy   bool   `json:"copy,omitempty"`

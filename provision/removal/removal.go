@@ -41,6 +41,11 @@ func (r *Removal) Look(context.Context) error {
 		for _, aside := range h.Facts.Aside {
 			r.copies[h.Name] = append(r.copies[h.Name], aside.Path)
 		}
+		for left := range strings.Lines(h.Facts.Record.LeftAside) {
+			if left = strings.TrimSuffix(left, "\n"); !slices.Contains(r.copies[h.Name], left) {
+				r.copies[h.Name] = append(r.copies[h.Name], left)
+			}
+		}
 		if r.Data && h.Facts.DataUnmounted && (r.Host == "" || r.Host == h.Name) {
 			h.Warn(fmt.Sprintf("the disk of %s is not mounted, so the data on it is not removed", h.Facts.MissingMount))
 		}

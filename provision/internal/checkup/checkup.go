@@ -97,13 +97,18 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 		}
 	})
 	s.FindCopy()
-	owner := ownership.Of(s.Run)
 	c.each(func(i int, h *engine.Host) {
 		if seen := &c.Observation.Hosts[i]; seen.Unreachable == "" {
 			seen.CloneOf = c.cloneOf(ctx, h)
-			owner.Reclaim(h)
+		}
+	})
+	ownership.Reclaim(s.Run)
+	owner := ownership.Of(s.Run)
+	c.each(func(i int, h *engine.Host) {
+		if seen := &c.Observation.Hosts[i]; seen.Unreachable == "" {
 			seen.Mismatch = owner.Mismatch(h)
 			readFacts(seen, h)
+			seen.Distrusts = c.distrusts(h)
 			c.ask(ctx, h, seen, &c.Answers[i])
 		}
 	})

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -19,8 +21,6 @@ import (
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
-
-import clientv3 "go.etcd.io/etcd/client/v3"
 
 // statusAt asks the member at a client URL through a host; nil if none answers with our CA.
 func (c *checkup) statusAt(ctx context.Context, from *engine.Host, clientURL string) *clientv3.StatusResponse {
@@ -55,9 +55,8 @@ func (c *checkup) cloneOf(ctx context.Context, h *engine.Host) string {
 	}
 	// The member may have started since the facts were read, or may restart meanwhile.
 	before := started(at)
-	again := *h
-	again.Adapt, again.Move = nil, nil
-	if converge.Glance(ctx, &again) != nil {
+	again := &engine.Host{Want: h.Want, Remote: h.Remote}
+	if converge.Glance(ctx, again) != nil {
 		return ""
 	}
 	own := started(installed.MetricsURL)

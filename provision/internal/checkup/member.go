@@ -36,7 +36,7 @@ func (c *checkup) ask(ctx context.Context, h *engine.Host, seen *diagnosis.Host,
 		err = remote.ErrNoForwarding
 	case !membership.IsListening(ctx, h, h.Serving.ClientURL):
 		err = fmt.Errorf("no process listens at %s", h.Serving.ClientURL)
-	case c.client == nil || seen.CA != "" && !slices.Contains(c.Workstation.CAs, seen.CA):
+	case c.client == nil || seen.Distrusts || seen.CA != "" && !slices.Contains(c.Workstation.CAs, seen.CA):
 		// The metrics port needs no certificate, and tells whether only the workstation is at fault.
 		_, unready := get(ctx, h, "/readyz?exclude=data_corruption")
 		m.Serves, err = unready == nil, errors.New("the certificates of the workstation cannot be used to ask it")
@@ -180,7 +180,7 @@ func (c *checkup) listMembers() {
 	current := slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.ClusterID == c.Ledger.ClusterID && h.ClusterID != "" })
 	if current {
 		for _, m := range c.Ledger.Members {
-			c.Voters = append(c.Voters, diagnosis.Voter{Name: m.Name})
+			c.Voters = append(c.Voters, diagnosis.Voter{Name: m.Name, Started: !slices.ContainsFunc(c.Observation.Hosts, func(h diagnosis.Host) bool { return h.Name == m.Name && h.CA != "" })})
 		}
 	}
 	for _, h := range c.Observation.Hosts { // the ledger may be older than the last member

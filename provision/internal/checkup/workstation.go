@@ -1,12 +1,15 @@
 package checkup
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"path"
 	"slices"
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
@@ -32,7 +35,12 @@ func (c *checkup) workstation() {
 		w.PKIError = err.Error()
 		return
 	}
-	w.CanSign, _ = c.PKI.HasKey()
+	if w.CanSign, _ = c.PKI.HasKey(); !w.CanSign && !w.ExternalCA {
+		spec := desired.Certificates(c.Cluster)
+		spec.PostponeRenewal = true
+		_, due, _ := c.PKI.Examine(spec) // the operation reports an error
+		w.NeedsKey = len(due) > 0
+	}
 	w.CAExpires, w.ClientExpires = lastEnd(ca), Expiry(pair.Cert)
 	if c.Now.After(w.ClientExpires) || c.Now.After(w.CAExpires) {
 		c.client = nil
@@ -56,6 +64,10 @@ func (c *checkup) useLedger() {
 	default:
 		w.ClusterID, w.Lineage, w.Revision = known.ClusterID, report.At("", known.Lineage).Lineage, known.Reached
 		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
+		for i, h := range c.hosts {
+			c.Observation.Hosts[i].Relocated = !h.Facts.Unit.Loaded && h.Facts.Record.ClusterID == known.ClusterID &&
+				slices.ContainsFunc(known.Members, func(m ledger.Member) bool { return m.Name == h.Name && m.ClientURL != h.Want.Member.ClientURL })
+		}
 	}
 }
 
@@ -91,4 +103,23 @@ func lastEnd(bundle []byte) (last time.Time) {
 		}
 	}
 	return last
+}
+
+// distrusts reports whether a host lacks the CA of muster's client certificate, as after it was set
+// back to before a replacement of the CA.
+func (c *checkup) distrusts(h *engine.Host) bool {
+	trusted := h.Facts.Files[path.Join(desired.PKIDir(c.Cluster), "ca.crt")].Text
+	if c.client == nil || trusted == "" {
+		return false
+	}
+	return signs(c.PKI.Trusted(), c.client) && !signs([]byte(trusted), c.client)
+}
+
+func signs(bundle []byte, client *tls.Config) bool {
+	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
+		if ca, err := x509.ParseCertificate(block.Bytes); err == nil && client.Certificates[0].Leaf.CheckSignatureFrom(ca) == nil {
+			return true
+		}
+	}
+	return false
 }

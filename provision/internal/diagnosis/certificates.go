@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -72,4 +73,28 @@ func (d *diagnosis) certificates() {
 		f.Remedy = fmt.Sprintf("the CA key is not in %s: put it there and run muster certs renew, or run %s to create a new CA", w.PKIDir, f.Next)
 	}
 	d.add(f)
+}
+
+// missingKey comes before the first command that would have to sign a certificate.
+func (d *diagnosis) missingKey() {
+	at := slices.IndexFunc(d.found, func(f Finding) bool { return f.Next == apply || strings.HasPrefix(f.Next, "muster replace") })
+	if at < 0 || !d.Workstation.NeedsKey || d.has(CertificatesExpired) {
+		return
+	}
+	const next = "muster certs rotate-ca"
+	d.found = slices.Insert(d.found, at, Finding{
+		Where: Cluster, Code: CAKeyMissing, Next: next,
+		What:   "the next repair needs a new certificate, and the CA key is not in " + d.Workstation.PKIDir,
+		Remedy: "put the key there; if it is lost, run " + next + " to create a new CA",
+	})
+}
+
+// distrusting reports the hosts that have missed a replacement of the CA.
+func (d *diagnosis) distrusting() {
+	if d.has(PKIMissing, PKIOutdated) || d.Workstation.Outdated != "" {
+		return
+	}
+	for _, h := range d.only(func(h host) bool { return h.Distrusts && !d.explained(h) }) {
+		d.add(Finding{Where: h.Name, Code: CertificateWrong, What: "this host does not trust the present CA in " + d.Workstation.PKIDir, Next: apply, Remedy: "run " + apply + " to install it"})
+	}
 }

@@ -27,7 +27,7 @@ func Of(o Observation) Findings {
 	}
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
-		for _, check := range []func(){d.certificates, d.closedPorts, d.missingImages, d.stopped, d.wrongData, d.lostMembers, d.addresses, d.noSpace, d.memberLists, d.failing, d.quotaAlmostFull} {
+		for _, check := range []func(){d.certificates, d.closedPorts, d.missingImages, d.stopped, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting, d.addresses, d.noSpace, d.memberLists, d.failing, d.missingKey, d.quotaAlmostFull} {
 			check()
 		}
 	}
@@ -91,13 +91,25 @@ func names(hosts []host, separator string) string {
 
 // nothingInstalled handles hosts that have no member and no sign of one that was lost.
 func (d *diagnosis) nothingInstalled() bool {
-	if len(d.only(func(h host) bool { return h.Unreachable != "" || h.Installed || h.Interrupted != "" || h.data.lost() })) > 0 {
+	if len(d.only(func(h host) bool {
+		return h.Unreachable != "" || h.Installed || h.MissingMount != "" && d.Workstation.ClusterID != "" || h.Interrupted != "" || h.data.lost()
+	})) > 0 {
 		return false
 	}
 	if (d.Workstation.ClusterID != "" || d.hasBackup()) && len(d.only(func(h host) bool { return h.HasData })) == 0 {
 		return false
 	}
-	d.add(Finding{Where: Cluster, Code: NotInstalled, What: "nothing is installed on the hosts", Remedy: "run " + apply, Next: apply})
+	kept := d.only(func(h host) bool { return h.HasData && h.ClusterID != "" })
+	if len(kept) > 0 && (d.applyRefuses() || len(kept) < len(d.hosts) || slices.ContainsFunc(kept, d.moved)) {
+		return false
+	}
+	what := "nothing is installed on the hosts"
+	if len(kept) > 0 {
+		what += ", but they have the data of cluster " + kept[0].ClusterID
+		d.clocks()
+		d.fullDisks()
+	}
+	d.add(Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: "run " + apply, Next: apply})
 	return true
 }
 
@@ -165,7 +177,7 @@ func (d *diagnosis) moved(h host) bool {
 	if v, listed := d.voter(h); listed && v.PeerURL != "" {
 		return v.PeerURL != h.PeerURL
 	}
-	return h.InstalledPeerURL != "" && h.InstalledPeerURL != h.PeerURL
+	return h.Relocated || h.InstalledPeerURL != "" && h.InstalledPeerURL != h.PeerURL
 }
 
 func (d *diagnosis) addresses() {
@@ -196,18 +208,33 @@ func (d *diagnosis) missingImages() {
 }
 
 func (d *diagnosis) stopped() {
-	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Started && !d.explained(h) }) {
+	for _, h := range d.only(func(h host) bool {
+		return h.data.state == intact && (h.Installed || !d.applyRefuses()) && !h.Started && !d.explained(h)
+	}) {
 		next := apply
-		switch lost := d.only(d.needsReplacement); { // apply refuses to work beside a lost member
-		case len(lost) > 0 && h.Start != "" && h.Installed:
+		if h.Start != "" && d.applyRefuses() {
 			next = fmt.Sprintf("muster exec %s -- %s", h.Name, h.Start)
-		case len(lost) > 0 && len(d.serving()) > 0:
-			next = "muster replace " + names(lost, " ")
 		}
 		d.add(Finding{
 			Where: h.Name, Code: MemberStopped, What: h.Unit + " is " + h.UnitState, Next: next,
 			Remedy: fmt.Sprintf("run %s to start it; muster logs %s shows why it has stopped", next, h.Name),
 		})
+	}
+}
+
+// applyRefuses reports whether another command has to come before apply.
+func (d *diagnosis) applyRefuses() bool {
+	return d.Workstation.NeedsKey || len(d.only(d.needsReplacement)) > 0
+}
+
+// uninstalled reports intact data without a server. A replacement installs that, too.
+func (d *diagnosis) uninstalled() {
+	next := apply
+	if lost := d.only(d.needsReplacement); len(lost) > 0 {
+		next = "muster replace " + names(lost, " ")
+	}
+	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Installed && !h.Started && !d.explained(h) }) {
+		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is not installed", Next: next, Remedy: "run " + next})
 	}
 }
 

@@ -222,9 +222,11 @@ func TestFindings(t *testing.T) {
 		"expired on the workstation": {3, []accident{workstation(func(w *Workstation) { w.ClientExpires = yesterday })}, "cluster certificates-expired: certs renew"},
 		"expired, no CA key":         {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CanSign = false })}, "cluster certificates-expired: certs rotate-ca"},
 		"expired and stopped":        {1, []accident{on("a", expire), on("a", stops)}, "a member-stopped: apply; cluster certificates-expired: certs renew"},
-		"CA expired":                 {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CAExpires = yesterday })}, "cluster certificates-expired: certs rotate-ca"},
-		"pki missing":                {3, []accident{workstation(func(w *Workstation) { w.PKIError = "no such file" })}, "cluster pki-missing: certs recover"},
-		"pki outdated":               {3, []accident{workstation(func(w *Workstation) { w.CAs = []string{"old"} })}, "cluster pki-outdated: certs recover (pki)"},
+		"emptied, no CA key": {3, []accident{on("c", empties), workstation(func(w *Workstation) { w.NeedsKey = true })},
+			"cluster ca-key-missing: certs rotate-ca; c member-emptied: replace c"},
+		"CA expired":   {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CAExpires = yesterday })}, "cluster certificates-expired: certs rotate-ca"},
+		"pki missing":  {3, []accident{workstation(func(w *Workstation) { w.PKIError = "no such file" })}, "cluster pki-missing: certs recover"},
+		"pki outdated": {3, []accident{workstation(func(w *Workstation) { w.CAs = []string{"old"} })}, "cluster pki-outdated: certs recover (pki)"},
 		"pki from the middle of a rotation": {3, []accident{on("abc", waits), func(o *Observation) {
 			o.Listed, o.Workstation.Outdated, o.Workstation.OutdatedHint = false, "pki is outdated", "git pull, or run muster certs recover"
 		}}, "cluster pki-outdated: certs recover (pki)"},

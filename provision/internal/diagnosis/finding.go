@@ -59,6 +59,8 @@ const (
 	OtherCluster        Code = "other-cluster"
 	IsCopy              Code = "copy"
 	DataDirChanged      Code = "data-dir-changed"
+	CAKeyMissing        Code = "ca-key-missing"
+	CertificateWrong    Code = "certificate-wrong"
 )
 
 // The kinds of findings that only doctor looks for.
@@ -67,7 +69,6 @@ const (
 	HostLocked          Code = "host-locked"
 	InstallationDiffers Code = "installation-differs"
 	MemberRestarted     Code = "member-restarted"
-	CertificateWrong    Code = "certificate-wrong"
 	NoRenewal           Code = "no-renewal"
 	NoGrowthLimit       Code = "no-growth-limit"
 	OldInstaller        Code = "old-installer"

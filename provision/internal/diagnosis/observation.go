@@ -71,6 +71,8 @@ type Workstation struct {
 	ClientExpires time.Time
 	// CanSign reports that the key of the CA is there. ExternalCA says that a person has to sign.
 	CanSign, ExternalCA bool
+	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.
+	NeedsKey bool
 
 	// ClusterID, Lineage and Revision are what the workstation has last seen of the cluster. Since is
 	// when it first saw that history, and Deleted when the operator deleted the last one.
@@ -106,6 +108,8 @@ type Host struct {
 	ImageMissing bool
 	// InstalledPeerURL is the one in the unit.
 	InstalledPeerURL string
+	// Relocated reports a host without a unit, which the ledger knows at another address.
+	Relocated bool
 	// Log has the last lines of a member that does not answer, oldest first.
 	Log []string
 
@@ -124,6 +128,9 @@ type Host struct {
 	// CertificatesExpire is when the first certificate of the member expires; CAExpires likewise
 	// for the last CA that it trusts.
 	CertificatesExpire, CAExpires time.Time
+
+	// Distrusts reports that the host lacks the CA of the workstation's client certificate.
+	Distrusts bool
 
 	HasData bool
 	// GuardRefuses reports that the file is missing without which the member does not start.

@@ -13,6 +13,11 @@ func (d *diagnosis) needsRebuild() bool {
 	if len(serving) > 0 {
 		d.lostWrites()
 	}
+	if len(d.found) == before && len(serving) > 0 && d.applyRefuses() && !d.has(PKIMissing, PKIOutdated) && d.Workstation.Outdated == "" &&
+		!slices.ContainsFunc(serving, func(h host) bool { return !h.Distrusts }) {
+		what := "the members were set back to before the replacement of the CA, so none of them can be asked for a repair" + d.losses()
+		d.addRebuild(Finding{Where: Cluster, Code: SetBack, Blocks: true, What: what}, Rebuild(d.Observation, Request{}))
+	}
 	// A member whose files were deleted serves only until it stops.
 	if len(d.found) == before && (len(serving) == 0 || slices.ContainsFunc(serving, func(h host) bool { return h.data.state == emptied })) {
 		d.majority()
@@ -27,9 +32,9 @@ func (d *diagnosis) majority() {
 	away := d.only(func(h host) bool { return h.data.state == unknown && votes(h) })
 	usable := d.only(func(h host) bool { return h.data.state == intact && votes(h) })
 	// Members tell each other of a new address through the log, which needs a majority.
-	inPlace := slices.DeleteFunc(slices.Clone(usable), func(h host) bool { return d.moved(h) && len(d.Voters) > 1 })
+	inPlace := slices.DeleteFunc(slices.Clone(usable), func(h host) bool { return d.moved(h) && (len(d.Voters) > 1 || d.Workstation.NeedsKey) })
 	placed := len(inPlace)
-	if len(d.only(d.needsReplacement)) > 0 { // apply would install the others, but refuses beside a lost member
+	if d.applyRefuses() { // which would install the others
 		inPlace = slices.DeleteFunc(inPlace, func(h host) bool { return !h.Installed })
 	}
 	need := len(d.Voters)/2 + 1
@@ -45,7 +50,7 @@ func (d *diagnosis) majority() {
 				names(away, ", "), map[bool]string{true: "muster recover", false: "muster restore"}[len(decision.Copies) > 0]),
 		})
 	case len(usable) >= need && placed < need:
-		d.addRebuild(Finding{Where: Cluster, Code: AddressChanged, Blocks: d.Listed, What: "a majority of the members has new addresses, so they cannot find each other"}, decision)
+		d.addRebuild(Finding{Where: Cluster, Code: AddressChanged, Blocks: true, What: "a majority of the members has new addresses, so they cannot find each other"}, decision)
 	case len(decision.Copies) > 0:
 		what := fmt.Sprintf("only %d of %d members have the data of the cluster, and %d are needed", len(usable), len(d.Voters), need)
 		if len(inPlace) >= need {
@@ -53,7 +58,7 @@ func (d *diagnosis) majority() {
 		} else if len(usable) >= need {
 			what = fmt.Sprintf("only %d of %d members have both their data and a server, and %d are needed", len(inPlace), len(d.Voters), need)
 		}
-		d.addRebuild(Finding{Where: Cluster, Code: MajorityLost, Blocks: certain, What: what + d.losses()}, decision)
+		d.addRebuild(Finding{Where: Cluster, Code: MajorityLost, Blocks: certain || d.applyRefuses(), What: what + d.losses()}, decision)
 	case len(away) == 0:
 		d.addRebuild(Finding{Where: Cluster, Code: DataLost, Blocks: certain, What: "no host has usable data of the cluster" + d.losses()}, decision)
 	}
@@ -86,6 +91,9 @@ func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 		if b != nil {
 			f.What += "; the continuous backup has no state that can be restored"
 		}
+	}
+	if d.Workstation.NeedsKey {
+		f.Remedy += "; put the CA key into " + d.Workstation.PKIDir + " first, or add --new-ca if it is lost"
 	}
 	for _, doubt := range decision.Doubts {
 		f.What += "; " + doubt

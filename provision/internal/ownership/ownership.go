@@ -124,9 +124,16 @@ func memberFile(h *engine.Host) (file report.MemberFile, err error) {
 	return file, err
 }
 
-// Reclaim derives the record of a host that has lost it from the data, if that belongs to the
+// Reclaim derives the record of each host that has lost it from the data, if that belongs to the
 // cluster. It changes only the facts: the record has no CA, so the next plan writes it.
-func (o Owner) Reclaim(h *engine.Host) {
+func Reclaim(r *engine.Run) {
+	o := Of(r)
+	for _, h := range r.Hosts {
+		o.reclaim(h)
+	}
+}
+
+func (o Owner) reclaim(h *engine.Host) {
 	if h.Facts.Record != (observed.Record{}) || h.Facts.MemberFile == "" {
 		return
 	}
