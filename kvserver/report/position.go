@@ -93,9 +93,15 @@ func Compare(a, b Position) (_ Relation, common int64) {
 		return Unknown, 0
 	default:
 		order = cmp.Compare(a.Revision, b.Revision)
+		if !differ && (order <= 0 && a.mayHaveMore() || order >= 0 && b.mayHaveMore()) {
+			return Unknown, 0
+		}
 	}
 	return [...]Relation{Behind, Same, Ahead}[order+1], common
 }
+
+// mayHaveMore reports whether entries follow the one that Revision belongs to.
+func (p Position) mayHaveMore() bool { return p.Estimated && p.Index > p.Lineage.Tip().Last }
 
 func contradict[ID comparable](a, b ID) bool {
 	var unknown ID

@@ -19,17 +19,19 @@ func TestCompare(t *testing.T) {
 		a, b Position
 		want Relation
 	}{
-		"fewer writes":            {at(first(10)), at(first(12)), Behind},
-		"only elections":          {setBack(10), at(first(10)), Same},
-		"set back, higher index":  {setBack(10), at(first(12)), Behind},
-		"set back, new writes":    {setBack(30), at(first(12)), Forked},
-		"cut before the fork":     {setBack(30), at(first(12)).MovedTo(9), Ahead},
-		"longer than its lineage": {at(first(10)).MovedTo(13), at(first(12)), Ahead},
-		"created again":           {at(first(10)), End("c", Lineage{ID: 8}), Unrelated},
-		"another cluster":         {at(first(10)), At("d", ""), Unrelated},
-		"a snapshot":              {Position{Revision: 9}, at(first(10)), Behind},
-		"an earlier release":      {Position{Index: 11}, at(first(10)), Ahead},
-		"no common measure":       {Position{Index: 11}, Position{Revision: 9}, Unknown},
+		"fewer writes":                   {at(first(10)), at(first(12)), Behind},
+		"only elections":                 {setBack(10), at(first(10)), Same},
+		"set back, higher index":         {setBack(10), at(first(12)), Behind},
+		"set back, new writes":           {setBack(30), at(first(12)), Forked},
+		"cut before the fork":            {setBack(30), at(first(12)).MovedTo(9), Ahead},
+		"longer than its lineage":        {at(first(10)).MovedTo(13), at(first(12)), Ahead},
+		"created again":                  {at(first(10)), End("c", Lineage{ID: 8}), Unrelated},
+		"another cluster":                {at(first(10)), At("d", ""), Unrelated},
+		"a snapshot":                     {Position{Revision: 9}, at(first(10)), Behind},
+		"an earlier release":             {Position{Index: 11}, at(first(10)), Ahead},
+		"a snapshot above a lower bound": {at(first(10)).MovedTo(20), Position{Revision: 12}, Unknown},
+		"a snapshot below a lower bound": {at(first(10)).MovedTo(20), Position{Revision: 9}, Ahead},
+		"no common measure":              {Position{Index: 11}, Position{Revision: 9}, Unknown},
 	} {
 		got, _ := Compare(c.a, c.b)
 		back, _ := Compare(c.b, c.a)

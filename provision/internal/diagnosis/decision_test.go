@@ -9,6 +9,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
+	"muster/provision/snapshot"
 )
 
 // moment is a state of a cluster, with the numbers of its writes.
@@ -120,5 +121,20 @@ func TestBackupBesideACopyThatWasSetBack(t *testing.T) {
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%s: %q, want %s", name, got, c.want)
 		}
+	}
+}
+
+// The leader was killed between the newest changes and the head that describes them.
+func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
+	o := healthy(1)
+	empties(&o.Hosts[0])
+	late := spanOf("c1", upTo(3))
+	late.Index = 100
+	o.Backup = &Backup{Spans: []archive.Span{late}}
+	saved := snapshot.Manifest{Path: "s.db"}
+	saved.ClusterID, saved.Revision = "c1", 7
+	o.Workstation.Snapshots = []snapshot.Manifest{saved}
+	if d := Rebuild(o, Request{}); d.Source.Kind != Continuous || !strings.Contains(strings.Join(d.Doubts, "; "), "s.db") {
+		t.Errorf("the source is %s, with the doubts %q", d.Source, d.Doubts)
 	}
 }
