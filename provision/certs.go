@@ -73,8 +73,6 @@ func checkMoved(seen diagnosis.Observation, findings diagnosis.Findings) error {
 		case f.Where == diagnosis.Cluster || f.Needs != "":
 		case slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Name == f.Where && h.Member.Serves }):
 			fix = "the member still serves: replace the CA with its old address in the inventory, and enter the new one afterwards"
-		case len(seen.Hosts) == 1:
-			fix = "put the CA key back; if it is lost, run muster recover --new-ca, which builds the cluster at the new address from the member's data"
 		default:
 			continue
 		}

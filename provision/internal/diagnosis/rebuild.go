@@ -93,7 +93,7 @@ func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 		}
 	}
 	if d.Workstation.NeedsKey {
-		f.Remedy += "; put the CA key into " + d.Workstation.PKIDir + " first, or add --new-ca if it is lost"
+		f.Remedy += "; put the CA key into " + d.Workstation.PKIDir + " first; if it is lost, add the flag for a new CA: " + f.Next + " --new-ca"
 	}
 	for _, doubt := range decision.Doubts {
 		f.What += "; " + doubt
