@@ -2,6 +2,7 @@ package provision
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -41,6 +42,32 @@ func TestStackedDataMovesThereAndBack(t *testing.T) {
 	if left := l.glob(0, "/mnt/ssd/etcd*"); len(left) > 0 {
 		t.Errorf("the reset has left %q", left)
 	}
+}
+
+// An interrupted move leaves the member stopped. The next apply starts it before the move.
+func TestDataOfAStoppedMemberMoves(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.systemctl("stop", 0)
+	l.cluster.Hosts[0].Server.DataDir = "/mnt/ssd/muster"
+	l.mustApply()
+	l.put(0, "k1", "v")
+	l.systemctl("stop", 0)
+	l.mustApply()
+	l.mustHaveKeys("k1")
+}
+
+func TestMissingProgramIsInstalledAgain(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	l.console(l.hosts[0], "systemctl stop musterd && rm /usr/local/bin/musterd && systemctl start --no-block musterd")
+	if s := l.status(); len(s.Findings) == 0 || s.Findings[0].Next != "muster apply" || !strings.Contains(s.Findings[0].What, "without its program") {
+		t.Errorf("%+v", s.Findings)
+	}
+	l.mustApply()
+	l.mustBeDone()
 }
 
 func TestRollbackRestoresThePeerURL(t *testing.T) {

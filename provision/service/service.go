@@ -76,19 +76,28 @@ func countRestarts(ctx context.Context, h *engine.Host) {
 	}
 }
 
-// Stop stops the member, unless it does not run.
+// Stop stops the member, unless it does not run. Its data may be copied or moved next, and it may
+// have been started since the facts were read, so Stop asks the host.
 func Stop(ctx context.Context, h *engine.Host) error {
 	unit := h.Unit().Title()
-	if !h.Facts.Unit.Loaded || h.Facts.Unit.Active == "inactive" || h.Facts.Unit.Active == "failed" {
+	now, err := State(ctx, h)
+	if err != nil {
+		return err
+	}
+	if isStopped(h.Facts.Unit) && isStopped(now) {
 		return nil
 	}
-	err := h.ChangeByScript(ctx, "stopped "+unit, remote.Command{
+	err = h.ChangeByScript(ctx, "stopped "+unit, remote.Command{
 		Label: "stop " + unit, Functions: runner.Functions(h.Want), Script: "unit_stop",
 	})
 	if err == nil {
 		h.Facts.Unit.Active = "inactive"
 	}
 	return err
+}
+
+func isStopped(u observed.UnitFact) bool {
+	return !u.Loaded || u.Active == "inactive" || u.Active == "failed"
 }
 
 // State reads the state of the unit.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -57,9 +58,22 @@ func (c *checkup) ask(ctx context.Context, h *engine.Host, seen *diagnosis.Host,
 	}
 	if seen.Installed && !m.Serves {
 		seen.Log = service.Journal(ctx, h)
+		findMissingProgram(ctx, h, seen)
 	}
 	if c.Cluster.Backup != nil {
 		c.readBackups(ctx, h, seen, answer)
+	}
+}
+
+// findMissingProgram counts a unit without its program as not installed: no restart can help it.
+func findMissingProgram(ctx context.Context, h *engine.Host, seen *diagnosis.Host) {
+	program := path.Join(h.Want.Programs.Dir, h.Want.Programs.Server)
+	if seen.Running || seen.Unprivileged || !strings.Contains(h.Facts.Files[h.Unit().Path].Text, "ExecStart="+program+" ") {
+		return
+	}
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the server", Script: `[ -e "$1" ] || echo missing`, Args: []string{program}})
+	if err == nil && strings.TrimSpace(result.Stdout) == "missing" {
+		seen.Installed, seen.Started, seen.UnitState = false, false, "without its program "+program
 	}
 }
 

@@ -234,7 +234,7 @@ func (d *diagnosis) uninstalled() {
 		next = "muster replace " + names(lost, " ")
 	}
 	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Installed && !h.Started && !d.explained(h) }) {
-		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is not installed", Next: next, Remedy: "run " + next})
+		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is " + h.UnitState, Next: next, Remedy: "run " + next})
 	}
 }
 
