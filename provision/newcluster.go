@@ -42,6 +42,9 @@ func refuseExisted(o Options, s *converge.State, seen *checkup.Result) error {
 	}
 	f, existed := seen.Findings.With(diagnosis.DataLost, diagnosis.OtherCluster).First()
 	if !existed {
+		if len(seen.Spans()) > 0 {
+			s.Report(engine.Warning, "history", "", fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back", s.Cluster.Backup.To))
+		}
 		return nil
 	}
 	known := seen.Ledger

@@ -65,6 +65,7 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 	if err == nil && !r.Resumed {
 		err = r.DoWithin(ctx,
 			engine.Together("quorum", r.RefuseQuorum),
+			engine.Together("preflight", (&restore.Restore{State: s, CAKeyLost: how.NewCA}).CheckCAKey),
 			engine.EachHost("inspect", r.Inspect),
 			engine.Together("confirm", r.Choose(how.Confirm)),
 			engine.Together("stop", r.Stop),

@@ -50,6 +50,7 @@ func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) 
 		engine.Together("resume", s.Resume),
 		engine.Together("preflight", s.Preflight),
 		engine.Together("examine", s.FindPresent),
+		engine.Together("preflight", s.CheckCAKey),
 		engine.Together("confirm", s.Confirm(confirm)),
 		engine.Together("certificates", s.MakeCertificates),
 		engine.EachHost("account", install.Account),

@@ -228,6 +228,7 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	l.awaitArchived(l.put(0, "k1", "v"), 1)
 	l.mustReset(ResetOptions{Data: true})
 	l.mustPlan() // this workstation knows of the reset
+	l.mustHaveWarned("has data from before the reset")
 	ledger.Note(l.cluster, l.opts.Log, func(e *ledger.Entry) { e.Deleted = time.Time{} })
 	l.mustRefuseAnEmptyCluster("has a continuous backup")
 	l.opts.NewCluster = true

@@ -3,16 +3,37 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/checkup"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 )
+
+const keyHint = "put the key back for this run; if it is lost, run the same command with --new-ca, after which every client needs new certificate files"
+
+// CheckCAKey fails if MakeCertificates would ask for --new-ca. It changes nothing, so it can come
+// before the confirmation, and before a recovery stops the members.
+func (s *Restore) CheckCAKey(ctx context.Context) error {
+	if has, _ := s.PKI.HasKey(); has || s.CAKeyLost || s.Copy.Is || s.Cluster.PKI.External || len(s.Cluster.Siblings()) > 0 {
+		return nil
+	}
+	bundle, due, _ := s.PKI.Examine(desired.Certificates(s.Cluster))  // MakeCertificates reports an error
+	if len(due) == 0 || time.Now().After(checkup.Expiry(bundle.CA)) { // a missing or expired CA is replaced
+		return nil
+	}
+	if begun, _ := s.PKI.Rotation(ctx); begun.Expired {
+		return nil
+	}
+	return engine.Local(hint.Add(fmt.Errorf("create the certificate %s (%s): %w in %s", due[0].Path, due[0].Reason, pki.ErrKeyMissing, s.Cluster.PKI.Dir), keyHint))
+}
 
 // MakeCertificates creates the missing certificates and determines what is to be installed. A CA
 // that has expired, or whose key is lost, is replaced, unless other clusters have it too.
@@ -31,7 +52,7 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 		case errors.Is(err, pki.ErrExpired), begun.Expired, noKey && s.CAKeyLost:
 			err = s.replaceCA(ctx)
 		case noKey: // it may only be kept elsewhere
-			err = engine.Local(hint.Add(err, "put the key back for this run; if it is lost, run the same command with --new-ca, after which every client needs new certificate files"))
+			err = engine.Local(hint.Add(err, keyHint))
 		}
 	}
 	if err != nil {

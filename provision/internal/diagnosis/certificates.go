@@ -82,11 +82,16 @@ func (d *diagnosis) missingKey() {
 		return
 	}
 	const next = "muster certs rotate-ca"
-	d.found = slices.Insert(d.found, at, Finding{
+	f := Finding{
 		Where: Cluster, Code: CAKeyMissing, Next: next,
 		What:   "the next repair needs a new certificate, and the CA key is not in " + d.Workstation.PKIDir,
 		Remedy: "put the key there; if it is lost, run " + next + " to create a new CA",
-	})
+	}
+	if moved := d.only(func(h host) bool { return h.Member.Serves && d.moved(h) }); len(moved) > 0 {
+		f.Needs, f.Next = PKI, status
+		f.Remedy = fmt.Sprintf("put the key there; if it is lost, enter the old address of %s in the inventory, run %s, and change the address afterwards", names(moved, ", "), next)
+	}
+	d.found = slices.Insert(d.found, at, f)
 }
 
 // distrusting reports the hosts that have missed a replacement of the CA.

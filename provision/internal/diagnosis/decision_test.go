@@ -91,6 +91,37 @@ func TestDecisionNamesEveryLoss(t *testing.T) {
 	}
 }
 
+// Neither a snapshot nor a backup whose head is late has an exact position.
+func TestDecisionNamesEveryLossBetweenBackups(t *testing.T) {
+	for seed := range uint64(2000) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		truth := map[string]int64{"a": 2 + r.Int64N(9), "c1": 2 + r.Int64N(9), "s.db": 2 + r.Int64N(9)}
+		o := healthy(1)
+		waits(&o.Hosts[0])
+		if r.IntN(2) == 0 {
+			empties(&o.Hosts[0])
+			delete(truth, "a")
+		} else {
+			holds(upTo(truth["a"]))(&o.Hosts[0])
+		}
+		span := spanOf("c1", upTo(1+r.Int64N(truth["c1"])))
+		span.Index = upTo(truth["c1"]).Tip().Last
+		o.Backup = &Backup{Spans: []archive.Span{span}}
+		saved := snapshot.Manifest{Path: "s.db"}
+		saved.ClusterID, saved.Revision = "c1", truth["s.db"]
+		o.Workstation.Snapshots, o.Workstation.Revision, o.Workstation.Lineage = []snapshot.Manifest{saved}, saved.Revision, upTo(saved.Revision)
+
+		d := Rebuild(o, Request{})
+		for name, revision := range truth {
+			named := slices.ContainsFunc(d.Losses, func(s Source) bool { return s.Name == name }) ||
+				slices.ContainsFunc(d.Doubts, func(doubt string) bool { return strings.Contains(doubt, " "+name+" ") })
+			if revision > truth[d.Source.Name] && (!named || d.Complete) {
+				t.Fatalf("seed %d: of %v, %s lacks writes of %s, but the losses are %v and the doubts %q", seed, truth, d.Source, name, d.Losses, d.Doubts)
+			}
+		}
+	}
+}
+
 func TestBackupBesideACopyThatWasSetBack(t *testing.T) {
 	setBack := func(revision int64) report.Lineage {
 		l := upTo(7)
