@@ -156,7 +156,7 @@ test-repeated: ## repeat tests with more kills, more members, every installer of
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
 	$(GO) test -count=1 -timeout 30m $(TESTFLAGS) -run TestOnlyThoseNamedGetAccess ./provision -access-seeds 40
 	$(GO) test -count=1 $(TESTFLAGS) -run TestSameAsSSH ./provision/remote -configurations 50
-	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnPracticeHosts ./cmd/muster -kills 30
+	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnSimulatedHosts ./cmd/muster -kills 30
 
 test-crashes: ## simulate a crash after every file operation of a member, and start it again
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash
@@ -248,7 +248,7 @@ fuzz: ## run each fuzz target for FUZZTIME (1m)
 
 ##@ Measurements
 
-test-fleet: ## apply 50, 125, 250 and 500 practice hosts in one run each; time, memory, every step (an hour, 15 GB)
+test-fleet: ## apply 50, 125, 250 and 500 simulated hosts in one run each; time, memory, every step (an hour, 15 GB)
 	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
 
 test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and a flood of large writes, beside etcd (root, 16 GB)

@@ -13,7 +13,7 @@ require (
 	github.com/cockroachdb/pebble/v2 v2.1.7 // the store: atomic batches, cheap checkpoints, bloom filters, no cgo
 	github.com/coreos/go-semver v0.3.1 // versions, compared as etcd compares them
 	github.com/coreos/go-systemd/v22 v22.7.0 // writes and reads units, notifies systemd
-	github.com/cyphar/filepath-securejoin v0.7.0 // keeps a practice host's paths inside its directory
+	github.com/cyphar/filepath-securejoin v0.7.0 // keeps a simulated host's paths inside its directory
 	github.com/dustin/go-humanize v1.0.1 // sizes as people write them
 	github.com/fxamacker/cbor/v2 v2.9.1 // reads custom resources in CBOR, which Kubernetes writes with it
 	github.com/golang-jwt/jwt/v5 v5.3.1 // web tokens of users, by the library that etcd signs them with
@@ -30,15 +30,15 @@ require (
 	github.com/kevinburke/ssh_config v1.6.0 // reads ~/.ssh/config as ssh does
 	github.com/klauspost/compress v1.20.3 // gzip that keeps up with the network; zstd for the tests' data
 	github.com/minio/minio-go/v7 v7.4.1 // the continuous backup in S3-compatible stores
-	github.com/pkg/sftp v1.13.12 // uploads with concurrent writes; the practice hosts' server
+	github.com/pkg/sftp v1.13.12 // uploads with concurrent writes; the simulated hosts' server
 	github.com/prometheus/client_golang v1.25.0 // /metrics
 	github.com/prometheus/client_model v0.6.3 // reads metrics back, in the tests
 	github.com/prometheus/common v0.72.0 // lifetimes such as 180d and 10y
-	github.com/prometheus/procfs v0.22.0 // who listens on which port, for practice hosts
+	github.com/prometheus/procfs v0.22.0 // who listens on which port, for simulated hosts
 	github.com/rogpeppe/go-internal v1.16.0 // txtar scripts: the command line, tested as it is typed
 	github.com/soheilhy/cmux v0.1.5 // gRPC and plain HTTPS on one port, as etcd does it
 	github.com/spf13/cobra v1.10.2 // the command line of kubectl and etcdctl
-	github.com/spf13/pflag v1.0.10 // its flags, also for the practice hosts' tools
+	github.com/spf13/pflag v1.0.10 // its flags, also for the simulated hosts' tools
 	github.com/tmc/grpc-websocket-proxy v0.0.0-20220101234140-673ab2c3ae75 // websockets on the JSON API, as etcd has them
 	github.com/urfave/cli v1.22.17 // the command line of etcdctl of version 2, whose parsing and help scripts know
 	github.com/xhit/go-str2duration/v2 v2.1.0 // the durations of Go, with days and weeks
@@ -66,9 +66,9 @@ require (
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
-	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // a practice host's journal, bounded
+	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // a simulated host's journal, bounded
 	gopkg.in/yaml.v3 v3.0.1 // YAML with the line and column of every node
-	mvdan.cc/sh/v3 v3.14.1 // the shell of practice hosts and of the container image
+	mvdan.cc/sh/v3 v3.14.1 // the shell of simulated hosts and of the container image
 )
 
 require (

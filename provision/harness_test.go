@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 // writePause is the time between two writes of a client. Without it the client takes a whole processor.
 const writePause = 20 * time.Millisecond
 
-// lab is an inventory, the practice hosts in it, and a workstation.
+// lab is an inventory, the simulated hosts in it, and a workstation.
 type lab struct {
 	t       *testing.T
 	dir     string
@@ -42,7 +42,7 @@ type lab struct {
 	opts    Options
 }
 
-// newLab starts n practice hosts. What adjust changes in a host's options
+// newLab starts n simulated hosts. What adjust changes in a host's options
 // holds for that host. The programs to install are launchers. With -short the test is skipped.
 func newLab(t *testing.T, n int, adjust ...func(i int, o *simulated.HostOptions)) *lab {
 	t.Helper()

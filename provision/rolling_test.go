@@ -16,7 +16,7 @@ import (
 	"muster/provision/simulated"
 )
 
-// sh runs a script as root on a practice host.
+// sh runs a script as root on a simulated host.
 func (l *lab) sh(host int, script string) string {
 	l.t.Helper()
 	d, err := remote.NewDialer(l.opts.SSH)

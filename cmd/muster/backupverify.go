@@ -17,14 +17,14 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [FILE|PLACE]",
 		Short: "restore a backup on this machine, and compare it with the cluster",
-		Long: `verify restores a backup to a practice host on this machine, and compares the hash of
+		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
 newest state of the continuous backup, or the newest snapshot beside the inventory. The
 cluster is only read. The exit code is 1 if the keys differ, or if the continuous backup has
 a gap or cannot be compared. A file is also verified when no member answers; the output then
 says that the keys were not compared.
 
-macOS has no practice hosts. There verify loads the backup with the storage library of
+macOS has no simulated hosts. There verify loads the backup with the storage library of
 etcd instead, and compares the hash in the same way.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

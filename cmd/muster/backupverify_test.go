@@ -21,7 +21,7 @@ import (
 	"muster/provision/snapshot"
 )
 
-// TestVerifyOnMacOS compares the hash that a workstation without practice hosts computes with
+// TestVerifyOnMacOS compares the hash that a workstation without simulated hosts computes with
 // that of musterd. The script continuous.txtar covers Linux.
 func TestVerifyOnMacOS(t *testing.T) {
 	t.Parallel()

@@ -27,7 +27,7 @@ func newDemoCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "try muster with a complete cluster on this machine",
-		Long: `demo installs a cluster on practice hosts, which are SSH servers in this process
+		Long: `demo installs a cluster on simulated hosts, which are SSH servers in this process
 with their own files and units. It runs the same steps as muster apply, shows the
 members, writes a value and reads it back.
 
@@ -71,11 +71,11 @@ func (d *demo) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: d.count, Name: "demo", Log: d.log})
 	if err != nil {
-		return fmt.Errorf("start the practice hosts: %w", err)
+		return fmt.Errorf("start the simulated hosts: %w", err)
 	}
 	defer func() { err = errors.Join(err, hosts.Close()) }()
 
-	d.say("%d practice hosts are running: SSH servers in this process, each with its own files and units.\n", len(hosts.Hosts))
+	d.say("%d simulated hosts are running: SSH servers in this process, each with its own files and units.\n", len(hosts.Hosts))
 	cluster, err := d.install(ctx, hosts)
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ import (
 )
 
 var (
-	fleetHosts       = flag.String("hosts", "4", "how many practice hosts TestFleet applies in one run; several numbers, with commas between, are so many fleets one after the other")
+	fleetHosts       = flag.String("hosts", "4", "how many simulated hosts TestFleet applies in one run; several numbers, with commas between, are so many fleets one after the other")
 	fleetInventories = flag.String("inventories", "2", "in how many inventories they are, for each of -hosts")
 	fleetParks       = flag.Bool("park", false, "stop the members of a cluster (SIGSTOP) when it is verified, and measure the first apply only: for more members than there are processors to run them")
 	fleetRound       = flag.Int("at-once", 0, "muster's --concurrency for TestFleet; its default when 0")

@@ -23,13 +23,13 @@ import (
 	"muster/provision/snapshot"
 )
 
-// practiceCluster has the hosts of one test.
-func practiceCluster(t *testing.T) *simulated.Cluster {
+// simulatedCluster has the hosts of one test.
+func simulatedCluster(t *testing.T) *simulated.Cluster {
 	t.Helper()
-	return practiceClusterOf(t, simulated.ClusterOptions{})
+	return simulatedClusterOf(t, simulated.ClusterOptions{})
 }
 
-func practiceClusterOf(t *testing.T, opts simulated.ClusterOptions) *simulated.Cluster {
+func simulatedClusterOf(t *testing.T, opts simulated.ClusterOptions) *simulated.Cluster {
 	t.Helper()
 	opts.Dir, opts.Hosts = t.TempDir(), 3
 	c, err := simulated.StartCluster(opts)
@@ -161,7 +161,7 @@ func (w *workstation) mustRest(t *testing.T, file string) {
 // killedReplacing kills replacements of a host that has lost its data.
 func (w *workstation) killedReplacing(t *testing.T) {
 	random := w.random(t)
-	c := practiceCluster(t)
+	c := simulatedCluster(t)
 	w.mustApply(t, c.Inventory)
 	l := loadOf(t, c)
 	total := 120
@@ -185,7 +185,7 @@ func (w *workstation) killedReplacing(t *testing.T) {
 // killedUpgrading kills runs of apply that install another server program.
 func (w *workstation) killedUpgrading(t *testing.T) {
 	random := w.random(t)
-	c := practiceCluster(t)
+	c := simulatedCluster(t)
 	w.mustApply(t, c.Inventory)
 	l := loadOf(t, c)
 	total := 100
@@ -224,7 +224,7 @@ func (w *workstation) nextPrograms(t *testing.T, build int) *workstation {
 // complete.
 func (w *workstation) killedBackingUp(t *testing.T) {
 	random := w.random(t)
-	c := practiceCluster(t)
+	c := simulatedCluster(t)
 	w.mustApply(t, c.Inventory)
 	l := loadOf(t, c)
 	dir := filepath.Join(t.TempDir(), "saved")
@@ -258,7 +258,7 @@ func (w *workstation) killedAdopting(t *testing.T) {
 	for i := range (*kills + 29) / 30 {
 		inPlace := (i+turn)%2 == 1
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			c := practiceCluster(t)
+			c := simulatedCluster(t)
 			old := oldetcd.Cluster{Installer: found.Etcdadm, Hosts: c.Hosts, Program: program, PKI: filepath.Join(t.TempDir(), "pki")}
 			bundle, err := old.Install(t.Context())
 			if err != nil {
@@ -287,7 +287,7 @@ func (w *workstation) killedAdopting(t *testing.T) {
 // server and change the manifests.
 func (w *workstation) killedStacked(t *testing.T) {
 	random := w.random(t)
-	c := practiceClusterOf(t, simulated.ClusterOptions{Stacked: true})
+	c := simulatedClusterOf(t, simulated.ClusterOptions{Stacked: true})
 	total := 150
 	apply := func(w *workstation) []string {
 		return []string{"apply", "--yes", "-f", c.Inventory, "--binary-dir", w.programs}
@@ -317,7 +317,7 @@ func (w *workstation) killedStacked(t *testing.T) {
 // them.
 func (w *workstation) killedAdoptingPods(t *testing.T) {
 	random := w.random(t)
-	c := practiceClusterOf(t, simulated.ClusterOptions{Stacked: true})
+	c := simulatedClusterOf(t, simulated.ClusterOptions{Stacked: true})
 	old := oldetcd.Cluster{Installer: found.Kubeadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki")}
 	bundle, err := old.Install(t.Context())
 	if err != nil {

@@ -15,8 +15,8 @@ func newPracticeCommand(a *app) *cobra.Command {
 	var opts simulated.ClusterOptions
 	cmd := &cobra.Command{
 		Use:   "practice --dir DIR",
-		Short: "run practice hosts until interrupted",
-		Long: `practice starts practice hosts: SSH servers in this process, on loopback
+		Short: "run simulated hosts until interrupted",
+		Long: `practice starts simulated hosts: SSH servers in this process, on loopback
 addresses, each with its own files and units below DIR. It prints the path of an
 inventory of them, for use in another terminal:
 
@@ -44,7 +44,7 @@ func (a *app) practice(ctx context.Context, opts simulated.ClusterOptions) error
 	}
 	hosts, err := simulated.StartCluster(opts)
 	if err != nil {
-		return fmt.Errorf("start the practice hosts: %w", err)
+		return fmt.Errorf("start the simulated hosts: %w", err)
 	}
 	if _, err := fmt.Fprintln(a.out, hosts.Inventory); err != nil {
 		return errors.Join(err, hosts.Close())

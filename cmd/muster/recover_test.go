@@ -14,7 +14,7 @@ import (
 // completes it: every write that the member had is there, and no copy of the data is deleted.
 func (w *workstation) killedRecovering(t *testing.T) {
 	random := w.random(t)
-	c := practiceCluster(t)
+	c := simulatedCluster(t)
 	w.mustApply(t, c.Inventory)
 	rebuild := []string{"recover", "--yes-lose-writes", "practice", "-f", c.Inventory, "--binary-dir", w.programs}
 	total := 60

@@ -60,7 +60,7 @@ func (w *workstation) killedUploading(t *testing.T) {
 	store := &haltingStore{gofakes3.New(objects).Server(), make(chan chan bool)}
 	server := httptest.NewServer(store)
 	t.Cleanup(server.Close)
-	c := practiceCluster(t)
+	c := simulatedCluster(t)
 	keys := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(keys, []byte("[default]\naws_access_key_id = muster\naws_secret_access_key = secret\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func (d *document) check(c *Cluster) {
 	d.checkHooks(c.Hooks)
 	if c.Practice {
 		d.allowLoopback = true
-		d.checkPractice(c.Hosts)
+		d.checkSimulated(c.Hosts)
 	}
 	d.checkHosts(c.Hosts)
 	if d.checkFlags {

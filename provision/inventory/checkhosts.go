@@ -54,8 +54,8 @@ func (d *document) checkZones(hosts []Host) {
 	}
 }
 
-// checkPractice reports hosts that are not on this machine.
-func (d *document) checkPractice(hosts []Host) {
+// checkSimulated reports hosts that are not on this machine.
+func (d *document) checkSimulated(hosts []Host) {
 	for i, h := range hosts {
 		field := join(element("controllers", i), "address")
 		if d.given(field) && addressFault(h.Address) == nil && !isLoopback(h.Address) {

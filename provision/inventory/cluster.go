@@ -103,8 +103,8 @@ type Cluster struct {
 	// replaces members whose data is damaged, and renews certificates before
 	// they expire.
 	Heal bool `yaml:"heal,omitempty" json:"heal,omitempty"`
-	// Practice says that all hosts are practice hosts on this machine, which
-	// muster practice starts. Only practice hosts may share loopback
+	// Practice says that all hosts are simulated hosts on this machine, which
+	// muster practice starts. Only simulated hosts may share loopback
 	// addresses.
 	Practice bool `yaml:"practice,omitempty" json:"practice,omitempty"`
 

@@ -28,7 +28,7 @@ type settings struct {
 }
 
 // AllowLoopback accepts loopback addresses in a cluster of several hosts, and
-// hosts that share one as long as their ports differ. Practice hosts need it.
+// hosts that share one as long as their ports differ. Simulated hosts need it.
 func AllowLoopback() Option { return func(s *settings) { s.allowLoopback = true } }
 
 // CanPrompt says that the operator can be asked for the passphrase of a

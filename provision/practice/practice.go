@@ -1,4 +1,4 @@
-// Package practice is the name that package simulated had in commit 537527d.
+// Package practice is the name that package simulated had in 0.1.0.
 //
 // Deprecated: use package simulated.
 package practice

@@ -28,7 +28,7 @@ type call struct {
 	env  []string // exported variables, NAME=VALUE
 }
 
-// tool is a command of a practice host.
+// tool is a command of a simulated host.
 type tool func(*call) error
 
 // errReported is returned by a tool that has printed its error.
@@ -109,7 +109,7 @@ func (c *call) flags() *pflag.FlagSet {
 // parse parses the options.
 func (c *call) parse(f *pflag.FlagSet) error {
 	if err := f.Parse(c.args); err != nil {
-		return fmt.Errorf("practice host: %w", err)
+		return fmt.Errorf("simulated host: %w", err)
 	}
 	return nil
 }

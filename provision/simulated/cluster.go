@@ -38,7 +38,7 @@ type ClusterOptions struct {
 	Log     *slog.Logger
 }
 
-// MaxHosts is the largest practice cluster: the addresses of one /24.
+// MaxHosts is the largest simulated cluster: the addresses of one /24.
 const MaxHosts = 200
 
 const defaultHosts = 3
@@ -69,14 +69,14 @@ type hostRecord struct {
 // StartCluster starts the hosts in parallel and writes the inventory.
 func StartCluster(opts ClusterOptions) (*Cluster, error) {
 	if opts.Hosts < 0 || opts.Hosts > MaxHosts {
-		return nil, hint.Add(fmt.Errorf("%d practice hosts cannot be started", opts.Hosts), fmt.Sprintf("start 1 to %d hosts", MaxHosts))
+		return nil, hint.Add(fmt.Errorf("%d simulated hosts cannot be started", opts.Hosts), fmt.Sprintf("start 1 to %d hosts", MaxHosts))
 	}
 	dir, err := filepath.Abs(opts.Dir)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the directory of the practice hosts: %w", err)
+		return nil, fmt.Errorf("create the directory of the simulated hosts: %w", err)
 	}
 	r, err := loadRecord(dir, opts)
 	if err != nil {
@@ -127,13 +127,13 @@ func loadRecord(dir string, opts ClusterOptions) (record, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return newRecord(opts), nil
 	case err != nil:
-		return r, fmt.Errorf("read the record of the practice hosts: %w", err)
+		return r, fmt.Errorf("read the record of the simulated hosts: %w", err)
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
 		return r, hint.Add(fmt.Errorf("read %s: %w", filepath.Join(dir, recordFile), err), "delete the directory to start with new hosts")
 	}
 	if opts.Hosts != 0 && opts.Hosts != len(r.Hosts) {
-		return r, hint.Add(fmt.Errorf("%s has %d practice hosts, not %d", dir, len(r.Hosts), opts.Hosts), "omit the number of hosts, or choose another directory")
+		return r, hint.Add(fmt.Errorf("%s has %d simulated hosts, not %d", dir, len(r.Hosts), opts.Hosts), "omit the number of hosts, or choose another directory")
 	}
 	return r, nil
 }
@@ -160,10 +160,10 @@ func newRecord(opts ClusterOptions) record {
 func (r record) save(dir string) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encode the record of the practice hosts: %w", err)
+		return fmt.Errorf("encode the record of the simulated hosts: %w", err)
 	}
 	if err := replaceFile(filepath.Join(dir, recordFile), data); err != nil {
-		return fmt.Errorf("save the record of the practice hosts: %w", err)
+		return fmt.Errorf("save the record of the simulated hosts: %w", err)
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (c *Cluster) writeInventory(r record) error {
 	if err != nil {
 		return fmt.Errorf("encode the inventory: %w", err)
 	}
-	text = append([]byte("# Practice hosts on this machine, written when they were first started.\n"), text...)
+	text = append([]byte("# Simulated hosts on this machine, written when they were first started.\n"), text...)
 	if err := replaceFile(c.Inventory, text); err != nil {
 		return fmt.Errorf("write the inventory: %w", err)
 	}

@@ -162,7 +162,7 @@ func (s *sshServer) serve(conn net.Conn) error {
 		case "direct-tcpip":
 			work.Go(func() { s.forward(ctx, c) })
 		default:
-			if err := c.Reject(ssh.UnknownChannelType, "practice host: "+c.ChannelType()+" is not supported"); err != nil {
+			if err := c.Reject(ssh.UnknownChannelType, "simulated host: "+c.ChannelType()+" is not supported"); err != nil {
 				return err
 			}
 		}
@@ -299,7 +299,7 @@ type upload struct {
 func (u *upload) Read(p []byte) (int, error) {
 	n, err := u.Reader.Read(p)
 	if u.host.faults.upload(n) {
-		return n, errors.Join(errors.New("practice host: the connection was closed by a fault"), u.conn.Close())
+		return n, errors.Join(errors.New("simulated host: the connection was closed by a fault"), u.conn.Close())
 	}
 	return n, err
 }
@@ -331,7 +331,7 @@ func (s *sshServer) forward(ctx context.Context, c ssh.NewChannel) {
 		return
 	}
 	if ip := net.ParseIP(to.Host); to.Host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		_ = c.Reject(ssh.Prohibited, "practice host: only loopback addresses can be reached") // as above
+		_ = c.Reject(ssh.Prohibited, "simulated host: only loopback addresses can be reached") // as above
 		return
 	}
 	switch f := s.host.faults.get(); {

@@ -70,7 +70,7 @@ func ctrTool(c *call) error {
 		return c.runProgram(program)
 	}
 	if len(words) < 2 || words[0] != "images" {
-		return c.fail(exitUsage, "practice host: only ctr images and ctr run are supported")
+		return c.fail(exitUsage, "simulated host: only ctr images and ctr run are supported")
 	}
 	command, args := words[1], slices.DeleteFunc(words[2:], func(w string) bool { return strings.HasPrefix(w, "-") })
 	switch {
@@ -84,7 +84,7 @@ func ctrTool(c *call) error {
 	case command == "rm" && len(args) == 1:
 		return c.files.remove(imageDir(args[0]), true)
 	}
-	return c.fail(exitUsage, "practice host: ctr images %s is not supported with these arguments", command)
+	return c.fail(exitUsage, "simulated host: ctr images %s is not supported with these arguments", command)
 }
 
 func (c *call) listImages() error {
@@ -116,7 +116,7 @@ func (c *call) importImages(archive string) error {
 		return err
 	}
 	defer f.Close() //nolint:errcheck // it was only read
-	dir, err := os.MkdirTemp("", "practice-image-")
+	dir, err := os.MkdirTemp("", "simulated-image-")
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (c *call) unpack(name string, index v1.ImageIndex) error {
 		return err
 	}
 	if len(manifest.Manifests) != 1 {
-		return fmt.Errorf("practice host: the image has %d platforms instead of one", len(manifest.Manifests))
+		return fmt.Errorf("simulated host: the image has %d platforms instead of one", len(manifest.Manifests))
 	}
 	image, err := index.Image(manifest.Manifests[0].Digest)
 	if err != nil {
@@ -258,7 +258,7 @@ func psTool(c *call) error {
 		return err
 	}
 	if *name == "" || *format != "pid=,args=" {
-		return c.fail(exitUsage, "practice host: only ps -C NAME -o pid=,args= is supported")
+		return c.fail(exitUsage, "simulated host: only ps -C NAME -o pid=,args= is supported")
 	}
 	found := false
 	c.host.units.locked(func() {
@@ -283,7 +283,7 @@ func killTool(c *call) error {
 		args, signal = args[1:], syscall.SIGKILL
 	}
 	if len(args) != 1 {
-		return c.fail(exitUsage, "practice host: only kill [-9] PID is supported")
+		return c.fail(exitUsage, "simulated host: only kill [-9] PID is supported")
 	}
 	pid, err := strconv.Atoi(args[0])
 	if err != nil {

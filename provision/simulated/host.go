@@ -76,14 +76,14 @@ func StartHost(opts HostOptions) (*Host, error) {
 	h := &Host{name: opts.Name, address: opts.Address, doas: opts.Doas, log: opts.Log.With("host", opts.Name), faults: &faultBox{noContainers: !opts.Kubelet}, hasKubelet: opts.Kubelet}
 	h.ssh = &sshServer{host: h, user: opts.User, login: opts.AuthorizedKey, conns: map[net.Conn]struct{}{}, off: make(chan struct{})}
 	if err := h.prepare(opts); err != nil {
-		return nil, fmt.Errorf("practice host %s: %w", h.name, err)
+		return nil, fmt.Errorf("simulated host %s: %w", h.name, err)
 	}
 	var err error
 	if h.ports, h.ssh.listeners, err = claimPorts(h.address, opts.Ports); err != nil {
-		return nil, fmt.Errorf("practice host %s: %w", h.name, err)
+		return nil, fmt.Errorf("simulated host %s: %w", h.name, err)
 	}
 	if err := h.boot(); err != nil {
-		return nil, errors.Join(fmt.Errorf("practice host %s: %w", h.name, err), h.Close())
+		return nil, errors.Join(fmt.Errorf("simulated host %s: %w", h.name, err), h.Close())
 	}
 	h.ssh.start()
 	return h, nil
@@ -153,7 +153,7 @@ func (h *Host) boot() error {
 		h.files.forget(run),
 		h.files.ownDirectory("/run/systemd/system", 0o755, owner{}),
 		h.files.put("/etc/hostname", h.name+"\n"),
-		h.files.put("/etc/os-release", "PRETTY_NAME=\"muster practice host\"\nID=practice\n"),
+		h.files.put("/etc/os-release", "PRETTY_NAME=\"muster simulated host\"\nID=simulated\n"),
 		h.files.put("/proc/sys/kernel/random/boot_id", newUUID()+"\n"),
 	)
 	if err != nil {

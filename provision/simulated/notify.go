@@ -22,7 +22,7 @@ type notifySocket struct {
 // listenNotify opens an abstract socket if possible, because the path of a socket
 // can have only 108 bytes.
 func listenNotify(status func(string)) (*notifySocket, error) {
-	name := "@muster-practice-" + rand.Text()
+	name := "@muster-simulated-" + rand.Text()
 	if runtime.GOOS != "linux" {
 		name = filepath.Join(os.TempDir(), name[1:])
 	}

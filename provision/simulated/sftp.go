@@ -53,7 +53,7 @@ type sftpUpload struct {
 
 func (u *sftpUpload) WriteAt(p []byte, off int64) (int, error) {
 	if u.host.faults.upload(len(p)) {
-		return 0, errors.Join(errors.New("practice host: the connection was closed by a fault"), u.conn.Close())
+		return 0, errors.Join(errors.New("simulated host: the connection was closed by a fault"), u.conn.Close())
 	}
 	return u.file.WriteAt(p, off)
 }

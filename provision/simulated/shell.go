@@ -84,7 +84,7 @@ func (s *userShell) runParsed(ctx context.Context, prog syntax.Node, params []st
 	}
 	runner, err := interp.New(options...)
 	if err != nil {
-		fmt.Fprintf(std.err, "practice host: start a shell: %v\n", err)
+		fmt.Fprintf(std.err, "simulated host: start a shell: %v\n", err)
 		return exitUsage
 	}
 	// The directory exists on the host only, so interp.Dir cannot set it.
@@ -100,7 +100,7 @@ func (s *userShell) runParsed(ctx context.Context, prog syntax.Node, params []st
 	case ctx.Err() != nil:
 		return 128 + 1 // as after SIGHUP
 	}
-	fmt.Fprintf(std.err, "practice host: sh: %v\n", err)
+	fmt.Fprintf(std.err, "simulated host: sh: %v\n", err)
 	return exitUsage
 }
 
@@ -236,7 +236,7 @@ func (s *userShell) exec(ctx context.Context, args []string) error {
 	if program, ok := s.program(c.dir, args[0]); ok {
 		return c.finish(c.runProgram(program))
 	}
-	fmt.Fprintf(hc.Stderr, "practice host: %s: not found\n", args[0])
+	fmt.Fprintf(hc.Stderr, "simulated host: %s: not found\n", args[0])
 	return interp.ExitStatus(exitNotFound)
 }
 

@@ -19,7 +19,7 @@ import (
 func parseMode(text string) (fs.FileMode, error) {
 	n, err := strconv.ParseUint(text, 8, 12)
 	if err != nil {
-		return 0, fmt.Errorf("practice host: only octal modes are supported, not '%s'", text)
+		return 0, fmt.Errorf("simulated host: only octal modes are supported, not '%s'", text)
 	}
 	mode := fs.FileMode(n & 0o777)
 	for bit, flag := range map[uint64]fs.FileMode{0o4000: fs.ModeSetuid, 0o2000: fs.ModeSetgid, 0o1000: fs.ModeSticky} {
@@ -84,7 +84,7 @@ func installTool(c *call) error {
 	names := f.Args()
 	if !*dirs {
 		if len(names) != 2 {
-			return c.fail(1, "practice host: only one source and one target are supported")
+			return c.fail(1, "simulated host: only one source and one target are supported")
 		}
 		target := c.target(names[0], names[1])
 		if *makeParents {
@@ -181,7 +181,7 @@ func mvTool(c *call) error {
 		return err
 	}
 	if f.NArg() != 2 {
-		return c.fail(1, "practice host: only one source and one target are supported")
+		return c.fail(1, "simulated host: only one source and one target are supported")
 	}
 	target := c.path(f.Arg(1))
 	if !*noTarget {
@@ -244,7 +244,7 @@ func lnTool(c *call) error {
 		return err
 	}
 	if !*symbolic || f.NArg() != 2 {
-		return c.fail(1, "practice host: only ln -s TARGET NAME is supported")
+		return c.fail(1, "simulated host: only ln -s TARGET NAME is supported")
 	}
 	name := c.path(f.Arg(1))
 	info, err := c.stat(name, !*noFollow)

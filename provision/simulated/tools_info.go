@@ -28,7 +28,7 @@ func statTool(c *call) error {
 		return err
 	}
 	if *format == "" {
-		return c.fail(1, "practice host: only stat -c FORMAT is supported")
+		return c.fail(1, "simulated host: only stat -c FORMAT is supported")
 	}
 	var failed error
 	for _, name := range f.Args() {
@@ -108,7 +108,7 @@ func (c *call) describe(format, name string, info fs.FileInfo, follow bool) (str
 		case 'Y':
 			fmt.Fprint(&out, info.ModTime().Unix())
 		default:
-			return "", fmt.Errorf("practice host: stat -c: %%%c is not supported", format[i])
+			return "", fmt.Errorf("simulated host: stat -c: %%%c is not supported", format[i])
 		}
 	}
 	return out.String(), nil
@@ -279,7 +279,7 @@ func dfTool(c *call) error {
 		}
 		used := size - min(size, free)
 		row(map[string]string{
-			"source": "/dev/practice", "size": fmt.Sprint(size / block), "used": fmt.Sprint(used / block),
+			"source": "/dev/simulated", "size": fmt.Sprint(size / block), "used": fmt.Sprint(used / block),
 			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(size, 1)), "target": c.files.mountOf(p), "fstype": "ext4",
 		})
 	}
@@ -387,7 +387,7 @@ func flockTool(c *call) error {
 		return err
 	}
 	if f.NArg() < 2 {
-		return c.fail(exitUsage, "practice host: only flock FILE COMMAND is supported")
+		return c.fail(exitUsage, "simulated host: only flock FILE COMMAND is supported")
 	}
 	p, err := c.files.real(c.path(f.Arg(0)))
 	if err != nil {

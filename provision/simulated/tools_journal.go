@@ -36,7 +36,7 @@ func journalctlTool(c *call) error {
 	if *since != "" {
 		seconds, err := strconv.ParseInt(strings.TrimPrefix(*since, "@"), 10, 64)
 		if err != nil {
-			return c.fail(1, "practice host: only --since @SECONDS is supported")
+			return c.fail(1, "simulated host: only --since @SECONDS is supported")
 		}
 		p.since = time.Unix(seconds, 0)
 	}
@@ -102,7 +102,7 @@ func (p *journalPrinter) line(unit string, number int, l string) error {
 			"SYSLOG_IDENTIFIER": program, "_PID": pid, "MESSAGE": message,
 		})
 	}
-	return p.fail(1, "practice host: the format %s is not supported", p.format)
+	return p.fail(1, "simulated host: the format %s is not supported", p.format)
 }
 
 // splitEntry returns the parts of a line of a journal.

@@ -25,7 +25,7 @@ func unameTool(c *call) error {
 		asked = "-s"
 	}
 	var words []string
-	for _, a := range []struct{ flag, answer string }{{"s", "Linux"}, {"n", c.host.name}, {"r", "6.1.0-practice"}, {"m", machine}} {
+	for _, a := range []struct{ flag, answer string }{{"s", "Linux"}, {"n", c.host.name}, {"r", "6.1.0-simulated"}, {"m", machine}} {
 		if strings.Contains(asked, a.flag) {
 			words = append(words, a.answer)
 		}
@@ -115,7 +115,7 @@ func getentTool(c *call) error {
 		return nil
 	}
 	if len(c.args) == 0 || (c.args[0] != "passwd" && c.args[0] != "group") {
-		return c.fail(1, "practice host: only passwd, group and hosts are supported")
+		return c.fail(1, "simulated host: only passwd, group and hosts are supported")
 	}
 	all, err := c.files.accounts.lines(c.args[0])
 	if err != nil {
@@ -312,7 +312,7 @@ func ssTool(c *call) error {
 		return err
 	}
 	if !*listening || !*tcp || f.NArg() > 0 {
-		return c.fail(1, "practice host: only ss -ltn [-H] [-p] is supported")
+		return c.fail(1, "simulated host: only ss -ltn [-H] [-p] is supported")
 	}
 	sockets, err := listeningSockets(c.host)
 	if err != nil {

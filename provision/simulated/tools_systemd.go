@@ -12,7 +12,7 @@ import (
 )
 
 // systemdVersion is the version of Debian 12.
-const systemdVersion = "systemd 252 (252.39-practice)\n+PAM -SELINUX +SECCOMP\n"
+const systemdVersion = "systemd 252 (252.39-simulated)\n+PAM -SELINUX +SECCOMP\n"
 
 // systemctlTool simulates the verbs that an installer uses, with the exit statuses
 // of systemctl(1).
@@ -40,7 +40,7 @@ func systemctlTool(c *call) error {
 		return nil
 	}
 	if f.NArg() == 0 {
-		return c.fail(1, "practice host: systemctl needs a verb")
+		return c.fail(1, "simulated host: systemctl needs a verb")
 	}
 	verb, units := f.Arg(0), f.Args()[1:]
 	for i, name := range units {
@@ -117,7 +117,7 @@ func systemctlTool(c *call) error {
 				fmt.Fprintf(c.out, "# %s\n%s", path.Join(unitDir, name), data)
 			}
 		default:
-			return c.fail(1, "practice host: systemctl %s is not supported", verb)
+			return c.fail(1, "simulated host: systemctl %s is not supported", verb)
 		}
 		if err != nil {
 			failed = c.systemctlError(verb, name, err)
@@ -242,7 +242,7 @@ func (c *call) systemctlKubelet(verb string) error {
 		}
 		fmt.Fprintln(c.out, "active")
 	default:
-		return c.fail(1, "practice host: the kubelet can only be started, stopped and restarted")
+		return c.fail(1, "simulated host: the kubelet can only be started, stopped and restarted")
 	}
 	return nil
 }
@@ -278,7 +278,7 @@ func analyzeTool(c *call) error {
 		return nil
 	}
 	if f.NArg() < 2 || f.Arg(0) != "verify" {
-		return c.fail(1, "practice host: only systemd-analyze verify is supported")
+		return c.fail(1, "simulated host: only systemd-analyze verify is supported")
 	}
 	var failed error
 	for _, name := range f.Args()[1:] {

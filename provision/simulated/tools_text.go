@@ -186,7 +186,7 @@ func (c *call) parseCount() (n int, inBytes bool, names []string, err error) {
 		text, inBytes = *size, true
 	}
 	if n, err = strconv.Atoi(text); err != nil || n < 0 {
-		return 0, false, nil, c.fail(1, "practice host: only counts of 0 or more are supported, not '%s'", text)
+		return 0, false, nil, c.fail(1, "simulated host: only counts of 0 or more are supported, not '%s'", text)
 	}
 	return n, inBytes, f.Args(), nil
 }
@@ -283,7 +283,7 @@ func sha256sumTool(c *call) error {
 		return err
 	}
 	if *check {
-		return c.fail(1, "practice host: --check is not supported")
+		return c.fail(1, "simulated host: --check is not supported")
 	}
 	return c.eachInput(f.Args(), func(name string, r io.Reader) error {
 		sum, err := checksum(r)
@@ -306,7 +306,7 @@ func gzipTool(c *call) error {
 		return err
 	}
 	if !*decompress {
-		return c.fail(1, "practice host: only gzip -d is supported")
+		return c.fail(1, "simulated host: only gzip -d is supported")
 	}
 	return c.eachInput(f.Args(), func(name string, r io.Reader) error {
 		z, err := gzip.NewReader(r)

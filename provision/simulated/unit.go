@@ -162,7 +162,7 @@ func (s *service) set(o *unit.UnitOption) (err error) {
 }
 
 // splitCommand splits a command line into words. The prefixes of systemd.service(5),
-// "Command lines", change privileges, which practice hosts do not have.
+// "Command lines", change privileges, which simulated hosts do not have.
 func splitCommand(line string) ([]string, error) {
 	return templates.SplitCommand(strings.TrimLeft(line, "@-:+!"), func(string) string { return "" })
 }

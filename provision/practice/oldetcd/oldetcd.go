@@ -1,4 +1,4 @@
-// Package oldetcd is the path that package simulated/oldetcd had in commit 537527d.
+// Package oldetcd is the path that package simulated/oldetcd had in 0.1.0.
 //
 // Deprecated: use package simulated/oldetcd.
 package oldetcd

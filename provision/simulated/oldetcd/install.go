@@ -1,4 +1,4 @@
-// Package oldetcd installs etcd on practice hosts in the way of kubeadm, etcdadm
+// Package oldetcd installs etcd on simulated hosts in the way of kubeadm, etcdadm
 // and kubespray, for tests of taking it over: the same files, under the same
 // names, with the same settings.
 package oldetcd
@@ -19,7 +19,7 @@ import (
 	"muster/provision/simulated"
 )
 
-// Cluster is an etcd that is installed on practice hosts.
+// Cluster is an etcd that is installed on simulated hosts.
 type Cluster struct {
 	Installer found.Installer
 	Hosts     []*simulated.Host

@@ -97,16 +97,16 @@ func load(ctx context.Context, o provision.Options, file, goos string) (loaded, 
 		return loaded{}, err
 	}
 	defer remove()
-	if goos != "linux" { // practice hosts need Linux
+	if goos != "linux" { // simulated hosts need Linux
 		return loadInProcess(ctx, file, dir)
 	}
-	return restoreToPracticeHost(ctx, o, file, dir)
+	return restoreToSimulatedHost(ctx, o, file, dir)
 }
 
-func restoreToPracticeHost(ctx context.Context, o provision.Options, file, dir string) (_ loaded, err error) {
+func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir string) (_ loaded, err error) {
 	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: 1, Name: "verify", Log: o.Log})
 	if err != nil {
-		return loaded{}, fmt.Errorf("start a practice host: %w", err)
+		return loaded{}, fmt.Errorf("start a simulated host: %w", err)
 	}
 	defer func() { err = errors.Join(err, hosts.Close()) }()
 	text, err := os.Open(hosts.Inventory)
@@ -121,7 +121,7 @@ func restoreToPracticeHost(ctx context.Context, o provision.Options, file, dir s
 	o.SSH.SSHDir, o.SSH.ConfigFiles, o.SSH.AgentSocket = filepath.Dir(hosts.Inventory), []string{}, "none"
 	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(restore.Loss) (bool, error) { return true, nil }})
 	if err != nil {
-		return loaded{}, fmt.Errorf("restore %s to a practice host: %w", file, err)
+		return loaded{}, fmt.Errorf("restore %s to a simulated host: %w", file, err)
 	}
 	hash, err := provision.KeyHash(ctx, cluster, o, report.Snapshot.Revision)
 	if err != nil {

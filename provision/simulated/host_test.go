@@ -138,7 +138,7 @@ func TestTools(t *testing.T) {
 	}{
 		{script: "echo hi", want: "hi\n"},
 		{script: "pwd; echo ~; id -un", want: "/root\n/root\nroot\n"},
-		{script: "nosuch --flag", want: "practice host: nosuch: not found\n", status: 127},
+		{script: "nosuch --flag", want: "simulated host: nosuch: not found\n", status: 127},
 		{script: `sh -c 'echo "$0 $2"' muster a "b c"`, want: "muster b c\n"},
 		{script: "set -eu; false; echo unreached", status: 1},
 		{script: "cat > /etc/f && cat /etc/f", stdin: "content", want: "content"},
@@ -162,7 +162,7 @@ func TestTools(t *testing.T) {
 		{script: "printf 'l1\\nl2\\n' | wc -l", want: "2\n"},
 		{script: "command -v systemctl; command -v zstd", want: "/usr/bin/systemctl\n", status: 1},
 		{script: "uname -s; date +%s%N | wc -c", want: "Linux\n20\n"},
-		{script: "df -Pk /var/lib | tail -n 1 | grep -c /dev/practice", want: "1\n"},
+		{script: "df -Pk /var/lib | tail -n 1 | grep -c /dev/simulated", want: "1\n"},
 		{script: "dd if=/dev/zero of=/var/lib/probe bs=4096 count=2 oflag=dsync status=none && stat -c %s /var/lib/probe", want: "8192\n"},
 		{script: "flock -n /run/l sh -c 'echo held; flock -n /run/l true || echo busy'", want: "held\nbusy\n"},
 		{
@@ -356,7 +356,7 @@ func TestFaults(t *testing.T) {
 		h.Inject(simulated.Faults{Machine: "riscv64", NoSystemd: true, ClockOffset: time.Hour, FailCommands: map[string]string{"chown": "chown: broken"}})
 		out, _ := sh(t, c, "uname -m; systemctl 2>&1; chown x y 2>&1; date +%s", "")
 		lines := strings.Split(out, "\n")
-		if lines[0] != "riscv64" || lines[1] != "practice host: systemctl: not found" || lines[2] != "chown: broken" {
+		if lines[0] != "riscv64" || lines[1] != "simulated host: systemctl: not found" || lines[2] != "chown: broken" {
 			t.Errorf("%q", out)
 		}
 		at, err := strconv.ParseInt(lines[3], 10, 64)

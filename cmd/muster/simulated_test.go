@@ -45,8 +45,8 @@ func newWorkstation(t *testing.T) *workstation {
 	return w
 }
 
-// TestOnPracticeHosts runs the program against practice hosts.
-func TestOnPracticeHosts(t *testing.T) {
+// TestOnSimulatedHosts runs the program against simulated hosts.
+func TestOnSimulatedHosts(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*workstation, *testing.T){
 		"demo once":                        (*workstation).demoOnce,
