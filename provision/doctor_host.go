@@ -39,6 +39,7 @@ func (d *doctor) examine(ctx context.Context) error {
 		}
 		d.programs(ctx, h)
 		d.installed(h)
+		d.scheduledSnapshots(ctx, h)
 		d.certificates(h, time.Now())
 		by, err := h.Holder(ctx)
 		switch {

@@ -14,7 +14,7 @@ import (
 // Valid reports whether systemd accepts a text as the value of OnCalendar= in a timer.
 func Valid(event string) bool {
 	event = withoutZone(strings.TrimSpace(event))
-	if isShorthand(event) {
+	if _, found := shorthands[strings.ToLower(event)]; found {
 		return true
 	}
 	if unixTime.MatchString(event) {
@@ -29,13 +29,6 @@ func Valid(event string) bool {
 }
 
 var unixTime = regexp.MustCompile(`^@[0-9]{1,15}$`)
-
-func isShorthand(event string) bool {
-	return slices.Contains([]string{
-		"minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "yearly", "annually", "anually",
-		"semiannually", "semi-annually", "biannually", "bi-annually",
-	}, strings.ToLower(event))
-}
 
 // withoutZone removes a time zone from the end. An abbreviation that is not the name of a
 // zone, such as CEST, is valid only on hosts in that zone, and stays.

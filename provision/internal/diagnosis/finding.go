@@ -72,6 +72,8 @@ const (
 	NoRenewal           Code = "no-renewal"
 	NoGrowthLimit       Code = "no-growth-limit"
 	OldInstaller        Code = "old-installer"
+	SnapshotMissing     Code = "snapshot-missing"
+	SnapshotOld         Code = "snapshot-old"
 	SlowDisk            Code = "slow-disk"
 	ShortTimeouts       Code = "short-timeouts"
 	NotChecked          Code = "not-checked"
