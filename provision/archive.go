@@ -94,6 +94,17 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 // archive.Reader.Changes does. It uses the place, the history and the time of the request.
 func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, key string) (all []archive.KeyChanges, err error) {
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
+		if want.History != "" && want.History == archive.ShortID(want.History) { // musterd needs the whole name
+			spans, err := r.List(ctx)
+			if err != nil {
+				return err
+			}
+			named, err := ArchiveRequest{History: want.History}.candidates(spans)
+			if err != nil {
+				return err
+			}
+			want.History = named[0].History
+		}
 		all, err = r.ChangesBeside(ctx, key, want.Related, want.History, want.At)
 		return err
 	})
@@ -160,7 +171,9 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		}
 		var states []ArchivedState
 		for _, span := range candidates {
-			states = append(states, saveState(ctx, r, span, want.At, dir))
+			state := saveState(ctx, r, span, want.At, dir)
+			state.Spans = archive.Named(spans, state.History)
+			states = append(states, state)
 		}
 		defer func() {
 			for _, other := range states {
@@ -176,13 +189,12 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 			}
 		}
 		saved = &states[chosen]
-		saved.Spans = archive.Named(spans, saved.History)
 		return saved.err
 	})
 	return saved, err
 }
 
-// candidates returns at least one span. The zero span leaves the choice, or the refusal, to musterd.
+// candidates returns at least one span. With a zero Span, musterd selects the history or fails.
 func (w ArchiveRequest) candidates(spans []archive.Span) ([]archive.Span, error) {
 	if w.History != "" && len(spans) > 0 {
 		if spans = archive.Named(spans, w.History); len(spans) == 0 {

@@ -13,10 +13,11 @@ import (
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/archive"
 	"muster/provision/inventory"
 )
 
-const historyUsage = "history in the continuous backup, as muster backup list shows it, if there are several"
+const historyUsage = "ID of a history in the continuous backup, from muster backup list"
 
 const identityUsage = "age identity file that decrypts the backup"
 
@@ -41,8 +42,8 @@ func printLastWrite(w io.Writer, source backups.Source, state *provision.Archive
 }
 
 // chooseHistory shows the histories that could be meant, and asks for one.
-func (a *app) chooseHistory(ctx context.Context, states []provision.ArchivedState) (int, error) {
-	if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "histories", "histories": states}, output.Textf("%s", historiesText(states))); err != nil {
+func (a *app) chooseHistory(ctx context.Context, cluster *inventory.Cluster, states []provision.ArchivedState) (int, error) {
+	if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "histories", "histories": states}, output.Textf("%s", historiesText(cluster, states))); err != nil {
 		return 0, err
 	}
 	if a.output == outputJSON || !a.canPrompt() {
@@ -52,22 +53,31 @@ func (a *app) chooseHistory(ctx context.Context, states []provision.ArchivedStat
 		}
 		return 0, usage.Error(fmt.Errorf("the backup has %d histories that could be meant", len(states)), "pass "+strings.Join(choices, " or "))
 	}
-	text, err := a.readLine(ctx, "Type the number of the history to restore: ")
+	text, err := a.readLine(ctx, "Type the number or the ID of the history to restore: ")
 	if err != nil {
 		return 0, err
 	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > len(states) {
+	var meant []int
+	for i, s := range states {
+		if text == strconv.Itoa(i+1) || text == archive.ShortID(s.History) || text == s.History {
+			meant = append(meant, i)
+		}
+	}
+	if len(meant) != 1 {
 		return 0, errors.New("no history was chosen; nothing was changed")
 	}
-	return n - 1, nil
+	return meant[0], nil
 }
 
-func historiesText(states []provision.ArchivedState) string {
+func historiesText(cluster *inventory.Cluster, states []provision.ArchivedState) string {
 	var b strings.Builder
 	b.WriteString("the backup has several histories, and none of them continues the others:\n")
 	for i, s := range states {
-		fmt.Fprintf(&b, "  %d  history %s: last write %s, revision %d, %s\n", i+1, s.History, s.Time.Add(time.Second-1).Local().Format(timeFormat), s.Revision, keysOf(s))
+		last := archive.Span{Cluster: s.Cluster, History: s.History}
+		if len(s.Spans) > 0 {
+			last = s.Spans[len(s.Spans)-1]
+		}
+		fmt.Fprintf(&b, "  %d  %s: last write %s, revision %d, %s\n", i+1, backups.HistoryTitle(cluster, last), s.Time.Add(time.Second-1).Local().Format(timeFormat), s.Revision, keysOf(s))
 	}
 	return b.String()
 }

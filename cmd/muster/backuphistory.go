@@ -45,7 +45,7 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 			if len(args) > 1 {
 				source.File = args[1]
 			}
-			return a.keyHistory(cmd.Context(), source, args[0], etcdPrefix)
+			return a.keyChanges(cmd.Context(), source, args[0], etcdPrefix)
 		},
 	}
 	f := cmd.Flags()
@@ -58,33 +58,33 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 	return cmd
 }
 
-func (a *app) keyHistory(ctx context.Context, source backups.Source, key, etcdPrefix string) error {
+func (a *app) keyChanges(ctx context.Context, source backups.Source, key, etcdPrefix string) error {
 	cluster, err := a.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	history, err := source.KeyHistory(ctx, cluster, a.options(ctx, operationFlags{}, nil), key, etcdPrefix)
+	changes, err := source.KeyChanges(ctx, cluster, a.options(ctx, operationFlags{}, nil), key, etcdPrefix)
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(history, func(w io.Writer) {
-		for _, span := range history.Spans {
+	return a.print.Line(changes, func(w io.Writer) {
+		for _, span := range changes.Spans {
 			printChanges(w, span)
 		}
-		if history.DeletedWith != "" {
-			fmt.Fprintf(w, "note: the key was deleted with %s; the command restores that with all its objects\n", keyname.Printable(history.DeletedWith))
+		if changes.DeletedWith != "" {
+			fmt.Fprintf(w, "note: the key was deleted with %s; the command restores that with all its objects\n", keyname.Printable(changes.DeletedWith))
 		}
-		if history.Inferred {
+		if changes.Inferred {
 			fmt.Fprintln(w, "note: the values are encrypted, so the start of a deletion is inferred from the order of the changes, once the key is gone")
 		}
-		if history.BeforeDeletion != nil {
-			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, a.undeleteArgs(source, history)))
+		if changes.BeforeDeletion != nil {
+			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, a.undeleteArgs(source, changes)))
 		}
 	})
 }
 
 func printChanges(w io.Writer, span archive.KeyChanges) {
-	fmt.Fprintf(w, "history %s, from %s until %s:\n", span.History, zoned(span.From), roundedUp(span.To))
+	fmt.Fprintf(w, "history %s, from %s until %s:\n", archive.ShortID(span.History), zoned(span.From), roundedUp(span.To))
 	if len(span.Changes) == 0 {
 		fmt.Fprintln(w, "  the key does not exist")
 	}
@@ -100,7 +100,7 @@ func printChanges(w io.Writer, span archive.KeyChanges) {
 }
 
 // undeleteArgs returns the arguments of muster that restore what a deletion has deleted.
-func (a *app) undeleteArgs(source backups.Source, h *backups.History) []string {
+func (a *app) undeleteArgs(source backups.Source, h *backups.KeyChanges) []string {
 	args := []string{"restore"}
 	if source.File != "" {
 		args = append(args, source.File)

@@ -70,7 +70,7 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 	if a.output != outputText {
 		return a.print.Line(list, nil)
 	}
-	tables := list.tables()
+	tables := list.tables(cluster)
 	if len(tables) == 0 {
 		return a.print.Line(list, output.Textf("there are no backups\n"))
 	}
@@ -88,7 +88,7 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 }
 
 // tables returns a table with a heading for each kind of backup that exists.
-func (list backupList) tables() (tables []string) {
+func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 	add := func(heading string, rows []string) {
 		if len(rows) > 0 {
 			var b strings.Builder
@@ -104,7 +104,7 @@ func (list backupList) tables() (tables []string) {
 	}
 	several := slices.ContainsFunc(list.Continuous, func(s archive.Span) bool { return s.Name() != list.Continuous[0].Name() })
 	for _, s := range list.Continuous {
-		continuous = append(continuous, spanRow(s, several))
+		continuous = append(continuous, spanRow(cluster, s, several))
 	}
 	for _, s := range list.Automatic {
 		automatic = append(automatic, snapshotRow(s))
@@ -123,14 +123,14 @@ func snapshotRow(s provision.AutomaticSnapshot) string {
 	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys) //nolint:gosec // not negative
 }
 
-func spanRow(s archive.Span, withHistory bool) string {
+func spanRow(cluster *inventory.Cluster, s archive.Span, withHistory bool) string {
 	revision, keys := "-", "-"
 	if s.Keys != nil {
 		revision, keys = fmt.Sprint(s.Revision), count(int(*s.Keys), "key")
 	}
 	row := fmt.Sprintf("%s\tuntil %s\tcontinuous\tcluster %s\trevision %s\t%s", zoned(s.From), roundedUp(s.To), s.Cluster, revision, keys)
 	if withHistory {
-		row += "\thistory " + s.Name()
+		row += "\t" + backups.HistoryTitle(cluster, s)
 	}
 	switch {
 	case s.Broken:

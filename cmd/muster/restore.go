@@ -130,7 +130,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	}
 	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart", cluster)
 	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, nil), &how, func(states []provision.ArchivedState) (int, error) {
-		return a.chooseHistory(ctx, states)
+		return a.chooseHistory(ctx, cluster, states)
 	})
 	if err != nil {
 		return err

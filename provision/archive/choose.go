@@ -9,6 +9,9 @@ import (
 // Name returns the name of the history that the span is a part of.
 func (s Span) Name() string { return cmp.Or(s.History, s.Cluster) }
 
+// ShortID returns the end of the name of a history, by which people choose it.
+func ShortID(name string) string { return name[max(0, len(name)-6):] }
+
 // Candidates returns the last span of each history that may have the state at a time, in the
 // order of the spans. A zero time is the newest state. A history that a restore had replaced by
 // then is no candidate.
@@ -39,12 +42,12 @@ func listed(spans []Span, at time.Time) time.Time {
 	return at
 }
 
-// Named returns the spans of the history with a name, or else of the histories with that cluster
-// ID or origin. A history that is asked for by its name counts as not replaced.
+// Named returns the spans of the history with a name, or else of the histories with that short ID,
+// cluster ID or origin. A history that is asked for by its name counts as not replaced.
 func Named(spans []Span, name string) []Span {
 	named := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return s.Name() != name })
 	if len(named) == 0 {
-		named = slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return s.Cluster != name && s.Origin != name })
+		named = slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return ShortID(s.Name()) != name && s.Cluster != name && s.Origin != name })
 	}
 	for i := range named {
 		named[i].Replaced = time.Time{}

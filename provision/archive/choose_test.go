@@ -40,3 +40,12 @@ func TestCandidates(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedByShortID(t *testing.T) {
+	spans := []Span{{History: "a.1798000111111"}, {History: "a.1798000222222"}, {History: "b.1799000222222"}}
+	for id, want := range map[string]int{"111111": 1, "222222": 2, "b.1799000222222": 1, "1": 0} {
+		if got := Named(spans, id); len(got) != want {
+			t.Errorf("%s: %+v, want %d spans", id, got, want)
+		}
+	}
+}

@@ -49,7 +49,7 @@ func TestStartOfAnEncryptedDeletion(t *testing.T) {
 		{"D", "+D =D wait", "=D =D -D", "--key /k8s/D --prefix /k8s/a.b/ws/ --dependents"},
 	} {
 		script := expand(c.before + " " + c.deletion)
-		h, err := replay(script).history("/k8s/"+expand(c.key), "", func(Moment) (keyname.Layout, error) { return keyname.Layout{"/k8s/"}, nil })
+		h, err := replay(script).withDeletion("/k8s/"+expand(c.key), "", func(Moment) (keyname.Layout, error) { return keyname.Layout{"/k8s/"}, nil })
 		if err != nil {
 			t.Fatal(err)
 		}

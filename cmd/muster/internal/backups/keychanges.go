@@ -19,8 +19,8 @@ import (
 	"muster/provision/snapshot"
 )
 
-// History is what a continuous backup knows of a key. It has no values. Its JSON form is stable.
-type History struct {
+// KeyChanges is what a continuous backup knows of a key. It has no values. Its JSON form is stable.
+type KeyChanges struct {
 	Key   string               `json:"key"`
 	Spans []archive.KeyChanges `json:"spans"`
 	// BeforeDeletion is the last state before the latest deletion of the key began; nil if the backup
@@ -41,8 +41,8 @@ type Moment struct {
 	History string    `json:"history"`
 }
 
-// KeyHistory reads the changes of a key from the continuous backup, from the time of the source on.
-func (s Source) KeyHistory(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key, etcdPrefix string) (*History, error) {
+// KeyChanges reads the changes of a key from the continuous backup, from the time of the source on.
+func (s Source) KeyChanges(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key, etcdPrefix string) (*KeyChanges, error) {
 	want, err := s.request(cluster)
 	if errors.Is(err, errNoArchive) {
 		err = usage.Error(err, "pass the place of a continuous backup, or compare two snapshots with muster backup diff --keys")
@@ -57,7 +57,7 @@ func (s Source) KeyHistory(ctx context.Context, cluster *inventory.Cluster, o pr
 		want.Related = related
 		return provision.ArchivedChanges(ctx, cluster, o, want, key)
 	})
-	return read.history(key, etcdPrefix, func(at Moment) (keyname.Layout, error) {
+	return read.withDeletion(key, etcdPrefix, func(at Moment) (keyname.Layout, error) {
 		s.At, s.History = at.Time.Format(time.RFC3339Nano), at.History
 		opened, err := s.Open(ctx, cluster, o)
 		if err != nil {
@@ -71,7 +71,7 @@ func (s Source) KeyHistory(ctx context.Context, cluster *inventory.Cluster, o pr
 // changeReader replays the backup, as archive.Reader.ChangesBeside does.
 type changeReader func(key, related string) ([]archive.KeyChanges, error)
 
-func (read changeReader) history(key, etcdPrefix string, layoutAt func(Moment) (keyname.Layout, error)) (*History, error) {
+func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Moment) (keyname.Layout, error)) (*KeyChanges, error) {
 	h, err := read.changes(key, "")
 	if err != nil {
 		return nil, err
@@ -102,9 +102,9 @@ func (read changeReader) history(key, etcdPrefix string, layoutAt func(Moment) (
 }
 
 // changes marks the changes with a deletionTimestamp, and drops the values.
-func (read changeReader) changes(key, related string) (*History, error) {
+func (read changeReader) changes(key, related string) (*KeyChanges, error) {
 	spans, err := read(key, related)
-	h := &History{Key: key, Spans: spans}
+	h := &KeyChanges{Key: key, Spans: spans}
 	for s, span := range spans {
 		if span.Changes == nil {
 			spans[s].Changes = []archive.Change{}
@@ -122,7 +122,7 @@ func (read changeReader) changes(key, related string) (*History, error) {
 }
 
 // infer marks the steps of the deletions of an encrypted object.
-func (read changeReader) infer(h *History, k kubeobject.Key) (_ *History, err error) {
+func (read changeReader) infer(h *KeyChanges, k kubeobject.Key) (_ *KeyChanges, err error) {
 	if !h.Inferred || len(deletions(h.Spans)) == 0 {
 		return h, nil
 	}
@@ -138,7 +138,7 @@ func (read changeReader) infer(h *History, k kubeobject.Key) (_ *History, err er
 }
 
 // findContainer sets DeletedWith if a deletion of the key was a part of that of a container.
-func (read changeReader) findContainer(h *History, layout keyname.Layout, own deletion) error {
+func (read changeReader) findContainer(h *KeyChanges, layout keyname.Layout, own deletion) error {
 	for _, key := range kubeobject.ParseKey(layout, h.Key).Containers() {
 		container, err := read.changes(key, "")
 		if err == nil {
