@@ -15,7 +15,7 @@ const sealedSuffix = ".age"
 
 func isKey(name string) bool { return filepath.Ext(name) == ".key" }
 
-// forms returns the files that can hold the content of a name, the one that counts last.
+// forms returns the names that a file can have on disk. If several exist, the last one is used.
 func forms(name string) []string {
 	if isKey(name) {
 		return []string{name, name + sealedSuffix}

@@ -72,7 +72,7 @@ type plainReporter struct {
 
 type transfer struct{ cluster, host, step string }
 
-// transferLineInterval keeps the logs of long transfers short, and free of quick ones.
+// transferLineInterval is the least time before each progress line of a transfer.
 const transferLineInterval = 10 * time.Second
 
 // due reports whether an event about the progress of a transfer gets a line.

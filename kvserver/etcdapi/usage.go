@@ -27,7 +27,7 @@ import (
 const usageType = "application/vnd.muster.usage.v1"
 
 const (
-	// usageWork is how long the scan runs before it leaves the processor to requests for as long.
+	// usageWork is how long the scan works, and then pauses, in turn.
 	usageWork = time.Millisecond
 	// usageStall is how long a client may read nothing. The scan keeps deleted data on the disk.
 	usageStall = 30 * time.Second
