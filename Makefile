@@ -15,7 +15,7 @@ GO ?= go
 export CGO_ENABLED := 0
 export GOFLAGS := $(GOFLAGS) -trimpath -tags=grpcnotrace
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unversioned)
+VERSION ?= $(shell sed -n 's/^const stamp = .*<\(.*\)>.*/\1/p' kvserver/report/release.go)
 LDFLAGS := -s -w
 PROGRAMS := muster musterd musterctl
 
@@ -77,6 +77,9 @@ CHAOS_RELEASES ?= $(RELEASED_PROGRAMS) .cache/released-191a3233d65c1e6df498e79de
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+version: ## print the version in the source
+	@echo $(VERSION)
 
 build: ## build muster, musterd and musterctl into bin/
 	@mkdir -p bin

@@ -129,7 +129,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	}
 	report := &AdoptReport{Changes: s.Changes(), Elapsed: time.Since(begun), Pause: a.Pause}
 	if !how.Undo {
-		report.Status = verified(s)
+		report.Status = verified(ctx, s)
 	}
 	return report, nil
 }

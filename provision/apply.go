@@ -163,7 +163,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	}
 	checkup.RememberVerified(ctx, s)
 	warnOfClearSnapshots(s)
-	return &Report{Status: verified(s)}, s.Changes(), nil
+	return &Report{Status: verified(ctx, s)}, s.Changes(), nil
 }
 
 // finish runs the hooks after an operation and closes its connections. The operation is over:

@@ -233,5 +233,5 @@ func certificates(ctx context.Context, operation string, cluster *inventory.Clus
 	if err != nil {
 		return nil, err
 	}
-	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: rotation.Phase, Status: verified(s)}, nil
+	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: rotation.Phase, Status: verified(ctx, s)}, nil
 }

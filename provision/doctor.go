@@ -227,16 +227,9 @@ func (d *doctor) looked(i int) bool { return d.checkup.Hosts[i].Reached }
 // diagnose begins the findings with those that status has, too.
 func (d *doctor) diagnose(ctx context.Context, unreachable []error) {
 	found := checkup.Run(ctx, d.run, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true, EtcdPrefix: d.etcdPrefix})
+	members := statusOf(ctx, d.run, found).Members
 	// Before the installation that is no problem.
 	d.run.Findings = slices.DeleteFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled || f.Code == diagnosis.IsCopy })
 	d.checkup.Findings = findingsOf(d.run.Findings)
-	versions := map[string]bool{}
-	for _, answer := range found.Answers {
-		if answer.View.Version != "" {
-			versions[answer.View.Version] = true
-		}
-	}
-	if len(versions) > 1 {
-		d.find(diagnosis.InstallationDiffers, "cluster", fmt.Sprintf("the members run %d different versions", len(versions)), "run muster apply to install one version, one member at a time")
-	}
+	d.mixedVersions(members)
 }

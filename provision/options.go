@@ -52,6 +52,8 @@ type Options struct {
 	// NewCluster lets Apply create an empty cluster on hosts without data, although the workstation
 	// or the continuous backup shows that the cluster existed.
 	NewCluster bool
+	// AllowDowngrade lets Apply replace a musterd that is newer than this release by an older one.
+	AllowDowngrade bool
 	// Quick lets GetStatus omit the comparison of the members' keys, which reads all of their data.
 	Quick bool
 	// EtcdPrefix is as in UsageOptions, for the findings about the quota.

@@ -21,7 +21,12 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			}
 			return s.Survey(ctx)
 		})),
-		engine.Together("preflight", advised(s, s.Preflight)),
+		engine.Together("preflight", func(ctx context.Context) error {
+			if err := advised(s, s.Preflight)(ctx); err != nil {
+				return err
+			}
+			return checkReleases(ctx, s, o)
+		}),
 		engine.Together("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
 		engine.Together("plan", s.MakePlan),
 	}

@@ -159,7 +159,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	checkup.RememberVerified(ctx, s.State)
 	encryptWorkingCopy(ctx, s.State, how.File)
 	return &RestoreReport{
-		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(s.State),
+		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),
 		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(),
 	}, nil
 }

@@ -38,9 +38,12 @@ type MemberStatus struct {
 	Name     string `json:"name"`
 	ID       string `json:"id,omitempty"` // hexadecimal
 	Endpoint string `json:"endpoint"`
-	Version  string `json:"version,omitempty"`
-	Leader   bool   `json:"leader"`
-	Learner  bool   `json:"learner"`
+	// Version is the version of etcd that clients see.
+	Version string `json:"version,omitempty"`
+	// ServerRelease is the release of the running musterd; empty for etcd, and if it is unknown.
+	ServerRelease string `json:"serverRelease,omitempty"`
+	Leader        bool   `json:"leader"`
+	Learner       bool   `json:"learner"`
 	// DBSize is in bytes.
 	DBSize int64 `json:"dbSize"`
 	// DBInUse is the part of it that counts for Quota; Quota is 0 if it is unknown.
@@ -51,8 +54,8 @@ type MemberStatus struct {
 	DiskSize int64 `json:"diskSize,omitempty"`
 	// Release is that of the muster that has last verified the host.
 	Release string `json:"release,omitempty"`
-	// History identifies the data; it is empty for etcd, and for a cluster that an earlier release
-	// has created.
+	// History is the origin of the data, as in archive.Span.Origin. It is empty for etcd, and for a
+	// cluster that a release before 0.3.0 has created.
 	History   string `json:"history,omitempty"`
 	Revision  int64  `json:"revision,omitempty"`
 	RaftTerm  uint64 `json:"raftTerm"`
@@ -84,12 +87,12 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	found.Remember(s)
-	return statusOf(s, found), nil
+	return statusOf(ctx, s, found), nil
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
 
-func statusOf(s *converge.State, found *checkup.Result) *Status {
+func statusOf(ctx context.Context, s *converge.State, found *checkup.Result) *Status {
 	status := blank(s)
 	views := make([]member.View, len(s.Hosts))
 	for i, h := range found.Hosts {
@@ -108,6 +111,7 @@ func statusOf(s *converge.State, found *checkup.Result) *Status {
 		}
 		m.Healthy = m.Problem == ""
 	}
+	status.readReleases(ctx, s)
 	status.judge(s.Members.Expected(), views)
 	status.Findings = findingsOf(found.Findings)
 	if f, failed := found.Findings.First(); failed && status.Healthy {
@@ -120,7 +124,7 @@ func statusOf(s *converge.State, found *checkup.Result) *Status {
 }
 
 // verified is the status of a cluster that has just been verified.
-func verified(r *converge.State) Status {
+func verified(ctx context.Context, r *converge.State) Status {
 	s := blank(r)
 	views := make([]member.View, len(s.Members))
 	for i, h := range slices.Concat(r.Hosts, r.Absent) {
@@ -132,6 +136,7 @@ func verified(r *converge.State) Status {
 		s.Members[i].fill(views[i])
 		s.Members[i].CertificateExpires = checkup.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
 	}
+	s.readReleases(ctx, r)
 	s.judge(r.Members.Expected(), views)
 	return s
 }

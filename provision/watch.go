@@ -36,11 +36,11 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		found := checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Undecided: true})
+		status := statusOf(ctx, r, checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Undecided: true}))
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := emit(statusOf(r, found)); err != nil {
+		if err := emit(status); err != nil {
 			return err
 		}
 		select {

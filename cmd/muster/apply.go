@@ -62,11 +62,14 @@ that fails does not stop the others.`,
 	}
 	flags.forApply(cmd)
 	cmd.Flags().BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
+	cmd.Flags().BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan and change nothing, as muster plan does; the exit code is 0 also if there are changes")
 	return cmd
 }
 
 const newClusterUsage = "create an empty cluster on hosts without data, although this cluster existed before"
+
+const downgradeUsage = "go back from a release that is newer than this muster"
 
 // forApply defines the flags of apply and replace.
 func (f *operationFlags) forApply(cmd *cobra.Command) {

@@ -222,7 +222,7 @@ func (f *fleet) printPlans(plans []*plan.Plan, failed []error) error {
 			fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
 			if !p.Empty() {
 				_ = p.WriteText(w, f.colorsOn(f.out))
-				fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(c, true), p.Fingerprint())
+				fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(c, true)+f.flags.planFlags(), p.Fingerprint())
 			}
 		}); err != nil {
 			return err

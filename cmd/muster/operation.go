@@ -19,6 +19,7 @@ import (
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/remote"
+	"muster/provision/shellword"
 )
 
 // operationFlags are the flags of the commands that work on hosts.
@@ -28,6 +29,7 @@ type operationFlags struct {
 	timeout     readyTimeout
 	yes         bool
 	newCluster  bool
+	downgrade   bool
 	etcdPrefix  string
 	quick       bool
 	approved    string // the fingerprint of a plan
@@ -35,6 +37,20 @@ type operationFlags struct {
 
 // asks reports whether to ask for confirmation.
 func (f operationFlags) asks() bool { return !f.yes && f.approved == "" }
+
+// planFlags returns the flags of plan that apply needs to make the same plan.
+func (f operationFlags) planFlags() (text string) {
+	if f.binaryDir != "" {
+		text += " " + shellword.Join("--binary-dir", f.binaryDir)
+	}
+	if f.newCluster {
+		text += " --new-cluster"
+	}
+	if f.downgrade {
+		text += " --allow-downgrade"
+	}
+	return text
+}
 
 // check rejects invalid numbers instead of silently replacing them.
 func (f operationFlags) check() error {
@@ -79,16 +95,17 @@ func (p *readyTimeout) String() string {
 // with the context.
 func (a *app) options(ctx context.Context, f operationFlags, r reporter) provision.Options {
 	o := provision.Options{
-		SSH:          remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout},
-		CAKeys:       a.caKeys(ctx),
-		BinaryDir:    f.binaryDir,
-		Concurrency:  f.concurrency,
-		ReadyTimeout: f.timeout.Duration,
-		NewCluster:   f.newCluster,
-		Quick:        f.quick,
-		EtcdPrefix:   f.etcdPrefix,
-		Reporter:     a.reporter(r),
-		Log:          a.log,
+		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout},
+		CAKeys:         a.caKeys(ctx),
+		BinaryDir:      f.binaryDir,
+		Concurrency:    f.concurrency,
+		ReadyTimeout:   f.timeout.Duration,
+		NewCluster:     f.newCluster,
+		AllowDowngrade: f.downgrade,
+		Quick:          f.quick,
+		EtcdPrefix:     f.etcdPrefix,
+		Reporter:       a.reporter(r),
+		Log:            a.log,
 	}
 	if o.Reporter != nil {
 		o.Reporter = adviceReporter{a.advice, o.Reporter}

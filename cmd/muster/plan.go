@@ -47,6 +47,7 @@ exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed`,
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
 	f.BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
+	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
 	return cmd
 }
 
@@ -70,10 +71,7 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 		_ = p.WriteText(w, a.colorsOn(a.out))
 		fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
 		if !p.Empty() {
-			same := inventoryFlags(cluster, len(a.selected) > 0)
-			if flags.newCluster {
-				same += " --new-cluster"
-			}
+			same := inventoryFlags(cluster, len(a.selected) > 0) + flags.planFlags()
 			fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
 		}
 	})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func newStatusCommand(a *app) *cobra.Command {
 per member. It verifies that the members have the same history and the same keys,
 and changes nothing on the hosts. For each problem it prints the cause and the next
 command. The exit code is 1 unless every member is healthy, all agree, and the
-backups of the inventory work.
+backups of the inventory work. VERSION is the release of musterd, or of etcd.
 
 -o wide adds the IDs and endpoints of the members, and the state of raft. -o yaml
 has the same content as -o json.
@@ -198,7 +199,7 @@ func memberRow(m provision.MemberStatus) table.Row {
 	case m.Learner:
 		role = "learner"
 	}
-	return table.Row{m.Name, m.ID, m.Endpoint, m.Version, role, humanize.IBytes(uint64(max(0, m.DBSize))), //nolint:gosec // not negative
+	return table.Row{m.Name, m.ID, m.Endpoint, cmp.Or(m.ServerRelease, m.Version), role, humanize.IBytes(uint64(max(0, m.DBSize))), //nolint:gosec // not negative
 		m.RaftTerm, m.RaftIndex, health, expires(m.CertificateExpires, time.Now())}
 }
 

@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/output"
+	"muster/kvserver/report"
 )
 
 // build describes the program that is running.
 type build struct {
-	Version  string `json:"version"`  // of the module; "(devel)" when built from a checkout
-	Revision string `json:"revision"` // of the checkout, "+dirty" when it had changes; may be empty
+	Version  string `json:"version"`
+	Revision string `json:"revision"` // of the checkout, "+dirty" when it had changes; "unknown" without one
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 }
@@ -35,13 +36,10 @@ func newVersionCommand(a *app) *cobra.Command {
 }
 
 func thisBuild() build {
-	b := build{Version: "(devel)", Revision: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := build{Version: report.Release(), Revision: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
-	}
-	if info.Main.Version != "" {
-		b.Version = info.Main.Version
 	}
 	modified := ""
 	for _, s := range info.Settings {

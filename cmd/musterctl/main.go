@@ -24,6 +24,7 @@ import (
 
 	"muster/cmd/musterctl/ctlv2"
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 func main() {
@@ -81,6 +82,9 @@ func main() {
 			fmt.Fprintln(os.Stderr, "hint:", fix)
 		}
 		os.Exit(cobrautl.ExitError)
+	}
+	if args, ok := ownCommand(os.Args, "version"); ok && len(args) == 0 {
+		fmt.Println("musterctl version:", report.Release())
 	}
 }
 

@@ -132,9 +132,8 @@ func (w slogWriter) Write(line []byte) (int, error) {
 
 // printVersion begins as etcd's does: tools grep it.
 func printVersion(w io.Writer) {
-	build, revision := "devel", "unknown"
+	revision := "unknown"
 	if info, ok := debug.ReadBuildInfo(); ok {
-		build = info.Main.Version
 		for _, setting := range info.Settings {
 			if setting.Key == "vcs.revision" {
 				revision = setting.Value
@@ -142,5 +141,5 @@ func printVersion(w io.Writer) {
 		}
 	}
 	fmt.Fprintf(w, "etcd Version: %s\nGit SHA: %s\nGo Version: %s\nGo OS/Arch: %s/%s\nmusterd Version: %s\n",
-		version.Version, revision, runtime.Version(), runtime.GOOS, runtime.GOARCH, build)
+		version.Version, revision, runtime.Version(), runtime.GOOS, runtime.GOARCH, report.Release())
 }

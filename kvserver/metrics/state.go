@@ -13,6 +13,7 @@ import (
 	etcdruntime "go.etcd.io/etcd/pkg/v3/runtime"
 	"go.etcd.io/etcd/server/v3/features"
 
+	"muster/kvserver/report"
 	"muster/kvserver/watch"
 )
 
@@ -54,6 +55,7 @@ func RegisterState(registry prometheus.Registerer, s State) {
 	self := ID(s.Member)
 	f.label("etcd_server_id", "ID of this member.", "server_id", self)
 	f.label("etcd_server_version", "etcd version that this member serves.", "server_version", version.Version)
+	f.label(report.BuildInfo, "Release of musterd.", "version", report.Release())
 	f.label("etcd_server_go_version", "Go version that musterd was built with.", "server_go_version", runtime.Version())
 	f.label("etcd_cluster_version", "etcd version that the cluster serves.", "cluster_version", version.Cluster(version.Version))
 	f.truth("etcd_server_has_leader", "1 while a leader is known.", func() bool { return s.Leader() != 0 })

@@ -24,6 +24,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"muster/kvserver/report"
 )
 
 // Repository is the name of the image without its tag. The domain is reserved
@@ -131,6 +133,10 @@ func build(p Programs) (v1.Image, error) {
 			"MUSTERD_AUTO_DISARM_NOSPACE=true",
 		},
 		Cmd: []string{"/usr/local/bin/etcd"},
+	}
+	// The tag has the version of etcd, because kubeadm reads it.
+	if release := report.ReleaseOfProgram(p.Server); release != "" {
+		file.Config.Labels = map[string]string{"org.opencontainers.image.version": release}
 	}
 	return mutate.ConfigFile(with, file)
 }

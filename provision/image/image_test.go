@@ -153,3 +153,15 @@ func contents(t *testing.T, archive io.ReadCloser) map[string]string {
 		files[h.Name] = string(content)
 	}
 }
+
+func TestLabelHasTheReleaseOfTheServer(t *testing.T) {
+	for server, want := range map[string]string{"muster release <7.1.0>": "7.1.0", "etcd": ""} {
+		built, err := build(Programs{Architecture: "amd64", Server: []byte(server)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if file, err := built.ConfigFile(); err != nil || file.Config.Labels["org.opencontainers.image.version"] != want {
+			t.Errorf("%s: %+v, %v", server, file, err)
+		}
+	}
+}

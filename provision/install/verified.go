@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"muster/kvserver/report"
 	"muster/provision/engine"
-	"muster/provision/internal/release"
 	"muster/provision/internal/startguard"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -39,7 +39,7 @@ func Verified(ctx context.Context, h *engine.Host, clusterID, memberID string) e
 	want := have
 	want.ClusterID, want.MemberID = clusterID, memberID
 	isNew := want != have
-	want.Release = release.Name()
+	want.Release = report.Release()
 	if h.Facts.DataMount != "" && !h.Facts.DataUnmounted {
 		want.DataMount = h.Facts.DataMount
 	}

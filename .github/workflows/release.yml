@@ -1,0 +1,25 @@
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions:
+  contents: write
+jobs:
+  dist:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
+      - name: Compare the tag with the version in the source
+        run: test "$GITHUB_REF_NAME" = "v$(make version)"
+      - run: make dist
+      - name: Create a draft with the archives, packages and SHA256SUMS
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See docs/upgrading.md before you upgrade." dist/*
+        env:
+          GH_TOKEN: ${{ github.token }}

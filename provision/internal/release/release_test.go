@@ -1,0 +1,36 @@
+package release
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/coreos/go-semver/semver"
+
+	"muster/provision/hint"
+)
+
+func TestCheck(t *testing.T) {
+	for _, c := range []struct {
+		from, to     string
+		alone, allow bool
+		hint         string
+	}{
+		{from: "0.4.0", to: "0.4.0"},
+		{from: "0.3.0", to: "0.4.0"},
+		{from: "0.2.0", to: "0.4.0"},
+		{from: "0.1.0", to: "0.4.0", hint: "0.3.0 first"},
+		{from: "0.1.0", to: "0.4.0", alone: true},
+		{from: "0.4.0", to: "0.3.0"},
+		{from: "0.4.0", to: "0.1.0", alone: true, allow: true, hint: "0.3.0 first"},
+		{from: "0.5.0", to: "0.5.0"},
+		{from: "0.4.1", to: "0.4.0", hint: "--allow-downgrade"},
+		{from: "0.5.0", to: "0.4.0", allow: true},
+		{from: "0.10.0", to: "0.4.0", allow: true, hint: "0.9.0 first"},
+		{from: "1.4.0", to: "0.4.0", allow: true, hint: "of the newer release"},
+	} {
+		err := Change{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"), Alone: c.alone, AllowDowngrade: c.allow}.Check()
+		if (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
+			t.Errorf("%+v: %v; %s", c, err, hint.Of(err))
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package provision
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/coreos/go-semver/semver"
+
+	"muster/kvserver/report"
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/checkup"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/release"
+	"muster/provision/remote"
+)
+
+// checkReleases refuses a change of musterd that is not supported, or is a downgrade by accident.
+// It accepts a program or a member whose release is unknown.
+func checkReleases(ctx context.Context, s *converge.State, o Options) error {
+	releases := map[*remote.Payload]string{}
+	for _, h := range s.Only(func(h *engine.Host) bool { return wasInstalled(h) && !h.Role.New() }) {
+		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		if err != nil {
+			return engine.Local(err)
+		}
+		if h.Facts.Files[converge.ProgramPath(h, converge.ServerProgram)].SHA256 == program.SHA256() {
+			continue
+		}
+		if _, read := releases[program]; !read {
+			releases[program] = report.ReleaseOfProgram(program.Content())
+		}
+		to, _ := semver.NewVersion(releases[program])
+		if to == nil {
+			continue
+		}
+		from, _ := semver.NewVersion(installedRelease(ctx, h))
+		if from == nil {
+			continue
+		}
+		change := release.Change{
+			From: *from, To: *to, Muster: *semver.New(report.Release()),
+			Alone: len(s.Cluster.Hosts) == 1 && len(s.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
+		}
+		if err := change.Check(); err != nil {
+			return hint.Add(fmt.Errorf("%s: %w", h.Name, err), hint.Of(err))
+		}
+		if change.Downgrades() {
+			s.Report(engine.Warning, "preflight", h.Name, fmt.Sprintf("this is a downgrade from musterd %s to %s", from, to))
+		}
+	}
+	return nil
+}
+
+// installedRelease asks the member, or else its program. For a stopped pod and for data without a
+// program, it takes the release of the muster that has verified the host last.
+func installedRelease(ctx context.Context, h *engine.Host) string {
+	if running := checkup.Release(ctx, h); running != "" {
+		return running
+	}
+	if !h.Unit().IsPod() {
+		if result, err := h.Remote.Run(ctx, converge.AskVersion(h)); err == nil {
+			_, rest, _ := strings.Cut(result.Stdout, "musterd Version: ")
+			version, _, _ := strings.Cut(rest, "\n")
+			return version
+		}
+	}
+	return h.Facts.Record.Release
+}
+
+// readReleases sets the release of each member that has answered.
+func (s *Status) readReleases(ctx context.Context, r *converge.State) {
+	var all sync.WaitGroup
+	for i, h := range r.Hosts {
+		if m := &s.Members[i]; m.ID != "" {
+			all.Go(func() { m.ServerRelease = checkup.Release(ctx, h) })
+		}
+	}
+	all.Wait()
+}
+
+// mixedVersions reports an upgrade that is not complete. Releases of musterd work together, so
+// they are only a warning.
+func (d *doctor) mixedVersions(members []MemberStatus) {
+	distinct := func(version func(MemberStatus) string) []string {
+		found := map[string]bool{}
+		for _, m := range members {
+			found[version(m)] = true
+		}
+		delete(found, "")
+		return slices.Sorted(maps.Keys(found))
+	}
+	const fix = "run muster apply to install one version, one member at a time"
+	if all := distinct(func(m MemberStatus) string { return m.Version }); len(all) > 1 {
+		d.find(diagnosis.InstallationDiffers, "cluster", fmt.Sprintf("the members run %d different versions", len(all)), fix)
+	} else if all := distinct(func(m MemberStatus) string { return m.ServerRelease }); len(all) > 1 {
+		d.warn(diagnosis.InstallationDiffers, "cluster", "the members run different releases: "+strings.Join(all, ", "), fix)
+	}
+}
