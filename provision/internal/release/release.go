@@ -9,9 +9,9 @@ import (
 	"muster/provision/hint"
 )
 
-// maxDistance is by how many minor versions the members of a cluster may differ. make chaos mixes
-// this release with as many earlier ones.
-const maxDistance = 2
+// testedDistance is from how many minor versions before this release TestRollingUpgrade upgrades a
+// cluster, and goes back.
+const testedDistance = 3
 
 // Change is the replacement of the musterd of a member.
 type Change struct {
@@ -34,16 +34,19 @@ func (c Change) Check() error {
 		return hint.Add(fmt.Errorf("the member has musterd %s, and this muster (%s) would downgrade it to %s", c.From, c.Muster, c.To),
 			fmt.Sprintf("use release %s or later; to go back on purpose, pass --allow-downgrade to apply", c.From))
 	}
-	distance := c.To.Minor - c.From.Minor
+	distance, limit := c.To.Minor-c.From.Minor, int64(testedDistance)
+	if max(c.From.Minor, c.To.Minor) > c.Muster.Minor { // a later release guarantees only its neighbours
+		limit = 1
+	}
 	switch {
 	case c.Alone && !c.Downgrades(): // a release opens the data of every earlier one
 		return nil
 	case c.From.Major != c.To.Major:
 		return hint.Add(c.unsupported(), "follow docs/upgrading.md of the newer release, and use its programs")
-	case distance > maxDistance:
-		return c.through(c.From.Minor + maxDistance)
-	case distance < -maxDistance:
-		return c.through(c.From.Minor - 1)
+	case distance > limit:
+		return c.through(c.From.Minor + limit)
+	case distance < -limit:
+		return c.through(c.From.Minor - limit)
 	}
 	return nil
 }
