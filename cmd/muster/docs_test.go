@@ -31,8 +31,8 @@ func describe(page *strings.Builder, parent *cobra.Command) {
 		if c.Hidden || c.Name() == "help" || c.Name() == "completion" {
 			continue
 		}
-		text := c.Long
-		if text == "" {
+		text, _, _ := strings.Cut(c.Long, "\n\n") // the guides have the rest
+		if !strings.HasSuffix(text, ".") {
 			text = c.CommandPath() + ": " + c.Short
 		}
 		fmt.Fprintf(page, "\n## %s\n\n%s\n\n    %s\n", c.CommandPath(), text, c.UseLine())

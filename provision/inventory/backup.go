@@ -39,8 +39,8 @@ type Backup struct {
 	// store, in the format of ~/.aws/credentials. muster installs the keys of one
 	// profile on the hosts. Defaults to the role of the machines.
 	Credentials string `yaml:"credentials,omitempty" json:"credentials,omitempty"`
-	// Profile is the profile in the credentials. Defaults to default, or to the
-	// only one.
+	// Profile is the profile in the credentials. Defaults to the profile named
+	// default, or else the only profile.
 	Profile string `yaml:"profile,omitempty" json:"profile,omitempty"`
 	// CA is the path, on the workstation, of the certificate of a private CA that
 	// has signed that of the store. Defaults to the ca_bundle of the profile.

@@ -103,9 +103,8 @@ type Cluster struct {
 	// replaces members whose data is damaged, and renews certificates before
 	// they expire.
 	Heal bool `yaml:"heal,omitempty" json:"heal,omitempty"`
-	// Practice says that all hosts are simulated hosts on this machine, which
-	// muster practice starts. Only simulated hosts may share loopback
-	// addresses.
+	// Practice says that all hosts are simulated hosts on this machine, as in
+	// the inventory of muster demo. Only they may share loopback addresses.
 	Practice bool `yaml:"practice,omitempty" json:"practice,omitempty"`
 
 	dir      string
