@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"cmp"
+	"runtime"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -55,6 +56,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 	// default, and neither because of their deletions (see Reclaim) nor because they are read: that would
 	// merge the whole store after every flush. A read looks into each table that is not merged yet.
 	o.L0CompactionThreshold, o.L0StopWritesThreshold = 8, 32
+	o.CompactionConcurrencyRange = func() (int, int) { return 1, mergesFor(runtime.GOMAXPROCS(0)) }
 	// Each file costs a sync, so a flush is not split.
 	o.TargetFileSizes[0] = int64(opts.MemTableBytes) //nolint:gosec // a few MiB
 	o.TargetFileSizes[1] = 4 << 20

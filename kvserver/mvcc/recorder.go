@@ -9,7 +9,8 @@ import (
 // recorder collects the events of what a Writer does.
 type recorder struct {
 	events        []*mvccpb.Event
-	lazy, dropped bool // see Writer.RecordLazily
+	lazy, dropped bool          // see Writer.RecordLazily
+	recent        *recentValues // set if lazy
 }
 
 // limit drops the events of a step that has become too large, if that is allowed.
@@ -29,8 +30,12 @@ func (r *recorder) put(record, previous Record) {
 		return
 	}
 	e := &mvccpb.Event{Type: mvccpb.Event_PUT, Kv: record.KeyValue()}
-	if !IsCreate(e) && previous.Key != nil {
+	switch {
+	case IsCreate(e):
+	case previous.Key != nil:
 		e.PrevKv = r.before(record.ModRevision, previous)
+	case r.lazy:
+		e.PrevKv = r.recent.get(record.Key, previous.ModRevision)
 	}
 	r.events = append(r.events, e)
 }
@@ -43,6 +48,8 @@ func (r *recorder) remove(rev int64, previous Record) {
 	e := deleteEvent(bytes.Clone(previous.Key), rev)
 	if !r.lazy || len(previous.Value) < blobValue {
 		e.PrevKv = r.before(rev, previous)
+	} else {
+		e.PrevKv = r.recent.get(previous.Key, previous.ModRevision)
 	}
 	r.events = append(r.events, e)
 }

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/budget"
 )
 
 // Options of a store. The zero value is usable.
@@ -26,9 +27,12 @@ type Options struct {
 	// FS holds the files; nil is the operating system's.
 	FS vfs.FS
 	// CacheBytes is the size of the block cache and the memtables together; 0 is
-	// 64 MiB. Keep it well above MemTableBytes, or filter blocks are evicted and
-	// re-read.
+	// 64 to 512 MiB, by the memory of the host. Keep it well above MemTableBytes, or
+	// filter blocks are evicted and re-read.
 	CacheBytes int64
+	// RecentBytes is how much is kept of the large values that were written last; 0 is
+	// 4 to 256 MiB, by the memory of the host.
+	RecentBytes int64
 	// RowCacheBytes is about how much is kept of what was written last, for
 	// writing it again; 0 is 16 MiB.
 	RowCacheBytes int64
@@ -53,6 +57,7 @@ type Store struct {
 	cache  *blockCache
 	reads  source // db, except in tests that come between two steps of a read
 	head   atomic.Pointer[Head]
+	recent *recentValues
 	rows   *rowCache // for Writers
 	latest *latest   // for Writers
 	// filter is for Writers; nil if there is none.
@@ -90,9 +95,7 @@ type source interface {
 // The write-ahead log is off: after a crash the store is as it was at some
 // earlier Commit, which is never before the last Flush.
 func Open(dir string, opts Options) (*Store, error) {
-	opts.CacheBytes = cmp.Or(opts.CacheBytes, 64<<20)
-	opts.RowCacheBytes = cmp.Or(opts.RowCacheBytes, 16<<20)
-	opts.MemTableBytes = cmp.Or(opts.MemTableBytes, 8<<20)
+	opts = opts.sizedFor(budget.Memory())
 	cache := newBlockCache(opts)
 	defer cache.cache.Unref() // the database keeps it
 	files := newFiles(dir, opts)
@@ -105,6 +108,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		files:  files,
 		cache:  cache,
 		reads:  db,
+		recent: newRecentValues(opts.RecentBytes),
 		rows:   newRowCache(opts.RowCacheBytes),
 		latest: newLatest(latestSlots),
 		counts: countCache{worth: countsWorth},
@@ -232,7 +236,7 @@ func (s *Store) rangeInto(ctx context.Context, r *pb.RangeRequest, encoded Field
 func (s *Store) present() View {
 	at := s.head.Load()
 	view := s.view(s.reads, *at)
-	view.points, view.at = &s.points, at
+	view.points, view.at, view.recent = &s.points, at, s.recent
 	return view
 }
 
@@ -274,6 +278,7 @@ func (s *Store) Commit(w *Writer) error {
 	s.written.Add(w.bytes)
 	s.files.tables.measure(w.bytes, w.versions)
 	s.sums.add(w.sums)
+	s.recent.add(w.Events())
 	s.filter.resize(w.grown)
 	// First, because the hash must be computed before the compaction is purged.
 	s.compactions.add(w.compacted)

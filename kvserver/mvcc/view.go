@@ -18,8 +18,9 @@ type View struct {
 	listed bool
 	damage *damage
 
-	points *points // nil if it opens an iterator for each read
-	at     *Head   // for the points
+	points *points       // nil if it opens an iterator for each read
+	at     *Head         // for the points
+	recent *recentValues // nil if all values are read
 }
 
 // PinnedView is a View that holds on to its state until it is closed.
@@ -116,7 +117,7 @@ func (v View) point(ctx context.Context, key []byte, rev int64, fn func(version)
 	seek := appendPrefix(make([]byte, 0, prefixLen(key)+suffixLen), key)
 	seek = appendSuffix(seek, newestAt(rev))
 	if found := (version{it: it, damage: v.damage}); it.SeekPrefixGE(seek) && found.size() > 0 {
-		_, err = fn(found)
+		_, err = fn(v.recent.load(key, found))
 	}
 	return err
 }

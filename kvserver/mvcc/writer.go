@@ -82,7 +82,7 @@ func (w *Writer) Record() { w.record = &recorder{} }
 
 // RecordLazily is Record at a bounded cost. An event has its previous version only if that needed no
 // read; Store.AddPrevious adds the others. The events of a very large step are dropped.
-func (w *Writer) RecordLazily() { w.record = &recorder{lazy: true} }
+func (w *Writer) RecordLazily() { w.record = &recorder{lazy: true, recent: w.store.recent} }
 
 // EventsDropped reports whether the events of the step have to be read from the history.
 func (w *Writer) EventsDropped() bool { return w.record != nil && w.record.dropped }
