@@ -38,7 +38,24 @@ func (s *Stream) mayRead(w *watcher) bool {
 func (s *Stream) startReaders(w *watcher) {
 	for w.readers < maxReaders && w.readers*readsPerReader < len(w.unread) && s.mayRead(w) {
 		w.readers++
-		go s.read(w)
+		select {
+		case s.registry.readers <- w:
+		default:
+			go s.read(w)
+		}
+	}
+}
+
+// keepReader reads for one watcher after the other. The stack of a new goroutine has to grow several
+// times for a read of the store.
+func (r *Registry) keepReader() {
+	for {
+		select {
+		case w := <-r.readers:
+			w.stream.read(w)
+		case <-r.ctx.Done():
+			return
+		}
 	}
 }
 

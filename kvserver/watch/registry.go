@@ -54,6 +54,7 @@ type Registry struct {
 	feed        *feed
 	history     history
 	scanner     *scanner
+	readers     chan *watcher   // idle readers of previous versions receive from it
 	reserve     atomic.Int64    // see queue
 	delivered   atomic.Int64    // events
 	ctx         context.Context // ends with Close
@@ -89,12 +90,16 @@ func Start(m *machine.Machine, opts Options) *Registry {
 		history:     m.History(),
 		audience:    &audience{streams: map[*Stream]struct{}{}, topics: map[selector]*topic{}},
 		group:       newGroup(),
+		readers:     make(chan *watcher),
 	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.scanner = &scanner{registry: r, idle: opts.Scans}
 	r.scanner.room.Store(int64(opts.FeedBytes))
 	r.reserve.Store(int64(opts.FeedBytes))
 	r.dispatcher.Go(r.run)
+	for range maxReaders {
+		go r.keepReader()
+	}
 	return r
 }
 
