@@ -18,6 +18,7 @@ import (
 	"github.com/soheilhy/cmux"
 	"golang.org/x/net/netutil"
 
+	"muster/kvserver/internal/records"
 	"muster/kvserver/sockets"
 )
 
@@ -233,7 +234,7 @@ func (l *openingListener) open(raw net.Conn) {
 		conn, secure, err = peek(raw)
 	}
 	if secure || err != nil {
-		secured := tls.Server(conn, l.config.TLS)
+		secured := tls.Server(records.Socket(conn), l.config.TLS)
 		if err == nil {
 			err = secured.Handshake()
 		}
@@ -307,6 +308,9 @@ type openingConn struct {
 	raw      net.Conn
 	listener *openingListener
 }
+
+// Write implements net.Conn.
+func (c *openingConn) Write(p []byte) (int, error) { return records.Write(c.Conn, p) }
 
 func (c *openingConn) showed() { _ = c.Conn.SetReadDeadline(time.Time{}) }
 
