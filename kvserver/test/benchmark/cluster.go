@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ type member struct {
 	enter              []string // begins the command line
 	flags              []string // end the command line
 	clientURL, peerURL string
+	relayedURL         string // where it listens if a relay has peerURL
 	process            *exec.Cmd
 	exited             chan struct{}
 }
@@ -37,6 +39,7 @@ type cluster struct {
 	kind    kind
 	members []*member
 	initial string
+	relays  []net.Listener
 }
 
 // startCluster founds a cluster in an empty directory and waits until every
@@ -49,6 +52,9 @@ func startCluster(ctx context.Context, dir string, kind kind, size int) (*cluste
 	c, err := newCluster(dir, kind, places)
 	if err != nil {
 		return nil, err
+	}
+	if err := c.startRelays(); err != nil {
+		return nil, errors.Join(err, c.stop())
 	}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(err, c.stop())
@@ -117,7 +123,7 @@ func (c *cluster) run(m *member) error {
 	}
 	command := append(slices.Concat(m.enter, c.kind.under), c.kind.binary, "--name", m.name, "--data-dir", m.dir,
 		"--listen-client-urls", m.clientURL, "--advertise-client-urls", m.clientURL,
-		"--listen-peer-urls", m.peerURL, "--initial-advertise-peer-urls", m.peerURL,
+		"--listen-peer-urls", cmp.Or(m.relayedURL, m.peerURL), "--initial-advertise-peer-urls", m.peerURL,
 		"--initial-cluster", c.initial, "--initial-cluster-token", c.kind.name,
 		"--log-level", "warn", "--quota-backend-bytes", strconv.Itoa(c.kind.quota))
 	process := exec.Command(command[0], slices.Concat(command[1:], c.kind.flags, m.flags)...)
@@ -185,6 +191,10 @@ func (c *cluster) signal(signal os.Signal) error {
 // stop ends every member and removes its data.
 func (c *cluster) stop() error {
 	errs := []error{c.signal(syscall.SIGKILL)}
+	for _, listener := range c.relays {
+		errs = append(errs, listener.Close())
+	}
+	c.relays = nil
 	for _, m := range c.members {
 		errs = append(errs, os.RemoveAll(m.dir))
 	}

@@ -40,6 +40,8 @@ type options struct {
 	chart                string
 	kills, pods          int
 	phase, syncDelay     time.Duration
+	roundTrip            time.Duration
+	musterdFlags         string
 	gib, noisyKeys       int
 }
 
@@ -62,6 +64,8 @@ func main() {
 	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its two phases")
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
+	flag.DurationVar(&o.roundTrip, "round-trip", 0, "make a round trip between two members take this much longer")
+	flag.StringVar(&o.musterdFlags, "musterd-flags", "", "more flags for musterd, separated by spaces")
 	flag.IntVar(&o.gib, "gib", 1, "size of the store in the part size, in GiB")
 	flag.IntVar(&o.noisyKeys, "noisy-keys", 300_000, "number of keys of the noisy clients in the part neighbours; at least 10000")
 	flag.Parse()
@@ -87,6 +91,8 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	tools.etcd.roundTrip, tools.muster.roundTrip = o.roundTrip, o.roundTrip
+	tools.muster.flags = slices.Concat(tools.muster.flags, strings.Fields(o.musterdFlags))
 	if o.syncDelay > 0 {
 		tools.etcd.under = delaySyncs(o.syncDelay)
 		tools.muster.under = tools.etcd.under
@@ -203,8 +209,9 @@ func numbers(name, list string, most int) (found []int, err error) {
 type kind struct {
 	name, binary string
 	flags        []string
-	under        []string // begins the command line
-	quota        int      // bytes
+	under        []string      // begins the command line
+	quota        int           // bytes
+	roundTrip    time.Duration // added between the members
 }
 
 // tools are the programs of a run, built from the versions that go.mod pins.
