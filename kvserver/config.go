@@ -113,6 +113,9 @@ type Config struct {
 	// AutoDisarmNoSpace lets kube-apiserver compact under the alarm NOSPACE, and disarms
 	// the alarm when there is space again. Members may differ in it.
 	AutoDisarmNoSpace bool
+	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
+	// Earlier releases refuse the data directory until the member has started without it.
+	CompressRaftLog bool
 	// LimitGrowth refuses the growth of a resource that is about to fill the quota.
 	LimitGrowth bool
 	// ResponseBudgetBytes is the memory for large responses, above which large reads wait;

@@ -71,6 +71,7 @@ func (c *Config) replica(connections *tlsfiles.Connections) (replica.Config, err
 		SnapshotEntries: c.SnapshotCount, SnapshotBytes: snapshotBytes, TrailingEntries: c.SnapshotCatchUpEntries,
 		BacklogBytes: c.Archive.backlogBytes(),
 		LogDir:       c.WALDir,
+		CompressLog:  c.CompressRaftLog,
 		SlowApply:    c.WarningApplyDuration,
 		Logger:       c.Logger,
 	}

@@ -51,7 +51,7 @@ hint: set --data-dir to the right directory, or move this one away
 		"damaged file": {[]string{data("damaged", "member.json", "{")}, `error: DIR/damaged/member.json: the file is damaged: unexpected end of JSON input (reason=damaged)
 hint: replace this member: run ` + "`muster replace HOST`, or run `etcdctl member remove` and `etcdctl member add`" + ` and start it with an empty data directory
 `},
-		"newer data": {[]string{data("newer", "member.json", `{"format": 99}`)}, `error: DIR/newer/member.json has format 99, this musterd reads 2
+		"newer data": {[]string{data("newer", "member.json", `{"format": 99}`)}, `error: DIR/newer/member.json has format 99, this musterd reads 3
 hint: use the musterd version that wrote the data directory
 `},
 		"many wrong settings": {[]string{"--name=", "--data-dir=" + dir, "--corrupt-check-time=-1s", "--election-timeout=100", "--listen-peer-urls=https://127.0.0.1:1"}, `error: --name is empty

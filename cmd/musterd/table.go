@@ -74,6 +74,7 @@ func (o *options) memberRows() []row {
 		{name: "max-wals", value: number[uint]{new(uint(5))}, usage: "Number of raft log files to keep.", noEffect: oneStore},
 		{name: "memory-mlock", old: []string{"experimental-memory-mlock"}, value: boolean{new(false)}, usage: "Lock the memory pages of the store in RAM.", noEffect: "the store has its own cache and is not mapped into memory"},
 		{name: "quota-backend-bytes", value: signed{&c.QuotaBackendBytes}, usage: "Maximum amount of data in the store in bytes; writes are refused above it. 0 means 2 GiB, a negative value means no limit."},
+		{name: "compress-raft-log", value: boolean{&c.CompressRaftLog}, usage: "Compress the raft log, on disk and between the members that have this flag. Start once without it before you go back to musterd 0.3.0."},
 		{name: "auto-disarm-nospace", value: boolean{&c.AutoDisarmNoSpace}, usage: "Let kube-apiserver compact under the alarm NOSPACE, and disarm the alarm when there is space again. The default is true if the environment has " + autoDisarmDefault + "."},
 		{name: "limit-growth", value: boolean{&c.LimitGrowth}, usage: "Shortly before the quota, refuse only the growth of the resource that is filling it."},
 		{name: "response-budget-bytes", value: signed{&c.ResponseBudgetBytes}, usage: "Memory for large responses in bytes; further large reads wait. 0 means a quarter of the memory of the cgroup or machine, at most 512 MiB; a negative value means no limit."},

@@ -9,7 +9,7 @@ import (
 
 // batchVersion is the first byte of a payload. A member that meets a version
 // it does not know stops, because guessing would make it differ from the
-// others.
+// others. Version 2 is a compressed batch, which package replica expands first.
 const batchVersion = 1
 
 const batchHeaderLen = 1 + 8

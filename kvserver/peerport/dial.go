@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/kvserver/internal/records"
 	"muster/kvserver/sockets"
 )
 
@@ -21,6 +22,17 @@ func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, memb
 		return nil, err
 	}
 	return p.counted(conn, member), nil
+}
+
+// OfferCompressed is Dial for raft. It also reports whether the member accepts compressed entries on
+// this connection. Earlier releases do not.
+func (p *Port) OfferCompressed(ctx context.Context, address string, member uint64) (net.Conn, bool, error) {
+	conn, err := p.open(ctx, address, opening{protocol: Raft, to: member, compressed: true})
+	if err != nil {
+		return nil, false, err
+	}
+	framed, ok := conn.(*framedConn)
+	return p.counted(conn, member), ok && framed.compressed, nil
 }
 
 func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn, error) {
@@ -67,9 +79,9 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 			defer cancel()
 		}
 		if secure != nil {
-			conn = tls.Client(conn, secure)
+			conn = tls.Client(records.Socket(conn), secure)
 		}
-		framed, err := sendOpening(ctx, conn, line, own.Acquaintance)
+		agreed, err := sendOpening(ctx, conn, line, own.Acquaintance)
 		if err != nil {
 			_ = conn.Close()
 			return nil, fmt.Errorf("open %s to %s: %w", line.protocol, address, err)
@@ -77,10 +89,12 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 		if secured, ok := conn.(*tls.Conn); ok && own.Secured != nil {
 			own.Secured(secured)
 		}
-		if framed {
-			conn = newFramedConn(conn, own.Silence)
+		if !agreed.framed {
+			return conn, nil
 		}
-		return conn, nil
+		framed := newFramedConn(conn, own.Silence)
+		framed.compressed = agreed.compressed
+		return framed, nil
 	})
 }
 
@@ -94,11 +108,11 @@ func serverName(address string) (string, error) {
 	return host, err
 }
 
-// sendOpening also handles the answer, and reports whether frames follow.
-func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaintance) (framed bool, err error) {
+// sendOpening also handles the answer, and returns the offers that it accepts.
+func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaintance) (agreed opening, err error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := conn.SetDeadline(deadline); err != nil {
-			return false, err
+			return agreed, err
 		}
 	}
 	// The process that listens there may never answer.
@@ -109,25 +123,26 @@ func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaint
 		}
 	}()
 	if _, err := conn.Write([]byte(line.String())); err != nil {
-		return false, err
+		return agreed, err
 	}
 	answer, err := readLine(conn)
 	if err != nil {
-		return false, err
+		return agreed, err
 	}
-	answer, framed = strings.CutPrefix(answer, framedWord+" ")
+	answer, agreed.framed = strings.CutPrefix(answer, framedWord+" ")
+	answer, agreed.compressed = strings.CutPrefix(answer, compressedWord+" ")
 	length, introduced := strings.CutPrefix(answer, accepted+" ")
 	switch {
 	case answer == removedAnswer:
-		return false, ErrRemoved
+		return agreed, ErrRemoved
 	case answer == replacedAnswer:
-		return false, ErrReplaced
+		return agreed, ErrReplaced
 	case introduced && self != nil:
 		if err := reciprocate(conn, length, line, self); err != nil {
-			return false, err
+			return agreed, err
 		}
 	case answer != accepted:
-		return false, fmt.Errorf("%w: %s", ErrRefused, strings.TrimPrefix(answer, refusedPrefix))
+		return agreed, fmt.Errorf("%w: %s", ErrRefused, strings.TrimPrefix(answer, refusedPrefix))
 	}
-	return framed, conn.SetDeadline(time.Time{})
+	return agreed, conn.SetDeadline(time.Time{})
 }

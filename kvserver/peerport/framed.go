@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/kvserver/internal/records"
 )
 
 // A frame is the length of its data, the CRC-32 of all data of its direction so far, and the
@@ -40,6 +42,7 @@ var (
 // Deadlines are checked once in a pingInterval, and a missed one ends the connection.
 type framedConn struct {
 	net.Conn
+	compressed    bool // the listening member accepts compressed entries
 	reads, writes calls
 	// silent counts the intervals of waiting for the next frame from 1, and is 0 while nobody
 	// waits. Unlike a clock, it stands still while this process is paused.
@@ -220,7 +223,7 @@ func (c *framedConn) writeLocked(p []byte) error {
 		c.frames = binary.BigEndian.AppendUint32(c.frames, c.sent)
 		c.frames = append(c.frames, data...)
 	}
-	_, err := c.Conn.Write(c.frames)
+	_, err := records.Write(c.Conn, c.frames)
 	return err
 }
 

@@ -43,8 +43,11 @@ func readIntroduction(r io.Reader, length string) ([]byte, error) {
 // accept answers an opening line that has passed all checks.
 func accept(conn io.ReadWriter, line opening, self Acquaintance) error {
 	answer := accepted
+	if line.compressed {
+		answer = compressedWord + " " + answer
+	}
 	if line.framed {
-		answer = framedWord + " " + accepted
+		answer = framedWord + " " + answer
 	}
 	if !line.introduces || self == nil {
 		_, err := conn.Write([]byte(answer + "\n"))

@@ -15,16 +15,19 @@ const (
 	refusedPrefix  = "refused: "
 	removedAnswer  = "removed"
 	replacedAnswer = "replaced"
+	// compressedWord offers compressed entries, and follows framedWord in an answer that accepts them.
+	compressedWord = "compressed"
 )
 
 // opening is the first line of a connection:
-// "protocol cluster from to\n", ids in hexadecimal. introducesWord, framedWord and
-// standbyWord can follow the ids.
+// "protocol cluster from to\n", ids in hexadecimal. introducesWord, framedWord,
+// compressedWord and standbyWord can follow the ids.
 type opening struct {
 	protocol          Protocol
 	cluster, from, to uint64
 	introduces        bool
 	framed, standby   bool
+	compressed        bool
 }
 
 func (o opening) String() string {
@@ -34,6 +37,9 @@ func (o opening) String() string {
 	}
 	if o.framed {
 		line += " " + framedWord
+	}
+	if o.compressed {
+		line += " " + compressedWord
 	}
 	if o.standby {
 		line += " " + standbyWord
@@ -50,6 +56,7 @@ func parseOpening(text string) (opening, error) {
 	words := strings.Fields(text)
 	o.protocol, o.introduces = Protocol(protocol), slices.Contains(words, introducesWord)
 	o.framed, o.standby = slices.Contains(words, framedWord), slices.Contains(words, standbyWord)
+	o.compressed = slices.Contains(words, compressedWord)
 	return o, nil
 }
 

@@ -110,7 +110,9 @@ type Config struct {
 	// closed; at least a second. With 0, or with a member of an earlier release, a
 	// connection is checked neither for silence nor for lost data.
 	Silence time.Duration
-	Logger  *slog.Logger
+	// Compressed accepts the offer of Port.OfferCompressed.
+	Compressed bool
+	Logger     *slog.Logger
 }
 
 // Port is a listening peer port.
@@ -358,6 +360,7 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		return nil, line, err
 	}
 	line.framed = line.framed && p.config.Silence > 0
+	line.compressed = line.compressed && line.framed && p.config.Compressed
 	if err := accept(conn, line, p.config.Acquaintance); err != nil {
 		return nil, line, err
 	}

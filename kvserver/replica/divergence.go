@@ -18,6 +18,7 @@ import (
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/compressed"
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/internal/transport"
 )
@@ -202,7 +203,7 @@ func (c *historyCheck) contradiction(entries []*raft.Log) *raft.Log {
 		}
 		var own raft.Log
 		sameTerm := c.log.GetLog(entry.Index, &own) == nil && own.Term == entry.Term
-		if history.Excludes(entry.Index, entry.Term) || sameTerm && (own.Type != entry.Type || !bytes.Equal(own.Data, entry.Data)) {
+		if history.Excludes(entry.Index, entry.Term) || sameTerm && differs(&own, entry) {
 			return entry
 		}
 	}
@@ -257,4 +258,10 @@ func (c *historyCheck) greet(ctx context.Context, member machine.Member) {
 	if err == nil {
 		_ = conn.Close()
 	}
+}
+
+// differs compares an entry of the log with a received one, which may be compressed.
+func differs(own, received *raft.Log) bool {
+	plain, err := compressed.Plain(received)
+	return err != nil || own.Type != received.Type || !bytes.Equal(own.Data, plain)
 }

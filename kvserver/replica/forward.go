@@ -50,7 +50,7 @@ func (f *forwarder) to(ctx context.Context, leader uint64) (*link, error) {
 		end()
 		return nil, err
 	}
-	stream, err := client.Propose(leading)
+	stream, err := client.Propose(leading, grpc.ForceCodecV2(newForwardCodec()))
 	if err != nil {
 		end()
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
+	"muster/kvserver/replica/internal/compressed"
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/replica/internal/snapshotstore"
@@ -92,7 +93,11 @@ func machineEntries(logs []*raft.Log) (entries []machine.Entry, reconfigured boo
 	for _, log := range logs {
 		switch log.Type {
 		case raft.LogCommand:
-			entries = append(entries, machine.Entry{Index: log.Index, Term: log.Term, Payload: log.Data})
+			batch, err := compressed.Plain(log)
+			if err != nil {
+				return nil, false, err
+			}
+			entries = append(entries, machine.Entry{Index: log.Index, Term: log.Term, Payload: batch})
 		case raft.LogConfiguration:
 			members, err := raftconfig.Members(raft.DecodeConfiguration(log.Data))
 			if err != nil {

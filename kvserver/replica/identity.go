@@ -17,6 +17,8 @@ import (
 const (
 	identityFile   = "member.json"
 	identityFormat = 2
+	// compressedFormat has the same fields, and says that the log can have compressed entries.
+	compressedFormat = 3
 )
 
 // ErrForeignData is returned when a data directory belongs to another member
@@ -82,14 +84,14 @@ func loadIdentity(files vfs.FS, dir string) (*Identity, error) {
 	if err := jsonrecord.Decode(data, identity); err != nil {
 		return nil, disk.Damaged(path, err)
 	}
-	if identity.Format != identityFormat {
-		return nil, hint.Add(fmt.Errorf("%s has format %d, this musterd reads %d", path, identity.Format, identityFormat), "use the musterd version that wrote the data directory")
+	if identity.Format != identityFormat && identity.Format != compressedFormat {
+		return nil, hint.Add(fmt.Errorf("%s has format %d, this musterd reads %d", path, identity.Format, compressedFormat), "use the musterd version that wrote the data directory")
 	}
 	return identity, nil
 }
 
 func (i Identity) save(files vfs.FS, dir string) error {
-	i.Format = identityFormat
+	i.Format = max(i.Format, identityFormat)
 	data, err := jsonrecord.Encode(i)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
+	"muster/kvserver/replica/internal/compressed"
 )
 
 const (
@@ -70,6 +71,7 @@ type proposer struct {
 	onCommit   func(index uint64) // called for each commit of this member as the leader
 	metrics    *metrics.Replica
 	pacer      *pacer
+	compress   bool
 
 	mu    sync.Mutex
 	queue []proposal
@@ -227,8 +229,12 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		requests[i] = item.request
 	}
 	p.metrics.BatchRequests.Observe(float64(len(requests)))
+	payload := machine.EncodeBatch(p.self, requests)
+	if p.compress {
+		payload = compressed.Batch(payload)
+	}
 	began := time.Now()
-	future := p.raft().Apply(machine.EncodeBatch(p.self, requests), 0)
+	future := p.raft().Apply(payload, 0)
 	err := future.Error()
 	switch {
 	case err == nil:

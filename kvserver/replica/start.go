@@ -142,7 +142,7 @@ func (r *Replica) open() error {
 	}
 	r.check = newDataLossCheck(r.local)
 	if r.port, err = peerport.Listen(r.config.PeerListen, peerport.Config{
-		Cluster: uint64(r.identity.Cluster), Member: r.Member(),
+		Cluster: uint64(r.identity.Cluster), Member: r.Member(), Compressed: r.config.CompressLog,
 		ServerTLS: r.config.ServerTLS, ClientTLS: r.config.ClientTLS, CheckAddress: r.config.CheckAddress, Secured: r.config.Secured,
 		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history, Silence: peerSilence * max(time.Second, r.config.ElectionTimeout),
 		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.ConnectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
@@ -153,7 +153,7 @@ func (r *Replica) open() error {
 		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger), Events: r.logger,
 		Detector: r.detector, Stopped: r.ctx.Done(), Election: r.config.ElectionTimeout, Patience: r.config.ElectionTimeout / 8,
 		Stalled: r.stalled, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view, Committed: r.committed,
-		Screen: r.history.screen, Adapt: r.adapt,
+		Screen: r.history.screen, Adapt: r.adapt, Compressed: r.config.CompressLog,
 	})
 	r.peers = newPeers(r.port)
 	if r.guard.isRemoved(r.Member()) {
@@ -198,7 +198,9 @@ func (r *Replica) openLog() error {
 	if had = max(had, readHistory(r.config.disk, r.config.Dir).Tip().Last); had <= r.snapshots.Index() || !r.identity.Founded {
 		had = 0 // the entries came with a snapshot
 	}
-	r.log, err = raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.fail)
+	if err = r.convertLog(dir, had); err == nil {
+		r.log, err = raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.fail)
+	}
 	if errors.Is(err, raftlog.ErrFileMissing) {
 		return fmt.Errorf("%w: %w", missingData(r.config.Dir, "raft log"), err)
 	}
@@ -234,7 +236,7 @@ func (r *Replica) wire() {
 	proposer := newProposer(&proposer{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
 		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.receiveCommit},
-		onCommit:  r.commitNotifier.notifyAll, metrics: r.config.Metrics,
+		onCommit:  r.commitNotifier.notifyAll, metrics: r.config.Metrics, compress: r.config.CompressLog,
 	})
 	r.submitter = &submitter{
 		local: r.local, proposer: proposer,
@@ -253,7 +255,7 @@ func (r *Replica) wire() {
 	})
 	r.elector = &elector{r.engine, r.peers}
 	r.server = grpc.NewServer(grpc.MaxRecvMsgSize(maxPeerMessage), grpc.MaxSendMsgSize(maxPeerMessage),
-		grpc.StaticStreamWindowSize(peerWindow), grpc.StaticConnWindowSize(peerWindow),
+		grpc.StaticStreamWindowSize(peerWindow), grpc.StaticConnWindowSize(peerWindow), grpc.ForceServerCodecV2(newForwardCodec()),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2, PermitWithoutStream: true}))
 	peerpb.RegisterPeerServer(r.server, &peerService{replica: r})
 	for _, register := range r.config.PeerServices {

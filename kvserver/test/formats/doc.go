@@ -5,4 +5,6 @@
 // When a format changes, the last musterd before the change leaves a folder:
 //
 //	go test ./kvserver/test/formats -run TestWrite -musterd PATH -format NAME
+//
+// The folder compressed-log was written with ETCD_COMPRESS_RAFT_LOG=true.
 package formats

@@ -15,8 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/replica/internal/compressed"
 	"muster/kvserver/report"
 )
 
@@ -33,6 +35,7 @@ var errLogFailed = errors.New("an earlier write to the raft log failed, and the 
 // write under way has been running.
 type Log struct {
 	entries
+	list       types.MetaStore
 	failed     atomic.Bool
 	onFail     func(error)
 	closeFiles func()
@@ -65,9 +68,10 @@ func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail fun
 		own := newReleasingFiles()
 		files, l.closeFiles = own, sync.OnceFunc(own.close)
 	}
+	l.list = files.SegmentList()
 	w, err := wal.Open(dir, wal.WithLogger(logger), wal.WithSegmentSize(segmentBytes()),
 		wal.WithSegmentFiler(segment.NewFiler(dir, lateFS{files, &l.late, l.fail})),
-		wal.WithMetaStore(segmentList{files.SegmentList(), files, &l.late, l.fail, had}))
+		wal.WithMetaStore(segmentList{l.list, files, &l.late, l.fail, had}))
 	if err != nil {
 		l.closeFiles()
 		return nil, fmt.Errorf("open the raft log in %s: %w", dir, err)
@@ -98,9 +102,10 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	if l.failed.Load() {
 		return errLogFailed
 	}
-	var size int
+	var size, plain int
 	for _, log := range logs {
 		size += len(log.Data)
+		plain += compressed.PlainSize(log)
 	}
 	began := time.Now()
 	l.started.Store(&began)
@@ -110,7 +115,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 		if err != nil {
 			return l.fail(fmt.Errorf("write %d raft log entries from index %d: %w", count, first, err))
 		}
-		l.written.Add(uint64(size))
+		l.written.Add(uint64(plain))
 		if l.OnWrite != nil {
 			l.OnWrite(size, time.Since(began))
 		}
@@ -184,7 +189,7 @@ func (l *Log) Stalled(now time.Time) time.Duration {
 	return now.Sub(*started)
 }
 
-// BytesWritten counts payload bytes since the log was opened.
+// BytesWritten counts payload bytes, before compression, since the log was opened.
 func (l *Log) BytesWritten() uint64 { return l.written.Load() }
 
 // Length is how many entries are kept.
@@ -278,8 +283,8 @@ func sealed(logs []*raft.Log) []*raft.Log {
 
 // GetLog implements raft.LogStore. An entry that was damaged on disk is
 // reported instead of applied or replicated. raft-wal still finds deleted
-// entries in the segment it writes to; here they are gone.
-func (l *Log) GetLog(index uint64, log *raft.Log) error {
+// entries in the segment it writes to; here they are gone. The entry is never compressed.
+func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
 	if first, err := l.FirstIndex(); err != nil {
 		return err
 	} else if index < first {
@@ -292,5 +297,6 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 		return fmt.Errorf("entry %d: %w", index, errChecksum)
 	}
 	log.Extensions = nil
-	return nil
+	log.Data, err = compressed.Plain(log)
+	return err
 }

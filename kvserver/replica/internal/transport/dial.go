@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,9 +19,21 @@ type streamLayer struct {
 	net.Listener
 	port     *peerport.Port
 	outgoing *outgoing
+	offers   sync.Map // *offer by target
+}
+
+// offer asks Dial for a connection that carries compressed entries.
+type offer struct {
+	route    raft.ServerAddress
+	accepted bool
 }
 
 func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	var offered *offer
+	if found, ok := s.offers.Load(target); ok {
+		offered = found.(*offer)
+		target = offered.route
+	}
 	member, at, err := raftconfig.ParseRoute(target)
 	if err != nil {
 		return nil, err
@@ -28,8 +41,12 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return s.outgoing.dial(ctx, func(ctx context.Context) (net.Conn, error) {
-		return DialInTurn(ctx, at.PeerURLs, func(ctx context.Context, address string) (net.Conn, error) {
-			return s.port.Dial(ctx, peerport.Raft, address, member)
+		return DialInTurn(ctx, at.PeerURLs, func(ctx context.Context, address string) (conn net.Conn, err error) {
+			if offered == nil {
+				return s.port.Dial(ctx, peerport.Raft, address, member)
+			}
+			conn, offered.accepted, err = s.port.OfferCompressed(ctx, address, member)
+			return conn, err
 		})
 	})
 }

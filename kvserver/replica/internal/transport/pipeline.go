@@ -1,9 +1,12 @@
 package transport
 
 import (
+	"fmt"
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/compressed"
 )
 
 // heldPipeline is raft's pipeline to a follower. It sends only messages that admit
@@ -78,10 +81,31 @@ func (p *heldPipeline) Close() error {
 	return p.AppendPipeline.Close()
 }
 
-type boundedPipeline struct{ raft.AppendPipeline }
+// openPipeline returns a pipeline that sends compressed entries only if its connection has agreed to them.
+func (t *Transport) openPipeline(id raft.ServerID, route raft.ServerAddress) (raft.AppendPipeline, error) {
+	offered := &offer{route: route}
+	if t.Compressed {
+		// raft has no idle connection for a unique target, so it dials.
+		route = raft.ServerAddress(fmt.Sprintf("%s %p", route, offered))
+		t.layer.offers.Store(route, offered)
+		defer t.layer.offers.Delete(route)
+	}
+	pipeline, err := t.NetworkTransport.AppendEntriesPipeline(id, route)
+	return boundedPipeline{pipeline, offered.accepted}, err
+}
+
+type boundedPipeline struct {
+	raft.AppendPipeline
+	takesCompressed bool
+}
 
 // AppendEntries implements raft.AppendPipeline.
 func (p boundedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	bound(args, maxPipelinedBytes)
+	if !p.takesCompressed {
+		if err := compressed.Expand(args.Entries); err != nil {
+			return nil, err
+		}
+	}
 	return p.AppendPipeline.AppendEntries(args, resp)
 }

@@ -15,6 +15,7 @@ import (
 
 	"muster/kvserver/metrics"
 	"muster/kvserver/peerport"
+	"muster/kvserver/replica/internal/compressed"
 	"muster/kvserver/replica/internal/plant"
 	"muster/kvserver/replica/internal/raftconfig"
 )
@@ -57,6 +58,7 @@ type Transport struct {
 	// before raft starts.
 	OnCommitSent func(member, index uint64)
 
+	layer     *streamLayer
 	catchUps  catchUps
 	arrivals  []*arrival // belongs to receive
 	incoming  chan raft.RPC
@@ -73,6 +75,8 @@ type Config struct {
 	Logger   hclog.Logger // for raft
 	Events   *slog.Logger
 	Detector *FailureDetector
+	// Compressed says that the entries of this member can be compressed.
+	Compressed bool
 	// Stopped is closed when the member stops.
 	Stopped <-chan struct{}
 	// Election is the election timeout. Patience is how long a heartbeat waits for raft.
@@ -105,6 +109,7 @@ func New(config Config) *Transport {
 			Logger:  config.Logger,
 		}),
 		outgoing: layer.outgoing,
+		layer:    layer,
 		Config:   config,
 		incoming: make(chan raft.RPC),
 		closed:   make(chan struct{}),
@@ -254,6 +259,10 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 		return errStalled
 	}
 	bound(args, maxAppendBytes)
+	// raft chooses the connection later, and the member may run another release by then.
+	if err := compressed.Expand(args.Entries); err != nil {
+		return err
+	}
 	if err := t.holdRemoval(id, args); err != nil {
 		return err
 	}
@@ -315,7 +324,7 @@ func (o SingleTry) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	pipeline, err := t.NetworkTransport.AppendEntriesPipeline(id, raftconfig.Route(id, target))
+	pipeline, err := t.openPipeline(id, raftconfig.Route(id, target))
 	if err != nil {
 		return nil, err
 	}
@@ -325,7 +334,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		}
 		return t.holdRemoval(id, args)
 	}
-	return holdPipeline(boundedPipeline{pipeline}, admit, t.Durable, func(args *raft.AppendEntriesRequest) {
+	return holdPipeline(pipeline, admit, t.Durable, func(args *raft.AppendEntriesRequest) {
 		t.Metrics.Appends.Sent.Add(1)
 		t.noteCommitSent(id, args)
 	}), nil
@@ -348,7 +357,7 @@ const (
 func bound(args *raft.AppendEntriesRequest, most int) {
 	size := 0
 	for i, entry := range args.Entries {
-		if size += len(entry.Data); size > most && i > 0 {
+		if size += compressed.PlainSize(entry); size > most && i > 0 {
 			args.Entries = args.Entries[:i]
 			break
 		}

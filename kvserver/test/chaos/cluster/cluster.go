@@ -96,7 +96,7 @@ func (c *Cluster) newMember() (*Member, error) {
 	front := address()
 	m := &Member{
 		Name: name, Address: address(), cluster: c, dir: filepath.Join(c.options.Dir, name),
-		listens: address(), peerURL: "http://" + front,
+		listens: address(), peerURL: "http://" + front, compresses: c.named%3 != 0,
 		binary: c.options.Binary, flags: c.options.Flags, wake: make(chan struct{}, 1),
 	}
 	if err := os.MkdirAll(m.DataDir(), 0o700); err != nil {

@@ -32,12 +32,13 @@ type Member struct {
 	// Disk is what its data is on, nil for the machine's own.
 	Disk *disk.Disk
 
-	cluster *Cluster
-	dir     string
-	listens string // for the other members, behind the network
-	peerURL string // that they know
-	initial string
-	joins   bool
+	cluster    *Cluster
+	dir        string
+	listens    string // for the other members, behind the network
+	peerURL    string // that they know
+	initial    string
+	joins      bool
+	compresses bool // its log, while it runs Options.Binary
 
 	mu      sync.Mutex
 	binary  string
@@ -148,8 +149,16 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 	if err != nil {
 		return nil, err
 	}
-	process := exec.Command(m.binary, m.arguments()...)
+	binary, newest := m.binary, m.cluster.options.Binary
+	goesBack := binary != newest && m.hasCompressedLog()
+	if goesBack {
+		binary = newest
+	}
+	process := exec.Command(binary, m.arguments()...)
 	process.Env = append(os.Environ(), "MUSTERD_AUTO_DISARM_NOSPACE=true") // as muster installs it
+	if m.compresses && m.binary == newest {
+		process.Env = append(process.Env, compressLog)
+	}
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {
@@ -162,6 +171,9 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 		_ = log.Close()
 		close(exited)
 	}()
+	if goesBack {
+		go m.endWhenDecompressed(process, exited)
+	}
 	return exited, nil
 }
 

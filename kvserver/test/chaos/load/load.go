@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -151,9 +152,16 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
+// Some values are large enough for compressed batches, blob files and the cache of recent values.
+const largeEvery, largeBytes = 16, 2 << 10
+
 func (w *worker) value() string {
 	w.written++
-	return fmt.Sprintf("%s-%d", w.name, w.written)
+	value := fmt.Sprintf("%s-%d", w.name, w.written)
+	if w.written%largeEvery == 0 {
+		value += strings.Repeat(" ", largeBytes)
+	}
+	return value
 }
 
 // choose makes up the next request.
@@ -171,7 +179,7 @@ func (w *worker) choose() *history.Operation {
 		o.Kind, o.Value = history.Put, w.value()
 	case choice < 88:
 		o.Kind, o.Value = history.Put, w.value()
-		o.Key = w.history.Prefix + "once-" + o.Value
+		o.Key = w.history.Prefix + "once-" + strings.TrimSpace(o.Value)
 	case choice < 92:
 		o.Kind = history.Delete
 	default:
