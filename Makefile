@@ -257,15 +257,15 @@ test-fleet: ## apply 50, 125, 250 and 500 simulated hosts in one run each; time,
 test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and a flood of large writes, beside etcd (root, 16 GB)
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
 
-bench: ## compare musterd with etcd on this machine (an hour): medians of three rounds, and a chart for docs/performance.md
-	cd kvserver/test/benchmark && $(GO) run . -rounds 3 -chart ../../../docs/performance.svg $(BENCHFLAGS)
+bench: ## compare musterd with etcd on this machine (an hour): medians of three rounds
+	cd kvserver/test/benchmark && $(GO) run . -rounds 3 $(BENCHFLAGS)
 
 bench-real: ## compare musterd with etcd under the requests of Kubernetes (10 minutes); BENCHFLAGS="-pods 150000"
 	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
 
-bench-variants: ## bench-real once with lists of all Pods, with syncs of 5 ms, and with ten times the Pods (15 minutes)
+bench-variants: ## bench-real once with lists of all Pods, syncs of 5 ms, 1 ms between the members, and ten times the Pods (15 minutes)
 	examples/lab/require strace:strace
-	cd kvserver/test/benchmark && for variant in '-parts lists' '-parts apiserver -sync-delay 5ms' '-parts apiserver -pods 150000'; do \
+	cd kvserver/test/benchmark && for variant in '-parts lists' '-parts apiserver -sync-delay 5ms' '-parts apiserver -round-trip 1ms' '-parts apiserver -pods 150000'; do \
 	  $(GO) run . $$variant $(BENCHFLAGS); \
 	done
 
