@@ -228,7 +228,7 @@ test-kubernetes: test-partial-restore $(LINT) ## build Kubernetes, compare it on
 	cd examples/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
 	cd examples/kubernetes && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
 
-test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external or adopted selects)
+test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, events or adopted selects)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
 	provision/internal/kubeadm/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/kubeadm/lifecycle \

@@ -180,28 +180,49 @@ func lift(hosts []inventory.Host, field func(*inventory.Host) *string, top *stri
 
 // CheckAdoption says what Adopt would do, or why it would not. It only reads.
 func CheckAdoption(ctx context.Context, cluster *inventory.Cluster, o Options) (*adoption.Takeover, error) {
-	o = o.withDefaults()
-	s, err := begin("adopt", cluster, o)
-	if err != nil {
+	a := &adoption.Adoption{}
+	if err := inspect(ctx, cluster, o, a, engine.Together("examine", a.Examine), engine.Together("plan", a.PlanKubeadm(false))); err != nil {
 		return nil, err
 	}
-	defer finish(s, o)
-	a := &adoption.Adoption{State: s}
-	err = s.Do(ctx,
+	t := a.Describe()
+	return &t, nil
+}
+
+// RehearseAdoption makes the checks of Adopt, and moves a copy of the data to a musterd on the
+// workstation. It changes no host, and deletes the copy. caKey is as in AdoptOptions.
+func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options, caKey []byte) (result *adoption.Rehearsal, err error) {
+	a := &adoption.Adoption{CAKey: caKey}
+	err = inspect(ctx, cluster, o, a,
+		engine.Together("check", a.CheckRehearsal),
+		engine.Together("examine", a.Examine),
+		engine.Together("plan", a.PlanKubeadm(false)),
+		engine.Together("rehearsal", func(ctx context.Context) (err error) {
+			result, err = a.RehearseLocally(ctx)
+			return err
+		}),
+	)
+	return result, err
+}
+
+// inspect looks at the hosts of an adoption without a lock, and takes further steps that only read.
+func inspect(ctx context.Context, cluster *inventory.Cluster, o Options, a *adoption.Adoption, steps ...engine.Step) (err error) {
+	o = o.withDefaults()
+	if a.State, err = begin("adopt", cluster, o); err != nil {
+		return err
+	}
+	defer finish(a.State, o)
+	err = a.Do(ctx, append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
 		engine.EachHost("facts", converge.Look),
 		engine.EachHost("look", a.Look),
 		engine.Together("survey", a.Survey),
-		engine.Together("examine", a.Examine),
-		engine.Together("plan", a.PlanKubeadm(false)),
-	)
+	}, steps...)...)
 	var wrong *preflight.Error
 	if errors.As(err, &wrong) {
-		return nil, wrong
+		return wrong
 	}
 	if err != nil {
-		return nil, diagnose(ctx, s.Run, err)
+		return diagnose(ctx, a.Run, err)
 	}
-	t := a.Describe()
-	return &t, nil
+	return nil
 }

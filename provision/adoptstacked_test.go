@@ -36,6 +36,17 @@ func (a *adoptionLab) undo() {
 		a.fatal(err)
 	}
 	a.await(a.clients...)
+	for i := range a.hosts {
+		left := a.sh(i, `for f in /etc/systemd/system/*muster* /etc/systemd/system/*/*muster* /usr/local/bin/muster* /var/lib/muster/*.tar /etc/muster/import-image; do
+[ ! -e "$f" ] || echo "$f"; done; ctr -n k8s.io images ls -q 2>/dev/null | grep muster || true`)
+		if left != "" {
+			a.t.Errorf("controller-%d still has:\n%s", i, left)
+		}
+	}
+	status, err := GetStatus(a.context(), a.cluster, a.opts)
+	if err != nil || len(status.Findings) == 0 || status.Findings[0].Next != "muster adopt --rehearse" {
+		a.t.Errorf("status after the return: %+v, %v", status, err)
+	}
 }
 
 // count is how many keys the old clients find below a prefix.

@@ -332,3 +332,14 @@ func (l *lab) lostWith(master *simulated.Host) {
 	l.rotate("")
 	l.delivered(master, l.hosts[0])
 }
+
+func TestResetOfAClusterForEventsKeepsTheCertificates(t *testing.T) {
+	t.Parallel()
+	l, master := newKubernetesLab(t)
+	l.cluster.Kubernetes.Resources = []string{"events"}
+	l.mustApply()
+	if _, err := Reset(l.context(), l.cluster, l.opts, ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
+		l.fatal(err)
+	}
+	l.delivered(master, l.hosts[0])
+}

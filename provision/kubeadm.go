@@ -25,6 +25,12 @@ func (d *doctor) oldInstaller(ctx context.Context) {
 		d.find(diagnosis.OldInstaller, "cluster", "the ConfigMap "+kubeadm.ConfigMap+" "+change.Problem, apply)
 	}
 	for _, h := range d.run.Hosts {
+		switch problem, err := olddata.UnitProblem(ctx, h); {
+		case err != nil:
+			d.findError(diagnosis.NotChecked, h.Name, "", err)
+		case problem != "":
+			d.find(diagnosis.OldInstaller, h.Name, problem, apply+"; from now on "+olddata.KubesprayAdvice)
+		}
 		switch usable, err := olddata.Usable(ctx, h); {
 		case err != nil:
 			d.findError(diagnosis.NotChecked, h.Name, "", err)

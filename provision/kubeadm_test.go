@@ -120,6 +120,19 @@ func TestOldDataDoesNotStart(t *testing.T) {
 	}
 }
 
+func TestKubesprayRunsAgain(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, found.Kubespray, 1)
+	a.mustAdopt()
+	a.sh(0, `test -L "$(grep ^ConditionPathExists /etc/systemd/system/etcd.service.d/muster.conf | cut -d '!' -f 2)"`)
+	a.sh(0, "systemctl enable etcd.service")
+	a.doctor().finds(t, "controller-0", "etcd.service again", "--skip-tags=etcd")
+	a.mustApply()
+	a.mustKeepOld()
+	a.mustBeDone()
+	a.undo()
+}
+
 func TestAdoptKeepsOrNamesSettings(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, found.Kubeadm, 1, func(c *oldetcd.Cluster) { c.ExtraSANs = []string{"store.example.net"} })

@@ -66,6 +66,9 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 	if ca, client, err := s.PKI.OpenClient(); err == nil { // else no member can be asked
 		s.Members.CA, s.Members.Client = ca, client
 	}
+	if len(cluster.Resources()) > 0 && len(cluster.Siblings()) == 0 {
+		s.APIServers = nil // they need their certificates for the main store
+	}
 	r := &removal.Removal{State: s, Data: reset.Data}
 	if err := r.Do(ctx, resetSteps(reset, r)...); err != nil {
 		if errors.Is(err, ErrDeclined) {

@@ -33,7 +33,23 @@ type adoptFlags struct {
 	keepEtcd     string // path of the etcd program
 	caKey        string // path of the CA key
 	undo         bool
+	rehearse     bool
 	topology     string // empty: keep the current one
+}
+
+// readCAKey returns nil without --ca-key.
+func (f adoptFlags) readCAKey() ([]byte, error) {
+	if f.caKey == "" {
+		return nil, nil
+	}
+	key, err := os.ReadFile(f.caKey)
+	if err != nil {
+		return nil, usage.Error(fmt.Errorf("read the CA key: %w", err), "pass a readable file with --ca-key")
+	}
+	if cause, fix := pemfile.Fault(f.caKey, key); cause != "" {
+		return nil, usage.Error(fmt.Errorf("the CA key %s %s", f.caKey, cause), fix)
+	}
+	return key, nil
 }
 
 func newAdoptCommand(a *app) *cobra.Command {
@@ -47,6 +63,10 @@ installed. It is used in two steps:
     muster adopt HOST...  inspects the hosts, prints what it finds, and writes an
                           inventory to the file given with --file; changes nothing
     muster adopt          takes over the cluster in the inventory
+
+With --rehearse, either step changes nothing and writes no inventory. It loads a
+snapshot into musterd on this machine, compares keys and hash with etcd, prints
+size, memory, dropped flags and an estimate of the pause, and deletes the copy.
 
 There are two modes:
 
@@ -66,14 +86,16 @@ adopt sets etcd.external in the ConfigMap kubeadm-config, so that kubeadm leaves
 the members alone. From then on only muster renews their certificates.
 
 Nothing is deleted: the old unit is disabled, the manifest of a static pod is
-moved to /etc/kubernetes, and old data that was moved stays where it was.
+moved to /etc/kubernetes, and the old data is moved aside or marked, so that etcd
+cannot start with it.
 
 If the new members do not start, the old ones are started again. If a run was
 killed, run adopt again to resume it, or with --undo to roll it back.
 
 --undo also works later: it returns the cluster, with everything written since,
 to the old members. Writes are refused until all data is verified on them.`,
-		Example: `  muster adopt root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
+		Example: `  muster adopt --rehearse root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
+  muster adopt root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster adopt`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.check(); err != nil {
@@ -81,6 +103,9 @@ to the old members. Writes are refused until all data is verified on them.`,
 			}
 			if t := inventory.Topology(flags.topology); t != "" && t != inventory.External && t != inventory.Stacked {
 				return usage.Error(fmt.Errorf("invalid --topology %q", flags.topology), "use external or stacked")
+			}
+			if flags.rehearse && (flags.undo || flags.keepEtcd != "") {
+				return usage.Error(errors.New("--rehearse cannot be used with --undo or --keep-etcd"), "omit one of the flags; a rehearsal tries the move to musterd")
 			}
 			if len(args) > 0 {
 				return a.inspectEtcd(cmd.Context(), flags, args)
@@ -93,6 +118,7 @@ to the old members. Writes are refused until all data is verified on them.`,
 	f.StringVar(&flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the program at this path")
 	f.StringVar(&flags.caKey, "ca-key", "", "CA key file, if the key is on no host")
 	f.StringVar(&flags.topology, "topology", "", "with hosts: external or stacked (default stacked if kubeadm runs etcd, else external)")
+	f.BoolVar(&flags.rehearse, "rehearse", false, "try the move with a copy on this machine, and change nothing")
 	f.BoolVar(&flags.undo, "undo", false, "return the cluster to its old members")
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
@@ -103,14 +129,14 @@ to the old members. Writes are refused until all data is verified on them.`,
 
 // inspectEtcd finds the etcd on the given hosts and writes its inventory.
 func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) error {
-	if flags.undo || flags.caKey != "" {
+	if flags.undo || flags.caKey != "" && !flags.rehearse {
 		return usage.Error(errors.New("--undo and --ca-key cannot be used with hosts"), "omit the hosts; muster adopt then uses the inventory")
 	}
 	file, err := a.oneFile()
 	if err != nil {
 		return err
 	}
-	if _, err := os.Lstat(file); err == nil && file != standardInput {
+	if _, err := os.Lstat(file); err == nil && file != standardInput && !flags.rehearse {
 		return usage.Error(fmt.Errorf("%s already exists", file), "omit the hosts to take over the cluster in this inventory, or choose another file with --file")
 	}
 	name := "prod"
@@ -140,6 +166,9 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 		return fmt.Errorf("create an inventory of the etcd that was found: %w", err)
 	}
 	printWarnings(a.err, warnings)
+	if flags.rehearse {
+		return a.rehearse(ctx, flags, cluster)
+	}
 	found, err := provision.CheckAdoption(ctx, cluster, a.options(ctx, flags.operationFlags, quiet))
 	if err != nil {
 		return a.explain(err)
@@ -178,6 +207,18 @@ func takeoverText(t adoption.Takeover) string {
 		b.WriteString("Everything written since the takeover is moved back too. Writes are refused until all data is verified\non the old members, and reads while no member is running. The current data is kept.\n")
 		return b.String() + kubeadmText(t)
 	}
+	b.WriteString(oldMembersText(t))
+	switch {
+	case t.InPlace:
+		fmt.Fprintf(&b, "The cluster keeps running etcd with this data. Members are restarted one at a time as %s, while the\nothers serve. Writes are not refused. The old units or manifests are disabled and kept.\n", t.Unit)
+	default:
+		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. This takes some seconds, and longer with more data: --rehearse\nestimates how long. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
+	}
+	return b.String() + kubeadmText(t) + takeoverWarnings(t)
+}
+
+func oldMembersText(t adoption.Takeover) string {
+	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, count(len(t.Hosts), "member"), humanize.IBytes(uint64(max(t.Bytes, 0)))) //nolint:gosec // not negative
 	for _, h := range t.Hosts {
 		state := "etcd " + h.Version
@@ -189,13 +230,11 @@ func takeoverText(t adoption.Takeover) string {
 		}
 		fmt.Fprintf(&b, "  %s: %s, installed by %s (%s), data in %s\n", h.Name, state, h.Installer, h.Source, h.DataDir)
 	}
-	switch {
-	case t.InPlace:
-		fmt.Fprintf(&b, "The cluster keeps running etcd with this data. Members are restarted one at a time as %s, while the\nothers serve. Writes are not refused. The old units or manifests are disabled and kept.\n", t.Unit)
-	default:
-		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. This takes some seconds, and longer with more data: a first snapshot, taken beforehand,\nshows how long. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
-	}
-	b.WriteString(kubeadmText(t))
+	return b.String()
+}
+
+func takeoverWarnings(t adoption.Takeover) string {
+	var b strings.Builder
 	for _, warning := range t.Warnings {
 		fmt.Fprintf(&b, "warning: %s\n", warning)
 	}
@@ -224,14 +263,12 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	if err != nil {
 		return err
 	}
+	if flags.rehearse {
+		return a.rehearse(ctx, flags, cluster)
+	}
 	how := provision.AdoptOptions{Undo: flags.undo}
-	if flags.caKey != "" {
-		if how.CAKey, err = os.ReadFile(flags.caKey); err != nil {
-			return usage.Error(fmt.Errorf("read the CA key: %w", err), "pass a readable file with --ca-key")
-		}
-		if cause, fix := pemfile.Fault(flags.caKey, how.CAKey); cause != "" {
-			return usage.Error(fmt.Errorf("the CA key %s %s", flags.caKey, cause), fix)
-		}
+	if how.CAKey, err = flags.readCAKey(); err != nil {
+		return err
 	}
 	how.Confirm = func(ctx context.Context, t adoption.Takeover) (bool, error) {
 		_ = a.print.Notice(nil, output.Textf("%s", takeoverText(t)))

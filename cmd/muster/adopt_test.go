@@ -52,6 +52,8 @@ func (w *workstation) adopts(t *testing.T) {
 	mustContain(t, w.run(t, "top", "--interval", "200ms", "--identity-file", filepath.Join(dir, "id_ed25519"), "--host", "root@"+at), " of 2.0 GiB)", "they are from a snapshot")
 
 	file := filepath.Join(t.TempDir(), "mine.yaml")
+	mustContain(t, w.run(t, "adopt", "--rehearse", "-f", file, "--binary-dir", w.programs, "--identity-file", filepath.Join(dir, "id_ed25519"), "root@"+at),
+		"equal in etcd and musterd\n  size ", "flag proxy is dropped: ", "--skip-tags=etcd", "no host was changed")
 	cmd := w.command("adopt", "-f", file, "--cluster", "mine", "--identity-file", filepath.Join(dir, "id_ed25519"), "root@"+at)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -86,6 +88,9 @@ func (w *workstation) adopts(t *testing.T) {
 	story = w.run(t, "adopt", "-f", file, "--undo", "--yes")
 	if !strings.Contains(story, "cluster mine is back on its old members: ") || !strings.Contains(story, ", writes were refused for ") {
 		t.Errorf("it says\n%s", story)
+	}
+	if out, _ := w.command("status", "-f", file).CombinedOutput(); !strings.Contains(string(out), "error: an etcd that muster does not operate") {
+		t.Errorf("status after the return:\n%s", out)
 	}
 	l.mustHaveAll(t)
 }

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
 	"muster/provision"
 	"muster/provision/hint"
@@ -28,6 +30,20 @@ func (a *app) notInstalled(ctx context.Context, cluster *inventory.Cluster) erro
 		return nil
 	}
 	return errNotInstalled(cluster)
+}
+
+// notInstalledIn returns an error if the findings say that no host has the server.
+func notInstalledIn(cluster *inventory.Cluster, findings []provision.Finding) error {
+	for _, f := range findings {
+		switch {
+		case f.Code != "not-installed":
+		case strings.Contains(f.Next, "--rehearse"):
+			return hint.Add(errors.New(f.What), f.Remedy)
+		default:
+			return errNotInstalled(cluster)
+		}
+	}
+	return nil
 }
 
 func errNotInstalled(cluster *inventory.Cluster) error {

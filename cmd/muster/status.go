@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -71,10 +70,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 		return err
 	}
 	completeFindings(a.advice, status.Findings)
-	var missing error
-	if slices.ContainsFunc(status.Findings, func(f provision.Finding) bool { return f.Code == "not-installed" }) {
-		missing = errNotInstalled(cluster)
-	}
+	missing := notInstalledIn(cluster, status.Findings)
 	if a.output == outputHTML {
 		err = a.writePage(ctx, cluster, status)
 	} else {

@@ -29,8 +29,8 @@ func (a *Adoption) PlanKubeadm(undo bool) func(context.Context) error {
 	}
 }
 
-// UpdateKubeadm makes that change. It is the last step, because Kubernetes needs a store that
-// accepts writes.
+// UpdateKubeadm sets the field etcd of the ConfigMap kubeadm-config as PlanKubeadm has determined.
+// It is the last step, because Kubernetes needs a store that accepts writes.
 func (a *Adoption) UpdateKubeadm(ctx context.Context) error {
 	if a.kubeadmChange == "" {
 		return nil

@@ -215,26 +215,10 @@ func (a *Adoption) PutAside(ctx context.Context, h *engine.Host) error {
 // Tidy removes what only the move needed.
 func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error { return a.toMove.Tidy(ctx, h) }
 
-// Stop stops the old members, the leader last: it would wait for one of the
-// others to take the lead over, and gives up at once where nobody is left.
+// Stop stops the old members, all at once.
 func (a *Adoption) Stop(ctx context.Context) error {
-	var leader, others []*engine.Host
-	for _, h := range a.Hosts {
-		if h.Facts.Adoption.Done || h.Facts.Restoring.Moved {
-			continue
-		}
-		if s, err := a.Members.Status(ctx, h); err == nil && s.Leader == s.Header.MemberId {
-			leader = append(leader, h)
-		} else {
-			others = append(others, h)
-		}
-	}
-	for _, hosts := range [][]*engine.Host{others, leader} {
-		if err := a.On(hosts, func(h *engine.Host) error { return stopOld(ctx, h, h.Facts.Adoption) }); err != nil {
-			return err
-		}
-	}
-	return nil
+	old := a.Only(func(h *engine.Host) bool { return !h.Facts.Adoption.Done && !h.Facts.Restoring.Moved })
+	return a.On(old, func(h *engine.Host) error { return stopOld(ctx, h, h.Facts.Adoption) })
 }
 
 // Compare proves, while writes are still refused, that every new member has

@@ -158,16 +158,26 @@ const keptManifest = "/etc/kubernetes/etcd.yaml.before-muster"
 // process is gone: that holds a lock on its database. Where an earlier run has
 // come to starting the new member, that one may hold the lock, and its manifest
 // ($5) be where the old one's was.
+//
+// etcd waits 7 s or more for the watches of a kube-apiserver to end, and its leader for a
+// successor. A sealed member ($6) has no write to finish, so it is killed after a moment.
 const stopOldScript = `set -eu
-unit=$1 manifest=$2 kept=$3 data=$4 database=$4/member/snap/db new=$5
+unit=$1 manifest=$2 kept=$3 data=$4 database=$4/member/snap/db new=$5 sealed=$6
 [ -e "$new" ] || new=/dev/null
 if [ -n "$manifest" ]; then
 	if [ -e "$manifest" ] && [ "$(sha256sum <"$manifest")" != "$(sha256sum <"$new")" ]; then
-		keep() { mv -fT "$manifest" "$kept" && sync "$kept" && unit_end "$data"; }
+		keep() { mv -fT "$manifest" "$kept" && sync "$kept" && unit_end "$data" ${sealed:+2}; }
 		unit_without_kubelet keep
 	fi
 else
+	if [ -n "$sealed" ]; then
+		systemctl stop --no-block "$unit"
+		sleep 0.5
+		pid=$(systemctl show -p MainPID --value "$unit")
+		[ "$pid" = 0 ] || kill -9 "$pid" || :
+	fi
 	systemctl stop "$unit"
+	systemctl reset-failed "$unit" 2>/dev/null || :
 	systemctl disable "$unit" 2>/dev/null
 fi
 case $(unit_facts | grep ^ActiveState=) in
@@ -184,7 +194,7 @@ unit=$1 manifest=$2 kept=$3
 if [ -n "$manifest" ]; then
 	if [ -e "$kept" ]; then
 		put_back() { mv -fT "$kept" "$manifest" && sync "$manifest"; }
-		unit_without_kubelet put_back
+		unit_launch "$manifest" "$4" put_back
 	fi
 else
 	systemctl enable "$unit" 2>/dev/null
@@ -197,8 +207,12 @@ func stopOld(ctx context.Context, h *engine.Host, a observed.Adoption) error {
 	if a.Unit == "" {
 		sentence = fmt.Sprintf("moved %s to %s, so that the kubelet stopped etcd", a.Manifest, a.Kept)
 	}
+	sealed := "sealed"
+	if a.InPlace {
+		sealed = ""
+	}
 	return h.ChangeByScript(ctx, sentence, remote.Command{
-		Label: "stop the old etcd", Functions: runner.PodFunctions + runner.Functions(h.Want), Script: stopOldScript, Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir, h.Unit().Path},
+		Label: "stop the old etcd", Functions: runner.PodFunctions + runner.Functions(h.Want), Script: stopOldScript, Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir, h.Unit().Path, sealed},
 	})
 }
 
@@ -208,7 +222,7 @@ func startOld(ctx context.Context, h *engine.Host, a observed.Adoption) error {
 		sentence = fmt.Sprintf("moved %s back to %s, so that the kubelet starts etcd again", a.Kept, a.Manifest)
 	}
 	return h.ChangeByScript(ctx, sentence, remote.Command{
-		Label: "start the old etcd again", Functions: runner.PodFunctions, Script: startOldScript, Args: []string{a.Unit, a.Manifest, a.Kept},
+		Label: "start the old etcd again", Functions: runner.PodFunctions, Script: startOldScript, Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir},
 	})
 }
 

@@ -11,7 +11,9 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/etcdversion"
+	"muster/provision/found"
 	"muster/provision/hint"
+	"muster/provision/internal/olddata"
 )
 
 // Takeover is what is about to happen, for the operator to agree to.
@@ -29,7 +31,8 @@ type Takeover struct {
 	Hosts   []TakeoverHost `json:"hosts"`
 	// Kubeadm is the change of the ConfigMap kubeadm-config, if there is one.
 	Kubeadm string `json:"kubeadm,omitempty"`
-	// Warnings name the settings of the old members that the inventory does not keep.
+	// Warnings name the settings of the old members that the inventory does not keep, and what
+	// the old installer must no longer do.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -89,6 +92,9 @@ func (a *Adoption) Describe() Takeover {
 		t.Server = "etcd"
 	}
 	t.Kubeadm = a.kubeadmChange
+	if a.adoption(a.Hosts[0]).Installer == string(found.Kubespray) {
+		t.Warnings = append(t.Warnings, "kubespray installs and enables "+found.UnitName+" at each run; after the adoption "+olddata.KubesprayAdvice)
+	}
 	for _, h := range a.Hosts {
 		for _, loss := range a.losses(h) {
 			t.Warnings = append(t.Warnings, h.Name+": "+loss)

@@ -11,6 +11,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/ledger"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -61,11 +62,15 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 		engine.EachHost("note", awaited(a.noteReturn)),
 		engine.Together("stop", a.stopAllNew),
 		engine.EachHost("give back", awaited(a.restoreOldData)),
-		engine.EachHost("start", remembers(func(ctx context.Context, h *engine.Host) error { return startOld(ctx, h, h.Facts.Adoption) })),
+		engine.EachHost("start", remembers(a.startOldInTurn)),
 		engine.Together("await", func(ctx context.Context) error { return a.awaitOld(ctx, c) }),
 		engine.Together("compare", a.compareReturned),
 		engine.Together("unseal", func(ctx context.Context) error { return a.unseal(ctx, c, "old") }),
-		engine.EachHost("forget", remembers(func(ctx context.Context, h *engine.Host) error { return forgetAdoption(ctx, h) })),
+		engine.EachHost("forget", remembers(leave)),
+		engine.Together("remember", func(context.Context) error {
+			a.State.Note((*ledger.Entry).Delete)
+			return nil
+		}),
 	)
 }
 
@@ -100,6 +105,21 @@ func (a *Adoption) noteReturn(ctx context.Context, h *engine.Host) error {
 // stopAllNew stops the new members, all at once: none leads on.
 func (a *Adoption) stopAllNew(ctx context.Context) error {
 	return a.On(a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Done && !h.Facts.Adoption.Returned }), func(h *engine.Host) error { return stopNew(ctx, h) })
+}
+
+// startInterval separates the starts of kubeadm's etcds. Each asks the others for a hash before it
+// answers them, so those that start together wait 7 s for every peer.
+const startInterval = 1500 * time.Millisecond
+
+func (a *Adoption) startOldInTurn(ctx context.Context, h *engine.Host) error {
+	if h.Facts.Adoption.Manifest != "" {
+		select {
+		case <-time.After(time.Duration(slices.Index(a.Hosts, h)) * startInterval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return startOld(ctx, h, h.Facts.Adoption)
 }
 
 // replaceDataScript puts the directory $2 in the place of $1, which becomes $3. A

@@ -81,7 +81,10 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		a.Members.Ready.Blocked = false
 		a.Changed("undo", "the old members accept writes again")
 	}
-	return a.On(begun, func(h *engine.Host) error { return forgetAdoption(ctx, h) })
+	if err := a.On(a.Only(a.onlyPrepared), func(h *engine.Host) error { return uninstall(ctx, h) }); err != nil {
+		return err
+	}
+	return a.On(begun, func(h *engine.Host) error { return leave(ctx, h) })
 }
 
 // undo has the old member started again in place of the new one.

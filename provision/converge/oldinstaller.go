@@ -27,10 +27,20 @@ func (s *State) planKubeadm(ctx context.Context) []plan.Change {
 	return []plan.Change{{Action: plan.Update, Kind: plan.ConfigMap, Name: kubeadm.ConfigMap, Details: []string{change.Detail}}}
 }
 
-// planOldData plans the retirement of data that an earlier release has left usable.
+// planOldData plans the retirement of an old unit, and of old data, with which etcd could start.
 func (s *State) planOldData(ctx context.Context, h *engine.Host) error {
 	if len(s.Replaces) > 0 {
 		return nil
+	}
+	problem, err := olddata.UnitProblem(ctx, h)
+	if err != nil {
+		return err
+	}
+	if problem != "" {
+		h.Planned = append(h.Planned, plan.Change{
+			Host: h.Name, Task: plan.RetireOldData, Action: plan.Update, Kind: plan.Unit, Name: h.Facts.Adoption.Unit,
+			Details: []string{"disables it and keeps it from starting: " + problem},
+		})
 	}
 	usable, err := olddata.Usable(ctx, h)
 	if usable {

@@ -52,6 +52,18 @@ unit_log() { journalctl -u "$unit_name" -n "$1" --no-pager -o cat 2>&1; }
 // kubeletMark is a file that exists while muster has stopped the kubelet.
 const kubeletMark = "/run/muster.kubelet"
 
+// offlineDropIn exists while the kubelet runs without its API server.
+const offlineDropIn = "/run/systemd/system/kubelet.service.d/99-muster-offline.conf"
+
+// offlineSettings give the kubelet a proxy at a port on which nothing can listen. They last for one
+// start, and systemd ends that start by itself if the script is killed.
+const offlineSettings = `[Service]
+Environment=HTTPS_PROXY=http://127.0.0.1:0
+UnsetEnvironment=NO_PROXY no_proxy
+RuntimeMaxSec=20
+Restart=always
+ExecStopPost=-/bin/sh -c "rm -f ` + offlineDropIn + `; systemctl daemon-reload"`
+
 // PodFunctions are for static pods that run etcd, whoever has written their manifests.
 //
 // A kubelet needs up to a minute to end a static pod and to start the next one of the
@@ -60,9 +72,14 @@ const kubeletMark = "/run/muster.kubelet"
 // if the process of the old one has ended. So manifests change while the kubelet is stopped.
 //
 //	unit_pid DIR              the process with this data directory
-//	unit_end DIR              ends it
+//	unit_end DIR [N]          ends it, by force after N fifths of a second
 //	unit_without_kubelet CMD  runs a command while the kubelet is stopped
 //	unit_kubelet              the state of the kubelet
+//	unit_launch FILE DIR CMD  unit_without_kubelet for a command that writes the manifest FILE
+//
+// Before a kubelet starts a static pod, it writes the mirror pod. A kube-apiserver without its store
+// holds that request for half a minute. So on a control-plane node the kubelet first runs without
+// the API, as after a reboot, until the member has a process.
 //
 // If the SSH connection ends while the kubelet is stopped, the script still starts it again.
 // unit_kubelet waits for that: the next run may have begun already.
@@ -93,7 +110,7 @@ unit_end() (
 	while pid=$(unit_pid "$1") && [ -n "$pid" ]; do
 		case $tries in
 		0) kill "$pid" ;;
-		100) kill -9 "$pid" ;;
+		"${2:-100}") kill -9 "$pid" ;;
 		200)
 			echo "the process $pid of the pod does not exit; see journalctl -u kubelet" >&2
 			exit 1
@@ -113,6 +130,27 @@ unit_without_kubelet() (
 	rm -f ` + kubeletMark + `
 	exit "$result"
 )
+unit_offline() (
+	data=$1 settings=` + offlineDropIn + ` tries=0
+	shift
+	"$@" || exit
+	if mkdir -p "${settings%/*}" && (umask 022 && echo '` + offlineSettings + `' >"$settings") && systemctl daemon-reload && systemctl start kubelet; then
+		while [ -z "$(unit_pid "$data")" ] && [ "$tries" -lt 50 ]; do
+			tries=$((tries + 1))
+			sleep 0.2
+		done
+		sleep 0.5 # the runtime ends a container whose start the kubelet has not seen to its end
+	fi
+	systemctl stop kubelet
+	[ ! -e "$settings" ] || { rm -f "$settings" && systemctl daemon-reload; }
+)
+unit_launch() {
+	if [ -e "${1%/*}/kube-apiserver.yaml" ]; then
+		unit_without_kubelet unit_offline "$2" "$3"
+	else
+		unit_without_kubelet "$3"
+	fi
+}
 unit_kubelet() (
 	tries=0
 	until systemctl is-active kubelet >/dev/null 2>&1 || [ ! -e ` + kubeletMark + ` ] || [ "$tries" -ge 300 ]; do
@@ -160,7 +198,7 @@ unit_remove() { rm -f "$unit_manifest" && unit_end "$unit_data"; }
 unit_replace() { unit_remove && unit_put; }
 unit_start() {
 	if [ -n "$(unit_logs)" ]; then
-		unit_without_kubelet unit_put
+		unit_launch "$unit_manifest" "$unit_data" unit_put
 	else
 		unit_put
 	fi
@@ -170,7 +208,7 @@ unit_stop() (
 	[ -e "$unit_manifest" ] || [ -n "$(unit_pid "$unit_data")" ] || exit 0
 	unit_without_kubelet unit_remove
 )
-unit_restart() { unit_without_kubelet unit_replace; }
+unit_restart() { unit_launch "$unit_manifest" "$unit_data" unit_replace; }
 unit_enable() { :; }
 unit_disable() { rm -f "$unit_file"; }
 unit_reload() { systemctl daemon-reload; }

@@ -146,9 +146,29 @@ func TestPodInAShell(t *testing.T) {
 	}
 }
 
-// functionsIn returns the functions of a host for this machine, with the mark in dir.
+// functionsIn returns the functions of a host for this machine, with their files in dir.
 func functionsIn(dir string, host desired.Host) string {
-	return strings.ReplaceAll(Functions(host), kubeletMark, filepath.Join(dir, "mark"))
+	return strings.NewReplacer(kubeletMark, filepath.Join(dir, "mark"), offlineDropIn, filepath.Join(dir, "offline.conf")).Replace(Functions(host))
+}
+
+func TestKubeletIsOfflineForOneStart(t *testing.T) {
+	for name, c := range map[string]struct{ script, want string }{
+		"member starts":       {`unit_pid() { echo 1; }`, "offline\nonline\n"},
+		"member never starts": {`unit_pid() { :; }`, "offline\nonline\n"},
+		"manifest fails":      {`write() { false; }`, "online\nfailed\n"},
+		"no control plane":    {`rm kube-apiserver.yaml`, "online\n"},
+	} {
+		dir := t.TempDir()
+		cmd := exec.Command("sh", "-c", functionsIn(dir, hosts(dir)["kubelet"])+`: >kube-apiserver.yaml
+sleep() { :; }
+write() { :; }
+systemctl() { [ "$1" != start ] || if grep -qs PROXY offline.conf; then echo offline; else echo online; fi; }
+`+c.script+"\nunit_launch ./etcd.yaml data write || echo failed")
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); err != nil || string(out) != c.want {
+			t.Errorf("%s: the starts of the kubelet are %q, %v; want %q", name, out, err, c.want)
+		}
+	}
 }
 
 // A script and all its children get the signals of a login session that ends, while the

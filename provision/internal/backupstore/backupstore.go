@@ -54,21 +54,13 @@ func Here(ctx context.Context, programs install.Source, backup *inventory.Backup
 	if missing := backup.MissingKeys(); missing != nil && place.Credentials == backup.Credentials && !path.IsAbs(place.URL) {
 		return hint.Add(fmt.Errorf("reading %s needs the keys of the store: %s", place.URL, missing.Text), "get the keys that backup.credentials names")
 	}
-	platform, err := platformOf(runtime.GOOS, runtime.GOARCH)
-	if err != nil {
-		return err
-	}
-	musterd, err := programs.Find(ctx, converge.ServerProgram, "", platform)
-	if err != nil {
-		return err
-	}
 	dir, remove, err := scratch.Dir("", "muster-archive-")
 	if err != nil {
 		return err
 	}
 	defer remove()
-	program := filepath.Join(dir, "musterd")
-	if err := writeProgram(program, musterd.Content()); err != nil {
+	program, err := LocalServer(ctx, programs, dir)
+	if err != nil {
 		return err
 	}
 	substitute := func(file *string, named, name string, content []byte) error {
@@ -84,6 +76,20 @@ func Here(ctx context.Context, programs install.Source, backup *inventory.Backup
 		}
 	}
 	return do(archive.Reader{Program: program, Place: place})
+}
+
+// LocalServer puts a musterd for the workstation into a directory, and returns its path.
+func LocalServer(ctx context.Context, programs install.Source, dir string) (string, error) {
+	platform, err := platformOf(runtime.GOOS, runtime.GOARCH)
+	if err != nil {
+		return "", err
+	}
+	musterd, err := programs.Find(ctx, converge.ServerProgram, "", platform)
+	if err != nil {
+		return "", err
+	}
+	program := filepath.Join(dir, "musterd")
+	return program, writeProgram(program, musterd.Content())
 }
 
 // writeProgram writes a file that can be run at once. A process that is started during the write

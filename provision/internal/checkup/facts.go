@@ -39,7 +39,7 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 	}
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
-	to.Interrupted = interrupted(f)
+	to.Interrupted, to.OtherEtcd = interrupted(f), runsOtherEtcd(h)
 	to.Replaces, to.Restored = strings.Split(f.Record.Replaces, ","), f.Record.Restored
 	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, to.DataDir+"/")
 	if h.Move != nil {

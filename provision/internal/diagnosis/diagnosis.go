@@ -17,7 +17,7 @@ import (
 // them are warnings.
 func Of(o Observation) Findings {
 	d := newDiagnosis(o)
-	if d.otherClusters() || d.outsiders() || d.nothingInstalled() {
+	if d.unadopted() || d.otherClusters() || d.outsiders() || d.nothingInstalled() {
 		return d.found
 	}
 	for _, check := range []func(){

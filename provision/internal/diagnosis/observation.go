@@ -104,6 +104,8 @@ type Host struct {
 	Unit, UnitState, Start string
 	// Started reports that the unit is not stopped, and Running that the member has a process.
 	Installed, Started, Running bool
+	// OtherEtcd reports that an etcd of another installer has the place of the member.
+	OtherEtcd bool
 	// ImageMissing reports that the container runtime does not list the image of the pod.
 	ImageMissing bool
 	// InstalledPeerURL is the one in the unit.

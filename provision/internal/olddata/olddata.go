@@ -1,6 +1,6 @@
 // Package olddata keeps etcd from starting with the data that an adoption has left in another
 // directory than the member's. Moving the data away would not do: etcd creates a cluster in an empty
-// directory.
+// directory. It also keeps kubespray from starting the old unit.
 package olddata
 
 import (
@@ -40,8 +40,12 @@ func Usable(ctx context.Context, h *engine.Host) (bool, error) {
 	return err == nil && result.Stdout != "", err
 }
 
-// Retire makes such data unusable, and deletes none of it. adopt --undo replaces it as a whole.
+// Retire guards the old unit and makes such data unusable. It deletes none of the data, which
+// adopt --undo replaces as a whole.
 func Retire(ctx context.Context, h *engine.Host) error {
+	if err := guardUnit(ctx, h); err != nil {
+		return err
+	}
 	if usable, err := Usable(ctx, h); !usable {
 		return err
 	}

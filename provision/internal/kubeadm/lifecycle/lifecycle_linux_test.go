@@ -30,13 +30,21 @@ func TestLifecycle(t *testing.T) {
 			c.operate()
 		})
 	}
+	t.Run("events", func(t *testing.T) {
+		c := newCluster(t, true)
+		c.createWithEtcd()
+		c.keeps(kubeadmsEtcd, func() {
+			c.available("cluster for events", c.moveEvents)
+			c.available("removal of the cluster for events", c.returnEvents)
+		})
+	})
 	t.Run("adopted", func(t *testing.T) {
 		c := newCluster(t, true)
 		c.createWithEtcd()
 		before := c.storedEtcdConfig()
+		c.available("rehearsal", c.rehearse)
 		c.adopt()
-		c.follow("adopt.md", "Go back")
-		c.serves(c.nodes...)
+		c.undo()
 		if after := c.storedEtcdConfig(); after != before {
 			t.Errorf("kubeadm has %s after the return, and had %s", after, before)
 		}
@@ -90,6 +98,7 @@ func (c *cluster) storedEtcdConfig() string {
 func (c *cluster) adopt() {
 	c.contains(c.follow("adopt.md", "Take over an existing etcd"), "local -> external", "only muster renews")
 	c.settled(c.nodes...)
+	c.onAll("test ! -e /run/systemd/system/kubelet.service.d/*; ! grep -a HTTPS_PROXY /proc/$(pgrep -x kubelet)/environ")
 	for _, n := range c.nodes {
 		c.contains(n.Must("cat /etc/kubernetes/manifests/etcd.yaml; openssl x509 -text -in /etc/kubernetes/pki/etcd/server.crt"),
 			"--data-dir="+dataDisk+"/etcd\n", "DNS:store.example.net")

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/dustin/go-humanize"
+
+	"muster/provision"
+	"muster/provision/adoption"
+	"muster/provision/inventory"
+)
+
+func (a *app) rehearse(ctx context.Context, flags adoptFlags, cluster *inventory.Cluster) error {
+	key, err := flags.readCAKey()
+	if err != nil {
+		return err
+	}
+	r, err := provision.RehearseAdoption(ctx, cluster, a.options(ctx, flags.operationFlags, a.lineReporter(a.err)), key)
+	if err != nil {
+		return a.explain(err)
+	}
+	result := struct {
+		Kind string `json:"kind"`
+		*adoption.Rehearsal
+	}{"rehearsal", r}
+	return a.print.Line(result, func(w io.Writer) { printRehearsal(w, r) })
+}
+
+func printRehearsal(w io.Writer, r *adoption.Rehearsal) {
+	size := func(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
+	hash := r.Hash + ", equal in etcd and musterd"
+	if r.Hash == "" {
+		hash = "NOT COMPARED, because etcd has compacted its revisions meanwhile; run the rehearsal again"
+	}
+	fmt.Fprintf(w, "%s\nrehearsal with musterd on this workstation:\n", oldMembersText(r.Takeover))
+	fmt.Fprintf(w, "  keys    %d at revision %d, equal in etcd and musterd\n", r.Keys, r.Revision)
+	fmt.Fprintf(w, "  hash    %s\n", hash)
+	fmt.Fprintf(w, "  size    %s as a snapshot, %s in musterd\n", size(r.SnapshotBytes), size(r.DatabaseBytes))
+	fmt.Fprintf(w, "  memory  %s after loading; clients add to that\n", size(r.MemoryBytes))
+	fmt.Fprintf(w, "  pause   about %.0f s without writes, estimated from %.1f s to save and %.1f s to load\n", r.PauseSeconds, r.SaveSeconds, r.LoadSeconds)
+	fmt.Fprintf(w, "  flags   %d would be dropped\n\n", len(r.Dropped))
+	fmt.Fprintf(w, "%s%sThe copy is deleted, and no host was changed.\n", leftText(r.Dropped), takeoverWarnings(r.Takeover))
+}

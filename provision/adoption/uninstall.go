@@ -1,0 +1,61 @@
+package adoption
+
+import (
+	"context"
+	"path"
+	"strings"
+
+	"muster/provision/desired"
+	"muster/provision/engine"
+	"muster/provision/internal/imagestore"
+	"muster/provision/internal/olddata"
+	"muster/provision/remote"
+	"muster/provision/removal"
+	"muster/provision/runner"
+	"muster/provision/shellword"
+)
+
+// uninstall removes muster's programs, units and image from a host whose old member runs. The
+// certificates of Kubernetes stay, because that member and the kube-apiserver use them. The facts
+// may be from before the installation, so the script looks for itself.
+func uninstall(ctx context.Context, h *engine.Host) error {
+	if err := removal.RemoveBackup(ctx, h); err != nil {
+		return err
+	}
+	paths := []string{olddata.UnitGuard}
+	for _, f := range h.Want.Files {
+		if !strings.HasPrefix(f.Path, path.Dir(desired.KubernetesCert)+"/") || path.Ext(f.Path) != ".crt" && path.Ext(f.Path) != ".key" {
+			paths = append(paths, f.Path)
+		}
+	}
+	for _, b := range h.Want.Binaries {
+		paths = append(paths, b.Path)
+	}
+	script := `remove_link() { [ "$(readlink "$1")" != "$2" ] || rm -f "$1"; }` + "\n"
+	for _, l := range h.Want.Links {
+		script += shellword.Join("remove_link", l.Path, l.Target) + "\n"
+	}
+	if h.Unit().IsPod() {
+		script += "systemctl stop " + path.Base(imagestore.UnitPath) + " 2>/dev/null\nimage_tidy ''\n"
+	}
+	return h.ChangeByScript(ctx, "removed the programs and units of muster", remote.Command{
+		Label: "remove the installed files", Functions: runner.ImageFunctions, Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,
+	})
+}
+
+// onlyPrepared reports whether an adoption has installed files on a host, and ended before it
+// touched the old member. An earlier release has left the same files after its undo.
+func (a *Adoption) onlyPrepared(h *engine.Host) bool {
+	old := a.olds[h.Name]
+	_, installed := h.Facts.Files[h.Want.Binaries[0].Path]
+	return old != nil && old.Active && h.Facts.Adoption.Installer == "" && h.Facts.Record.ClusterID == "" && !h.Facts.Unit.Running() &&
+		(installed || h.Facts.Record.Cluster == a.Cluster.Name)
+}
+
+// leave ends the return of a host. The record goes last, so that an interrupted run is repeated.
+func leave(ctx context.Context, h *engine.Host) error {
+	if err := uninstall(ctx, h); err != nil {
+		return err
+	}
+	return forgetAdoption(ctx, h)
+}
