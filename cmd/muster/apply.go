@@ -185,7 +185,10 @@ func fromHere(flags string) string {
 // onController returns the same for a controller, with the files installed there.
 func onController(cluster *inventory.Cluster) string {
 	const client = "healthcheck-client"
-	dir := desired.PKIDir(cluster)
-	return shellword.Join("etcdctl", "--endpoints", cluster.Hosts[0].ClientURL(), "--cacert", filepath.Join(dir, "ca.crt"),
+	dir, program := desired.PKIDir(cluster), "etcdctl"
+	if cluster.Instance != "" { // it installs no link
+		program = "musterctl-" + cluster.Instance
+	}
+	return shellword.Join(program, "--endpoints", cluster.Hosts[0].ClientURL(), "--cacert", filepath.Join(dir, "ca.crt"),
 		"--cert", filepath.Join(dir, client+".crt"), "--key", filepath.Join(dir, client+".key"), "member", "list", "-w", "table")
 }
