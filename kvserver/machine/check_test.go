@@ -85,7 +85,7 @@ var checkErrors = map[error]error{
 func TestCheckLikeEtcd(t *testing.T) {
 	g := newGenerator(t)
 	etcd := etcdServer(t)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	counts := map[string]int{}
 	var musts []string

@@ -51,6 +51,9 @@ func newLearner(t *testing.T) (c *testCluster, learner int) {
 func (c *testCluster) fallBehind(i int) {
 	c.t.Helper()
 	c.isolate(i)
+	// The leader keeps sending a message that it has built before the cut. That must not have all writes.
+	c.fill(0, 2, "new")
+	c.cutLog(0)
 	c.fill(0, 20, "new")
 	c.cutLog(0)
 }

@@ -137,7 +137,7 @@ func (c *Cluster) Defragment(ctx context.Context, m *Member) error {
 	if err != nil {
 		return err
 	}
-	return Until(ctx, func(ctx context.Context) error {
+	return Until(ctx, func(context.Context) error { // on a busy machine it takes longer than one attempt may
 		_, err := pb.NewMaintenanceClient(conn).Defragment(ctx, &pb.DefragmentRequest{})
 		return err
 	})

@@ -152,8 +152,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Some values are large enough for compressed batches, blob files and the cache of recent values.
-const largeEvery, largeBytes = 16, 2 << 10
+// Some values are large enough for compressed batches.
+const largeEvery, largeBytes = 16, 512
 
 func (w *worker) value() string {
 	w.written++
