@@ -18,6 +18,14 @@ func TestLifecycle(t *testing.T) {
 	if *files == "" {
 		t.Skip("make test-kubeadm runs it")
 	}
+	t.Run("events", func(t *testing.T) {
+		c := newCluster(t, true)
+		c.createWithEtcd()
+		c.keeps(kubeadmsEtcd, func() {
+			c.available("cluster for events", c.moveEvents)
+			c.available("removal of the cluster for events", c.returnEvents)
+		})
+	})
 	for _, topology := range []string{"Stacked", "External"} {
 		t.Run(strings.ToLower(topology), func(t *testing.T) {
 			c := newCluster(t, topology == "Stacked")
@@ -30,14 +38,6 @@ func TestLifecycle(t *testing.T) {
 			c.operate()
 		})
 	}
-	t.Run("events", func(t *testing.T) {
-		c := newCluster(t, true)
-		c.createWithEtcd()
-		c.keeps(kubeadmsEtcd, func() {
-			c.available("cluster for events", c.moveEvents)
-			c.available("removal of the cluster for events", c.returnEvents)
-		})
-	})
 	t.Run("adopted", func(t *testing.T) {
 		c := newCluster(t, true)
 		c.createWithEtcd()
