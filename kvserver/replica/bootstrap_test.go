@@ -99,7 +99,7 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 		}, disk.ErrDamaged, "/snapshots/snapshot.json: the file is damaged: its checksum does not match"},
 		"newer format": {func(t *testing.T, config *Config) {
 			write(t, filepath.Join(config.Dir, identityFile), `{"format": 99}`)
-		}, nil, "has format 99, this musterd reads 2"},
+		}, nil, "has format 99, this musterd reads 3"},
 		"newer format of the snapshot record": {func(t *testing.T, config *Config) {
 			write(t, filepath.Join(config.Dir, "snapshots", snapshotstore.RecordFile), `{"format": 99}`)
 		}, nil, "has format 99, this musterd reads 1"},
