@@ -175,7 +175,7 @@ func TestDoctor(t *testing.T) {
 	c.finds(t, "controller-0", "/etc/muster/pki/peer.crt is not a PEM certificate")
 	c.finds(t, "controller-0", "does not start at boot", "muster apply")
 	c.finds(t, "controller-1", "files are missing: /usr/local/bin/musterd, /etc/muster/pki/peer.key", "muster apply")
-	c.finds(t, "controller-1", "musterd.service is inactive", "muster logs controller-1")
+	c.finds(t, "controller-1", "musterd.service is without its program", "muster logs controller-1")
 	c.finds(t, "controller-2", "/etc/muster/pki/server.crt was not signed by the CA on the host")
 	c.finds(t, "controller-2", "/etc/muster/pki/server.crt expires on")
 
