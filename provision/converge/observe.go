@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/provision/desired"
@@ -95,11 +96,22 @@ func serving(want desired.Host, have observed.Facts) desired.Member {
 		return want.Member
 	}
 	next := plan.Addresses(have.Files[want.Units[0].Path].Text, want.Member)
-	if have.Serving.Client == "" || listens(have, next.ClientURL) && !listens(have, have.Serving.Client) {
-		return next
+	if have.Serving.Client != "" && (!listens(have, next.ClientURL) || listens(have, have.Serving.Client)) {
+		next.ClientURL, next.MetricsURL = have.Serving.Client, have.Serving.Metrics
 	}
-	next.ClientURL, next.MetricsURL = have.Serving.Client, have.Serving.Metrics
+	if !mayListen(have, next.ClientURL) && !mayListen(have, next.MetricsURL) {
+		// Only another machine can answer there: the unit of a clone has the address of its original.
+		next.ClientURL, next.MetricsURL = want.Member.ClientURL, want.Member.MetricsURL
+	}
 	return next
+}
+
+// mayListen reports whether the port of a URL may be open on any address of the host.
+func mayListen(have observed.Facts, text string) bool {
+	u, err := url.Parse(text)
+	return have.SocketsUnknown || err == nil && slices.ContainsFunc(have.Sockets, func(s observed.Socket) bool {
+		return strconv.Itoa(int(s.Address.Port())) == u.Port()
+	})
 }
 
 // listens reports whether a process on the host listens at the address of a URL.
