@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -9,6 +10,7 @@ import (
 
 	"muster/provision"
 	"muster/provision/adoption"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 )
 
@@ -25,14 +27,17 @@ func (a *app) rehearse(ctx context.Context, flags adoptFlags, cluster *inventory
 		Kind string `json:"kind"`
 		*adoption.Rehearsal
 	}{"rehearsal", r}
-	return a.print.Line(result, func(w io.Writer) { printRehearsal(w, r) })
+	if err := a.print.Line(result, func(w io.Writer) { printRehearsal(w, r) }); err != nil || r.Hash != "" {
+		return err
+	}
+	return hint.Add(errors.New("the hashes were not compared, because etcd has compacted its revisions meanwhile"), "run the rehearsal again")
 }
 
 func printRehearsal(w io.Writer, r *adoption.Rehearsal) {
 	size := func(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 	hash := r.Hash + ", equal in etcd and musterd"
 	if r.Hash == "" {
-		hash = "NOT COMPARED, because etcd has compacted its revisions meanwhile; run the rehearsal again"
+		hash = "NOT COMPARED"
 	}
 	fmt.Fprintf(w, "%s\nrehearsal with musterd on this workstation:\n", oldMembersText(r.Takeover))
 	fmt.Fprintf(w, "  keys    %d at revision %d, equal in etcd and musterd\n", r.Keys, r.Revision)
