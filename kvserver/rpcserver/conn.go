@@ -50,8 +50,10 @@ type conn struct {
 	untaken        atomic.Int64 // bytes of unary responses outside the budget that wait for the client
 	fewerAbandoned chan struct{}
 
-	mu      sync.Mutex
-	output  output
+	mu     sync.Mutex
+	output output
+	probed bool // a windowProbe waits for its answer
+
 	streams map[uint32]*stream // that have not ended on both sides
 	// abandoned is how many canceled requests are still handled.
 	abandoned int

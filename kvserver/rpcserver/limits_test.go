@@ -247,3 +247,23 @@ func TestCanceledResponsesMakeRoom(t *testing.T) {
 		}
 	}
 }
+
+// grpc-go sizes its window by the bytes that arrive before the answer to this ping.
+func TestWindowProbeIsAnsweredLate(t *testing.T) {
+	t.Parallel()
+	probe := [8]byte{2, 4, 16, 16, 9, 14, 7, 7}
+	c := start(t, func(*rpcserver.Config) {}).raw(t)
+	for range 2 {
+		earliest := time.Now().Add(100 * time.Millisecond) // a slow machine cannot break a lower limit
+		c.must(c.WritePing(false, probe))
+		for answered := false; !answered; {
+			frame, err := c.ReadFrame()
+			c.must(err)
+			ping, ok := frame.(*http2.PingFrame)
+			answered = ok && ping.IsAck() && ping.Data == probe
+		}
+		if time.Now().Before(earliest) {
+			t.Error("the answer was not delayed")
+		}
+	}
+}

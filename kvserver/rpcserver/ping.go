@@ -12,8 +12,14 @@ const (
 	// pingStrikes is how many pings too early a client may send in a row.
 	pingStrikes = 2
 	// idlePing is the shortest interval between pings of a client without requests.
-	idlePing = 2 * time.Hour
+	idlePing   = 2 * time.Hour
+	probeDelay = 100 * time.Millisecond
 )
+
+// windowProbe is the ping with which a client of grpc-go measures the bandwidth. The client enlarges
+// its window only at a new maximum. A prompt answer on an idle connection sets a maximum that a busy
+// one never reaches, and watch events then wait for a small window. So the answer takes probeDelay.
+var windowProbe = [8]byte{2, 4, 16, 16, 9, 14, 7, 7}
 
 // pingRule decides whether a client sends too many pings, as grpc-go does.
 type pingRule struct {
@@ -30,7 +36,13 @@ func (c *conn) ping(f *http2.PingFrame) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.output.ping(true, f.Data)
+	if f.Data == windowProbe && !c.probed {
+		c.probed = true
+		time.AfterFunc(probeDelay, c.answerProbe)
+	} else {
+		c.output.ping(true, f.Data)
+	}
+
 	if c.pings.tooMany(time.Now(), len(c.streams) == 0, c.output.responses) {
 		c.output.goAway(c.opened, http2.ErrCodeEnhanceYourCalm, []byte("too_many_pings")...)
 		c.draining = true
@@ -40,6 +52,14 @@ func (c *conn) ping(f *http2.PingFrame) error {
 	}
 	c.flushSoon()
 	return nil
+}
+
+func (c *conn) answerProbe() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.probed = false
+	c.output.ping(true, windowProbe)
+	c.flushNow()
 }
 
 func (r *pingRule) tooMany(now time.Time, idle bool, responses uint64) bool {
