@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"muster/provision/internal/ledger"
+	"muster/provision/snapshot"
 )
 
 func TestStackedMemberEmptiedWhileItRuns(t *testing.T) {
@@ -56,6 +59,37 @@ func TestDataOfAStoppedMemberMoves(t *testing.T) {
 	l.systemctl("stop", 0)
 	l.mustApply()
 	l.mustHaveKeys("k1")
+}
+
+func TestAdviceKnowsAutomaticSnapshots(t *testing.T) {
+	t.Parallel()
+	const wipe = "systemctl stop musterd && rm -rf /var/lib/muster/*"
+	for dir, operation := range map[string]func(l *lab){
+		"before-replace": func(l *lab) { l.mustReplace(l.cluster.Hosts[2].Name) },
+		"recover": func(l *lab) {
+			l.sh(1, wipe)
+			l.mustRecover(RecoverOptions{})
+		},
+	} {
+		t.Run(dir, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, 3)
+			l.mustApply()
+			l.mustBackup(snapshot.Place{Dir: ledger.Dir(l.cluster)})
+			l.put(0, "k1", "v")
+			l.sh(2, wipe)
+			operation(l)
+			for i := range l.hosts {
+				l.sh(i, wipe)
+			}
+			found := l.status().Findings
+			if len(found) == 0 || !strings.Contains(found[0].Next, "-backups/"+dir+"/") {
+				t.Fatalf("%+v", found)
+			}
+			l.mustRestore(strings.TrimPrefix(found[0].Next, "muster restore "), nil)
+			l.mustHaveKeys("k1")
+		})
+	}
 }
 
 func TestMissingProgramIsInstalledAgain(t *testing.T) {

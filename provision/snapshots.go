@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,9 +35,6 @@ type AutomaticSnapshot struct {
 	Keys int `json:"keys,omitempty"`
 }
 
-// namedByChecksum matches the complete snapshots that have no manifest.
-var namedByChecksum = regexp.MustCompile(`^[0-9a-f]{64}\.db(\.age)?$`)
-
 // AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
 // saved on the workstation, the newest first.
 func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error) {
@@ -52,34 +48,16 @@ func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error)
 		if !e.IsDir() || !strings.HasPrefix(e.Name(), "before-") && e.Name() != "recover" {
 			continue
 		}
-		found, err := snapshotsIn(filepath.Join(root, e.Name()), cluster.Name)
+		found, err := backupdir.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, found...)
+		for _, m := range found {
+			all = append(all, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
+		}
 	}
 	slices.SortStableFunc(all, func(a, b AutomaticSnapshot) int { return b.Time.Compare(a.Time) })
 	return all, nil
-}
-
-func snapshotsIn(dir, cluster string) (found []AutomaticSnapshot, err error) {
-	manifests, err := snapshot.List(dir, cluster)
-	if err != nil {
-		return nil, err
-	}
-	for _, m := range manifests {
-		found = append(found, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, fmt.Errorf("list the snapshots: %w", err)
-	}
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil && namedByChecksum.MatchString(e.Name()) {
-			found = append(found, AutomaticSnapshot{Path: filepath.Join(dir, e.Name()), Time: info.ModTime().UTC(), Size: info.Size()})
-		}
-	}
-	return found, nil
 }
 
 // encryptWorkingCopy encrypts the snapshot that a restore has used, if muster has copied it from a

@@ -4,13 +4,17 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/backupdir"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/member"
@@ -23,7 +27,7 @@ func (c *checkup) workstation() {
 	c.Ledger, c.LedgerError = ledger.Read(c.Cluster)
 	w, dir := &c.Workstation, c.Cluster.PKI.Dir
 	w.PKIDir, w.ExternalCA = dir, c.Cluster.PKI.External
-	w.Snapshots, _ = snapshot.List(ledger.Dir(c.Cluster), c.Cluster.Name) // an error means none
+	w.Snapshots = c.snapshots()
 	ca, pair, err := c.PKI.OpenClient()
 	if err == nil {
 		w.CAs, err = observed.Fingerprints(ca)
@@ -45,6 +49,25 @@ func (c *checkup) workstation() {
 	if c.Now.After(w.ClientExpires) || c.Now.After(w.CAExpires) {
 		c.client = nil
 	}
+}
+
+// snapshots leaves out before-restore, whose states the operator has given up. A directory that
+// cannot be read has none.
+func (c *checkup) snapshots() []snapshot.Manifest {
+	all, _ := snapshot.List(ledger.Dir(c.Cluster), c.Cluster.Name)
+	root := backupdir.BesidePKI(c.Cluster)
+	entries, _ := os.ReadDir(root)
+	for _, e := range entries {
+		name := strings.TrimSuffix(e.Name(), "-of-copy")
+		ours := c.Members.BackupDir(name) == filepath.Join(root, e.Name())
+		if !ours || name == "before-restore" || name != "recover" && !strings.HasPrefix(name, "before-") {
+			continue
+		}
+		automatic, _ := backupdir.Snapshots(c.Members.BackupDir(name), c.Cluster.Name)
+		all = append(all, automatic...)
+	}
+	slices.SortStableFunc(all, func(a, b snapshot.Manifest) int { return b.Time.Compare(a.Time) })
+	return all
 }
 
 // useLedger takes over the ledger, unless it describes another cluster of the same name.

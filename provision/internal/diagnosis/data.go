@@ -56,6 +56,8 @@ func dataOf(h Host) data {
 		return data{}
 	case h.Unprivileged:
 		return data{state: intact}
+	case !h.HasData && h.ClusterID != "" && h.Member.Serves:
+		return data{state: emptied, cause: fmt.Sprintf("%s is empty, and member %s has its data only until it is stopped", h.DataDir, h.MemberID)}
 	case !h.HasData && h.ClusterID != "":
 		return data{state: emptied, cause: fmt.Sprintf("%s is empty, but this host was member %s", h.DataDir, h.MemberID)}
 	case !h.HasData:

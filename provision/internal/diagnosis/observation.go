@@ -84,7 +84,7 @@ type Workstation struct {
 	Elsewhere []string
 	// Replaced are the IDs of the clusters that restores have replaced.
 	Replaced []string
-	// Snapshots are those of muster backup, the newest first.
+	// Snapshots are those of muster backup and of other operations, the newest first.
 	Snapshots []snapshot.Manifest
 }
 
