@@ -22,7 +22,7 @@ import (
 )
 
 func newCtlCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:        "ctl -- COMMAND",
 		SuggestFor: []string{"etcdctl", "client"},
 		Short:      "run the client with the endpoints and certificates of the cluster",
@@ -43,6 +43,10 @@ the client.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return a.ctl(cmd.Context(), args) },
 	}
+	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+		return usage.Error(err, "put the command of the client after --: muster ctl -- get --prefix /")
+	})
+	return cmd
 }
 
 func (a *app) ctl(ctx context.Context, args []string) error {

@@ -37,8 +37,9 @@ with the suffix .before-restore- and the time.
 If a run failed or was killed, run recover again to resume it.
 
 If the copies have different histories, choose one with --from. recover refuses to work
-on a cluster that has a quorum, except for such a choice. If no host has data, restore
-the last backup with muster restore.
+on a cluster that has a quorum, except for such a choice, or for members that still run
+after their files were deleted. If no host has data, restore the last backup with
+muster restore.
 
 The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
 		Args: noArguments,

@@ -81,7 +81,8 @@ are missing. With --overwrite it also resets the keys that have changed. It leav
 keys with a lease, objects that were created again, and other writes that would harm
 Kubernetes. If it cannot verify that a key is harmless, it changes nothing; see
 --unverified. It prints the command that undoes it. If a run was interrupted, run it
-again. muster backup history KEY prints the command for a deleted key.`,
+again. With a continuous backup, muster backup history KEY prints the command for a
+deleted key.`,
 		Example: `  muster restore prod.db
   muster restore --at 2026-12-18T14:05 --namespace bank
   muster restore prod.db --prefix /registry/secrets/bank/`,

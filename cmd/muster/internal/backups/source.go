@@ -40,7 +40,7 @@ func (s Source) inArchive() bool {
 // IsSnapshot reports whether the source is a file, which Open reads without an inventory.
 func (s Source) IsSnapshot() bool { return !s.inArchive() }
 
-var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"), "pass a snapshot, or the place of a continuous backup")
+var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"), "pass a snapshot that muster backup list shows, or the place of a continuous backup")
 
 // Place returns where the continuous backup is.
 func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
