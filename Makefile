@@ -22,19 +22,18 @@ PROGRAMS := muster musterd musterctl
 # Tools are no part of the product: they stay out of go.mod.
 LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
-# The modules beside the product's own. examples/kubernetes needs the clients of Kubernetes, so only lint
-# and its own targets compile it.
+# The modules beside the product's own. Only lint and its own targets compile the one that needs Kubernetes.
 TESTED_MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance
-MODULES := $(TESTED_MODULES) examples/kubernetes
+MODULES := $(TESTED_MODULES) provision/internal/kubernetes
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
 NFPM_VERSION := v2.45.2
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require judge engine package ansible/certificates $(addprefix kubernetes/usr/local/lib/lab/,prepare runc)) kvserver/test/otherclients/install
-SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh)
-SCRIPTS += $(addprefix provision/internal/kubeadm/lifecycle/testdata/,prepare node/usr/local/bin/kubeadm $(addprefix node/usr/local/sbin/,runc prepare-kubelet))
+SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
+SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
+SCRIPTS += provision/internal/kubeadm/lifecycle/testdata/prepare provision/internal/lab/testdata/ansible/certificates
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
@@ -72,6 +71,10 @@ RELEASED := 7ce39c2e06bf2e97ba2695f44eceff48c1b116bc
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
 # The releases that members change to in make chaos, the oldest last.
 CHAOS_RELEASES ?= $(RELEASED_PROGRAMS) .cache/released-191a3233d65c1e6df498e79de38fc4be43c74638
+# The files of real test hosts belong to root, so they stay outside the checkout.
+ROOTFS ?= /var/cache/muster-test
+AS_ROOT := $(if $(filter 0,$(shell id -u)),env,sudo --preserve-env env "PATH=$(PATH)")
+LAB_TEST = $(GO) test -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
 
 ##@ Build
 
@@ -109,7 +112,7 @@ clean: ## remove what build, dist and lint created
 ##@ Before a commit (CI runs lint and test)
 
 check: ## vet and short tests of all packages; needs only Go (3 minutes)
-	$(GO) vet -tags lab,clients,grpcnotrace ./...
+	$(GO) vet -tags clients,grpcnotrace ./...
 	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
 	CI= $(GO) test -short $(TESTFLAGS) ./...
 	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
@@ -118,18 +121,17 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet ./...
 	$(LINT) run ./...
-	$(LINT) run --build-tags lab,grpcnotrace ./examples/lab
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
 	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(SCRIPTS)
 
-setup: ## install what the tests need, Docker's engine included
+setup: ## install what the tests need
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ssh:openssh-client \
-	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client docker:docker.io dockerd:docker.io \
-	  debootstrap:debootstrap iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
+	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client \
+	  iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
 	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip
-	examples/lab/judge
+	examples/lab/references
 
 test: setup test-unit test-clusters test-chaos-short test-lab ## install what the tests need, and run the four parts below (root or sudo, Debian)
 
@@ -143,8 +145,8 @@ test-clusters: ## run the tests that install clusters on simulated hosts
 test-chaos-short: ## cause faults in clusters under load for one minute
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
 
-test-lab: build ## install a cluster on three systemd hosts in containers, and test it under faults
-	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 15m -v $(TESTFLAGS) -run TestLab ./examples/lab
+test-lab: build $(ROOTFS)/lab ## install a cluster on three systemd hosts in namespaces, and test it under faults
+	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestLab
 
 ##@ Long tests
 
@@ -195,38 +197,38 @@ test-backup: .cache/s3-servers ## write the continuous backup to SeaweedFS and r
 	$(GO) test -count=1 -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
 
 test-differential: ## send the same REQUESTS (1000000) with SEEDS (50) to etcd and musterd, and compare the responses
-	examples/lab/judge
+	examples/lab/references
 	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
 	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
 test-clients: ## compare other clients on etcd and on musterd: Patroni, CoreDNS, Traefik, libraries for Python and Node.js
-	examples/lab/judge
+	examples/lab/references
 	kvserver/test/otherclients/install
 	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/test/otherclients
 
-test-packages: ## build the Debian package for this machine, and use it in a new container
+test-packages: build ## build the Debian package for this machine, use it in a new container, and try examples/lab
 	$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH)
 	examples/lab/package dist/*.deb
+	export MUSTER_LAB_NAME=muster-lab-test MUSTER_LAB_NET=10.78.0; trap examples/lab/down EXIT; \
+	  examples/lab/up; bin/muster apply --yes -f examples/lab/.state/muster-lab-test/inventory.yaml
 
-test-lifecycle: build ## run all operations on a cluster of five hosts under load
-	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 30m -v $(TESTFLAGS) -run TestLifecycle ./examples/lab
+test-lifecycle: build $(ROOTFS)/lab ## run all operations on a cluster of five hosts under load
+	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestLifecycle
 
-test-recovery: build ## restore a cluster under load after the loss of machines and data (15 minutes)
-	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 30m -v $(TESTFLAGS) -run TestRecovery ./examples/lab -outage 5m
+test-recovery: build $(ROOTFS)/lab ## restore a cluster under load after the loss of machines and data (15 minutes)
+	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestRecovery -outage 5m
 
 test-partial-restore: build $(KUBERNETES) ## restore namespaces beside a real kube-apiserver and controller manager, with SEEDS (50; micromamba)
 	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
 	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)
 
-.PHONY: test-runaway
 test-runaway: $(KUBERNETES) ## fill the quota of musterd and of etcd through a real kube-apiserver (10 minutes; micromamba)
 	$(GO) test -count=1 -v -timeout 30m -run TestRunawayController ./kvserver/test/overload -overload.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS)
 
-test-kubernetes: test-partial-restore $(LINT) ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
-	examples/lab/require docker:docker.io dockerd:docker.io debootstrap:debootstrap iptables:iptables \
-	  ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
-	cd examples/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
-	cd examples/kubernetes && $(GO) test -count=1 -timeout 90m -v . $(TESTFLAGS)
+test-kubernetes: test-partial-restore $(LINT) $(ROOTFS)/nodes ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
+	examples/lab/require ip:iproute2 ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
+	cd provision/internal/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
+	cd provision/internal/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
 
 test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, events or adopted selects)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
@@ -281,7 +283,7 @@ bench-faults: ## compare how long musterd and etcd pause after faults (10 minute
 
 bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated nodes (40 to 80 minutes and the builds of Kubernetes)
 	examples/lab/require ssh-keygen:openssh-client
-	cd examples/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -simulated-nodes $(NODES) $(TESTFLAGS)
+	cd provision/internal/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
 
 bench-top: ## measure the time and the memory of muster top on a million keys, and how it delays puts (2 minutes)
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
@@ -289,11 +291,17 @@ bench-top: ## measure the time and the memory of muster top on a million keys, a
 bench-functions: ## run the benchmarks of single functions (BENCH=regexp selects)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-provision: build ## time muster apply and an Ansible playbook on the lab's hosts (BENCHFLAGS="-rounds 3")
+bench-provision: build $(ROOTFS)/lab ## time muster apply and an Ansible playbook on the lab's hosts (BENCHFLAGS="-rounds 3")
 	examples/lab/require ansible-playbook:ansible openssl:openssl
-	$(GO) test -count=1 -tags lab,grpcnotrace -timeout 60m -v -run TestProvisionSpeed ./examples/lab $(BENCHFLAGS)
+	$(LAB_TEST) -timeout 60m -run TestProvisionSpeed $(BENCHFLAGS)
 
 # Tools and programs that the targets above fetch.
+
+$(ROOTFS)/lab: PACKAGES := iptables python3
+$(ROOTFS)/nodes: PACKAGES := containerd runc jq podman conmon containernetworking-plugins iptables
+$(ROOTFS)/lab $(ROOTFS)/nodes:
+	examples/lab/require mmdebstrap:mmdebstrap
+	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/testenv/realhost/rootfs $@ $(PACKAGES)
 
 .cache/s3-servers:
 	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18

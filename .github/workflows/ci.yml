@@ -37,4 +37,6 @@ jobs:
             .cache/released-*
           key: ${{ matrix.name }}-${{ hashFiles('**/go.sum', 'Makefile') }}
           restore-keys: ${{ matrix.name }}-
+      - if: matrix.name == 'lab'
+        run: sudo apt-get install -y debian-archive-keyring
       - run: .ci/run ${{ matrix.targets }}

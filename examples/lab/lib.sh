@@ -5,11 +5,6 @@
 LAB_NAME=${MUSTER_LAB_NAME:-muster-lab}
 LAB_NET=${MUSTER_LAB_NET:-10.77.0}
 
-# The hosts of a control plane wait for a kubelet. Those of the kind kubernetes have
-# containerd; those of the kind crio have what CRI-O needs, and wait for it, too:
-#   MUSTER_LAB_KIND=kubernetes examples/lab/up
-LAB_KIND=${MUSTER_LAB_KIND:-plain}
-
 LAB_DIR=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 LAB_STATE=$LAB_DIR/.state
 STATE=$LAB_STATE/$LAB_NAME

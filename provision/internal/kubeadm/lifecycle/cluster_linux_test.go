@@ -47,7 +47,7 @@ type cluster struct {
 func newCluster(t *testing.T, stacked bool) *cluster {
 	w := realhost.NewWorkstation(t, *programs+"/muster", *programs+"/musterd", *programs+"/musterctl")
 	c := &cluster{Workstation: w, t: t, stacked: stacked}
-	overlay, err := filepath.Abs("testdata/node")
+	overlay, err := filepath.Abs("../../testenv/realhost/testdata/node")
 	if err != nil {
 		t.Fatal(err)
 	}

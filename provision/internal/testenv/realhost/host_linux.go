@@ -19,11 +19,12 @@ var bootScript string
 type Host struct {
 	Name, Address string
 
-	w      *Workstation
-	dir    string
-	link   string // names the interface and the network namespace
-	cgroup string
-	init   *exec.Cmd // nil while the power is off
+	w       *Workstation
+	dir     string
+	link    string // names the interface and the network namespace
+	cgroup  string
+	init    *exec.Cmd // nil while the power is off
+	removed bool
 }
 
 // createScript gives a host its disk, its interface and its identity. The default route has no
@@ -49,9 +50,10 @@ md5sum <<<"$dir" | cut -c1-32 >etc/machine-id
 printf '%s\n' '127.0.0.1 localhost' "$address $name" >etc/hosts
 : >etc/resolv.conf
 ssh-keygen -q -t ed25519 -N '' -f etc/ssh/ssh_host_ed25519_key
+[ ! -e ~/.ssh/known_hosts ] || sed -i "/^$address /d" ~/.ssh/known_hosts
 echo "$address $(<etc/ssh/ssh_host_ed25519_key.pub)" >>~/.ssh/known_hosts
 for home in root home/admin; do install -D -m 0644 ~/.ssh/id_ed25519.pub $home/.ssh/authorized_keys; done
-for unit in getty.target {apt-daily,apt-daily-upgrade,fstrim,e2scrub_all}.timer \
+for unit in getty.target {apt-daily,apt-daily-upgrade,dpkg-db-backup,fstrim,e2scrub_all}.timer \
 	{console-getty,e2scrub_reap,modprobe@}.service systemd-{binfmt,modules-load,pstore,sysctl,timesyncd,udevd}.service; do
 	ln -sf /dev/null "etc/systemd/system/$unit"
 done`
@@ -61,13 +63,33 @@ done`
 // power is off, so that the test can change files first.
 func (w *Workstation) NewHost(rootfs, name string, number int) *Host {
 	w.t.Helper()
-	h := &Host{Name: name, Address: subnet + strconv.Itoa(number), w: w, dir: w.t.TempDir(), link: "host" + strconv.Itoa(number)}
-	w.t.Cleanup(func() {
-		h.PowerOff()
-		w.Must(`umount --recursive --lazy "$1"; ip link delete "$2"; ip netns delete "$2"`, h.Path("/"), h.link)
-	})
+	h := &Host{Name: name, Address: Subnet + strconv.Itoa(number), w: w, dir: w.t.TempDir(), link: "host" + strconv.Itoa(number)}
+	w.t.Cleanup(h.Remove)
 	w.Must(createScript, rootfs, h.dir, name, h.Address, h.link)
 	return h
+}
+
+// Remove destroys the host. A new one can get its number.
+func (h *Host) Remove() {
+	h.w.t.Helper()
+	if h.removed {
+		return
+	}
+	h.removed = true
+	h.PowerOff()
+	h.w.Must(`umount --recursive --lazy "$1"; ip link delete "$2"; ip netns delete "$2"`, h.Path("/"), h.link)
+}
+
+// SetCable connects the host to the network, or disconnects it.
+func (h *Host) SetCable(connected bool) {
+	h.w.t.Helper()
+	h.w.Must(`ip link set "$1" "$2"`, h.link, map[bool]string{true: "up", false: "down"}[connected])
+}
+
+// SetFrozen pauses all processes of the host, or lets them continue.
+func (h *Host) SetFrozen(frozen bool) {
+	h.w.t.Helper()
+	h.w.Must(`echo "$2" >"$1/cgroup.freeze"`, h.cgroup, map[bool]string{true: "1", false: "0"}[frozen])
 }
 
 // Path returns where the test finds a file of the host.
@@ -118,6 +140,14 @@ func (h *Host) Boot() {
 			t.Fatalf("%s does not boot: %v\n%s", h.Name, err, h.w.Must(`cat "$1"`, console.Name()))
 		}
 	}
+}
+
+// Shutdown lets systemd stop all units and turn the power off.
+func (h *Host) Shutdown() {
+	h.w.t.Helper()
+	pid := strconv.Itoa(h.init.Process.Pid)
+	h.w.Must(`kill -s RTMIN+4 "$1"; timeout 300 sh -c 'until grep -q "^State:.Z" "/proc/$0/status"; do sleep 0.1; done' "$1"`, pid)
+	h.PowerOff()
 }
 
 // PowerOff kills all processes of the host.

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	subnet = "10.240.0."
+	// Subnet is what all addresses begin with.
+	Subnet = "10.240.0."
 	// WorkstationAddress is where the hosts reach a server of the test.
-	WorkstationAddress = subnet + "1"
+	WorkstationAddress = Subnet + "1"
 
 	isolatedVariable = "MUSTER_TEST_ISOLATED"
 	commandLimit     = 20 * time.Minute
@@ -30,6 +31,7 @@ func Isolate() error {
 	if Isolated() {
 		_, err := output(nil, "", "sh", "-ec", `mkdir -p /run/netns
 mount -t tmpfs tmpfs /run/netns
+findmnt -t cgroup2 || mount -t cgroup2 cgroup2 /sys/fs/cgroup
 ip link set lo up
 ip link add hosts address 02:00:00:00:00:01 up type bridge
 ip address add `+WorkstationAddress+`/24 dev hosts`)
