@@ -34,7 +34,8 @@ mount -t tmpfs tmpfs /run/netns
 findmnt -t cgroup2 || mount -t cgroup2 cgroup2 /sys/fs/cgroup
 ip link set lo up
 ip link add hosts address 02:00:00:00:00:01 up type bridge
-ip address add `+WorkstationAddress+`/24 dev hosts`)
+ip address add `+WorkstationAddress+`/24 dev hosts
+ip route add default dev hosts # without a gateway; a kube-apiserver chooses its address by it`)
 		return err
 	}
 	if os.Geteuid() != 0 {
