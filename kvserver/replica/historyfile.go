@@ -82,7 +82,7 @@ func (k historyKeeper) keep(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	block := make([]byte, historyBytes)
-	for running := true; ; running = tick(ctx, historyInterval) {
+	for running := true; ; running = ctx.Err() == nil {
 		now := k.machine.Lineage()
 		encoded := now.Encode()
 		binary.BigEndian.PutUint32(block, uint32(len(encoded))) //nolint:gosec // less than a block
@@ -94,6 +94,9 @@ func (k historyKeeper) keep(ctx context.Context) (err error) {
 		if !running {
 			return file.Sync()
 		}
-		_ = k.progress.wait(ctx, now.Tip().Last+1) // the next tick notices a stop
+		// The pause comes first, so that the first write after a quiet time is recorded at once.
+		if tick(ctx, historyInterval) {
+			_ = k.progress.wait(ctx, now.Tip().Last+1) // it fails at a stop
+		}
 	}
 }
