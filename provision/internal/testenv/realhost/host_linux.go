@@ -28,7 +28,8 @@ type Host struct {
 }
 
 // createScript gives a host its disk, its interface and its identity. The default route has no
-// gateway: kubeadm and the kubelet choose their address by it.
+// gateway: kubeadm and the kubelet choose their address by it. A new host has the MAC address of
+// its predecessor, which the other hosts remember.
 const createScript = `rootfs=$1 dir=$2 name=$3 address=$4 link=$5
 mkdir "$dir"/{root,changes,work}
 mount -t overlay -o "lowerdir=$rootfs,upperdir=$dir/changes,workdir=$dir/work" overlay "$dir/root"
@@ -37,11 +38,11 @@ ip netns add "$link"
 ip link add "$link" up master hosts type veth peer name eth0 netns "$link"
 ip -n "$link" -batch - <<END
 link set lo up
-link set eth0 up
+link set eth0 address $(printf 02:00:00:00:00:%02x "${address##*.}") up
 address add $address/24 dev eth0
 route add default dev eth0
 END
-ip neighbour flush dev hosts
+
 
 cd "$dir/root"
 rm -f etc/{machine-id,resolv.conf} etc/ssh/ssh_host_*
