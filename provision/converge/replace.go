@@ -67,7 +67,7 @@ func (s *State) markReplaced() error {
 			h.Warn(fmt.Sprintf("the member on %s is healthy (%x), so there is nothing to replace", h.Name, l.ID))
 		case listed && len(l.ClientURLs) > 0 && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
-		case hasData && record.MemberID != "" || !hasData && record.ClusterID != "":
+		case hasData && (record.MemberID != "" || listed && lost) || !hasData && record.ClusterID != "":
 			h.Role = engine.Replaced // the member is not in the list any more
 		}
 	}

@@ -88,7 +88,8 @@ func (c *comparison) replaced() {
 	if c.Aside == "" {
 		return
 	}
-	if dir := c.Want.Member.DataDir; c.Have.Data == observed.DataFilled {
+	// A member that runs in an emptied directory records its removal there.
+	if dir := c.Want.Member.DataDir; c.Have.Data == observed.DataFilled || c.Have.MemberRuns() {
 		c.add(MoveDataAside, Update, Directory, dir, "what it holds is moved aside, to "+c.Aside)
 		if !c.Have.DataIsMountPoint {
 			c.Have.Files = maps.Clone(c.Have.Files)
