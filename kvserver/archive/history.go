@@ -32,6 +32,8 @@ type Span struct {
 	Replaced time.Time `json:"replaced,omitzero"`
 	// Broken reports that the history went on after To, and that the next entries are missing.
 	Broken bool `json:"broken,omitempty"`
+	// Term is that of the entry Index.
+	Term uint64 `json:"term,omitempty"`
 	// Lineage and Endpoints are those of the head. The JSON form of a span is report.Span.
 	Lineage   report.Lineage `json:"lineage,omitzero"`
 	Endpoints string         `json:"endpoints,omitempty"`
@@ -120,10 +122,10 @@ func (s *series) spans() []Span {
 			continue
 		}
 		if len(all) == 0 || o.last > all[len(all)-1].Index {
-			span := Span{Cluster: s.cluster(), History: s.name, Index: o.last, series: s}
+			span := Span{Cluster: s.cluster(), History: s.name, Index: o.last, Term: o.term, series: s}
 			for ; len(logs) > 0 && logs[0].first <= span.Index+1; logs = logs[1:] {
 				if logs[0].last > span.Index {
-					span.Index = logs[0].last
+					span.Index, span.Term = logs[0].last, logs[0].term
 					span.add(logs[0])
 				}
 			}

@@ -110,6 +110,33 @@ func TestClusterThatWasSetBackReportsIt(t *testing.T) {
 	}
 }
 
+// The leader was killed between a log and its head.
+func TestSetBackIsReportedWithALateHead(t *testing.T) {
+	t.Parallel()
+	for setBack, want := range map[bool]float64{true: 1, false: 0} {
+		s := newSingle(t)
+		s.start()
+		head := filepath.Join(s.place.URL, s.write("common", 2, 1)[0].History, "head.json.zst")
+		check(t, s.server.Close())
+		late, err := os.ReadFile(head)
+		check(t, err)
+		check(t, os.CopyFS(s.dir+".old", os.DirFS(s.dir)))
+		s.start()
+		s.write("lost", 5, 1)
+		check(t, s.server.Close())
+		check(t, os.WriteFile(head, late, 0o600))
+		if setBack {
+			check(t, os.RemoveAll(s.dir))
+			check(t, os.Rename(s.dir+".old", s.dir))
+		}
+		s.start()
+		s.write("other", 20, 1+int(want))
+		if got := metric(t, s.server, "muster_backup_missing_revisions"); got != want {
+			t.Errorf("set back: %v; %v revisions are missing, want %v", setBack, got, want)
+		}
+	}
+}
+
 func TestLeaderWritesAgainWhatHasVanished(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)

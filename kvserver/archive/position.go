@@ -112,7 +112,11 @@ func (u *uploader) reportMissing(all []*series) {
 		if s.head == nil || len(s.objects) == 0 || s.cluster() != clusterName(u.Source) {
 			continue
 		}
-		if n := s.head.missingIn(own); n > most {
+		n := s.head.missingIn(own)
+		if n == 0 && s.leavesAfterHead(u.Source) {
+			n = 1 // only the head counts revisions
+		}
+		if n > most {
 			most, where = n, s.name
 		}
 	}

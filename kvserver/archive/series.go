@@ -145,6 +145,20 @@ func ownSeries(source Source, all []*series) (*series, error) {
 	return slices.MaxFunc(own, func(a, b *series) int { return cmp.Compare(a.tip().last, b.tip().last) }), nil
 }
 
+// leavesAfterHead reports whether the member has all that a late head describes, and is known to lack
+// the end of the series.
+func (s *series) leavesAfterHead(source Source) bool {
+	tip, own := s.tip(), source.Machine().Lineage()
+	if tip.last <= s.head.Lineage.Tip().Last || !s.head.partOf(own) {
+		return false
+	}
+	if tip.last > own.Tip().Last || own.Excludes(tip.last, tip.term) {
+		return true
+	}
+	logs, _ := source.Committed(tip.last-1, 1) // none if the entry is deleted
+	return !tip.snapshot && len(logs) > 0 && !logs[0].AppendedAt.Equal(tip.time)
+}
+
 // belongsTo reports whether the member has applied everything that is in the series.
 func (s *series) belongsTo(source Source) (bool, error) {
 	tip := s.tip()

@@ -58,6 +58,8 @@ type Span struct {
 	Replaced time.Time `json:"replaced,omitzero"`
 	// Broken reports that the history went on after To, and that the next entries are missing.
 	Broken bool `json:"broken,omitempty"`
+	// Term is that of the entry Index.
+	Term uint64 `json:"term,omitempty"`
 	// Lineage ends at Revision, which may be before or after Index.
 	Lineage string `json:"lineage,omitempty"`
 	// Endpoints are the client URLs of the voters that have written it last, separated by commas.

@@ -26,6 +26,8 @@ type Position struct {
 	Revision int64
 	// Estimated reports that Revision may be that of another entry than Index.
 	Estimated bool
+	// Term is that of the entry Index, or 0. It matters if the lineage ends before that entry.
+	Term uint64
 }
 
 // At returns the position at the end of a lineage in its text form. Of etcd and of earlier
@@ -87,6 +89,8 @@ func Compare(a, b Position) (_ Relation, common int64) {
 	switch {
 	case differ && (common == 0 || common > max(fork.Revision, EmptyRevision)):
 		return Forked, fork.Revision
+	case a.leaves(b) || b.leaves(a):
+		return Forked, 0
 	case !differ && a.Index != 0 && b.Index != 0 && (a.Estimated || b.Estimated || common == 0):
 		order = cmp.Compare(a.Index, b.Index)
 	case common == 0:
@@ -102,6 +106,11 @@ func Compare(a, b Position) (_ Relation, common int64) {
 
 // mayHaveMore reports whether entries follow the one that Revision belongs to.
 func (p Position) mayHaveMore() bool { return p.Estimated && p.Index > p.Lineage.Tip().Last }
+
+// leaves reports whether the last entry, which the lineage does not reach, is not in another history.
+func (p Position) leaves(other Position) bool {
+	return p.mayHaveMore() && p.Term != 0 && other.Lineage.Excludes(p.Index, p.Term)
+}
 
 func contradict[ID comparable](a, b ID) bool {
 	var unknown ID

@@ -52,7 +52,9 @@ func (d *diagnosis) histories(known []Source) (ours, others []Source) {
 	ends := archive.Candidates(d.Backup.Spans, time.Time{})
 	for _, span := range ends {
 		head := HeadOf(span)
-		s := newSource(Continuous, span.Name(), head.MovedTo(span.Index))
+		end := head.MovedTo(span.Index)
+		end.Term = span.Term
+		s := newSource(Continuous, span.Name(), end)
 		s.Span, s.only, s.encrypted = span, len(ends) == 1, d.Backup.Encrypted
 		switch {
 		case own[s.Name] && head.Index > span.Index:

@@ -156,6 +156,19 @@ func TestBackupBesideACopyThatWasSetBack(t *testing.T) {
 }
 
 // The leader was killed between the newest changes and the head that describes them.
+func TestLateHeadDoesNotHideAFork(t *testing.T) {
+	for term, losses := range map[uint64]int{2: 1, 3: 0} {
+		o := healthy(1)
+		setBackTo(92)(&o.Hosts[0])
+		late := spanOf("c1", upTo(91))
+		late.Index, late.Term = 96, term
+		o.Backup = &Backup{Spans: []archive.Span{late}}
+		if d := Rebuild(o, Request{From: "a"}); len(d.Losses) != losses {
+			t.Errorf("the backup ends in term %d: the losses are %v", term, d.Losses)
+		}
+	}
+}
+
 func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
 	o := healthy(1)
 	empties(&o.Hosts[0])
