@@ -1,7 +1,10 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -89,6 +92,31 @@ func TestAdviceKnowsAutomaticSnapshots(t *testing.T) {
 			l.mustRestore(strings.TrimPrefix(found[0].Next, "muster restore "), nil)
 			l.mustHaveKeys("k1")
 		})
+	}
+}
+
+func TestApplyKeepsTheEvidenceOfLostWrites(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.put(0, "k1", "v")
+	l.systemctl("stop", 0)
+	data, image := l.hosts[0].Path("/var/lib/muster"), filepath.Join(l.dir, "image")
+	if err := os.CopyFS(image, os.DirFS(data)); err != nil {
+		t.Fatal(err)
+	}
+	l.mustApply()
+	l.put(0, "k2", "v")
+	l.status()
+	l.systemctl("stop", 0)
+	if err := errors.Join(os.RemoveAll(data), os.Rename(image, data)); err != nil {
+		t.Fatal(err)
+	}
+	l.mustApply()
+	l.put(0, "k3", "v")
+	l.put(0, "k4", "v")
+	if found := l.status().Findings; len(found) == 0 || found[0].Code != "set-back" {
+		t.Errorf("%+v", found)
 	}
 }
 
