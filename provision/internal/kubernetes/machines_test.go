@@ -108,6 +108,9 @@ func startMachines(t *testing.T, kind runtimeKind, n int) *machines {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
+			for _, name := range m.names {
+				m.explain(name)
+			}
 			<-time.After(*hold)
 		}
 	})
@@ -206,6 +209,6 @@ func (m *machines) mustOn(name, script string) string {
 
 // explain logs what a machine says when pods do not come.
 func (m *machines) explain(name string) {
-	out, err := m.on(name, "journalctl -u kubelet -n 40 --no-pager -o cat; for log in /var/log/pods/*/*/*.log; do echo \"== $log\"; tail -n 10 \"$log\"; done")
+	out, err := m.on(name, "journalctl -u kubelet -u crio --no-pager -o cat | grep -v 'connection refused' | tail -n 80; for log in /var/log/pods/*/*/*.log; do echo \"== $log\"; tail -n 10 \"$log\"; done")
 	m.t.Logf("%s: %v\n%s", name, err, out)
 }

@@ -65,15 +65,11 @@ ssh %[1]s '
 	}
 }
 
-// apply installs the cluster, and explains the machines when it cannot.
 func (m *machines) apply() {
 	m.t.Helper()
 	began := time.Now()
 	out, err := m.administrator(10*time.Minute, "muster apply --yes")
 	if err != nil {
-		for _, name := range m.names {
-			m.explain(name)
-		}
 		m.t.Fatal(err)
 	}
 	m.t.Logf("muster apply: %.1fs\n%s", time.Since(began).Seconds(), out)

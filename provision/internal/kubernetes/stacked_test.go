@@ -29,9 +29,6 @@ func TestStacked(t *testing.T) {
 		began := time.Now()
 		out, err := m.administrator(10*time.Minute, b.text)
 		if err != nil {
-			for _, name := range m.names {
-				m.explain(name)
-			}
 			t.Fatalf("%s: %v", b.section, err)
 		}
 		t.Logf("%s (%.1fs)\n%s\n%s", b.section, time.Since(began).Seconds(), b.text, out)
