@@ -109,6 +109,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 			seen.Mismatch = owner.Mismatch(h)
 			readFacts(seen, h)
 			seen.Distrusts = c.distrusts(h)
+			seen.FormerCA = seen.Distrusts && owner.Trusts(h)
 			c.ask(ctx, h, seen, &c.Answers[i])
 		}
 	})

@@ -19,7 +19,7 @@ func (d *diagnosis) workstation() {
 			Where: Cluster, Code: PKIMissing, What: w.PKIError, Next: next,
 			Remedy: "set pki.dir to the directory that the cluster was created with, or run " + next + " to copy the certificates back from the hosts",
 		})
-	case !slices.ContainsFunc(recorded, func(h host) bool { return slices.Contains(w.CAs, h.CA) }):
+	case !slices.ContainsFunc(recorded, func(h host) bool { return slices.Contains(w.CAs, h.CA) || h.FormerCA }):
 		d.add(Finding{
 			Where: Cluster, Code: PKIOutdated, Needs: PKI, Next: next,
 			What:   fmt.Sprintf("the hosts trust another CA (SHA-256 %.16s...) than the one in %s", recorded[0].CA, w.PKIDir),

@@ -133,6 +133,8 @@ type Host struct {
 
 	// Distrusts reports that the host lacks the CA of the workstation's client certificate.
 	Distrusts bool
+	// FormerCA reports that it has a CA instead which this workstation has replaced.
+	FormerCA bool
 
 	HasData bool
 	// GuardRefuses reports that the file is missing without which the member does not start.

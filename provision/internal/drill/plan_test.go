@@ -95,6 +95,7 @@ func writtenPlans() map[uint64]plan {
 		9908: {members: 3, mistake: of("inventory edited", "name: controller-0"), accidents: []accident{of("data emptied under the member", "", 1)}},
 		9909: {members: 3, continuous: true, accidents: []accident{of("backup store down", ""), of("data emptied", "", 0, 1)}},
 		9910: {members: 1, continuous: true, snapshot: true, mistake: of("restore drill", ""), accidents: []accident{of("data emptied under the member", "", 0)}},
+		9911: {members: 3, continuous: true, accidents: []accident{of("workstation outdated", "the CA was replaced"), of(imagesDiffer, "")}},
 	}
 }
 
