@@ -271,7 +271,10 @@ func (c *comparison) steps() (weighted []step) {
 		}},
 		{"read all", 20, func() { c.some(unread, func(_ *side, call *frameCall) { call.reading = true }) }},
 		{"larger windows", 4, func() { c.both(func(s *side) { s.setWindow(1 << 20) }) }},
-		{"a second passes", 40, func() { <-time.After(time.Second) }},
+		{"a second passes", 40, func() {
+			c.settle() // its locks order the last comparison before the frames that a timer causes
+			<-time.After(time.Second)
+		}},
 		{"burst", 10, c.burst},
 		{"socket not read", 10, c.pauseSocket},
 		{"disconnect", 10, func() { c.disconnect(); c.connect() }},
