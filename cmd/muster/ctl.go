@@ -44,7 +44,7 @@ the client.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.ctl(cmd.Context(), args) },
 	}
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return usage.Error(err, "put the command of the client after --: muster ctl -- get --prefix /")
+		return usage.Error(err, "put the command of the client after --: muster ctl -- get --prefix --keys-only /")
 	})
 	return cmd
 }

@@ -68,7 +68,7 @@ func (s *State) markReplaced() error {
 		case listed && len(l.ClientURLs) > 0 && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
 		case hasData && (record.MemberID != "" || listed && lost) || !hasData && record.ClusterID != "":
-			h.Role = engine.Replaced // the member is not in the list any more
+			h.Role = engine.Replaced // the member of this data is not in the list any more
 		}
 	}
 	return nil

@@ -152,7 +152,7 @@ func (d *diagnosis) lostWrites() {
 	case d.replaced(cluster):
 		f.What = fmt.Sprintf("the members were set back: they serve cluster %s, which a restore has replaced", cluster)
 	case b != nil && b.Missing > 0:
-		f.What = fmt.Sprintf("the members were set back: the continuous backup has %d revisions that they have lost", b.Missing)
+		f.What = fmt.Sprintf("the members were set back: the continuous backup has %d or more revisions that they have lost", b.Missing)
 	default:
 		return
 	}
