@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
@@ -198,10 +199,11 @@ func (h *Host) commandError(ctx context.Context, c Command, err error, stdout, s
 // diagnose returns the same error for all signs of a lost connection.
 func (h *Host) diagnose(err error) error {
 	var noStatus *ssh.ExitMissingError
-	if errors.As(err, &noStatus) {
+	// The library has no error type for a connection that ends while a channel is opened.
+	if errors.As(err, &noStatus) || err != nil && strings.HasSuffix(err.Error(), "in response to channel open: <nil>") {
 		return fmt.Errorf("%w (%w)", ErrConnectionLost, err)
 	}
-	for _, sign := range []error{io.EOF, net.ErrClosed, syscall.EPIPE, syscall.ECONNRESET} {
+	for _, sign := range []error{io.EOF, net.ErrClosed, syscall.EPIPE, syscall.ECONNRESET, sftp.ErrSSHFxConnectionLost} {
 		if errors.Is(err, sign) {
 			return fmt.Errorf("%w (%w)", ErrConnectionLost, err)
 		}
