@@ -30,7 +30,10 @@ func (d *diagnosis) backupsOf(known []Source) []Source {
 		return earlier
 	}
 	if saved := d.Workstation.Snapshots; len(others) == 0 && len(saved) > 0 {
-		return []Source{newSource(File, saved[0].Path, report.Position{Cluster: saved[0].ClusterID, Revision: saved[0].Revision})}
+		s := newSource(File, saved[0].Path, report.Position{Cluster: saved[0].ClusterID, Revision: saved[0].Revision})
+		id := s.Holds.Cluster
+		s.unproven = id == "" || !d.replaced(id) && !slices.ContainsFunc(known, func(k Source) bool { return k.Holds.Cluster == id })
+		return []Source{s}
 	}
 	return others
 }

@@ -182,3 +182,16 @@ func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
 		t.Errorf("the source is %s, with the doubts %q", d.Source, d.Doubts)
 	}
 }
+
+func TestSnapshotOfUnknownOriginIsDoubted(t *testing.T) {
+	for cluster, doubted := range map[string]bool{"c1": false, "c2": true, "": true} {
+		o := healthy(1)
+		empties(&o.Hosts[0])
+		saved := snapshot.Manifest{Path: "s.db"}
+		saved.ClusterID, saved.Revision = cluster, 5000
+		o.Workstation.Snapshots = []snapshot.Manifest{saved}
+		if what := Of(o)[0].What; strings.Contains(what, "may belong to another cluster") != doubted {
+			t.Errorf("a snapshot of cluster %q: %s", cluster, what)
+		}
+	}
+}

@@ -37,6 +37,8 @@ type Source struct {
 	fork                     *report.Divergence // of a copy that was not read
 	// only reports the history that restore takes without a question.
 	only, encrypted bool
+	// unproven reports a snapshot that only its directory links to this cluster.
+	unproven bool
 }
 
 func (s Source) String() string {
@@ -171,6 +173,9 @@ func (d *diagnosis) unknowns() (doubts []string) {
 func (d *diagnosis) flaws(s Source) (doubts []string) {
 	if s.Name != "" && d.replaced(s.Holds.Cluster) {
 		doubts = append(doubts, fmt.Sprintf("a restore has replaced cluster %s, and %s has nothing that was written since", s.Holds.Cluster, s))
+	}
+	if s.unproven {
+		doubts = append(doubts, fmt.Sprintf("%s may belong to another cluster of the same name, so check its contents first", s))
 	}
 	if s.Data.LogLost {
 		doubts = append(doubts, "the raft log on "+s.Name+" has lost entries, and the copy lacks the newest writes unless its store has them")
