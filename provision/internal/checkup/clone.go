@@ -1,0 +1,106 @@
+package checkup
+
+import (
+	"context"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"muster/kvserver/report"
+	"muster/provision/converge"
+	"muster/provision/desired"
+	"muster/provision/engine"
+	"muster/provision/observed"
+	"muster/provision/plan"
+)
+
+// location says which machine answers at the client URL in the unit of a host.
+type location int
+
+const (
+	unknownMachine location = iota
+	thisMachine
+	otherMachine
+)
+
+// cloneOf returns the client URL in the unit of a host if its member answers there from another
+// machine. No later step of the operation talks to that machine.
+func (c *checkup) cloneOf(ctx context.Context, h *engine.Host) string {
+	installed := plan.Addresses(h.Facts.Files[h.Unit().Path].Text, h.Want.Member)
+	at := installed.ClientURL
+	if h.Facts.Record.MemberID == "" || h.Remote.Privilege().Problem != "" || at == h.Want.Member.ClientURL && isBound(h.Facts, at) {
+		return ""
+	}
+	where := unknownMachine
+	if status := c.statusAt(ctx, h, at); status != nil && hexID(status.Header.MemberId) == h.Facts.Record.MemberID {
+		where = locate(installed, h.Facts, func(base string) float64 {
+			body, _ := getURL(ctx, h, c.client, base+"/metrics") // 0 if it is unknown
+			return parseMetrics(body)[report.ProcessStart]
+		}, func() (observed.Facts, error) {
+			again := &engine.Host{Want: h.Want, Remote: h.Remote}
+			err := converge.Glance(ctx, again)
+			return again.Facts, err
+		})
+	}
+	if h.Serving = safeAddresses(h, at, where); where != otherMachine {
+		return ""
+	}
+	return at
+}
+
+// locate compares the start time of the process that answers clients with that of the process on the
+// loopback address of the host. This also works behind NAT, and for a name that leads to another machine.
+func locate(installed desired.Member, facts observed.Facts, started func(url string) float64, lookAgain func() (observed.Facts, error)) location {
+	before := started(installed.ClientURL)
+	if before != 0 && listens(facts, installed.MetricsURL) && started(installed.MetricsURL) == before {
+		return thisMachine
+	}
+	// The member may have started since the facts were read, or may restart meanwhile.
+	facts, err := lookAgain()
+	if err != nil {
+		return unknownMachine
+	}
+	own := started(installed.MetricsURL)
+	switch compared := own != 0 && before != 0; {
+	case compared && own == before && listens(facts, installed.MetricsURL):
+		return thisMachine
+	case !compared && listens(facts, installed.ClientURL), started(installed.ClientURL) != before:
+		return unknownMachine
+	}
+	return otherMachine
+}
+
+// safeAddresses returns where the operation may ask the member of a host. A client URL that only the
+// unit has needs proof: an original that has just timed out may answer the next call.
+func safeAddresses(h *engine.Host, inUnit string, where location) desired.Member {
+	safe := h.Serving
+	switch {
+	case where == otherMachine:
+		if safe = h.Want.Member; safe.ClientURL == inUnit {
+			safe.ClientURL = ""
+		}
+	case where == unknownMachine && safe.ClientURL == inUnit && !isBound(h.Facts, inUnit):
+		safe.ClientURL = h.Want.Member.ClientURL
+	}
+	return safe
+}
+
+// isBound reports whether a socket of the host has exactly the IP address and the port of a URL.
+func isBound(f observed.Facts, text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && slices.ContainsFunc(f.Sockets, func(s observed.Socket) bool { return s.Address.String() == u.Host })
+}
+
+// listens reports whether a process on the host can be the one that answers at a URL.
+func listens(f observed.Facts, text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || f.SocketsUnknown {
+		return len(f.Unit.MainPIDs) > 0
+	}
+	ip, notIP := netip.ParseAddr(u.Hostname())
+	return slices.ContainsFunc(f.Sockets, func(s observed.Socket) bool {
+		own := s.Address.Addr().Unmap()
+		return strconv.Itoa(int(s.Address.Port())) == u.Port() && (notIP != nil || own == ip.Unmap() || own.IsUnspecified())
+	})
+}
