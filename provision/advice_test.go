@@ -112,7 +112,7 @@ func TestApplyKeepsTheEvidenceOfLostWrites(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(data), os.Rename(image, data)); err != nil {
 		t.Fatal(err)
 	}
-	l.mustApply()
+	l.mustFail("the members were set back", "muster recover --from controller-0")
 	l.put(0, "k3", "v")
 	l.put(0, "k4", "v")
 	if found := l.status().Findings; len(found) == 0 || found[0].Code != "set-back" {

@@ -161,7 +161,11 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 		return nil, s.Changes(), diagnose(ctx, s.Run, err)
 	}
-	checkup.RememberVerified(ctx, s)
+	if checkup.RememberVerified(ctx, s) {
+		if err := s.Do(ctx, engine.Together("history", failOnLostWrites(s))); err != nil {
+			return nil, s.Changes(), diagnose(ctx, s.Run, err)
+		}
+	}
 	warnOfClearSnapshots(s)
 	return &Report{Status: verified(ctx, s)}, s.Changes(), nil
 }

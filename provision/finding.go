@@ -79,3 +79,14 @@ func refuseOtherCluster(s *converge.State) error {
 	}
 	return found.OrNil()
 }
+
+// failOnLostWrites observes the members again after their start, and fails if status does for lost writes.
+func failOnLostWrites(s *converge.State) func(context.Context) error {
+	return func(ctx context.Context) error {
+		f, found := checkup.Run(ctx, s, checkup.Options{}).Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers).First()
+		if !found {
+			return ctx.Err()
+		}
+		return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
+	}
+}

@@ -7,7 +7,6 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 )
@@ -32,8 +31,9 @@ func (r *Result) Remember(s *converge.State) {
 }
 
 // RememberVerified is Remember for a cluster that an operation has just verified. Members that
-// it has started could not be compared with the ledger before.
-func RememberVerified(ctx context.Context, s *converge.State) {
+// it has started could not be compared with the ledger before. If they seem to lack writes, it keeps
+// the ledger and returns true.
+func RememberVerified(ctx context.Context, s *converge.State) (behind bool) {
 	h := s.Hosts[0]
 	var told report.History
 	if body, err := get(ctx, h, "/history"); err == nil && json.Unmarshal(body, &told) == nil {
@@ -41,11 +41,11 @@ func RememberVerified(ctx context.Context, s *converge.State) {
 		known, _ := ledger.Read(s.Cluster) // empty after an error
 		relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
 		if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
-			s.Report(engine.Warning, "verify", "", "the members lack writes that this workstation has seen, so they were set back; run muster status")
-			return
+			return true
 		}
 		remember(s, clusterID, told)
 	}
+	return false
 }
 
 func remember(s *converge.State, clusterID string, told report.History) {
