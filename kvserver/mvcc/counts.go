@@ -136,7 +136,9 @@ func (v View) countOver(ctx context.Context, k counted, start, end []byte, rev i
 	for _, edge := range edges {
 		err := v.scanKeys(ctx, edge.start, edge.end, rev, func([]byte) (bool, error) {
 			c.count += edge.by
-			most--
+			if edge.by < 0 { // keys inside the range would be counted by a walk, too
+				most--
+			}
 			return most >= 0, nil
 		})
 		if err != nil || most < 0 {

@@ -173,3 +173,28 @@ func TestListBeginsAfterDeletedKeys(t *testing.T) {
 		t.Errorf("lists begin at %q, the first key is %q", end, name(first))
 	}
 }
+
+// A crash can keep a large step, and lose the division of its interval.
+func TestUndividedIntervalDoesNotCauseAWalk(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	smallTally(s)
+	for _, prefix := range []string{"k1", "k2"} {
+		w := s.NewWriter()
+		for i := range 100 {
+			if err := w.Put(fmt.Appendf(nil, "%s%02d", prefix, i), nil, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.EndTxn()
+		if err := s.Commit(w); err != nil {
+			t.Fatal(err)
+		}
+		s.tally.split = tallySplit
+	}
+	r := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: 1}
+	c, ok, err := s.present().countFrom(t.Context(), s.counts.knownFor(r, &s.tally), r.Key, r.RangeEnd, s.Head().Current)
+	if err != nil || !ok || c.count != 200 {
+		t.Errorf("%d keys, the stored counts are used: %t, error %v", c.count, ok, err)
+	}
+}
