@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
-	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
 )
@@ -237,101 +235,4 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 		}
 		c.certificates = append(c.certificates, FoundCertificate{Certificate: one, Place: PlaceServed, On: h.Name, Endpoint: s.Endpoint})
 	}
-}
-
-// Recovery is what RecoverCertificates has brought back.
-type Recovery struct {
-	Changes []pki.Change
-	// Missing is what no host has, by path.
-	Missing []string
-}
-
-// RecoverCertificates rebuilds the directory on the workstation from what the
-// hosts have. Only certificates that the hosts have renewed are replaced, and no host is
-// changed. The CA key is not copied. Hosts that cannot be reached are warned
-// about: what only they have stays missing.
-func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Options) (*Recovery, error) {
-	o = o.withDefaults()
-	r, err := begin("certs recover", cluster, o)
-	if err != nil {
-		return nil, err
-	}
-	defer finish(r, o)
-	unreachable := reach(ctx, r.Run)
-	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, diagnose(ctx, r.Run, err)
-	}
-	tellUnreached(r.Run, unreachable)
-	files := make([]map[string][]byte, len(r.Hosts))
-	failed := make([]error, len(r.Hosts))
-	var wg sync.WaitGroup
-	for i, h := range r.Hosts {
-		if unreachable[i] == nil {
-			wg.Go(func() { files[i], failed[i] = rotation.ReadCertificates(ctx, h) })
-		}
-	}
-	wg.Wait()
-	if err := errors.Join(failed...); err != nil {
-		return nil, err
-	}
-	found := pki.Found{Hosts: map[string]pki.HostPairs{}}
-	first := ""
-	for i, h := range r.Hosts {
-		ca := files[i]["ca.crt"]
-		if len(ca) == 0 {
-			continue
-		}
-		if found.CA == nil {
-			found.CA, first = ca, h.Name
-		}
-		if !bytes.Equal(bytes.TrimSpace(ca), bytes.TrimSpace(found.CA)) {
-			return nil, hint.Add(fmt.Errorf("%s and %s trust different CAs", first, h.Name), "remove the host of the other cluster from the inventory")
-		}
-		pair := func(name string) pki.Pair { return pki.Pair{Cert: files[i][name+".crt"], Key: files[i][name+".key"]} }
-		found.Hosts[h.Name] = pki.HostPairs{Server: pair("server"), Peer: pair("peer")}
-		if c := pair("healthcheck-client"); len(c.Cert) > 0 && len(c.Key) > 0 {
-			found.HealthcheckClient = c
-		}
-	}
-	found.APIServerEtcdClient = deliveredClient(ctx, r.Run, files)
-	if found.CA == nil {
-		return nil, hint.Add(errors.New("no host has a certificate of this cluster"), "check that this is the right inventory")
-	}
-	wasShared := r.PKI.Shared()
-	changes, missing, err := r.PKI.Restore(ctx, desired.Certificates(cluster), found)
-	if err != nil {
-		return nil, err
-	}
-	if !wasShared && r.PKI.Shared() { // no plan has named these recipients, and none will
-		for _, line := range cluster.PKI.Recipients {
-			recipient, _ := pki.ParseRecipient(line) // the inventory has checked it
-			r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s is in pki.recipients, and can decrypt the recovered keys", recipient))
-		}
-	}
-	return &Recovery{Changes: changes, Missing: missing}, nil
-}
-
-// deliveredClient is the pair of a kube-apiserver's client that a host has, or a
-// machine with a kube-apiserver; those that cannot be reached are warned about.
-func deliveredClient(ctx context.Context, r *engine.Run, files []map[string][]byte) (pair pki.Pair) {
-	for _, a := range r.APIServers {
-		if a.OnlyCalls {
-			continue
-		}
-		err := apiserver.Look(ctx, a)
-		if err == nil {
-			var have map[string][]byte
-			have, err = rotation.ReadCertificates(ctx, a)
-			files = append(files, have)
-		}
-		if err != nil {
-			r.Report(engine.Warning, "connect", a.Name, err.Error())
-		}
-	}
-	for _, have := range files {
-		if cert, key := have[pki.APIServerName+".crt"], have[pki.APIServerName+".key"]; len(cert) > 0 && len(key) > 0 {
-			return pki.Pair{Cert: cert, Key: key}
-		}
-	}
-	return pair
 }

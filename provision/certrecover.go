@@ -1,0 +1,154 @@
+package provision
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"muster/pki"
+	"muster/provision/apiserver"
+	"muster/provision/desired"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/inventory"
+	"muster/provision/rotation"
+)
+
+// Recovery is what RecoverCertificates has brought back.
+type Recovery struct {
+	Changes []pki.Change
+	// Missing is what no host has, by path.
+	Missing []string
+}
+
+// RecoverCertificates rebuilds the directory on the workstation from what the
+// hosts have. Only certificates that the hosts have renewed are replaced, and no host is
+// changed. The CA key is not copied. Hosts that cannot be reached are warned
+// about: what only they have stays missing.
+func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Options) (*Recovery, error) {
+	o = o.withDefaults()
+	r, err := begin("certs recover", cluster, o)
+	if err != nil {
+		return nil, err
+	}
+	defer finish(r, o)
+	unreachable := reach(ctx, r.Run)
+	if err := someReached(r.Run, unreachable); err != nil {
+		return nil, diagnose(ctx, r.Run, err)
+	}
+	tellUnreached(r.Run, unreachable)
+	files := make([]map[string][]byte, len(r.Hosts))
+	failed := make([]error, len(r.Hosts))
+	var wg sync.WaitGroup
+	for i, h := range r.Hosts {
+		if unreachable[i] == nil {
+			wg.Go(func() { files[i], failed[i] = rotation.ReadCertificates(ctx, h) })
+		}
+	}
+	wg.Wait()
+	if err := errors.Join(failed...); err != nil {
+		return nil, err
+	}
+	found := pki.Found{Hosts: map[string]pki.HostPairs{}}
+	if found.CA, err = trustedCAs(r.Hosts, files); err != nil {
+		return nil, err
+	}
+	for i, h := range r.Hosts {
+		if len(files[i]["ca.crt"]) == 0 {
+			continue
+		}
+		pair := func(name string) pki.Pair { return pki.Pair{Cert: files[i][name+".crt"], Key: files[i][name+".key"]} }
+		found.Hosts[h.Name] = pki.HostPairs{Server: pair("server"), Peer: pair("peer")}
+		if c := pair("healthcheck-client"); len(c.Cert) > 0 && len(c.Key) > 0 {
+			found.HealthcheckClient = c
+		}
+	}
+	found.APIServerEtcdClient = deliveredClient(ctx, r.Run, files)
+	if len(found.CA) == 0 {
+		return nil, hint.Add(errors.New("no host has a certificate of this cluster"), "check that this is the right inventory")
+	}
+	wasShared := r.PKI.Shared()
+	changes, missing, err := r.PKI.Restore(ctx, desired.Certificates(cluster), found)
+	if err != nil {
+		return nil, err
+	}
+	if !wasShared && r.PKI.Shared() { // no plan has named these recipients, and none will
+		for _, line := range cluster.PKI.Recipients {
+			recipient, _ := pki.ParseRecipient(line) // the inventory has checked it
+			r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s is in pki.recipients, and can decrypt the recovered keys", recipient))
+		}
+	}
+	return &Recovery{Changes: changes, Missing: missing}, nil
+}
+
+// trustedCAs returns the CAs of all hosts, whose bundles differ after an interrupted rotation. Even
+// then every host trusts each CA that is in use, so a single host cannot bring in one of its own.
+func trustedCAs(hosts []*engine.Host, files []map[string][]byte) (text []byte, err error) {
+	var all []*x509.Certificate
+	bundles := make([][]*x509.Certificate, len(hosts))
+	for i := range hosts {
+		bundles[i] = certificatesIn(files[i]["ca.crt"])
+		for _, ca := range bundles[i] {
+			if !slices.ContainsFunc(all, ca.Equal) {
+				all = append(all, ca)
+				text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw})...)
+			}
+		}
+	}
+	for _, ca := range all {
+		user := slices.IndexFunc(files, func(on map[string][]byte) bool { return hasLeafOf(on, ca) })
+		for i, bundle := range bundles {
+			if user >= 0 && len(files[i]["ca.crt"]) > 0 && !slices.ContainsFunc(bundle, ca.Equal) {
+				return nil, hint.Add(fmt.Errorf("%s does not trust the CA that has signed a certificate of %s", hosts[i].Name, hosts[user].Name),
+					"one of them has outdated or damaged files, or belongs to another cluster; run this command with a copy of the inventory that lacks that host")
+			}
+		}
+	}
+	return text, nil
+}
+
+func hasLeafOf(files map[string][]byte, ca *x509.Certificate) bool {
+	return slices.ContainsFunc([]string{"server.crt", "peer.crt", "healthcheck-client.crt"}, func(name string) bool {
+		chain := certificatesIn(files[name])
+		return len(chain) > 0 && chain[0].CheckSignatureFrom(ca) == nil
+	})
+}
+
+// certificatesIn skips all other parts of a PEM text.
+func certificatesIn(text []byte) (found []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			found = append(found, cert)
+		}
+	}
+	return found
+}
+
+// deliveredClient is the pair of a kube-apiserver's client that a host has, or a
+// machine with a kube-apiserver; those that cannot be reached are warned about.
+func deliveredClient(ctx context.Context, r *engine.Run, files []map[string][]byte) (pair pki.Pair) {
+	for _, a := range r.APIServers {
+		if a.OnlyCalls {
+			continue
+		}
+		err := apiserver.Look(ctx, a)
+		if err == nil {
+			var have map[string][]byte
+			have, err = rotation.ReadCertificates(ctx, a)
+			files = append(files, have)
+		}
+		if err != nil {
+			r.Report(engine.Warning, "connect", a.Name, err.Error())
+		}
+	}
+	for _, have := range files {
+		if cert, key := have[pki.APIServerName+".crt"], have[pki.APIServerName+".key"]; len(cert) > 0 && len(key) > 0 {
+			return pki.Pair{Cert: cert, Key: key}
+		}
+	}
+	return pair
+}

@@ -1,0 +1,75 @@
+package provision
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/pki"
+)
+
+// keepCertificates returns a function that writes the present certificates of a host into a directory.
+func (l *lab) keepCertificates(host int) func(dir string) {
+	l.t.Helper()
+	names, _ := filepath.Glob(l.hosts[host].Path("/etc/muster/pki") + "/*.*")
+	kept := map[string][]byte{}
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		kept[filepath.Base(name)] = text
+	}
+	return func(dir string) {
+		for name, text := range kept {
+			if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+				l.t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestDirectoryIsLostWhileHostsAreInDifferentPhases(t *testing.T) {
+	t.Parallel()
+	for phase, previous := range map[pki.Phase]pki.Phase{pki.Trusting: pki.Settled, pki.Issuing: pki.Trusting, pki.Dropping: pki.Issuing} {
+		t.Run(string(phase), func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, 3)
+			l.mustApply()
+			if previous != pki.Settled {
+				l.rotate(previous)
+			}
+			write := l.keepCertificates(0)
+			l.rotate(phase)
+			write(l.hosts[0].Path("/etc/muster/pki"))
+			if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err != nil {
+				l.fatal(err)
+			}
+			if s := l.status(); !s.Healthy {
+				t.Errorf("%+v", s.Findings)
+			}
+			l.rotate("")
+			if c := l.checkCertificates(); !c.OK {
+				t.Errorf("after a new rotation: %q", c.problems())
+			}
+		})
+	}
+}
+
+func TestCertificatesOfTwoClustersAreNotRecovered(t *testing.T) {
+	t.Parallel()
+	l, other := newLab(t, 3), newLab(t, 1)
+	l.mustApply()
+	other.mustApply()
+	other.keepCertificates(0)(l.hosts[2].Path("/etc/muster/pki"))
+	if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "controller-2 does not trust") {
+		t.Errorf("the error is %v", err)
+	}
+}
