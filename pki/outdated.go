@@ -57,7 +57,7 @@ func (d directory) currentCA(spec Spec, on Installed) error {
 	former, _ := parseCAs(FormerCAs(d.root))
 	for _, ca := range theirs {
 		switch age := ca.NotBefore.Compare(ours[0].NotBefore); {
-		case among(slices.Concat(ours, retired, former), ca):
+		case among(slices.Concat(ours, retired, former, d.cas(partlyTrustedCAs)), ca):
 		case !spec.External && ca != theirs[0] && ca.Subject.CommonName != caCommonName: // added and removed by hand
 		case spec.External && age > 0:
 			return d.outdated(on.Host+" trusts a newer CA that is not in ca.crt", fmt.Sprintf("add that CA to ca.crt, or to %s if you have removed it on purpose", d.path(archiveDir+"/ca-removed.crt")))

@@ -20,7 +20,13 @@ type Found struct {
 	// APIServerEtcdClient may be that of another cluster: it counts only when
 	// one of the CAs has signed it.
 	APIServerEtcdClient Pair
+	// PartlyTrusted are further CAs, in PEM, that only some hosts trust.
+	PartlyTrusted []byte
 }
+
+// partlyTrustedCAs keeps a directory from counting as outdated for lack of these CAs. They may be
+// of another cluster, so the name keeps them out of FormerCAs and Ours.
+const partlyTrustedCAs = archiveDir + "/partly-trusted/ca.crt"
 
 // inUse returns the CAs that have signed what was found. In the middle of a
 // rotation there is another one, whose key is lost with the directory.
@@ -85,6 +91,11 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 		if err := d.archiveUnused(trusted, ca.trusted); err != nil {
 			return nil, nil, err
 		}
+		if len(found.PartlyTrusted) > 0 {
+			if err := d.write(partlyTrustedCAs, found.PartlyTrusted, publicMode); err != nil {
+				return nil, nil, err
+			}
+		}
 		if err := d.write(caCert, found.CA, publicMode); err != nil {
 			return nil, nil, err
 		}
@@ -97,7 +108,7 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 			return nil, nil, &Error{fmt.Errorf("the hosts trust a different CA than %s", d.path(caCert)),
 				"set pki.dir to another directory to rebuild this cluster's certificates there"}
 		}
-		if err := d.currentCA(spec, Installed{"a host", map[string][]byte{caCert: trusted}}); err != nil {
+		if err := d.currentCA(spec, Installed{"a host", map[string][]byte{caCert: slices.Concat(trusted, found.PartlyTrusted)}}); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -54,7 +54,7 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 		return nil, err
 	}
 	found := pki.Found{Hosts: map[string]pki.HostPairs{}}
-	if found.CA, err = trustedCAs(r.Hosts, files); err != nil {
+	if found.CA, found.PartlyTrusted, err = trustedCAs(r.Hosts, files); err != nil {
 		return nil, err
 	}
 	for i, h := range r.Hosts {
@@ -85,30 +85,39 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	return &Recovery{Changes: changes, Missing: missing}, nil
 }
 
-// trustedCAs returns the CAs of all hosts, whose bundles differ after an interrupted rotation. Even
-// then every host trusts each CA that is in use, so a single host cannot bring in one of its own.
-func trustedCAs(hosts []*engine.Host, files []map[string][]byte) (text []byte, err error) {
+// trustedCAs returns the CAs that all hosts trust, and those that only some do, as after an
+// interrupted rotation. Even then every host trusts each CA that is in use.
+func trustedCAs(hosts []*engine.Host, files []map[string][]byte) (byAll, bySome []byte, err error) {
+	const leaveOut = "run only this command with a copy of the inventory that lacks that host, then delete the copy"
 	var all []*x509.Certificate
-	bundles := make([][]*x509.Certificate, len(hosts))
-	for i := range hosts {
-		bundles[i] = certificatesIn(files[i]["ca.crt"])
-		for _, ca := range bundles[i] {
+	for i, h := range hosts {
+		bundle := certificatesIn(files[i]["ca.crt"])
+		if len(bundle) == 0 && len(files[i]["ca.crt"]) > 0 {
+			return nil, nil, hint.Add(fmt.Errorf("the ca.crt of %s is damaged", h.Name), "replace it with the ca.crt of another host or of a client, or "+leaveOut)
+		}
+		for _, ca := range bundle {
 			if !slices.ContainsFunc(all, ca.Equal) {
 				all = append(all, ca)
-				text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw})...)
 			}
 		}
 	}
 	for _, ca := range all {
+		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw})
 		user := slices.IndexFunc(files, func(on map[string][]byte) bool { return hasLeafOf(on, ca) })
-		for i, bundle := range bundles {
-			if user >= 0 && len(files[i]["ca.crt"]) > 0 && !slices.ContainsFunc(bundle, ca.Equal) {
-				return nil, hint.Add(fmt.Errorf("%s does not trust the CA that has signed a certificate of %s", hosts[i].Name, hosts[user].Name),
-					"one of them has outdated or damaged files, or belongs to another cluster; run this command with a copy of the inventory that lacks that host")
-			}
+		lacking := slices.IndexFunc(files, func(on map[string][]byte) bool {
+			return len(on["ca.crt"]) > 0 && !slices.ContainsFunc(certificatesIn(on["ca.crt"]), ca.Equal)
+		})
+		switch {
+		case lacking < 0:
+			byAll = append(byAll, text...)
+		case user < 0:
+			bySome = append(bySome, text...)
+		default:
+			return nil, nil, hint.Add(fmt.Errorf("%s does not trust the CA that has signed a certificate of %s", hosts[lacking].Name, hosts[user].Name),
+				"one of them has outdated files, or belongs to another cluster; "+leaveOut)
 		}
 	}
-	return text, nil
+	return byAll, bySome, nil
 }
 
 func hasLeafOf(files map[string][]byte, ca *x509.Certificate) bool {

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,8 +47,10 @@ func TestDirectoryIsLostWhileHostsAreInDifferentPhases(t *testing.T) {
 			if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err != nil {
-				l.fatal(err)
+			for range 2 {
+				if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err != nil {
+					l.fatal(err)
+				}
 			}
 			if s := l.status(); !s.Healthy {
 				t.Errorf("%+v", s.Findings)
@@ -70,6 +73,40 @@ func TestCertificatesOfTwoClustersAreNotRecovered(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "controller-2 does not trust") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestCAOfOneHostDoesNotBecomeOurs(t *testing.T) {
+	t.Parallel()
+	l, other := newLab(t, 3), newLab(t, 1)
+	l.mustApply()
+	other.mustApply()
+	ours, err1 := os.ReadFile(filepath.Join(l.cluster.PKI.Dir, "ca.crt"))
+	theirs, err2 := os.ReadFile(filepath.Join(other.cluster.PKI.Dir, "ca.crt"))
+	err := os.WriteFile(l.hosts[2].Path("/etc/muster/pki/ca.crt"), append(ours, theirs...), 0o600)
+	if err := errors.Join(err1, err2, err, os.RemoveAll(l.cluster.PKI.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err != nil {
+			l.fatal(err)
+		}
+		if former := pki.FormerCAs(l.cluster.PKI.Dir); len(former) > 0 {
+			t.Errorf("the former CAs are %s", former)
+		}
+	}
+}
+
+func TestDamagedCAOnAllHostsIsNamed(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	err := os.WriteFile(l.hosts[0].Path("/etc/muster/pki/ca.crt"), []byte("damaged"), 0o600)
+	if err := errors.Join(err, os.RemoveAll(l.cluster.PKI.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "ca.crt of controller-0 is damaged") {
 		t.Errorf("the error is %v", err)
 	}
 }
