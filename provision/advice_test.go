@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"muster/provision/engine"
 	"muster/provision/internal/ledger"
+	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
 
@@ -145,4 +147,27 @@ func TestRollbackRestoresThePeerURL(t *testing.T) {
 	if s := l.status(); !s.Healthy {
 		t.Errorf("%+v", s)
 	}
+}
+
+func TestUnreadHistoryIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.put(0, "k", "v")
+	l.status()
+	plain := l.opts.Reporter
+	l.opts.Reporter = reporterFunc(func(e engine.Event) {
+		if e.Step == "verify" {
+			l.hosts[0].Inject(simulated.Faults{Unreachable: []int{l.hosts[0].Ports().Metrics}})
+		}
+	})
+	for range 2 {
+		l.mustFail("not known whether the members were set back")
+		if s := l.status(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Code != "not-compared" {
+			t.Errorf("healthy: %v, findings: %+v", s.Healthy, s.Findings)
+		}
+		l.hosts[0].Inject(simulated.Faults{})
+	}
+	l.opts.Reporter = plain
+	l.mustApply()
 }

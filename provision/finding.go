@@ -80,13 +80,19 @@ func refuseOtherCluster(s *converge.State) error {
 	return found.OrNil()
 }
 
-// failOnLostWrites observes the members again after their start, and fails if status does for lost writes.
+// failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.
 func failOnLostWrites(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
-		f, found := checkup.Run(ctx, s, checkup.Options{}).Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers).First()
-		if !found {
+		seen := checkup.Run(ctx, s, checkup.Options{})
+		f, found := seen.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.NotCompared).First()
+		switch {
+		case ctx.Err() != nil:
 			return ctx.Err()
+		case found:
+			return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
+		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves }):
+			return engine.Local(hint.Add(errors.New("it is not known whether the members were set back: none of them answers now"), "run muster status"))
 		}
-		return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
+		return nil
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/member"
@@ -125,13 +126,27 @@ func alarmsIn(texts []string) (alarms []diagnosis.Alarm) {
 // readHistory comes after the linearizable request of look, so that the member is not behind what
 // the ledger has.
 func (c *checkup) readHistory(ctx context.Context, h *engine.Host, seen *diagnosis.Host, answer *Answer) {
-	body, err := get(ctx, h, "/history")
-	if err != nil || json.Unmarshal(body, &answer.history) != nil {
+	var err error
+	if answer.history, err = historyOf(ctx, h); err != nil {
+		if !errors.Is(err, errNoRoute) {
+			seen.Member.HistoryError = err.Error()
+		}
 		return
 	}
 	m, told := &seen.Member, answer.history
 	m.History, m.Conflicts, m.Lineage = told.History, told.Conflicts, told.Lineage
 	m.Revision = max(m.Revision, told.Revision)
+}
+
+// errNoRoute is the answer of etcd and of earlier releases to a newer route.
+var errNoRoute = errors.New("404 Not Found")
+
+func historyOf(ctx context.Context, h *engine.Host) (told report.History, err error) {
+	body, err := get(ctx, h, "/history")
+	if err == nil {
+		err = json.Unmarshal(body, &told)
+	}
+	return told, err
 }
 
 // get reads a path of the metrics port.
@@ -150,6 +165,9 @@ func getURL(ctx context.Context, h *engine.Host, config *tls.Config, address str
 		return nil, err
 	}
 	defer response.Body.Close() //nolint:errcheck // nothing is lost
+	if response.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("%s returns %w", address, errNoRoute)
+	}
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s returns %s", address, response.Status)
 	}

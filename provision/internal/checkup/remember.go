@@ -2,7 +2,7 @@ package checkup
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"time"
 
 	"muster/kvserver/report"
@@ -31,20 +31,21 @@ func (r *Result) Remember(s *converge.State) {
 }
 
 // RememberVerified is Remember for a cluster that an operation has just verified. Members that
-// it has started could not be compared with the ledger before. If they seem to lack writes, it keeps
-// the ledger and returns true.
-func RememberVerified(ctx context.Context, s *converge.State) (behind bool) {
+// it has started could not be compared with the ledger before. If they seem to lack writes, or do not
+// answer, it keeps the ledger and returns true.
+func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
 	h := s.Hosts[0]
-	var told report.History
-	if body, err := get(ctx, h, "/history"); err == nil && json.Unmarshal(body, &told) == nil {
-		clusterID := hexID(s.Roster.Views[h.Name].ClusterID)
-		known, _ := ledger.Read(s.Cluster) // empty after an error
-		relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
-		if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
-			return true
-		}
-		remember(s, clusterID, told)
+	known, _ := ledger.Read(s.Cluster) // empty after an error
+	told, err := historyOf(ctx, h)
+	if err != nil {
+		return !errors.Is(err, errNoRoute)
 	}
+	clusterID := hexID(s.Roster.Views[h.Name].ClusterID)
+	relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
+	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
+		return true
+	}
+	remember(s, clusterID, told)
 	return false
 }
 

@@ -27,7 +27,7 @@ func Of(o Observation) Findings {
 	}
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
-		for _, check := range []func(){d.certificates, d.closedPorts, d.missingImages, d.stopped, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting, d.addresses, d.noSpace, d.memberLists, d.failing, d.missingKey, d.quotaAlmostFull} {
+		for _, check := range []func(){d.certificates, d.closedPorts, d.missingImages, d.stopped, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting, d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quotaAlmostFull} {
 			check()
 		}
 	}

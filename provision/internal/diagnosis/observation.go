@@ -171,6 +171,8 @@ type Member struct {
 	// Conflicts are the IDs of the members whose history differs from that of this one.
 	Conflicts []string
 	Lineage   report.Lineage
+	// HistoryError says why the history could not be read from a server that has one.
+	HistoryError string
 	// Hash is that of the keys, at the same revision on all members. It is empty if the members
 	// were not compared; HashError says why that has failed.
 	Hash, HashError string

@@ -127,6 +127,19 @@ func (d *diagnosis) losses() (text string) {
 
 func recoverFrom(h host) string { return "muster recover --from " + h.Name }
 
+// unreadHistory reports that lostWrites had only revisions to compare, which new writes can hide.
+func (d *diagnosis) unreadHistory() {
+	serving := d.serving()
+	if len(serving) == 0 || len(d.Workstation.Lineage.Terms) == 0 || slices.ContainsFunc(serving, func(h host) bool { return h.Member.HistoryError == "" }) {
+		return
+	}
+	d.add(Finding{
+		Where: serving[0].Name, Code: NotCompared, Needs: Inspection, Next: status,
+		What:   "it is not known whether the members were set back: " + serving[0].Member.HistoryError,
+		Remedy: "check that the host can connect to its own metrics port, and run " + status,
+	})
+}
+
 // lostWrites finds writes that a serving cluster has lost. Clients may have seen their revisions,
 // so the cluster is rebuilt at a higher one, whichever data is kept.
 func (d *diagnosis) lostWrites() {
