@@ -59,6 +59,9 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 			if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 				return err
 			}
+			if err := checkReleases(ctx, s, o); err != nil {
+				return err
+			}
 			return r.Resume(ctx)
 		}),
 	)

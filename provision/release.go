@@ -46,6 +46,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) error {
 		change := release.Change{
 			From: *from, To: *to, Muster: *semver.New(report.Release()),
 			Alone: len(s.Cluster.Hosts) == 1 && len(s.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
+			Rebuilds: s.Operation == "restore" || s.Operation == "recover",
 		}
 		if err := change.Check(); err != nil {
 			return hint.Add(fmt.Errorf("%s: %w", h.Name, err), hint.Of(err))

@@ -12,6 +12,8 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/hint"
 	"muster/provision/internal/testenv"
+	"muster/provision/recovery"
+	"muster/provision/snapshot"
 )
 
 func TestOlderMusterDoesNotDowngrade(t *testing.T) {
@@ -36,6 +38,10 @@ func TestOlderMusterDoesNotDowngrade(t *testing.T) {
 		t.Errorf("status: %+v", m)
 	}
 
+	saved, err := l.backup(snapshot.Place{Dir: l.dir})
+	if err != nil {
+		l.fatal(err)
+	}
 	l.load("server: {binary: " + present + "}\n")
 	for _, verb := range []string{"start", "stop"} {
 		l.sh(0, "systemctl "+verb+" musterd")
@@ -43,8 +49,20 @@ func TestOlderMusterDoesNotDowngrade(t *testing.T) {
 			t.Fatalf("after systemctl %s: %v; %s", verb, err, hint.Of(err))
 		}
 	}
+	_, ofRestore := l.restore(saved.Path, agree)
+	_, ofRecover := l.recover(RecoverOptions{Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+	if !strings.Contains(hint.Of(ofRestore), "--allow-downgrade") || !strings.Contains(hint.Of(ofRecover), "--allow-downgrade") {
+		t.Fatalf("restore: %v; recover: %v", ofRestore, ofRecover)
+	}
 	l.opts.AllowDowngrade = true
 	if m := l.mustApply().Status.Members[0]; m.ServerRelease != report.Release() {
 		t.Errorf("after the downgrade: %+v", m)
+	}
+
+	l.load("server: {binary: " + later + "}\n")
+	l.mustApply()
+	l.load("server: {binary: " + present + "}\n")
+	if _, err := l.restore(saved.Path, agree); err != nil || l.status().Members[0].ServerRelease != report.Release() {
+		t.Errorf("restore has not downgraded the member: %v", err)
 	}
 }

@@ -42,13 +42,18 @@ type RestoreOptions struct {
 
 // restoreSteps returns what Restore does, in order. Everything that can fail for a
 // known reason comes before the members stop.
-func restoreSteps(s *restore.Restore, confirm func(restore.Loss) (bool, error)) []engine.Step {
+func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (bool, error)) []engine.Step {
 	steps := []engine.Step{
 		engine.EachHost("connect", engine.Connect),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", s.Resume),
-		engine.Together("preflight", s.Preflight),
+		engine.Together("preflight", func(ctx context.Context) error {
+			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
+				return err
+			}
+			return checkReleases(ctx, s.State, o)
+		}),
 		engine.Together("examine", s.FindPresent),
 		engine.Together("preflight", s.CheckCAKey),
 		engine.Together("confirm", s.Confirm(confirm)),
@@ -150,7 +155,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	defer finish(s.State, o)
 	defer tidy(ctx, s.State, s.TidyTools)
 	useClient(s.State)
-	if err := s.Do(ctx, restoreSteps(s, how.Confirm)...); err != nil {
+	if err := s.Do(ctx, restoreSteps(s, o, how.Confirm)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}

@@ -54,6 +54,7 @@ The lost machines must stay off afterwards: recover lists them, and the new endp
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
+	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
 	flags.timeout.addTo(f)
 	return cmd
 }

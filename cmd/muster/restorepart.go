@@ -59,7 +59,7 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		}
 		return false, nil
 	}
-	if flag := given("yes-lose-writes", "bump-revision", "new-ca", "concurrency", "timeout"); flag != "" {
+	if flag := given("yes-lose-writes", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
 		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a part", flag, selects), "omit "+flag+"; a restore of a part is confirmed with --yes")
 	}
 	if slices.Contains(slices.Concat(p.Namespaces, p.Prefixes, p.Keys), "") {

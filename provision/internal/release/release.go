@@ -20,6 +20,8 @@ type Change struct {
 	Muster semver.Version
 	// Alone is set if the cluster has no other member.
 	Alone bool
+	// Rebuilds is set if all members start from a snapshot, so that releases are never mixed.
+	Rebuilds bool
 	// AllowDowngrade is the flag of that name.
 	AllowDowngrade bool
 }
@@ -32,14 +34,14 @@ func (c Change) Check() error {
 	// A muster that is as new as the member has an older musterd only if the operator has chosen it.
 	if c.Downgrades() && c.Muster.LessThan(c.From) && !c.AllowDowngrade {
 		return hint.Add(fmt.Errorf("the member has musterd %s, and this muster (%s) would downgrade it to %s", c.From, c.Muster, c.To),
-			fmt.Sprintf("use release %s or later; to go back on purpose, pass --allow-downgrade to apply", c.From))
+			fmt.Sprintf("use release %s or later; to go back on purpose, pass --allow-downgrade to apply, recover or restore", c.From))
 	}
 	distance, limit := c.To.Minor-c.From.Minor, int64(testedDistance)
 	if max(c.From.Minor, c.To.Minor) > c.Muster.Minor { // a later release guarantees only its neighbours
 		limit = 1
 	}
 	switch {
-	case c.Alone && !c.Downgrades(): // a release opens the data of every earlier one
+	case c.Rebuilds, c.Alone && !c.Downgrades(): // a release opens the data of every earlier one
 		return nil
 	case c.From.Major != c.To.Major:
 		return hint.Add(c.unsupported(), "follow docs/upgrading.md of the newer release, and use its programs")
