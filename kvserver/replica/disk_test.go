@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -285,5 +286,36 @@ func TestDamagedStoreStopsTheMember(t *testing.T) {
 	}
 	if !errors.Is(err, disk.ErrDamaged) || !strings.Contains(err.Error(), ".sst") || !strings.Contains(hint.Line(err), "muster replace") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// Pebble writes while it closes its files. After a failed write the next one never returns.
+func TestDiskFailsWhileTheFilesAreClosed(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]error{"stop": syscall.ENOSPC, "failed start": syscall.EADDRINUSE} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			full := newFaultyDisk()
+			config := newCluster(t, 1).members[0].config
+			config.disk = full
+			if name == "failed start" {
+				config.Sockets = func(string, string) (net.Listener, error) {
+					full.set(syscall.ENOSPC)
+					return nil, want
+				}
+			}
+			var err error
+			wait.Closed(t, "the "+name, wait.Background(func() {
+				var r *Replica
+				if r, err = Start(t.Context(), config); err == nil {
+					<-r.Ready()
+					full.set(syscall.ENOSPC)
+					err = r.Close()
+				}
+			}))
+			if !errors.Is(err, want) {
+				t.Errorf("the error is %v", err)
+			}
+		})
 	}
 }

@@ -41,6 +41,10 @@ type local struct {
 	ctx    context.Context
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
+
+	// writes ends with the error of the first failed write.
+	writes    context.Context
+	endWrites context.CancelCauseFunc
 }
 
 // Member is this member's id.
@@ -100,6 +104,31 @@ func (l *local) serve(server *grpc.Server, protocol peerport.Protocol) {
 			l.fail(fmt.Errorf("serve %s: %w", protocol, err))
 		}
 	}()
+}
+
+// failWrite is fail for a write to the disk.
+func (l *local) failWrite(err error) {
+	l.endWrites(err)
+	l.fail(err)
+}
+
+// unlessWriteFails runs a step of stopping. After a failed write the step may wait for the disk
+// forever; it is then left to the end of the process, and the error is errDiskFailed.
+func (l *local) unlessWriteFails(step func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- step() }()
+	select {
+	case err := <-ended:
+		if l.writes.Err() == nil {
+			return err
+		}
+	case <-l.writes.Done():
+		select {
+		case <-ended:
+		case <-time.After(unwindTimeout):
+		}
+	}
+	return disk.Explain(l.disk, l.config.Dir, fmt.Errorf("%w: %w", errDiskFailed, context.Cause(l.writes)))
 }
 
 // close releases what has been opened; raft must have stopped.

@@ -295,15 +295,17 @@ func (r *Replica) Close() error {
 		if r.ctx.Err() == nil && r.leadership.current() == r.Member() && r.hasOtherVoters() {
 			r.members.transferBeforeStop(r.ctx)
 		}
-		r.closed = r.shutDown()
+		r.closed = r.unlessWriteFails(r.shutDown)
 		r.stopServers()
 		if errors.Is(r.closed, errDiskFailed) {
 			r.closed = errors.Join(r.closed, r.peers.close(), r.transport.Shut(), r.port.Close())
 			return
 		}
-		r.tasks.Wait()
-		r.commitNotifier.close()
-		r.closed = errors.Join(r.closed, r.local.close())
+		r.closed = errors.Join(r.closed, r.unlessWriteFails(func() error {
+			r.tasks.Wait()
+			r.commitNotifier.close()
+			return r.local.close()
+		}))
 	})
 	return r.closed
 }

@@ -44,7 +44,8 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 		config.SlowApply = 100 * time.Millisecond
 	}
 	own := &local{config: config, logger: config.Logger, failed: make(chan error, 1), waiters: newWaiters()}
-	own.disk = disk.NewWatch(config.disk, own.fail)
+	own.writes, own.endWrites = context.WithCancelCause(context.Background())
+	own.disk = disk.NewWatch(config.disk, own.failWrite)
 	own.config.disk = own.disk
 	own.ctx, own.stop = context.WithCancel(context.Background())
 	own.progress = &progress{stopped: own.ctx.Done()}
@@ -69,7 +70,7 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 }
 
 // unwindTimeout is how long a start may take to finish after it was interrupted, and
-// to return after it was aborted.
+// how long a start or stop may take to return after it was aborted.
 const unwindTimeout = 2 * time.Second
 
 // awaitOpen returns the error that ends the start, and releases what was
@@ -105,7 +106,10 @@ func (r *Replica) awaitOpen(ctx context.Context, opened <-chan error) error {
 		return errors.Join(cause, r.Close())
 	}
 	r.stopServers()
-	return errors.Join(cause, r.local.close())
+	if err := r.unlessWriteFails(r.local.close); !errors.Is(err, errDiskFailed) {
+		return errors.Join(cause, err)
+	}
+	return cause
 }
 
 // open does everything that can fail.
@@ -199,7 +203,7 @@ func (r *Replica) openLog() error {
 		had = 0 // the entries came with a snapshot
 	}
 	if err = r.convertLog(dir, had); err == nil {
-		r.log, err = raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.fail)
+		r.log, err = raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.failWrite)
 	}
 	if errors.Is(err, raftlog.ErrFileMissing) {
 		return fmt.Errorf("%w: %w", missingData(r.config.Dir, "raft log"), err)
