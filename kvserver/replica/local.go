@@ -115,10 +115,14 @@ func (l *local) failWrite(err error) {
 // unlessWriteFails runs a step of stopping. After a failed write the step may wait for the disk
 // forever; it is then left to the end of the process, and the error is errDiskFailed.
 func (l *local) unlessWriteFails(step func() error) error {
-	ended := make(chan error, 1)
-	go func() { ended <- step() }()
+	var err error
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		err = step()
+	}()
 	select {
-	case err := <-ended:
+	case <-ended:
 		if l.writes.Err() == nil {
 			return err
 		}
