@@ -11,9 +11,9 @@ import (
 
 func TestCheck(t *testing.T) {
 	for _, c := range []struct {
-		from, to     string
-		alone, allow bool
-		hint         string
+		from, to               string
+		alone, allow, rebuilds bool
+		hint                   string
 	}{
 		{from: "0.4.0", to: "0.4.0"},
 		{from: "0.3.0", to: "0.4.0"},
@@ -28,9 +28,11 @@ func TestCheck(t *testing.T) {
 		{from: "0.4.1", to: "0.4.0", hint: "--allow-downgrade"},
 		{from: "0.5.0", to: "0.4.0", allow: true},
 		{from: "0.10.0", to: "0.4.0", allow: true, hint: "0.9.0 first"},
+		{from: "0.6.0", to: "0.4.0", rebuilds: true, hint: "--allow-downgrade"},
+		{from: "0.6.0", to: "0.4.0", rebuilds: true, allow: true},
 		{from: "1.4.0", to: "0.4.0", allow: true, hint: "of the newer release"},
 	} {
-		err := Change{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"), Alone: c.alone, AllowDowngrade: c.allow}.Check()
+		err := Change{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"), Alone: c.alone, Rebuilds: c.rebuilds, AllowDowngrade: c.allow}.Check()
 		if (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
 			t.Errorf("%+v: %v; %s", c, err, hint.Of(err))
 		}
