@@ -195,3 +195,19 @@ func TestSnapshotOfUnknownOriginIsDoubted(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadHistoryOfOneMemberHidesNothing(t *testing.T) {
+	for _, setBack := range []bool{false, true} {
+		o := healthy(3)
+		if setBack {
+			for i := range o.Hosts {
+				o.Hosts[i].Member.Lineage.Terms = append(upTo(50).Terms, report.Term{Number: 3, ID: 3, First: 51, Last: 100, Revision: 100})
+			}
+		}
+		ahead := &o.Hosts[0].Member
+		ahead.Lineage, ahead.HistoryError, ahead.Revision = report.Lineage{}, "timeout", 101
+		if found := Of(o); (len(found) > 0) != setBack || len(found.With(SetBack)) != len(found) {
+			t.Errorf("set back: %v; findings: %s", setBack, summary(found))
+		}
+	}
+}

@@ -140,10 +140,15 @@ func (d *diagnosis) unreadHistory() {
 	})
 }
 
+// ByEvidence orders serving members by what their answers prove: a history counts more than a revision.
+func ByEvidence(a, b Member) int {
+	return cmp.Or(falseFirst(a.HistoryError == "", b.HistoryError == ""), cmp.Compare(a.Revision, b.Revision))
+}
+
 // lostWrites finds writes that a serving cluster has lost. Clients may have seen their revisions,
 // so the cluster is rebuilt at a higher one, whichever data is kept.
 func (d *diagnosis) lostWrites() {
-	live := slices.MaxFunc(d.serving(), func(a, b host) int { return cmp.Compare(a.Member.Revision, b.Member.Revision) })
+	live := slices.MaxFunc(d.serving(), func(a, b host) int { return ByEvidence(a.Member, b.Member) })
 	kept := Rebuild(d.Observation, Request{From: live.Name})
 	if kept.Source == nil {
 		return
