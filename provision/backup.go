@@ -33,8 +33,21 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 	if err := r.Do(ctx, save); err != nil {
 		return nil, diagnose(ctx, r.Run, err)
 	}
-	ledger.Note(cluster, o.Log, func(e *ledger.Entry) { e.Saw(saved.ClusterID, saved.Revision, saved.Time) })
+	rememberSaved(ctx, r, saved)
 	return saved, nil
+}
+
+// rememberSaved notes the cluster of a snapshot in the ledger. If the ledger has another one, only
+// the records of the hosts tell which of the two is the later.
+func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved) {
+	if known, _ := ledger.Read(s.Cluster); known.ClusterID != saved.ClusterID {
+		reached := s.Only(func(h *engine.Host) bool { return h.Remote != nil })
+		if err := s.On(reached, func(h *engine.Host) error { return converge.Glance(ctx, h) }); err != nil {
+			s.Log.Info("the records of the hosts cannot be read", "error", err)
+		}
+	}
+	s.FindCopy()
+	s.NoteSeen(saved.ClusterID, saved.Revision, saved.Time, func(*ledger.Entry) {})
 }
 
 // beginAsking prepares a run that changes nothing and asks whoever can be

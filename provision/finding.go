@@ -93,6 +93,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves }):
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were set back: none of them answers now"), "run muster status"))
 		}
+		seen.Remember(s)
 		return nil
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/engine"
@@ -39,6 +40,9 @@ func Verified(ctx context.Context, h *engine.Host, clusterID, memberID string) e
 	want := have
 	want.ClusterID, want.MemberID = clusterID, memberID
 	isNew := want != have
+	if have.ClusterID == "" {
+		want.Joined = time.Now().UTC()
+	}
 	want.Release = report.Release()
 	if h.Facts.DataMount != "" && !h.Facts.DataUnmounted {
 		want.DataMount = h.Facts.DataMount

@@ -23,6 +23,8 @@ type Record struct {
 	// empty until the cluster was verified for the first time.
 	ClusterID string `json:"clusterID,omitempty"`
 	MemberID  string `json:"memberID,omitempty"`
+	// Joined is when they were recorded. Older releases do not set it.
+	Joined time.Time `json:"joined,omitzero"`
 	// Snapshot is the checksum of the snapshot that the cluster was restored
 	// from, in hexadecimal; empty when it never was.
 	Snapshot string `json:"snapshot,omitempty"`

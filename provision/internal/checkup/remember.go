@@ -17,16 +17,16 @@ func (r *Result) Remember(s *converge.State) {
 	if len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted, diagnosis.OtherCluster)) > 0 {
 		return
 	}
-	var clusterID string
-	var newest report.History
+	best := -1
 	for i, h := range r.Hosts {
-		if m := h.Member; m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > newest.Revision {
-			clusterID, newest = m.ClusterID, r.Answers[i].history
-			newest.Revision = m.Revision
+		if m := h.Member; m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > 0 && (best < 0 || diagnosis.ByEvidence(m, r.Hosts[best].Member) > 0) {
+			best = i
 		}
 	}
-	if clusterID != "" {
-		remember(s, clusterID, newest)
+	if best >= 0 {
+		told := r.Answers[best].history
+		told.Revision = r.Hosts[best].Member.Revision
+		remember(s, r.Hosts[best].ClusterID, told)
 	}
 }
 
@@ -37,29 +37,27 @@ func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
 	h := s.Hosts[0]
 	known, _ := ledger.Read(s.Cluster) // empty after an error
 	told, err := historyOf(ctx, h)
-	if err != nil {
-		return !errors.Is(err, errNoRoute)
-	}
 	clusterID := hexID(s.Roster.Views[h.Name].ClusterID)
+	if err != nil {
+		return !errors.Is(err, errNoRoute) || known.Ended(clusterID)
+	}
 	relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
 	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
 		return true
 	}
-	remember(s, clusterID, told)
-	return false
+	return !remember(s, clusterID, told)
 }
 
-func remember(s *converge.State, clusterID string, told report.History) {
+func remember(s *converge.State, clusterID string, told report.History) (current bool) {
 	lineage, _ := told.Lineage.MarshalText() // it never fails
 	hasLineage := len(told.Lineage.Terms) > 0
-	s.Note(func(e *ledger.Entry) {
-		if e.ClusterID == clusterID && e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID
+	return s.NoteSeen(clusterID, told.Revision, time.Now(), func(e *ledger.Entry) {
+		if e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID
 			members := e.Members
 			e.End()
-			e.Saw(clusterID, 0, time.Now())
+			e.Saw(clusterID, told.Revision, time.Now())
 			e.Members = members
 		}
-		e.Saw(clusterID, told.Revision, time.Now())
 		if hasLineage {
 			e.History, e.Lineage = told.History, string(lineage)
 		}

@@ -54,7 +54,7 @@ func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 		e.End()
 		e.Since = now.UTC().Truncate(time.Second)
 	}
-	e.ClusterID, e.Seen = clusterID, now.UTC().Truncate(time.Second)
+	e.ClusterID, e.Seen = clusterID, now.UTC()
 	e.Reached, e.Revision = max(e.Reached, revision), max(e.Revision, revision)
 }
 
@@ -89,6 +89,11 @@ func (e *Entry) Verified(members []Member) {
 	e.LeftBehind = slices.DeleteFunc(e.LeftBehind, func(old Member) bool {
 		return slices.ContainsFunc(members, func(m Member) bool { return m.ClientURL == old.ClientURL })
 	})
+}
+
+// Ended reports whether a cluster was replaced or deleted.
+func (e *Entry) Ended(clusterID string) bool {
+	return clusterID != e.ClusterID && slices.Contains(e.Replaced, clusterID)
 }
 
 // Has reports whether a member has a client URL.
