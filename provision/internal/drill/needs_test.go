@@ -6,9 +6,11 @@ import (
 	"context"
 	"os"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 )
 
 // answer is what the operator does about a demand of muster.
@@ -135,8 +137,12 @@ func (e *episode) bringCertificates() answer {
 
 // deleteBallast deletes the keys that have filled the quota, and compacts.
 func (e *episode) deleteBallast() (found bool) {
+	// A deletion that times out can still be applied, and would never be compacted.
+	ctx, cancel := context.WithTimeout(e.t.Context(), time.Minute)
+	defer cancel()
 	for _, m := range e.client.serving(e.machines) {
-		m.endpoint().kv(e.t.Context(), func(ctx context.Context, kv pb.KVClient) error {
+		m.endpoint().call(func(conn *grpc.ClientConn) error {
+			kv := pb.NewKVClient(conn)
 			deleted, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(ballastPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(ballastPrefix))})
 			if deleted.GetDeleted() > 0 {
 				e.note("the operator deletes keys and compacts")
