@@ -56,6 +56,7 @@
 //	tail                 -n N, -n +N FILE
 //	timeout              SECONDS COMMAND ARG...
 //	uname                -m, -s
+//	unshare              -m COMMAND ARG... (CRI-O)
 //	useradd              --system --gid GROUP --home-dir DIR --no-create-home --shell SHELL
 //	                     --comment TEXT NAME
 //	userdel, groupdel    NAME

@@ -9,6 +9,9 @@ package imagestore
 // What it keeps is in its own configuration, so the kubelet may collect an image
 // there that no container has, and Watcher imports it again.
 //
+// podman runs in a mount namespace of its own. It unmounts the store at its exit if it has seen no
+// container, and a container that CRI-O creates at that moment loses its files.
+//
 // The kubelet says which of them it uses, by its flag or in the files of kubeadm;
 // where it does not, the socket that is there tells.
 const Functions = `image_tool() (
@@ -24,13 +27,13 @@ const Functions = `image_tool() (
 )
 image_facts() {
 	case $(image_tool) in
-	podman) podman images --format '{{.Repository}}:{{.Tag}}' ;;
+	podman) unshare -m podman images --format '{{.Repository}}:{{.Tag}}' ;;
 	*) ctr -n k8s.io images ls -q ;;
 	esac 2>/dev/null | grep '^muster\.local/etcd:'
 }
 image_import() {
 	case $(image_tool) in
-	podman) podman load -q -i "$1" >/dev/null && podman image exists "$2" ;;
+	podman) unshare -m podman load -q -i "$1" >/dev/null && unshare -m podman image exists "$2" ;;
 	*) ctr -n k8s.io images import "$1" >/dev/null && ctr -n k8s.io images label "$2" io.cri-containerd.pinned=pinned >/dev/null ;;
 	esac
 }
@@ -39,10 +42,11 @@ image_run() (
 	shift
 	case $(image_tool) in
 	podman)
-		status=0
-		{ root=$(podman image mount "$image") && chroot "$root" "$@"; } || status=$?
-		podman image unmount "$image" >/dev/null 2>&1
-		exit "$status"
+		image=$image unshare -m sh -c '
+			root=$(podman image mount "$image") && chroot "$root" "$@"
+			status=$?
+			podman image unmount "$image" >/dev/null 2>&1
+			exit "$status"' sh "$@"
 		;;
 	*) ctr -n k8s.io run --rm "$image" "muster-$$" "$@" ;;
 	esac
@@ -51,7 +55,7 @@ image_tidy() {
 	image_facts | while read -r name; do
 		[ "$name" != "$1" ] || continue
 		case $(image_tool) in
-		podman) podman rmi "$name" >/dev/null 2>&1 || podman untag "$name" "$name" ;; # a container that has ended may keep it
+		podman) unshare -m podman rmi "$name" >/dev/null 2>&1 || unshare -m podman untag "$name" "$name" ;; # a container that has ended may keep it
 		*) ctr -n k8s.io images rm "$name" >/dev/null ;;
 		esac
 	done

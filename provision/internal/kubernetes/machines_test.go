@@ -33,14 +33,14 @@ const (
 // image again, so it is pinned. CRI-O has its pins in its configuration.
 func (k runtimeKind) importImage() string {
 	if k == withCRIO {
-		return "podman load -q -i"
+		return "unshare -m podman load -q -i"
 	}
 	return "ctr -n k8s.io images import --label io.cri-containerd.pinned=pinned"
 }
 
 func (k runtimeKind) listImages() string {
 	if k == withCRIO {
-		return "podman images --format '{{.Repository}}:{{.Tag}}'"
+		return "unshare -m podman images --format '{{.Repository}}:{{.Tag}}'"
 	}
 	return "ctr -n k8s.io images ls -q"
 }
@@ -48,7 +48,7 @@ func (k runtimeKind) listImages() string {
 // run is a command that runs another one with an image's files.
 func (k runtimeKind) run(image, command string) string {
 	if k == withCRIO {
-		return "chroot $(podman image mount " + image + ") " + command + " && podman image unmount " + image + " >/dev/null"
+		return "unshare -m sh -c 'chroot $(podman image mount " + image + ") " + command + " && podman image unmount " + image + " >/dev/null'"
 	}
 	return "ctr -n k8s.io run --rm " + image + " one " + command
 }
@@ -209,6 +209,6 @@ func (m *machines) mustOn(name, script string) string {
 
 // explain logs what a machine says when pods do not come.
 func (m *machines) explain(name string) {
-	out, err := m.on(name, "journalctl -u kubelet -u crio --no-pager -o cat | grep -v 'connection refused' | tail -n 80; for log in /var/log/pods/*/*/*.log; do echo \"== $log\"; tail -n 10 \"$log\"; done")
+	out, err := m.on(name, "journalctl -u kubelet -u crio --no-pager -o cat | grep -vE 'connection refused|not registered yet|failed to get node info|Attempting to register' | tail -n 80; ps -eo pid,ppid,stat,comm; for log in /var/log/pods/*/*/*.log; do echo \"== $log\"; tail -n 10 \"$log\"; done")
 	m.t.Logf("%s: %v\n%s", name, err, out)
 }

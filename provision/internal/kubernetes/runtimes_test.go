@@ -33,6 +33,10 @@ ssh %[1]s '
   for phase in "certs ca" "certs apiserver-kubelet-client" "kubeconfig all" "kubelet-start"; do
     kubeadm init phase $phase --config kubeadm.yaml
   done'`, node))
+	if m.kind == withCRIO { // podman must leave the store mounted, also while it has no container
+		m.types(time.Minute, "muster apply --dry-run")
+		m.mustOn(node, "grep ' /var/lib/containers/storage/overlay ' /proc/1/mountinfo")
+	}
 	m.apply()
 	image := strings.TrimSpace(m.images(node))
 	if version := m.mustOn(node, m.kind.run(image, "etcd --version")); !strings.HasPrefix(version, "etcd Version: ") {
