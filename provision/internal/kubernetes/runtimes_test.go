@@ -33,9 +33,11 @@ ssh %[1]s '
   for phase in "certs ca" "certs apiserver-kubelet-client" "kubeconfig all" "kubelet-start"; do
     kubeadm init phase $phase --config kubeadm.yaml
   done'`, node))
-	if m.kind == withCRIO { // podman must leave the store mounted, also while it has no container
+	if m.kind == withCRIO { // podman must keep the mount of a container that it does not know yet
+		const root = "/var/lib/containers/storage/overlay/new-container"
+		m.mustOn(node, "mkdir "+root+" && mount -t tmpfs none "+root)
 		m.types(time.Minute, "muster apply --dry-run")
-		m.mustOn(node, "grep ' /var/lib/containers/storage/overlay ' /proc/1/mountinfo")
+		m.mustOn(node, "umount "+root+" && rmdir "+root)
 	}
 	m.apply()
 	image := strings.TrimSpace(m.images(node))
