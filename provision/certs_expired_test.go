@@ -169,3 +169,26 @@ func TestReplaceWithExpiredCertificates(t *testing.T) {
 		t.Errorf("the new member has %v", got)
 	}
 }
+
+// A renewal that is interrupted can leave only this certificate, which snapshots on the host need.
+func TestExpiredClientCertificateOnAHost(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	renew := func() {
+		if _, err := RenewCertificates(l.context(), l.cluster, l.opts, Renewal{}); err != nil {
+			l.fatal(err)
+		}
+	}
+	l.age(-time.Hour, false)
+	l.console(l.hosts[0], "cat /etc/muster/pki/healthcheck-client.crt >/etc/muster/expired")
+	renew()
+	l.console(l.hosts[0], "cat /etc/muster/expired >/etc/muster/pki/healthcheck-client.crt")
+	if s := l.status(); s.Healthy || s.Findings[0].Next != "muster certs renew" {
+		t.Fatalf("healthy: %v, findings: %+v", s.Healthy, s.Findings)
+	}
+	renew()
+	if s := l.status(); !s.Healthy {
+		t.Errorf("%+v", s.Findings)
+	}
+}

@@ -49,7 +49,7 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 		switch path.Base(name) {
 		case "ca.crt":
 			to.CAExpires = lastEnd([]byte(file.Text))
-		case "server.crt", "peer.crt":
+		case "server.crt", "peer.crt", "healthcheck-client.crt":
 			if end := Expiry([]byte(file.Text)); !end.IsZero() && (to.CertificatesExpire.IsZero() || end.Before(to.CertificatesExpire)) {
 				to.CertificatesExpire = end
 			}

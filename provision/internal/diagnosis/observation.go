@@ -127,7 +127,7 @@ type Host struct {
 	NewDataDir string
 	// Interrupted is the command that has not ended on this host, such as "muster restore".
 	Interrupted string
-	// CertificatesExpire is when the first certificate of the member expires; CAExpires likewise
+	// CertificatesExpire is when the first certificate of the host expires; CAExpires likewise
 	// for the last CA that it trusts.
 	CertificatesExpire, CAExpires time.Time
 
