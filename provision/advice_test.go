@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/ownership"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
@@ -170,4 +173,23 @@ func TestUnreadHistoryIsNoSuccess(t *testing.T) {
 	}
 	l.opts.Reporter = plain
 	l.mustApply()
+}
+
+func TestNewerCAOfAnotherClusterIsNotOurs(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.loadHosts("", l.hosts[0])
+	l.mustApply()
+	other := newLab(t, 1)
+	other.mustApply()
+	if err := os.CopyFS(l.hosts[1].Path("/etc/muster"), os.DirFS(other.hosts[0].Path("/etc/muster"))); err != nil {
+		t.Fatal(err)
+	}
+	l.loadHosts("", l.hosts...)
+	if changes, err := l.reset(ResetOptions{Data: true}); changes > 0 || hint.Of(err) != ownership.LeaveOut {
+		t.Errorf("%d changes: %v; %s", changes, err, hint.Of(err))
+	}
+	if s := l.status(); s.Healthy || slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Code == "pki-outdated" }) {
+		t.Errorf("%+v", s.Findings)
+	}
 }

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -8,12 +9,15 @@ import (
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/ownership"
 )
 
 // Outdated returns an error that wraps pki.ErrOutdated if another copy of the certificate directory
-// has changed a machine of the run since this copy was made.
-func Outdated(r *engine.Run, store *pki.Store) error {
-	spec := desired.Certificates(r.Cluster)
+// has changed a machine of the run since this copy was made. If the newer certificates are only on
+// hosts of another cluster, the error says that instead.
+func Outdated(r *engine.Run, store *pki.Store) (foreign error) {
+	spec, owner := desired.Certificates(r.Cluster), ownership.Of(r)
 	for _, h := range slices.Concat(r.Hosts, r.Absent, r.APIServers) {
 		on := pki.Installed{Host: h.Name, Files: map[string][]byte{}}
 		for name, file := range h.Facts.Files {
@@ -23,10 +27,14 @@ func Outdated(r *engine.Run, store *pki.Store) error {
 			delete(on.Files, "ca.crt")
 		}
 		if err := store.Current(spec, on); err != nil {
-			return engine.Local(err)
+			m := owner.Foreign(h)
+			if m == nil || !slices.ContainsFunc(slices.Concat(r.Hosts, r.Absent), owner.Trusts) {
+				return engine.Local(err)
+			}
+			foreign = engine.Local(hint.Add(fmt.Errorf("%s: %s", h.Name, m.Text), m.Hint))
 		}
 	}
-	return nil
+	return foreign
 }
 
 // StoreKeys refuses a host that needs the keys of the continuous backup from a workstation that

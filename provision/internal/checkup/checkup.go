@@ -6,12 +6,14 @@ package checkup
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"muster/kvserver/report"
+	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
@@ -116,7 +118,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 	s.FindNewCluster(&c.Ledger)
 	remembered := c.Ledger
 	c.useLedger()
-	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
+	if err := preflight.Outdated(s.Run, s.PKI); errors.Is(err, pki.ErrOutdated) {
 		c.Workstation.Outdated, c.Workstation.OutdatedHint = err.Error(), hint.Of(err)
 	}
 	c.listMembers()
