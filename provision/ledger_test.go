@@ -23,11 +23,7 @@ func (l *lab) asColleague(operations func()) {
 
 func (l *lab) saveSnapshot() string {
 	l.t.Helper()
-	saved, err := l.backup(snapshot.Place{Dir: l.t.TempDir()})
-	if err != nil {
-		l.fatal(err)
-	}
-	return saved.Path
+	return l.mustBackup(snapshot.Place{Dir: l.t.TempDir()}).Path
 }
 
 func TestMachineIsSetBackToBeforeARestore(t *testing.T) {
