@@ -34,7 +34,10 @@ ssh %[1]s '
     kubeadm init phase $phase --config kubeadm.yaml
   done'`, node))
 	if m.kind == withCRIO { // podman must keep the mount of a container that it does not know yet
-		const root = "/var/lib/containers/storage/overlay/new-container"
+		const store = "/var/lib/containers/storage/overlay"
+		const root = store + "/new-container"
+		// CRI-O binds the store to itself before it mounts a container.
+		m.mustOn(node, fmt.Sprintf("mountpoint -q %s || mount --bind --make-private %[1]s %[1]s", store))
 		m.mustOn(node, "mkdir "+root+" && mount -t tmpfs none "+root)
 		m.types(time.Minute, "muster apply --dry-run")
 		m.mustOn(node, "umount "+root+" && rmdir "+root)
