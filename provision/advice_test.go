@@ -193,3 +193,18 @@ func TestNewerCAOfAnotherClusterIsNotOurs(t *testing.T) {
 		t.Errorf("%+v", s.Findings)
 	}
 }
+
+func TestRunningMemberIsSavedWithoutAClientCertificate(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.put(0, "k1", "v")
+	l.sh(0, "rm -rf "+l.cluster.Hosts[0].Server.DataDir+"/*")
+	if err := os.Remove(filepath.Join(l.cluster.PKI.Dir, "healthcheck-client.crt")); err != nil {
+		t.Fatal(err)
+	}
+	l.mustRecover(RecoverOptions{From: "controller-0", AboveKnown: true, BumpRevision: 1000})
+	if s := l.status(); !s.Healthy || l.keys(0)["k1"] != "v" {
+		t.Errorf("%+v", s)
+	}
+}
