@@ -174,10 +174,18 @@ func (d *diagnosis) closedPorts() {
 
 // moved reports whether the cluster knows the member of a host by another address than the inventory.
 func (d *diagnosis) moved(h host) bool {
+	if h.hasOldAddress() && d.replaced(h.data.cluster) { // the member list may be that of the later cluster
+		return true
+	}
 	if v, listed := d.voter(h); listed && v.PeerURL != "" {
 		return v.PeerURL != h.PeerURL
 	}
-	return h.Relocated || h.InstalledPeerURL != "" && h.InstalledPeerURL != h.PeerURL
+	return h.Relocated || h.hasOldAddress()
+}
+
+// hasOldAddress reports whether the unit of a host has another peer URL than the inventory.
+func (h host) hasOldAddress() bool {
+	return h.InstalledPeerURL != "" && h.InstalledPeerURL != h.PeerURL
 }
 
 func (d *diagnosis) addresses() {
@@ -187,6 +195,11 @@ func (d *diagnosis) addresses() {
 			d.add(Finding{
 				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: "run " + apply + " to move the member",
 				What: "the inventory has the new address " + h.PeerURL + ", which the cluster does not know yet",
+			})
+		case h.hasOldAddress() && !h.Member.Serves:
+			d.add(Finding{
+				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: "run " + apply,
+				What: fmt.Sprintf("%s has the address %s, but the cluster and the inventory have %s", h.Unit, h.InstalledPeerURL, h.PeerURL),
 			})
 		case strings.Contains(exitLine(h.Host), "cannot assign requested address"):
 			d.add(Finding{

@@ -135,6 +135,11 @@ func TestFindings(t *testing.T) {
 	yesterday := now.AddDate(0, 0, -1)
 	expire := func(h *Host) { waits(h); h.CertificatesExpire = yesterday }
 	move := func(h *Host) { h.PeerURL = "https://moved-" + h.Name }
+	oldUnit := func(h *Host) {
+		exits("error: bind: cannot assign requested address")(h)
+		h.InstalledPeerURL = "https://old-" + h.Name
+	}
+	restored := func(h *Host) { waits(h); h.ClusterID, h.MemberFile, h.Replaces = "c2", "", []string{"c1"} }
 	for name, c := range map[string]struct {
 		size      int
 		accidents []accident
@@ -236,6 +241,10 @@ func TestFindings(t *testing.T) {
 		"address gone":      {3, []accident{on("c", exits("error: bind: cannot assign requested address"))}, "c address-changed: status (inventory)"},
 		"port closed":       {3, []accident{on("c", waits), on("a", func(h *Host) { h.Closed = []string{"c"} })}, "a -> c port-closed: status (network)"},
 		"clock":             {3, []accident{on("c", func(h *Host) { h.ClockOffset = time.Hour })}, "c clock-differs: status (clock) warning"},
+
+		"set back to before a move": {3, []accident{on("c", oldUnit)}, "c address-changed: apply"},
+		"majority set back to before a recovery at new addresses": {3, []accident{on("a", restored), on("bc", oldUnit)},
+			"cluster address-changed: recover blocks"},
 
 		"backup complete":           {3, []accident{backup(func(*Backup) {})}, ""},
 		"backup not verified yet":   {3, []accident{backup(func(b *Backup) { b.Verified = time.Time{} })}, ""},
