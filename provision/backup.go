@@ -47,7 +47,11 @@ func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved
 		}
 	}
 	s.FindCopy()
-	s.NoteSeen(saved.ClusterID, saved.Revision, saved.Time, func(*ledger.Entry) {})
+	s.Note(func(e *ledger.Entry) {
+		if !e.SawOn(s.Run, saved.ClusterID, saved.Revision, saved.Time) {
+			s.Report(engine.Warning, "snapshot", "", "the members were set back: the snapshot is of cluster "+saved.ClusterID+", which a restore has replaced; run muster status")
+		}
+	})
 }
 
 // beginAsking prepares a run that changes nothing and asks whoever can be

@@ -2,8 +2,10 @@ package provision
 
 import (
 	"os"
+	"strings"
 	"testing"
 
+	"muster/provision/engine"
 	"muster/provision/internal/ledger"
 	"muster/provision/snapshot"
 )
@@ -30,10 +32,17 @@ func TestMachineIsSetBackToBeforeARestore(t *testing.T) {
 	t.Parallel()
 	restore := func(l *lab) { l.mustRestore(l.saveSnapshot(), agree) }
 	start := func(l *lab) { l.systemctl("start", 0); l.put(0, "k", "v") }
+	backup := func(l *lab) {
+		start(l)
+		l.saveSnapshot()
+		if warnings := l.events.texts(engine.Warning); len(warnings) != 1 || !strings.Contains(warnings[0], "set back") {
+			l.t.Errorf("warnings: %q", warnings)
+		}
+	}
 	for name, c := range map[string]struct{ before, after func(*lab) }{
 		"status after the restores of a colleague": {func(l *lab) { l.asColleague(func() { restore(l); restore(l) }); l.status() }, start},
 		"backup after the restore of a colleague":  {func(l *lab) { l.asColleague(func() { restore(l) }); l.saveSnapshot() }, start},
-		"backup of the replaced cluster":           {restore, func(l *lab) { start(l); l.saveSnapshot() }},
+		"backup of the replaced cluster":           {restore, backup},
 		"apply starts the replaced cluster":        {restore, func(l *lab) { l.mustFail("the members were set back") }},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -115,7 +115,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *Result {
 			c.ask(ctx, h, seen, &c.Answers[i])
 		}
 	})
-	s.FindNewCluster(&c.Ledger)
+	c.Ledger.FindNewCluster(s.Run)
 	remembered := c.Ledger
 	c.useLedger()
 	if err := preflight.Outdated(s.Run, s.PKI); errors.Is(err, pki.ErrOutdated) {

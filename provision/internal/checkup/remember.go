@@ -51,7 +51,11 @@ func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
 func remember(s *converge.State, clusterID string, told report.History) (current bool) {
 	lineage, _ := told.Lineage.MarshalText() // it never fails
 	hasLineage := len(told.Lineage.Terms) > 0
-	return s.NoteSeen(clusterID, told.Revision, time.Now(), func(e *ledger.Entry) {
+	current = true // also if the ledger cannot be opened
+	s.Note(func(e *ledger.Entry) {
+		if current = e.SawOn(s.Run, clusterID, told.Revision, time.Now()); !current {
+			return
+		}
 		if e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID
 			members := e.Members
 			e.End()
@@ -62,4 +66,5 @@ func remember(s *converge.State, clusterID string, told report.History) (current
 			e.History, e.Lineage = told.History, string(lineage)
 		}
 	})
+	return current
 }
