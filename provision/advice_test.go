@@ -208,3 +208,19 @@ func TestRunningMemberIsSavedWithoutAClientCertificate(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestUnitIsSetBackToBeforeANewAddress(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	const unit = "/etc/systemd/system/musterd.service"
+	l.console(l.hosts[2], "cat "+unit+" >/etc/muster/old-unit")
+	l.cluster.Hosts[2].InternalAddress = "127.0.46.13"
+	l.mustApply()
+	l.console(l.hosts[2], "cat /etc/muster/old-unit >"+unit+"; systemctl daemon-reload; systemctl stop musterd; systemctl start --no-block musterd")
+	l.mustSuggest("muster apply")
+	l.mustApply()
+	if s := l.status(); !s.Healthy {
+		t.Errorf("%+v", s)
+	}
+}
