@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/internal/seal"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -142,7 +143,7 @@ func (a *Adoption) checkIdentity(e *preflight.Exam) error {
 			e.Problem(fmt.Sprintf("etcd on this host has version %s, but %s or newer is needed", v.Version, oldestReadable.String()), "upgrade it first with the tool that installed it")
 		}
 		for _, alarm := range v.Errors {
-			if strings.Contains(alarm, "alarm:") && !isSeal(alarm) {
+			if strings.Contains(alarm, "alarm:") && !seal.Is(alarm) {
 				e.Problem(fmt.Sprintf("etcd on this host has an active alarm (%s)", strings.TrimSpace(alarm)), "fix the cause and run etcdctl alarm disarm first")
 			}
 		}

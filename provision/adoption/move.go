@@ -7,68 +7,20 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/seal"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
 
-// seal is the alarm that is raised while data is moved: with it every member
-// refuses every write, from one entry of the log on, and goes on reading. It is
-// in the snapshot like everything else, so the new members refuse writes too
-// until it is lifted, and until then nothing is lost by going back. No member has
-// the ID, which spells muster.
-const (
-	sealID    = 0x6d7573746572
-	sealAlarm = pb.AlarmType_CORRUPT
-)
-
-// isSeal says whether an alarm in a member's status is the seal.
-func isSeal(alarm string) bool { return strings.Contains(alarm, strconv.FormatUint(sealID, 10)) }
-
-func isSealed(alarms []string) bool {
-	for _, a := range alarms {
-		if isSeal(a) {
-			return true
-		}
-	}
-	return false
-}
-
-// setSeal raises or lifts the seal through any member.
-func (a *Adoption) setSeal(ctx context.Context, c *membership.Conversation, action pb.AlarmRequest_AlarmAction) error {
-	return c.Until(ctx, "", func(ctx context.Context) error {
-		failed := []error{}
-		for _, h := range a.Hosts {
-			if !membership.IsListening(ctx, h, h.Serving.ClientURL) {
-				continue
-			}
-			client, err := c.ClientOf(h)
-			if err == nil {
-				call, cancel := context.WithTimeout(ctx, membership.CallTimeout)
-				_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(call, &pb.AlarmRequest{Action: action, MemberID: sealID, Alarm: sealAlarm})
-				cancel()
-			}
-			if err == nil {
-				return nil
-			}
-			failed = append(failed, fmt.Errorf("%s: %w", h.Name, err))
-		}
-		if len(failed) == 0 {
-			return membership.ErrNoMember
-		}
-		return errors.Join(failed...)
-	})
-}
+func isSealed(alarms []string) bool { return slices.ContainsFunc(alarms, seal.Is) }
 
 // moveDir is where the snapshots of a move are kept on the workstation.
 func (a *Adoption) moveDir() string { return a.Members.BackupDir("adopt") }
@@ -171,7 +123,7 @@ func (a *Adoption) Seal(ctx context.Context) error {
 // again.
 func (a *Adoption) sealAndSave(ctx context.Context, c *membership.Conversation) (path string, contents snapshot.Contents, err error) {
 	a.sealedAt = time.Now()
-	if err := a.setSeal(ctx, c, pb.AlarmRequest_ACTIVATE); err != nil {
+	if err := seal.Raise(ctx, c, a.Hosts...); err != nil {
 		return "", contents, fmt.Errorf("block writes on the members: %w", err)
 	}
 	a.Changed("seal", "blocked writes on all members")
@@ -307,7 +259,7 @@ func (a *Adoption) Unseal(ctx context.Context) error {
 
 // unseal lets the members take writes, the old or the new ones as is said.
 func (a *Adoption) unseal(ctx context.Context, c *membership.Conversation, which string) error {
-	if err := a.setSeal(ctx, c, pb.AlarmRequest_DEACTIVATE); err != nil {
+	if err := seal.Lift(ctx, c, a.Hosts...); err != nil {
 		return fmt.Errorf("allow writes on the %s members: %w", which, err)
 	}
 	if err := c.Until(ctx, "allow writes on all members", func(ctx context.Context) error {

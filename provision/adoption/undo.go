@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/seal"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
@@ -75,7 +74,7 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		return err
 	}
 	if !a.InPlace() {
-		if err := a.setSeal(ctx, c, pb.AlarmRequest_DEACTIVATE); err != nil {
+		if err := seal.Lift(ctx, c, a.Hosts...); err != nil {
 			return fmt.Errorf("allow writes on the old members: %w", err)
 		}
 		a.Members.Ready.Blocked = false
