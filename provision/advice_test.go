@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -199,13 +200,39 @@ func TestRunningMemberIsSavedWithoutAClientCertificate(t *testing.T) {
 	l := newLab(t, 1)
 	l.mustApply()
 	l.put(0, "k1", "v")
-	l.sh(0, "rm -rf "+l.cluster.Hosts[0].Server.DataDir+"/*")
+	l.emptyDataDirs(0)
 	if err := os.Remove(filepath.Join(l.cluster.PKI.Dir, "healthcheck-client.crt")); err != nil {
 		t.Fatal(err)
 	}
 	l.mustRecover(RecoverOptions{From: "controller-0", AboveKnown: true, BumpRevision: 1000})
 	if s := l.status(); !s.Healthy || l.keys(0)["k1"] != "v" {
 		t.Errorf("%+v", s)
+	}
+}
+
+func TestSnapshotOfAnInterruptedApplyIsSuggested(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.mustBackup(snapshot.Place{Dir: ledger.Dir(l.cluster)})
+	l.put(0, "k1", "v")
+	ctx, cancel := context.WithCancel(l.context())
+	defer cancel()
+	o := l.opts
+	o.Reporter = reporterFunc(func(e engine.Event) {
+		if strings.HasPrefix(e.Text, "saved ") {
+			cancel()
+		}
+	})
+	l.cluster.Hosts[0].Server.DataDir += "-new"
+	if _, err := Apply(ctx, l.cluster, o); err == nil {
+		t.Fatal("apply was not interrupted")
+	}
+	l.load("")
+	l.systemctl("stop", 0)
+	l.emptyDataDirs(0)
+	if s := l.status(); len(s.Findings) == 0 || !strings.Contains(s.Findings[0].Next, "/before-apply/") {
+		t.Errorf("%+v", s.Findings)
 	}
 }
 

@@ -37,7 +37,10 @@ func (c *Cluster) BackupDir(name string) string {
 
 // SaveBefore saves a snapshot that precedes the changes of the operation.
 func (c *Cluster) SaveBefore(ctx context.Context) error {
-	_, err := c.Save(ctx, snapshot.Place{Dir: c.BackupDir("before-" + c.Operation), Keep: snapshotsKept})
+	saved, err := c.Save(ctx, snapshot.Place{Dir: c.BackupDir("before-" + c.Operation), Keep: snapshotsKept})
+	if err == nil {
+		ledger.Note(c.Run.Cluster, c.Log, func(e *ledger.Entry) { e.Saved(saved.ClusterID, saved.Revision) })
+	}
 	return err
 }
 
@@ -58,6 +61,11 @@ func (c *Cluster) SaveFirst(ctx context.Context) error {
 // write that was acknowledged before. The recipient of the inventory encrypts it, unless the place
 // names a file without the suffix .age.
 func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Saved, error) {
+	return c.SaveFrom(ctx, place, c.sources(ctx)...)
+}
+
+// SaveFrom is Save with the hosts to ask, in their order.
+func (c *Cluster) SaveFrom(ctx context.Context, place snapshot.Place, hosts ...*engine.Host) (*snapshot.Saved, error) {
 	wanted := strings.HasSuffix(place.File, snapshot.EncryptedSuffix)
 	if place.File == "" || wanted {
 		place.Recipient = cmp.Or(place.Recipient, c.Run.Cluster.Backup.EncryptTo())
@@ -66,7 +74,7 @@ func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Sav
 		return nil, engine.Local(hint.Add(fmt.Errorf("%s cannot be encrypted: the inventory has no backup.recipient", place.File), "add one, or name a file without .age"))
 	}
 	failed := []error{}
-	for _, h := range c.sources(ctx) {
+	for _, h := range hosts {
 		saved, err := c.saveFrom(ctx, h, place)
 		if err == nil {
 			if err := c.keepOutOfGit(saved.Path); err != nil {

@@ -5,17 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/copies"
-	"muster/provision/internal/diagnosis"
-	"muster/provision/membership"
 	"muster/provision/restore"
-	"muster/provision/rotation"
-	"muster/provision/service"
 	"muster/provision/snapshot"
 )
 
@@ -26,46 +20,6 @@ func (r *Recovery) Resume(ctx context.Context) error {
 		r.File, r.Bump, r.Resumed = begun.File, begun.Bump, true
 	}
 	return err
-}
-
-// Stop stops all members. If the files of the chosen member were deleted, it first saves its data.
-func (r *Recovery) Stop(ctx context.Context) error {
-	if r.inMemory {
-		saved, err := r.saveRunning(ctx)
-		if err != nil {
-			return hint.Add(err, "the members still run, and lose their data when they stop; if no snapshot can be saved, run "+r.withoutRunning())
-		}
-		r.File = saved.Path
-	}
-	return r.On(r.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) })
-}
-
-// saveRunning saves a snapshot of the running members. If they cannot be asked with the certificates
-// of the workstation, it uses those of the chosen host: a renewal can restart the members.
-func (r *Recovery) saveRunning(ctx context.Context) (*snapshot.Saved, error) {
-	place := snapshot.Place{Dir: r.Members.BackupDir("recover"), File: fmt.Sprintf("running-%d.db", time.Now().UnixMilli())}
-	saved, err := r.Members.Save(ctx, place)
-	if !errors.Is(err, membership.ErrNoMember) {
-		return saved, err
-	}
-	chosen := r.Only(func(h *engine.Host) bool { return h.Name == r.chosen.Copies[0].Host })
-	files, err := rotation.ReadCertificates(ctx, chosen[0])
-	if err != nil {
-		return nil, err
-	}
-	r.Members.CA, r.Members.Client = files["ca.crt"], pki.Pair{Cert: files["healthcheck-client.crt"], Key: files["healthcheck-client.key"]}
-	return r.Members.Save(ctx, place)
-}
-
-// withoutRunning returns a command that needs no snapshot of a running member.
-func (r *Recovery) withoutRunning() string {
-	decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{})
-	for _, s := range decision.Copies {
-		if !s.InMemory {
-			return "muster recover --from " + s.Name
-		}
-	}
-	return "muster restore with the last backup"
 }
 
 // Save saves the copy that was chosen as a snapshot on the workstation. If it turns out to be

@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -66,7 +67,9 @@ func (c *checkup) snapshots() []snapshot.Manifest {
 		automatic, _ := backupdir.Snapshots(c.Members.BackupDir(name), c.Cluster.Name)
 		all = append(all, automatic...)
 	}
-	slices.SortStableFunc(all, func(a, b snapshot.Manifest) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(all, func(a, b snapshot.Manifest) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
+	})
 	return all
 }
 

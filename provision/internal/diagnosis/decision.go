@@ -17,13 +17,15 @@ type Request struct {
 	From string
 	// Snapshot is the position of the snapshot that is wanted.
 	Snapshot *report.Position
+	// Stored excludes data that exists only in a running member.
+	Stored bool
 }
 
 // Decision says from which data a cluster is built again, and what that costs.
 type Decision struct {
 	// Source is nil if there is none, or not the one that was requested.
 	Source *Source
-	// Best are the sources that lose least, whatever was requested. If there are several, each has
+	// Best are the sources that lose least, whichever host or snapshot was requested. If there are several, each has
 	// writes of its own, and a person must choose.
 	Best []Source
 	// Copies are the usable data directories, the most complete log first.
@@ -42,7 +44,8 @@ type Decision struct {
 func Rebuild(o Observation, want Request) Decision {
 	d := newDiagnosis(o)
 	all := d.sources(want.From)
-	result := Decision{Best: best(ofKind(all, Copy, Continuous, File)), Copies: ofKind(all, Copy), Doubts: d.unknowns()}
+	usable := slices.DeleteFunc(ofKind(all, Copy, Continuous, File), func(s Source) bool { return want.Stored && s.InMemory })
+	result := Decision{Best: best(usable), Copies: ofKind(all, Copy), Doubts: d.unknowns()}
 	switch at := slices.IndexFunc(result.Copies, func(s Source) bool { return s.Name == want.From }); {
 	case want.Snapshot != nil:
 		result.Source = &Source{Kind: File, Holds: *want.Snapshot}

@@ -58,6 +58,14 @@ func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 	e.Reached, e.Revision = max(e.Reached, revision), max(e.Revision, revision)
 }
 
+// Saved notes the revision of a snapshot, if it is of the cluster of the entry. A snapshot above
+// Reached counts only as a last resort, because it may be of a clone.
+func (e *Entry) Saved(clusterID string, revision int64) {
+	if e.ClusterID == clusterID {
+		e.Saw(clusterID, revision, e.Seen)
+	}
+}
+
 // End notes that the cluster was ended on purpose. Its successor can have the same ID. The
 // highest revision stays: clients may remember it.
 func (e *Entry) End() {

@@ -1,0 +1,107 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/pki"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/ledger"
+	"muster/provision/internal/seal"
+	"muster/provision/membership"
+	"muster/provision/rotation"
+	"muster/provision/service"
+	"muster/provision/snapshot"
+)
+
+// sealTimeout allows for an election.
+const sealTimeout = 20 * time.Second
+
+// Stop stops all members. If the files of the chosen member were deleted, it first saves its data.
+func (r *Recovery) Stop(ctx context.Context) error {
+	chosen := r.Only(func(h *engine.Host) bool { return h.Name == r.chosen.Copies[0].Host })
+	if r.inMemory {
+		if err := r.saveRunning(ctx, chosen[0]); err != nil {
+			return hint.Add(err, "the members still run, and lose their data when they stop; if no snapshot can be saved, "+r.withoutRunning())
+		}
+	}
+	// The chosen member stops last: the others could acknowledge writes without it.
+	stop := func(h *engine.Host) error { return service.Stop(ctx, h) }
+	if err := r.On(r.Only(func(h *engine.Host) bool { return h != chosen[0] }), stop); err != nil {
+		return err
+	}
+	return r.On(chosen, stop)
+}
+
+// saveRunning blocks writes and saves a snapshot of a member. After a failure it allows writes again.
+func (r *Recovery) saveRunning(ctx context.Context, h *engine.Host) (err error) {
+	c, err := r.converse(ctx, h)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	// A clone can pass the seal on to the original cluster, and may share its ledger.
+	clone := r.observed(h.Name).CloneOf != ""
+	if !clone {
+		r.blockWrites(ctx, c, h)
+		defer func() {
+			if err != nil {
+				r.allowWrites(context.WithoutCancel(ctx), c, h)
+			}
+		}()
+	}
+	saved, err := r.Members.SaveFrom(ctx, snapshot.Place{Dir: r.Members.BackupDir("recover"), File: fmt.Sprintf("running-%d.db", time.Now().UnixMilli())}, h)
+	if err != nil {
+		return err
+	}
+	r.File = saved.Path
+	if !clone {
+		r.Note(func(e *ledger.Entry) { e.Saved(saved.ClusterID, saved.Revision) })
+	}
+	return ctx.Err()
+}
+
+// converse uses the certificates of the host if its member cannot be asked with those of the
+// workstation: a renewal can restart the members.
+func (r *Recovery) converse(ctx context.Context, h *engine.Host) (*membership.Conversation, error) {
+	if _, err := r.Members.Status(ctx, h); err != nil {
+		files, err := rotation.ReadCertificates(ctx, h)
+		if err != nil {
+			return nil, err
+		}
+		r.Members.CA, r.Members.Client = files["ca.crt"], pki.Pair{Cert: files["healthcheck-client.crt"], Key: files["healthcheck-client.key"]}
+	}
+	return r.Members.Converse()
+}
+
+// blockWrites only warns of a failure, because the snapshot is the last way to keep the data.
+func (r *Recovery) blockWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
+	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	defer cancel()
+	if err := seal.Raise(ctx, c, h); err != nil {
+		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); writes after the snapshot are lost", err))
+		return
+	}
+	r.Changed("stop", "blocked writes on all members")
+}
+
+func (r *Recovery) allowWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
+	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	defer cancel()
+	if err := seal.Lift(ctx, c, h); err != nil {
+		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes may still be blocked (%v); to allow them, run muster ctl -- alarm disarm", err))
+		return
+	}
+	r.Changed("stop", "the members accept writes again")
+}
+
+// withoutRunning names the commands that need no snapshot of a running member.
+func (r *Recovery) withoutRunning() string {
+	if decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{Stored: true}); decision.Source != nil {
+		return decision.Advice()
+	}
+	return "run muster restore with the last backup"
+}
