@@ -130,7 +130,11 @@ func TestSetBackIsReportedWithALateHead(t *testing.T) {
 			check(t, os.Rename(s.dir+".old", s.dir))
 		}
 		s.start()
-		s.write("other", 20, 1+int(want))
+		spans := s.write("other", 20, 1+int(want))
+		state, err := archive.Point{History: spans[0].History}.Save(t.Context(), s.store, filepath.Join(t.TempDir(), "first.db"), nil)
+		if err != nil || setBack && state.Revision != 8 {
+			t.Errorf("the first history: %+v, %v", state, err)
+		}
 		if got := metric(t, s.server, "muster_backup_missing_revisions"); got != want {
 			t.Errorf("set back: %v; %v revisions are missing, want %v", setBack, got, want)
 		}

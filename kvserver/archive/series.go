@@ -104,13 +104,19 @@ func readSeries(ctx context.Context, store Store, names []string) (all []*series
 	return all, nil
 }
 
+// headIsCurrent reports whether the head describes all entries of the series.
+func (s *series) headIsCurrent() bool {
+	return s.head != nil && s.tip().last <= s.head.Lineage.Tip().Last
+}
+
 // continues reports whether a series is a later part of the history of another one.
 func (s *series) continues(earlier *series) bool {
 	switch {
 	case s.cluster() != earlier.cluster() || s.tip().last < earlier.tip().last:
 		return false
 	case s.head != nil && earlier.head != nil:
-		return earlier.head.partOf(s.head.Lineage)
+		// A late head says nothing about the last entries, which a cluster that was set back lacks.
+		return earlier.headIsCurrent() && earlier.head.partOf(s.head.Lineage)
 	case s.head != nil && s.head.Lineage.ID != 0: // created by a release that writes heads
 		return false
 	}
@@ -149,7 +155,7 @@ func ownSeries(source Source, all []*series) (*series, error) {
 // the end of the series.
 func (s *series) leavesAfterHead(source Source) bool {
 	tip, own := s.tip(), source.Machine().Lineage()
-	if tip.last <= s.head.Lineage.Tip().Last || !s.head.partOf(own) {
+	if s.headIsCurrent() || !s.head.partOf(own) {
 		return false
 	}
 	if tip.last > own.Tip().Last || own.Excludes(tip.last, tip.term) {
@@ -172,5 +178,5 @@ func (s *series) belongsTo(source Source) (bool, error) {
 			return len(logs) > 0 && logs[0].Term == tip.term && logs[0].AppendedAt.Equal(tip.time), err
 		}
 	}
-	return s.head != nil && tip.last <= s.head.Lineage.Tip().Last, nil
+	return s.headIsCurrent(), nil
 }
