@@ -31,7 +31,7 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 		to.UnitState = fmt.Sprintf("failed (%s)", f.Unit.Result)
 	}
 	if !unit.IsPod() {
-		to.Start = "systemctl start --no-block " + unit.Name
+		to.Start, to.NeedsReload = "systemctl start --no-block "+unit.Name, f.Unit.NeedsReload
 	}
 	if text := f.Files[unit.Path].Text; text != "" {
 		to.InstalledPeerURL = plan.Addresses(text, h.Want.Member).PeerURL

@@ -183,6 +183,15 @@ func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
 	}
 }
 
+func TestLostClusterBesideARunningOneIsOffered(t *testing.T) {
+	lost, running := spanOf("c1.1", upTo(3)), spanOf("c2.1", upTo(5))
+	running.Cluster = "c2"
+	o := Observation{Hosts: []Host{{Name: "a"}}, Original: &Original{ClusterID: "c2"}, Backup: &Backup{Spans: []archive.Span{lost, running}}}
+	if f := Of(o)[0]; f.Next != status || !strings.Contains(f.Remedy, "muster restore --history c1.1") || strings.Contains(f.Remedy, "c2.1") {
+		t.Errorf("%+v", f)
+	}
+}
+
 func TestSnapshotOfUnknownOriginIsDoubted(t *testing.T) {
 	for cluster, doubted := range map[string]bool{"c1": false, "c2": true, "": true} {
 		o := healthy(1)

@@ -201,6 +201,11 @@ func (d *diagnosis) addresses() {
 				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: "run " + apply,
 				What: fmt.Sprintf("%s has the address %s, but the cluster and the inventory have %s", h.Unit, h.InstalledPeerURL, h.PeerURL),
 			})
+		case h.NeedsReload && exitLine(h.Host) != "" && !d.applyRefuses():
+			d.add(Finding{
+				Where: h.Name, Code: MemberFailing, Next: apply, Remedy: "run " + apply,
+				What: fmt.Sprintf("%s has changed, but systemd still starts the earlier version, which exits with %s", h.Unit, exitLine(h.Host)),
+			})
 		case strings.Contains(exitLine(h.Host), "cannot assign requested address"):
 			d.add(Finding{
 				Where: h.Name, Code: AddressChanged, Needs: Inventory, Next: status,

@@ -242,6 +242,8 @@ func TestFindings(t *testing.T) {
 		"port closed":       {3, []accident{on("c", waits), on("a", func(h *Host) { h.Closed = []string{"c"} })}, "a -> c port-closed: status (network)"},
 		"clock":             {3, []accident{on("c", func(h *Host) { h.ClockOffset = time.Hour })}, "c clock-differs: status (clock) warning"},
 
+		"move interrupted before the reload": {1, []accident{on("a", exits("error: bind: cannot assign requested address")), on("a", func(h *Host) { h.NeedsReload = true })},
+			"a member-failing: apply"},
 		"set back to before a move": {3, []accident{on("c", oldUnit)}, "c address-changed: apply"},
 		"majority set back to before a recovery at new addresses": {3, []accident{on("a", restored), on("bc", oldUnit)},
 			"cluster address-changed: recover blocks"},

@@ -108,6 +108,8 @@ type Host struct {
 	OtherEtcd bool
 	// ImageMissing reports that the container runtime does not list the image of the pod.
 	ImageMissing bool
+	// NeedsReload reports that systemd still uses an earlier version of the unit.
+	NeedsReload bool
 	// InstalledPeerURL is the one in the unit.
 	InstalledPeerURL string
 	// Relocated reports a host without a unit, which the ledger knows at another address.

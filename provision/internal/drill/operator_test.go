@@ -118,6 +118,9 @@ func (r *repair) step() (verdict, string) {
 			return adviceDiffers, how
 		}
 	}
+	if f.Code == "other-cluster" && offeredCommand.MatchString(f.Remedy) { // the operator knows which cluster is meant
+		f.Needs, f.Next = "", r.choose(f)
+	}
 	if f.Needs != "" {
 		switch answer := r.provide(f.Needs); {
 		case answer == provided:
