@@ -94,6 +94,18 @@ func connect(ctx context.Context, m Member) (_ *connection, err error) {
 	return c, nil
 }
 
+// awaitNewConnection waits until the member accepts connections. A member that shuts down still
+// answers on the open ones.
+func (c *connection) awaitNewConnection(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	again, err := connect(ctx, c.Member)
+	if err == nil {
+		again.close()
+	}
+	return err
+}
+
 // unreachable returns why a request fails. The client of etcd reports only that its time is over.
 func (c *connection) unreachable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

@@ -40,6 +40,12 @@ func (c *connection) readSizes(ctx context.Context, o Options, maySnapshot bool)
 	defer watchdog.Stop()
 	begun, alive := time.Now(), func() { watchdog.Reset(silence) }
 	s, err = c.readUsage(ctx, o, alive)
+	if errors.Is(err, errNoUsage) { // the request also fails while the member restarts
+		if err = c.awaitNewConnection(ctx); err == nil {
+			begun = time.Now()
+			s, err = c.readUsage(ctx, o, alive)
+		}
+	}
 	if fromSnapshot = errors.Is(err, errNoUsage) && maySnapshot; fromSnapshot {
 		s, err = c.readSnapshot(ctx, o, alive)
 	}
