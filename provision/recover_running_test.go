@@ -4,8 +4,13 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -108,5 +113,70 @@ func TestInterruptedRecoverOfARunningMember(t *testing.T) {
 	l.put(0, "k3", "v")
 	if keys := l.keys(0); keys["k2"] != "stopped " {
 		t.Errorf("%s restores %v", next, keys)
+	}
+}
+
+func TestRecoverFromAFollowerThatLags(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	l.await("that controller-2 follows", func() bool {
+		l.moveLeader()
+		s, err := l.client(2).Status(l.context(), l.cluster.Hosts[2].ClientURL())
+		return err == nil && s.Leader != 0 && s.Leader != s.Header.MemberId
+	})
+	l.emptyDataDirs(0, 1)
+	pid, err := strconv.Atoi(l.hosts[2].UnitState("musterd")["MainPID"])
+	if err != nil || pid <= 0 {
+		t.Fatalf("process %d: %v", pid, err)
+	}
+	const lag = 8 * time.Second
+	l.mustRecover(RecoverOptions{From: "controller-2", Confirm: func(recovery.Find) (bool, error) {
+		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+			return false, err
+		}
+		defer time.AfterFunc(lag, func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
+		for range 20 { // more than the leader sends without an answer
+			l.put(0, "k", "v")
+		}
+		l.put(0, "k-last", "v")
+		return true, nil
+	}})
+	if l.keys(0)["k-last"] != "v" {
+		t.Error("the last acknowledged write is lost")
+	}
+}
+
+// A recover that is killed leaves the seal.
+func TestStatusLeadsOutOfBlockedWrites(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		emptied []int
+		next    string
+	}{
+		"from memory":  {[]int{0, 1, 2}, "muster recover --from "},
+		"from disk":    {[]int{0, 1}, "muster recover --from "},
+		"intact files": {nil, "muster ctl -- alarm disarm"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, 3)
+			l.mustApply()
+			l.put(0, "k1", "v")
+			l.emptyDataDirs(c.emptied...)
+			seal := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 0x6d7573746572, Alarm: pb.AlarmType_CORRUPT}
+			if _, err := pb.NewMaintenanceClient(l.client(0).ActiveConnection()).Alarm(l.context(), seal); err != nil {
+				t.Fatal(err)
+			}
+			s := l.status()
+			if len(s.Findings) == 0 || !strings.HasPrefix(s.Findings[0].Next, c.next) {
+				t.Fatalf("%+v", s.Findings)
+			}
+			if host := strings.TrimPrefix(s.Findings[0].Next, c.next); host != "" {
+				l.mustRecover(RecoverOptions{From: host})
+				l.put(0, "k2", "v")
+				l.mustHaveKeys("k1", "k2")
+			}
+		})
 	}
 }

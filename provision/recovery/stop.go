@@ -20,15 +20,22 @@ import (
 // sealTimeout allows for an election.
 const sealTimeout = 20 * time.Second
 
-// Stop stops all members. If the files of the chosen member were deleted, it first saves its data.
+// Stop stops all members. If the chosen member serves, it first blocks writes. If the files of that
+// member were deleted, it also saves its data.
 func (r *Recovery) Stop(ctx context.Context) error {
 	chosen := r.Only(func(h *engine.Host) bool { return h.Name == r.chosen.Copies[0].Host })
-	if r.inMemory {
-		if err := r.saveRunning(ctx, chosen[0]); err != nil {
+	if r.inMemory || r.observed(chosen[0].Name).Member.Serves {
+		switch err := r.keepWrites(ctx, chosen[0]); {
+		case err == nil:
+		case r.inMemory:
 			return hint.Add(err, "the members still run, and lose their data when they stop; if no snapshot can be saved, "+r.withoutRunning())
+		case ctx.Err() != nil:
+			return err
+		default:
+			r.warnNotBlocked(chosen[0], err)
 		}
 	}
-	// The chosen member stops last: the others could acknowledge writes without it.
+	// If writes are not blocked, the others could acknowledge them without the chosen member.
 	stop := func(h *engine.Host) error { return service.Stop(ctx, h) }
 	if err := r.On(r.Only(func(h *engine.Host) bool { return h != chosen[0] }), stop); err != nil {
 		return err
@@ -36,8 +43,9 @@ func (r *Recovery) Stop(ctx context.Context) error {
 	return r.On(chosen, stop)
 }
 
-// saveRunning blocks writes and saves a snapshot of a member. After a failure it allows writes again.
-func (r *Recovery) saveRunning(ctx context.Context, h *engine.Host) (err error) {
+// keepWrites blocks writes through a member, which answers when it has applied all earlier writes,
+// and saves a snapshot if its data is only in memory. After a failure it allows writes again.
+func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) (err error) {
 	c, err := r.converse(ctx, h)
 	if err != nil {
 		return err
@@ -52,6 +60,9 @@ func (r *Recovery) saveRunning(ctx context.Context, h *engine.Host) (err error) 
 				r.allowWrites(context.WithoutCancel(ctx), c, h)
 			}
 		}()
+	}
+	if !r.inMemory {
+		return ctx.Err()
 	}
 	saved, err := r.Members.SaveFrom(ctx, snapshot.Place{Dir: r.Members.BackupDir("recover"), File: fmt.Sprintf("running-%d.db", time.Now().UnixMilli())}, h)
 	if err != nil {
@@ -77,15 +88,19 @@ func (r *Recovery) converse(ctx context.Context, h *engine.Host) (*membership.Co
 	return r.Members.Converse()
 }
 
-// blockWrites only warns of a failure, because the snapshot is the last way to keep the data.
+// blockWrites only warns of a failure, because recover may be the last way to keep the data.
 func (r *Recovery) blockWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
 	if err := seal.Raise(ctx, c, h); err != nil {
-		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); writes after the snapshot are lost", err))
+		r.warnNotBlocked(h, err)
 		return
 	}
 	r.Changed("stop", "blocked writes on all members")
+}
+
+func (r *Recovery) warnNotBlocked(h *engine.Host, cause error) {
+	r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); the last writes before the stop may be lost", cause))
 }
 
 func (r *Recovery) allowWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
