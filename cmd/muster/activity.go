@@ -10,7 +10,7 @@ var activities = map[string]string{
 	"survey":      "reading the member list",
 	"preflight":   "checking the hosts",
 	"plan":        "creating the plan",
-	"confirm":     "asking for confirmation",
+	"confirm":     "checking the consequences",
 	"account":     "creating the account",
 	"directories": "creating directories",
 	"programs":    "installing programs",

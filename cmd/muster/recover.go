@@ -127,6 +127,6 @@ func findText(f recovery.Find) string {
 		fmt.Fprintf(&b, "THE CONTINUOUS BACKUP HAS NEWER WRITES than the copy, up to %s: muster restore --history %s keeps them\n", s.To.Local().Format(timeFormat), s.Name())
 	}
 	b.WriteString(movesText(f.Moves))
-	b.WriteString("all members are stopped, and the cluster is created again from this copy; the data of all hosts is kept\n")
+	b.WriteString("recover will stop all members and create the cluster again from this copy; it keeps the data of all hosts\n")
 	return b.String()
 }

@@ -53,8 +53,8 @@ an argument, or another one by its place (s3://BUCKET/PREFIX or a directory). --
 selects the state at a time. If several histories could be meant, for example after
 the cluster was created again, restore lists them and asks; scripts pass --history.
 
-restore names the source, shows what will be lost and asks for the name of the cluster;
-scripts pass --yes-lose-writes CLUSTER instead. It saves the present state on this
+restore names the source, shows what will be lost and, if a host has data, asks for the
+name of the cluster (scripts: --yes-lose-writes CLUSTER). It saves the present state on this
 workstation and prints the command that returns to it. Then it stops all members, moves
 their data aside and starts a cluster with a new cluster ID. The old data stays on the
 hosts, in a directory with the suffix .before-restore- and the time. Delete it when you
