@@ -60,7 +60,7 @@ func Reach(ctx context.Context, a *engine.Host, hosts []*engine.Host, with pki.B
 	if err != nil {
 		return nil, engine.Local(err)
 	}
-	client := &http.Client{Transport: &http.Transport{DialContext: a.Remote.DialContext, TLSClientConfig: config}, Timeout: membership.CallTimeout}
+	client := &http.Client{Transport: &http.Transport{DialContext: a.Remote.DialContext, TLSClientConfig: config}, Timeout: a.Remote.Limit(membership.CallTimeout)}
 	defer client.CloseIdleConnections()
 	errs := make([]error, len(hosts))
 	var wg sync.WaitGroup

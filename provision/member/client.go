@@ -51,7 +51,7 @@ func Connect(clientURL string, config *tls.Config, dial Dial) (*clientv3.Client,
 			// A member that restarts is back within a second or so.
 			grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.5, Jitter: 0.2, MaxDelay: time.Second},
-				MinConnectTimeout: 5 * time.Second,
+				MinConnectTimeout: 20 * time.Second, // a handshake over a slow link
 			}),
 			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 				return dial(ctx, "tcp", address)

@@ -221,7 +221,7 @@ func (c *Conversation) remove(ctx context.Context, now Roster, move plan.Move) e
 
 // takeLeadership makes a member of the inventory the leader before the leader is removed.
 func (c *Conversation) takeLeadership(ctx context.Context, now Roster, move plan.Move) error {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	var leader plan.Listed
 	for _, l := range now.Members {

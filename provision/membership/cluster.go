@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	// CallTimeout bounds one question to one member.
+	// CallTimeout bounds one question to one member, without the time on the link to its host.
 	CallTimeout = 5 * time.Second
-	// tryTimeout bounds one try of several questions, of which one may go to a member that
+	// callsOfATry bounds one try of several questions, of which one may go to a member that
 	// does not answer.
-	tryTimeout = 3 * CallTimeout
+	callsOfATry = 3
 	// listenTimeout bounds the wait for a connection between two hosts.
 	listenTimeout = 2 * time.Second
 	// poll is the time between two tries.
@@ -46,6 +46,15 @@ type Cluster struct {
 	Replaced []uint64
 
 	saved bool // a snapshot was taken before the first member was disturbed
+}
+
+// callLimit is CallTimeout on the slowest link.
+func (c *Cluster) callLimit() time.Duration {
+	limit := CallTimeout
+	for _, h := range c.Hosts {
+		limit = max(limit, h.Remote.Limit(CallTimeout))
+	}
+	return limit
 }
 
 // Conversation is a set of connections to the members. Each member is reached through the
@@ -120,7 +129,7 @@ func (c *Conversation) Until(ctx context.Context, what string, try func(context.
 	defer tick.Stop()
 	var last error
 	for {
-		call, cancel := context.WithTimeout(ctx, tryTimeout)
+		call, cancel := context.WithTimeout(ctx, callsOfATry*c.callLimit())
 		err := try(call)
 		cancel()
 		if ctx.Err() != nil && last != nil {
@@ -159,7 +168,7 @@ func (c *Cluster) client(h *engine.Host) (*clientv3.Client, error) {
 
 // Status asks the member on a host for its status, for which it needs no leader.
 func (c *Cluster) Status(ctx context.Context, h *engine.Host) (*clientv3.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	if !IsListening(ctx, h, h.Serving.ClientURL) {
 		return nil, errors.New("no process listens on the client port")
@@ -174,7 +183,7 @@ func (c *Cluster) Status(ctx context.Context, h *engine.Host) (*clientv3.StatusR
 
 // Content asks the member on a host, without a leader, for its revision and its number of keys.
 func (c *Cluster) Content(ctx context.Context, h *engine.Host) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	client, err := c.client(h)
 	if err != nil {

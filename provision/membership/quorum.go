@@ -45,7 +45,7 @@ func (c *Conversation) PrepareStop(ctx context.Context, h *engine.Host) (now Ros
 // transferLeadership makes another voting member the leader. When none can, the member
 // resigns when it stops.
 func (c *Conversation) transferLeadership(ctx context.Context, h *engine.Host, now Roster) {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	for _, l := range now.Members {
 		if l.ID == now.Leader || l.Learner || !l.Alive {

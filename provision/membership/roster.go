@@ -55,7 +55,7 @@ func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[stri
 	var wg sync.WaitGroup
 	for i, h := range hosts {
 		wg.Go(func() {
-			call, cancel := context.WithTimeout(ctx, CallTimeout)
+			call, cancel := context.WithTimeout(ctx, c.callLimit())
 			defer cancel()
 			if !IsListening(call, h, h.Serving.ClientURL) {
 				errs[i] = engine.OnHost(h.Name, fmt.Errorf("%s: no process listens on %s", h.Name, h.Serving.ClientURL))
@@ -133,7 +133,7 @@ func (c *Conversation) isAlive(ctx context.Context, from *engine.Host, urls []st
 	if len(urls) == 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	if !IsListening(ctx, from, urls[0]) {
 		return false

@@ -43,6 +43,7 @@ type Host struct {
 	relay     string   // the program that relayScript uses; empty for none
 	relayed   sync.Map // the addresses that sshd does not forward to
 	stage     stage
+	link      link
 	closeOnce sync.Once
 }
 
@@ -88,17 +89,29 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 	case <-ctx.Done():
 		return Result{}, h.commandError(ctx, c, ctx.Err(), "", "")
 	}
+	opening := time.Now()
 	session, err := h.conns.session(ctx)
 	if err != nil {
 		return Result{}, h.commandError(ctx, c, err, "", "")
 	}
+	h.link.measured(time.Since(opening))
 	defer session.Close() //nolint:errcheck // it is closed already after a normal end
 	stop := context.AfterFunc(ctx, func() { _ = session.Close() })
 	defer stop()
 
 	var stdout, stderr output
 	session.Stdin, session.Stdout, session.Stderr = c.Stdin, &stdout, &stderr
-	err = session.Run(c.line(h.privilege.Become))
+	ended := make(chan error, 1)
+	go func() { ended <- session.Run(c.line(h.privilege.Become)) }()
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+		select {
+		case err = <-ended:
+		case <-time.After(time.Second): // sshd keeps the session of a process that waits for a disk
+			return Result{}, h.commandError(ctx, c, ctx.Err(), "", "")
+		}
+	}
 	h.log.Debug("ran", "command", c.Label, "elapsed", time.Since(begin), "error", err)
 	if err != nil || !stdout.begun {
 		failed := h.commandError(ctx, c, err, stdout.String(), stderr.String())

@@ -29,7 +29,7 @@ type Served struct {
 func LookAtServed(ctx context.Context, h *engine.Host, client pki.Pair) []Served {
 	var all []Served
 	for _, e := range endpoints(h) {
-		call, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
 		shown, err := member.Shake(call, e.url, client, h.Remote.DialContext)
 		cancel()
 		all = append(all, Served{Endpoint: e.url, Role: e.role, Handshake: shown, Err: err})
@@ -68,7 +68,7 @@ func endpoints(h *engine.Host) []endpoint {
 // shakeAll makes a handshake with every endpoint of the host's member.
 func shakeAll(ctx context.Context, h *engine.Host, pair pki.Pair, judge func(url string, role pki.Role, shown member.Handshake) error) error {
 	for _, e := range endpoints(h) {
-		call, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
 		shown, err := member.Shake(call, e.url, pair, h.Remote.DialContext)
 		cancel()
 		if err == nil {

@@ -117,12 +117,14 @@ func (r *Rotation) installAll(ctx context.Context, h *engine.Host) error {
 // splitByHealth separates members that are ready from those that do not become so
 // in a part of ReadyTimeout: an election is no fault.
 func (r *Rotation) splitByHealth(ctx context.Context) (unhealthy, healthy []*engine.Host) {
-	ctx, cancel := context.WithTimeout(ctx, r.Members.Ready.Timeout/10)
-	defer cancel()
 	up := make([]bool, len(r.Hosts))
 	var wg sync.WaitGroup
 	for i, h := range r.Hosts {
-		wg.Go(func() { up[i] = r.Members.Ready.Within(ctx, h) })
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(r.Members.Ready.Timeout/10))
+			defer cancel()
+			up[i] = r.Members.Ready.Within(ctx, h)
+		})
 	}
 	wg.Wait()
 	for i, h := range r.Hosts {

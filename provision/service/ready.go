@@ -106,7 +106,7 @@ func (r Readiness) Within(ctx context.Context, h *engine.Host) bool {
 func httpClient(h *engine.Host) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{DialContext: h.Remote.DialContext},
-		Timeout:   5 * time.Second,
+		Timeout:   h.Remote.Limit(5 * time.Second),
 	}
 }
 

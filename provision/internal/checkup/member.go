@@ -80,7 +80,7 @@ func findMissingProgram(ctx context.Context, h *engine.Host, seen *diagnosis.Hos
 
 // look asks a member through the connection of its host.
 func (c *checkup) look(ctx context.Context, h *engine.Host, answer *Answer) error {
-	ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
 	defer cancel()
 	var mu sync.Mutex
 	var expires time.Time

@@ -42,7 +42,7 @@ func set(ctx context.Context, c *membership.Conversation, hosts []*engine.Host, 
 			}
 			client, err := c.ClientOf(h)
 			if err == nil {
-				call, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+				call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
 				_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(call, &pb.AlarmRequest{Action: action, MemberID: memberID, Alarm: pb.AlarmType_CORRUPT})
 				cancel()
 			}
