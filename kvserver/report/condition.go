@@ -1,0 +1,85 @@
+package report
+
+import "time"
+
+// ConditionPath is the route of Condition on the metrics port and the client port. Releases before
+// 0.5.0 answer 404.
+const ConditionPath = "/condition"
+
+// Condition is what a member knows about its speed. It comes from memory, so the member answers
+// without disk and leader, and knows nothing from before Started. IDs are hexadecimal, times are of
+// the member's clock, and durations are nanoseconds in JSON.
+type Condition struct {
+	Member  string `json:"member"`
+	Cluster string `json:"cluster"`
+	// Leader is empty while the member knows none.
+	Leader  string    `json:"leader"`
+	Now     time.Time `json:"now"`
+	Started time.Time `json:"started"`
+	// Sync is the median duration of the latest syncs of the raft log, and SyncSamples their
+	// number: at most 32, of the last minute. An idle member has none.
+	Sync        time.Duration `json:"sync"`
+	SyncSamples int           `json:"syncSamples"`
+	// DiskPending is the age of the oldest unfinished disk operation; 0 if there is none.
+	DiskPending time.Duration `json:"diskPending"`
+	// Peers are the other members. Only the leader lists them.
+	Peers []PeerCondition `json:"peers,omitempty"`
+	// LeaderChanges are the latest 100 of the last day, oldest first. The first leader that the
+	// member finds after its start is no change.
+	LeaderChanges []time.Time `json:"leaderChanges,omitempty"`
+	// SlowPeriods are the latest 100 of the last day, oldest first.
+	SlowPeriods []SlowPeriod `json:"slowPeriods,omitempty"`
+}
+
+// PeerCondition is the leader's view of another member.
+type PeerCondition struct {
+	Member string `json:"member"`
+	// SinceContact is the time since the member's last answer, or since the leader's first message
+	// if it has not answered.
+	SinceContact time.Duration `json:"sinceContact"`
+	// BehindEntries is the number of the leader's log entries that the member has not confirmed,
+	// and Behind the age of the oldest one. Both are 0 if they are unknown.
+	BehindEntries uint64        `json:"behindEntries"`
+	Behind        time.Duration `json:"behind"`
+}
+
+// SlowCause is the reason for a SlowPeriod. Later releases may add values.
+type SlowCause string
+
+// The causes of slow periods.
+const (
+	SlowOwnDisk      SlowCause = "own disk"
+	SlowPeer         SlowCause = "peer"
+	SlowLargeRequest SlowCause = "large request"
+	SlowNoLeader     SlowCause = "no leader"
+	SlowUnknown      SlowCause = "unknown"
+)
+
+// SlowPeriod is a time in which requests to a member took longer than --warning-unary-request-duration.
+type SlowPeriod struct {
+	Begin time.Time `json:"begin"`
+	// End is zero while the period lasts.
+	End   time.Time `json:"end,omitzero"`
+	Cause SlowCause `json:"cause"`
+	// Peer is the member that SlowPeer refers to.
+	Peer string `json:"peer,omitempty"`
+	// Requests is the number of slow requests, and Longest the duration of the slowest.
+	Requests int           `json:"requests"`
+	Longest  time.Duration `json:"longest"`
+}
+
+// The log messages about a SlowPeriod. Both have the level warn.
+const (
+	SlowPeriodBegan = "slow period began"
+	SlowPeriodEnded = "slow period ended"
+)
+
+// The attributes of both messages. They have the same SlowKeyBegin, and the later one has the final values.
+const (
+	SlowKeyBegin    = "begin" // RFC 3339
+	SlowKeyEnd      = "end"   // RFC 3339; only in SlowPeriodEnded
+	SlowKeyCause    = "cause"
+	SlowKeyPeer     = "peer"     // only with SlowPeer
+	SlowKeyRequests = "requests" // a number
+	SlowKeyLongest  = "longest"  // for time.ParseDuration
+)
