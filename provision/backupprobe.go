@@ -2,14 +2,11 @@ package provision
 
 import (
 	"context"
-	"sync"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/checkup"
-	"muster/provision/internal/copies"
-	"muster/provision/internal/diagnosis"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -34,24 +31,4 @@ func backupSteps(s *converge.State) []engine.Step {
 		}
 		return err
 	})}
-}
-
-// probeStore tests the store of the continuous backup from every host.
-func (d *doctor) probeStore(ctx context.Context) {
-	if ArchivePlace(d.run.Cluster).URL == "" || d.run.SparesPlace() {
-		return
-	}
-	tools := copies.Reader{Unlocked: true}
-	defer tools.TidyAll(ctx, d.run.Run)
-	var wg sync.WaitGroup
-	for i, h := range d.run.Hosts {
-		if d.looked(i) && h.Remote.Privilege().Problem == "" {
-			wg.Go(func() {
-				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
-					d.findError(diagnosis.BackupBroken, h.Name, "", err)
-				}
-			})
-		}
-	}
-	wg.Wait()
 }

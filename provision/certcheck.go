@@ -1,59 +1,26 @@
 package provision
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
-	"path"
-	"strings"
-	"sync"
-	"time"
 
-	"muster/pki"
-	"muster/provision/apiserver"
-	"muster/provision/converge"
 	"muster/provision/desired"
-	"muster/provision/engine"
+	"muster/provision/internal/certcheck"
 	"muster/provision/inventory"
-	"muster/provision/rotation"
 )
 
-// The places where a certificate is found. They appear in JSON output: do not
-// rename.
+// The places where a certificate is found.
 const (
-	PlaceWorkstation = "workstation"
-	PlaceHost        = "host"
-	PlaceServed      = "served"
+	PlaceWorkstation = certcheck.PlaceWorkstation
+	PlaceHost        = certcheck.PlaceHost
+	PlaceServed      = certcheck.PlaceServed
 )
 
-// FoundCertificate is one certificate in one place.
-type FoundCertificate struct {
-	pki.Certificate
-	Place string `json:"place"`
-	// On is the host where it was found; empty for the workstation.
-	On string `json:"on,omitempty"`
-	// Endpoint is the URL it was served on.
-	Endpoint string `json:"endpoint,omitempty"`
-	// DaysLeft are whole days, negative when it has expired.
-	DaysLeft int `json:"daysLeft"`
-}
-
-// CertificateCheck is every certificate of a cluster, wherever it is. Its JSON
-// form is stable.
-type CertificateCheck struct {
-	Cluster string    `json:"cluster"`
-	Phase   pki.Phase `json:"phase"` // of a replacement of the CA
-	// CAKey is "in clear", "encrypted", "missing" or "external".
-	CAKey        string             `json:"caKey"`
-	Certificates []FoundCertificate `json:"certificates"`
-	// Problems are those that belong to no certificate, such as hosts that
-	// cannot be reached.
-	Problems []string `json:"problems,omitempty"`
-	// OK says that nothing needs a person.
-	OK bool `json:"ok"`
-}
+type (
+	// FoundCertificate is one certificate in one place.
+	FoundCertificate = certcheck.FoundCertificate
+	// CertificateCheck is every certificate of a cluster, wherever it is. Its JSON form is stable.
+	CertificateCheck = certcheck.CertificateCheck
+)
 
 // CheckCertificates judges every certificate on the workstation, on the hosts
 // and in the handshakes of the members. It changes nothing and takes no lock.
@@ -69,170 +36,5 @@ func CheckCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 	if err != nil {
 		return nil, err
 	}
-	c := &CertificateCheck{Cluster: cluster.Name, Phase: in.Phase, CAKey: in.CAKey}
-	if cluster.PKI.External {
-		c.CAKey = "external"
-	}
-	c.workstation(in)
-	want, err := desired.For(cluster, withAllHosts(in.Bundle, cluster))
-	if err != nil {
-		return nil, err
-	}
-	found := make([]hostCertificates, len(r.Hosts)+len(r.APIServers))
-	unreachable := reach(ctx, r.Run)
-	var wg sync.WaitGroup
-	for i, h := range r.Hosts {
-		h.Want = want[i]
-		if unreachable[i] != nil {
-			found[i].problems = []string{fmt.Sprintf("%s: host unreachable: %v", h.Name, unreachable[i])}
-			continue
-		}
-		wg.Go(func() { found[i].look(ctx, h, in) })
-	}
-	for i, a := range r.APIServers {
-		a.Want = apiserver.Want(a, in.Bundle)
-		wg.Go(func() { found[len(r.Hosts)+i].lookAtAPIServer(ctx, a, in) })
-	}
-	wg.Wait()
-	for _, f := range found {
-		c.Certificates = append(c.Certificates, f.certificates...)
-		c.Problems = append(c.Problems, f.problems...)
-	}
-	c.OK = len(c.Problems) == 0
-	now := time.Now()
-	for i := range c.Certificates {
-		f := &c.Certificates[i]
-		if !f.NotAfter.IsZero() {
-			f.DaysLeft = int(f.NotAfter.Sub(now) / (24 * time.Hour))
-		}
-		c.OK = c.OK && len(f.Problems) == 0
-	}
-	return c, nil
-}
-
-func (c *CertificateCheck) workstation(in *pki.Inspection) {
-	for _, one := range in.Certificates {
-		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
-	}
-	if c.CAKey == "missing" {
-		c.Problems = append(c.Problems, "the CA key is not on this workstation; put it back before you create certificates, or, if it is lost, run muster certs rotate-ca to create a new CA without downtime")
-	}
-	if in.Phase != pki.Settled {
-		c.Problems = append(c.Problems, fmt.Sprintf("a CA rotation is in progress (%s); run muster certs rotate-ca to resume it", in.Phase))
-	}
-}
-
-// withAllHosts lets a host without certificates have empty ones.
-func withAllHosts(bundle pki.Bundle, cluster *inventory.Cluster) pki.Bundle {
-	for _, h := range cluster.Hosts {
-		if _, ok := bundle.Hosts[h.Name]; !ok {
-			bundle.Hosts[h.Name] = pki.HostPairs{}
-		}
-	}
-	return bundle
-}
-
-// hostCertificates is what was found on one host.
-type hostCertificates struct {
-	certificates []FoundCertificate
-	problems     []string
-}
-
-func (c *hostCertificates) look(ctx context.Context, h *engine.Host, in *pki.Inspection) {
-	if err := converge.Look(ctx, h); err != nil {
-		c.problems = append(c.problems, err.Error())
-		return
-	}
-	c.served(ctx, h, in, c.installed(h, in))
-}
-
-func (c *hostCertificates) lookAtAPIServer(ctx context.Context, a *engine.Host, in *pki.Inspection) {
-	if err := apiserver.Look(ctx, a); err != nil {
-		c.problems = append(c.problems, fmt.Sprintf("%s: host unreachable: %v", a.Name, err))
-		return
-	}
-	c.installed(a, in)
-}
-
-// installed judges the files of a host. It returns them by name.
-func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection) map[string]pki.Certificate {
-	installed := map[string]pki.Certificate{}
-	for _, f := range h.Want.Files {
-		name, ext := strings.TrimSuffix(path.Base(f.Path), path.Ext(f.Path)), path.Ext(f.Path)
-		if ext != ".crt" {
-			continue
-		}
-		var text []byte
-		if have, ok := h.Facts.Files[f.Path]; ok {
-			text = []byte(have.Text)
-		}
-		if name == "ca" {
-			for _, one := range in.JudgeBundle(text) {
-				one.Path = f.Path
-				c.certificates = append(c.certificates, FoundCertificate{Certificate: one, Place: PlaceHost, On: h.Name})
-			}
-			continue
-		}
-		one := in.Judge(h.Name, name, text)
-		renewed := isStacked(h) && in.Succeeds(h.Name, name, text)
-		switch {
-		case renewed:
-			one.Problems = nil // such as another key algorithm
-		case text != nil && len(one.Problems) == 0 && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content)):
-			one.Problems = append(one.Problems, "it differs from the certificate on the workstation; run muster apply to install that one")
-		}
-		if !renewed && len(one.Problems) == 0 {
-			one.Problems = append(one.Problems, keyProblem(h, name)...)
-		}
-		one.Path = f.Path
-		installed[name] = one
-		c.certificates = append(c.certificates, FoundCertificate{Certificate: one, Place: PlaceHost, On: h.Name})
-	}
-	return installed
-}
-
-// isStacked says that kubeadm may renew the host's certificates as well.
-func isStacked(h *engine.Host) bool { return len(h.Want.Units) > 0 && h.Want.Units[0].IsPod() }
-
-// keyProblem compares the key beside a certificate with the workstation's: by
-// its hash, for a key does not travel to be looked at.
-func keyProblem(h *engine.Host, name string) []string {
-	for _, f := range h.Want.Files {
-		if path.Base(f.Path) != name+".key" {
-			continue
-		}
-		have, exists := h.Facts.Files[f.Path]
-		sum := sha256.Sum256(f.Content)
-		switch {
-		case !exists:
-			return []string{"its key is missing; run muster apply to install it"}
-		case have.SHA256 != hex.EncodeToString(sum[:]):
-			return []string{"its key differs from the key on the workstation; run muster apply to install that one"}
-		case have.Mode != f.Mode.Perm() || have.Owner != f.Owner || have.Group != f.Group:
-			return []string{fmt.Sprintf("its key has mode %04o and owner %s:%s instead of %04o and %s:%s; run muster apply to correct it", have.Mode, have.Owner, have.Group, f.Mode.Perm(), f.Owner, f.Group)}
-		}
-	}
-	return nil
-}
-
-// served compares what the member shows with what is installed.
-func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.Inspection, installed map[string]pki.Certificate) {
-	client := in.Bundle.HealthcheckClient
-	if len(client.Cert) == 0 || len(client.Key) == 0 {
-		return // the workstation's part says so
-	}
-	for _, s := range rotation.LookAtServed(ctx, h, client) {
-		if s.Err != nil {
-			c.problems = append(c.problems, fmt.Sprintf("%s: %v", h.Name, s.Err))
-			continue
-		}
-		one := in.Judge(h.Name, string(s.Role), s.PEM())
-		if isStacked(h) && in.Succeeds(h.Name, string(s.Role), s.PEM()) {
-			one.Problems = nil
-		}
-		if one.Serial != installed[string(s.Role)].Serial {
-			one.Problems = append(one.Problems, "it differs from the installed certificate; run muster certs renew to load that one")
-		}
-		c.certificates = append(c.certificates, FoundCertificate{Certificate: one, Place: PlaceServed, On: h.Name, Endpoint: s.Endpoint})
-	}
+	return certcheck.Run(ctx, r, in, reach(ctx, r.Run))
 }

@@ -19,7 +19,7 @@ func (l *lab) checkCertificates() *CertificateCheck {
 }
 
 // problems are all that a check complains about, one line each.
-func (c *CertificateCheck) problems() []string {
+func certificateProblems(c *CertificateCheck) []string {
 	all := slices.Clone(c.Problems)
 	for _, f := range c.Certificates {
 		for _, p := range f.Problems {
@@ -37,7 +37,7 @@ func TestCheckCertificates(t *testing.T) {
 	l.mustApply()
 	c := l.checkCertificates()
 	if !c.OK || c.CAKey != "in clear" || c.Phase != pki.Settled {
-		t.Errorf("a good cluster: %q, %+v", c.problems(), c)
+		t.Errorf("a good cluster: %q, %+v", certificateProblems(c), c)
 	}
 	// A CA and 8 leaves here; a CA, 3 leaves and 2 endpoints or more per host.
 	if n := len(c.Certificates); n < 9+3*6 {
@@ -56,7 +56,7 @@ func TestCheckCertificates(t *testing.T) {
 	}
 	before := l.snapshot()
 	c = l.checkCertificates()
-	found := strings.Join(c.problems(), "\n")
+	found := strings.Join(certificateProblems(c), "\n")
 	for _, want := range []string{
 		"host controller-0 /etc/muster/pki/peer.crt: its key has mode 0644 and owner root:muster instead of 0640 and root:muster",
 		`host controller-1 /etc/muster/pki/server.crt: made for "kube-etcd-healthcheck-client"`,
@@ -117,7 +117,7 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 		t.Errorf("members were restarted: %q, then %q", processes, now)
 	}
 	if c := l.checkCertificates(); !c.OK {
-		t.Errorf("in the end: %q", c.problems())
+		t.Errorf("in the end: %q", certificateProblems(c))
 	}
 	l.mustChangeNothing()
 }

@@ -57,7 +57,7 @@ func TestDirectoryIsLostWhileHostsAreInDifferentPhases(t *testing.T) {
 			}
 			l.rotate("")
 			if c := l.checkCertificates(); !c.OK {
-				t.Errorf("after a new rotation: %q", c.problems())
+				t.Errorf("after a new rotation: %q", certificateProblems(c))
 			}
 		})
 	}

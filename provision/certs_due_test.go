@@ -50,7 +50,7 @@ func TestRollBackWithDueCertificates(t *testing.T) {
 	l.load("")
 	l.mustApply()
 	if c := l.checkCertificates(); !c.OK {
-		t.Errorf("in the end: %q", c.problems())
+		t.Errorf("in the end: %q", certificateProblems(c))
 	}
 }
 

@@ -51,7 +51,7 @@ func TestRotateCAOfEtcd(t *testing.T) {
 	}
 	w.stop()
 	if c := l.checkCertificates(); !c.OK {
-		t.Errorf("in the end: %q", c.problems())
+		t.Errorf("in the end: %q", certificateProblems(c))
 	}
 	l.mustChangeNothing()
 	if *etcdMembers == 1 {

@@ -115,7 +115,7 @@ func TestExpiredCertificatesAreRenewed(t *testing.T) {
 		t.Errorf("%+v, the cluster was %s", report.Status, id)
 	}
 	if c := l.checkCertificates(); !c.OK {
-		t.Errorf("in the end: %q", c.problems())
+		t.Errorf("in the end: %q", certificateProblems(c))
 	}
 	// Ten years have passed: the CA has expired too.
 	l.expire(true)
@@ -126,7 +126,7 @@ func TestExpiredCertificatesAreRenewed(t *testing.T) {
 		t.Errorf("%+v, the cluster was %s", report, id)
 	}
 	if c := l.checkCertificates(); !c.OK {
-		t.Errorf("in the end: %q", c.problems())
+		t.Errorf("in the end: %q", certificateProblems(c))
 	}
 	l.mustChangeNothing()
 }

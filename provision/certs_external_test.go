@@ -144,7 +144,7 @@ func TestExternalCA(t *testing.T) {
 	}
 	l.mustApply()
 	if c := l.checkCertificates(); !c.OK || c.CAKey != "external" {
-		t.Errorf("a check says %q, %s", c.problems(), c.CAKey)
+		t.Errorf("a check says %q, %s", certificateProblems(c), c.CAKey)
 	}
 	if _, err := RotateCA(l.context(), l.cluster, l.opts, ""); err == nil || !strings.Contains(err.Error(), "pki.external") {
 		t.Errorf("rotate-ca: %v", err)

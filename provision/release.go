@@ -3,8 +3,6 @@ package provision
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 
@@ -15,7 +13,6 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/checkup"
-	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/release"
 	"muster/provision/remote"
 )
@@ -83,23 +80,4 @@ func (s *Status) readReleases(ctx context.Context, r *converge.State) {
 		}
 	}
 	all.Wait()
-}
-
-// mixedVersions reports an upgrade that is not complete. Releases of musterd work together, so
-// they are only a warning.
-func (d *doctor) mixedVersions(members []MemberStatus) {
-	distinct := func(version func(MemberStatus) string) []string {
-		found := map[string]bool{}
-		for _, m := range members {
-			found[version(m)] = true
-		}
-		delete(found, "")
-		return slices.Sorted(maps.Keys(found))
-	}
-	const fix = "run muster apply to install one version, one member at a time"
-	if all := distinct(func(m MemberStatus) string { return m.Version }); len(all) > 1 {
-		d.find(diagnosis.InstallationDiffers, "cluster", fmt.Sprintf("the members run %d different versions", len(all)), fix)
-	} else if all := distinct(func(m MemberStatus) string { return m.ServerRelease }); len(all) > 1 {
-		d.warn(diagnosis.InstallationDiffers, "cluster", "the members run different releases: "+strings.Join(all, ", "), fix)
-	}
 }

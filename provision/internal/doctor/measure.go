@@ -1,4 +1,4 @@
-package provision
+package doctor
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const (
 
 // measure has the hosts measure each other and their disks.
 func (d *doctor) measure(ctx context.Context) {
-	d.checkup.Timeouts = inForce(d.run.Run)
+	d.report.Timeouts = inForce(d.run.Run)
 	ctx, cancel := context.WithTimeout(ctx, measureLimit)
 	defer cancel()
 	measured := mesh.Measure(ctx, d.run.Run, d.run.Programs)
@@ -35,7 +35,7 @@ func (d *doctor) measure(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		d.checkup.Hosts[i].Sync = m.Sync
+		d.report.Hosts[i].Sync = m.Sync
 		d.disk(h, i)
 		for _, to := range d.run.Hosts {
 			if to == h && len(d.run.Hosts) > 1 {
@@ -50,18 +50,18 @@ func (d *doctor) measure(ctx context.Context) {
 }
 
 func (d *doctor) disk(h *engine.Host, i int) {
-	s := d.checkup.Hosts[i].Sync
+	s := d.report.Hosts[i].Sync
 	switch {
 	case s.Error != "":
 		d.find(diagnosis.NotChecked, h.Name, "cannot measure the disk: "+s.Error, "")
 	case s.P99 > syncWarning:
 		d.find(diagnosis.SlowDisk, h.Name, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", h.Want.Member.DataDir, round(s.P99), syncWarning), "put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
 	}
-	d.checkup.Timeouts.Sync = max(d.checkup.Timeouts.Sync, s.P99)
+	d.report.Timeouts.Sync = max(d.report.Timeouts.Sync, s.P99)
 }
 
 func (d *doctor) pair(p PairCheck, measured *mesh.Mesh) {
-	d.checkup.Pairs = append(d.checkup.Pairs, p)
+	d.report.Pairs = append(d.report.Pairs, p)
 	_, listens := measured.Hosts[p.To]
 	for _, h := range d.run.Hosts {
 		if h.Name == p.To && h.Facts.Unit.Running() && len(h.Facts.Unit.MainPIDs) == 0 {
@@ -71,7 +71,7 @@ func (d *doctor) pair(p PairCheck, measured *mesh.Mesh) {
 	switch {
 	case p.Trip.Error == "":
 		if p.From != p.To {
-			d.checkup.Timeouts.RoundTrip = max(d.checkup.Timeouts.RoundTrip, p.Trip.Median)
+			d.report.Timeouts.RoundTrip = max(d.report.Timeouts.RoundTrip, p.Trip.Median)
 		}
 	case listens: // else the host itself is what is wrong
 		d.find(diagnosis.PortClosed, p.From+" -> "+p.To, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
@@ -98,7 +98,7 @@ func inForce(r *engine.Run) Timeouts {
 // and an election timeout of at least ten round trips; a member that flushes
 // slowly answers late, too. Nothing shorter than etcd's defaults is proposed.
 func (d *doctor) propose() {
-	t := &d.checkup.Timeouts
+	t := &d.report.Timeouts
 	trip, flush := float64(t.RoundTrip)/float64(time.Millisecond), float64(t.Sync)/float64(time.Millisecond)
 	t.ProposedHeartbeat = max(defaultHeartbeat, upTo(1.5*trip, 10))
 	t.ProposedElection = min(maxElection, max(defaultElection, 10*t.ProposedHeartbeat, upTo(10*(trip+flush), 100)))

@@ -1,0 +1,106 @@
+// Package doctor adds active measurements and a check of the installation to the findings of status.
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/provision/converge"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/shellword"
+)
+
+// Status is what muster status has found.
+type Status struct {
+	Observation diagnosis.Observation
+	Findings    diagnosis.Findings
+	Versions    []Version
+	// RenewalRun is when this workstation last renewed certificates, and RenewalAdvice how to schedule that.
+	RenewalRun    time.Time
+	RenewalAdvice string
+}
+
+// Version is the version of etcd that a member shows, and its release of musterd. Both may be empty.
+type Version struct{ Etcd, Release string }
+
+// measureLimit bounds the measurements.
+const measureLimit = 30 * time.Second
+
+// Examine checks the hosts that status has reached. Their facts must include the programs.
+func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
+	// doctor is also for the time before the installation.
+	r.Findings = slices.DeleteFunc(slices.Clone(status.Findings), func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled || f.Code == diagnosis.IsCopy })
+	d := &doctor{run: r, status: status, report: Report{Findings: slices.Clone(r.Findings)}}
+	d.listHosts()
+	d.mixedVersions()
+	if _, wrong := r.Findings.With(diagnosis.OtherCluster).Blocking(); wrong { // every further fix would be for the wrong hosts
+		return &d.report, ctx.Err()
+	}
+	if r.SparesPlace() {
+		if err := r.UpdateWant(); err != nil {
+			return nil, err
+		}
+	}
+	d.reachAPIServers(ctx)
+	if err := d.examine(ctx); err != nil {
+		return nil, err
+	}
+	if status.Observation.Workstation.PKIError == "" {
+		if err := d.fromAPIServers(ctx); err != nil {
+			return nil, err
+		}
+	}
+	d.probeStore(ctx)
+	d.oldInstaller(ctx)
+	d.renewal()
+	d.growthLimit()
+	d.measure(ctx)
+	return &d.report, ctx.Err()
+}
+
+// doctor is one run of Examine.
+type doctor struct {
+	status Status
+	run    *converge.State
+	mu     sync.Mutex
+	report Report
+}
+
+func (d *doctor) find(code diagnosis.Code, where, what, remedy string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.report.Findings = append(d.report.Findings, diagnosis.Finding{Code: code, Where: where, What: what, Remedy: remedy})
+}
+
+func (d *doctor) warn(code diagnosis.Code, where, what, remedy string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.report.Warnings = append(d.report.Warnings, diagnosis.Finding{Code: code, Where: where, What: what, Remedy: remedy, Warning: true})
+}
+
+// findError is find for an error, whose remedy is its hint.
+func (d *doctor) findError(code diagnosis.Code, where, what string, err error) {
+	d.find(code, where, what+err.Error(), hint.Of(err))
+}
+
+func (d *doctor) listHosts() {
+	for i, h := range d.run.Hosts {
+		check := HostCheck{Name: h.Name, Reached: d.status.Observation.Hosts[i].Unreachable == ""}
+		if check.Reached {
+			f := h.Facts
+			check.Machine, check.Systemd, check.ClockOffset, check.Free = f.Machine, f.Systemd, f.ClockOffset, f.Free["data"]
+			for _, kept := range f.Aside {
+				aside := Aside{Host: h.Name, Path: kept.Path, Bytes: kept.Bytes, Delete: fmt.Sprintf("muster exec %s -- rm -rf %s", h.Name, shellword.Quote(kept.Path))}
+				d.report.Aside = append(d.report.Aside, aside)
+			}
+		}
+		d.report.Hosts = append(d.report.Hosts, check)
+	}
+}
+
+// looked says that the host's facts are known.
+func (d *doctor) looked(i int) bool { return d.report.Hosts[i].Reached }

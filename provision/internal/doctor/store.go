@@ -1,0 +1,30 @@
+package doctor
+
+import (
+	"context"
+	"sync"
+
+	"muster/provision/internal/backupstore"
+	"muster/provision/internal/copies"
+	"muster/provision/internal/diagnosis"
+)
+
+// probeStore tests the store of the continuous backup from every host.
+func (d *doctor) probeStore(ctx context.Context) {
+	if backupstore.Place(d.run.Cluster).URL == "" || d.run.SparesPlace() {
+		return
+	}
+	tools := copies.Reader{Unlocked: true}
+	defer tools.TidyAll(ctx, d.run.Run)
+	var wg sync.WaitGroup
+	for i, h := range d.run.Hosts {
+		if d.looked(i) && h.Remote.Privilege().Problem == "" {
+			wg.Go(func() {
+				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
+					d.findError(diagnosis.BackupBroken, h.Name, "", err)
+				}
+			})
+		}
+	}
+	wg.Wait()
+}
