@@ -72,21 +72,24 @@ func (h *Host) dial(ctx context.Context, network, address string, limit time.Dur
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		conn, err := h.client.DialContext(ctx, network, address)
-		var refused *ssh.OpenChannelError
-		if !errors.As(err, &refused) {
+		if !deniedToSSHD(err) {
 			return conn, err
 		}
-		prohibited := refused.Reason == ssh.Prohibited
-		confined := strings.Contains(refused.Message, "Permission denied") // SELinux may deny it only to sshd
-		switch {
-		case prohibited && h.relay == "":
+		if h.relay == "" {
 			return nil, fmt.Errorf("%w (%w)", ErrNoForwarding, err)
-		case !prohibited && !confined || h.relay == "":
-			return nil, err
 		}
 		h.relayed.Store(address, true) // sshd logs every refusal
 	}
 	return h.dialBySession(ctx, address, limit)
+}
+
+// deniedToSSHD reports whether a failure may concern only sshd, and says nothing about the address.
+// OpenSSH names the cause only if the network has answered. If connect(2) fails at once, as under
+// SELinux, it says "open failed".
+func deniedToSSHD(err error) bool {
+	var failed *ssh.OpenChannelError
+	return errors.As(err, &failed) &&
+		(failed.Reason == ssh.Prohibited || failed.Message == "open failed" || strings.Contains(failed.Message, "Permission denied"))
 }
 
 // CanDial reports whether DialContext has a way to the address. No process needs to listen there.

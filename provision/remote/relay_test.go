@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
@@ -61,5 +62,34 @@ func TestRelayWithOneSessionPerConnection(t *testing.T) {
 	_ = h.client.Wait()
 	if _, err := h.Run(testContext(t), Command{Script: "true"}); !errors.Is(err, ErrConnectionLost) {
 		t.Errorf("after the loss of one connection: %v", err)
+	}
+}
+
+func TestRelayWhenOnlySSHDMayNotConnect(t *testing.T) {
+	testenv.Need(t, "bash")
+	h, s := testHost(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close() //nolint:errcheck // the test is over
+	const closed = "127.0.0.1:1"
+	for _, confined := range []bool{false, true} {
+		s.confined.Store(confined)
+		conn, err := h.DialContext(testContext(t), "tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatalf("confined %v: %v", confined, err)
+		}
+		_ = conn.Close()
+		_, err = h.DialContext(testContext(t), "tcp", closed)
+		if _, relayed := h.relayed.Load(closed); err == nil || !strings.Contains(err.Error(), "refused") || relayed != confined {
+			t.Errorf("confined %v: a closed port gives %v, relayed %v", confined, err, relayed)
+		}
+	}
+
+	h, s = testHost(t)
+	s.confined.Store(true)
+	if h.relay = ""; h.CanDial(testContext(t), closed) {
+		t.Error("a host without bash and busybox counts as usable")
 	}
 }

@@ -43,8 +43,10 @@ type server struct {
 	cutAfter atomic.Int64
 	// noForwarding and oneSession are DisableForwarding yes and MaxSessions 1 of sshd.
 	noForwarding, oneSession atomic.Bool
-	logins                   atomic.Int32 // authentications tried, successful or not
-	conns                    sync.WaitGroup
+	// confined lets every connect(2) of sshd fail, as SELinux does.
+	confined atomic.Bool
+	logins   atomic.Int32 // authentications tried, successful or not
+	conns    sync.WaitGroup
 }
 
 func newServer(t *testing.T, client ssh.PublicKey, hostKeys ...ssh.Signer) *server {
@@ -161,6 +163,10 @@ func (s *server) connection(conn net.Conn) {
 }
 
 func (s *server) forward(ch ssh.NewChannel) {
+	if s.confined.Load() {
+		_ = ch.Reject(ssh.ConnectionFailed, "open failed")
+		return
+	}
 	if s.noForwarding.Load() {
 		_ = ch.Reject(ssh.Prohibited, "open failed")
 		return
