@@ -52,7 +52,7 @@ func TestLimitGrowth(t *testing.T) {
 		"":                   "",
 		"limitGrowth: false": "",
 		"limitGrowth: true":  "true",
-		"limitGrowth: true\nserver: {binary: /usr/bin/etcd}":        "",
+		"limitGrowth: true\nserver: {binary: /bin/sh}":              "",
 		"limitGrowth: true\nserver: {flags: {limit-growth: false}}": "false",
 	} {
 		c, _, err := Load("muster.yaml", strings.NewReader("cluster: c\ncontrollers: [10.0.0.1]\n"+text))
