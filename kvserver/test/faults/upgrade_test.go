@@ -4,35 +4,65 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/coreos/go-semver/semver"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/report"
 	"muster/kvserver/test/support/processes"
 	"muster/kvserver/test/support/wait"
 )
 
-// releases are the versions that members are upgraded from and go back to.
+// releases are the versions that members are upgraded from and go back to, the last one first.
 var releases = []struct {
-	commit string
-	backup bool // it has the continuous backup
+	version, commit string
+	backup          bool // it has the continuous backup
 }{
-	{"537527d091fe0059c42bf55eaba9cb2c1aa22376", false},
-	{"191a3233d65c1e6df498e79de38fc4be43c74638", true},
+	{"0.4.0", "aa858217346d7a82cf25adb3c94dc66d9f3a3c03", true},
+	{"0.3.0", "7ce39c2e06bf2e97ba2695f44eceff48c1b116bc", true},
+	{"0.2.0", "191a3233d65c1e6df498e79de38fc4be43c74638", true},
+	{"0.1.0", "537527d091fe0059c42bf55eaba9cb2c1aa22376", false},
+}
+
+// TestNoReleaseIsLeftOut fails after the version was raised, until all places know the last release.
+func TestNoReleaseIsLeftOut(t *testing.T) {
+	mustHave := func(file, text string) {
+		if content, err := os.ReadFile(filepath.Join("../../..", file)); err != nil {
+			t.Error(err)
+		} else if !strings.Contains(string(content), text) {
+			t.Errorf("%s lacks %q", file, text)
+		}
+	}
+	later := report.Release()
+	for _, release := range releases {
+		if semver.New(later).Minor > semver.New(release.version).Minor+1 {
+			t.Errorf("TestRollingUpgrade lacks a release between %s and %s", release.version, later)
+		}
+		mustHave("docs/upgrading.md", fmt.Sprintf("| %s | %.7s |", release.version, release.commit))
+		later = release.version
+	}
+	last := releases[0].commit
+	mustHave("Makefile", "RELEASED := "+last)
+	if _, err := os.Stat(filepath.Join("../formats/testdata", last[:7])); err != nil {
+		t.Error(err)
+	}
 }
 
 // TestRollingUpgrade replaces the released musterd by the present one, member by
 // member, and goes back in the same way. Clients write and watch all the time.
 func TestRollingUpgrade(t *testing.T) {
 	for _, release := range releases {
-		t.Run(release.commit[:7], func(t *testing.T) { rollingUpgrade(t, processes.Released(t, release.commit), release.backup) })
+		t.Run(release.version, func(t *testing.T) { rollingUpgrade(t, processes.Released(t, release.commit), release.backup) })
 	}
 }
 

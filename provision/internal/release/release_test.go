@@ -6,6 +6,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"muster/kvserver/report"
 	"muster/provision/hint"
 )
 
@@ -19,7 +20,6 @@ func TestCheck(t *testing.T) {
 		{from: "0.3.0", to: "0.4.0"},
 		{from: "0.2.0", to: "0.4.0"},
 		{from: "0.1.0", to: "0.4.0"},
-		{from: "0.0.1", to: "0.4.0", hint: "0.3.0 first"},
 		{from: "0.3.0", to: "0.5.0", hint: "0.4.0 first"},
 		{from: "0.1.0", to: "0.5.0", alone: true},
 		{from: "0.4.0", to: "0.3.0"},
@@ -36,5 +36,15 @@ func TestCheck(t *testing.T) {
 		if (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
 			t.Errorf("%+v: %v; %s", c, err, hint.Of(err))
 		}
+	}
+}
+
+func TestThisReleaseReplacesEveryEarlierOne(t *testing.T) {
+	present := *semver.New(report.Release())
+	if err := (Change{From: *semver.New("0.1.0"), To: present, Muster: present}).Check(); err != nil {
+		t.Error(err)
+	}
+	if err := (Change{From: *semver.New("0.0.1"), To: present, Muster: present}).Check(); err == nil {
+		t.Error("a version before the first release is accepted")
 	}
 }
