@@ -20,6 +20,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (
@@ -197,7 +199,7 @@ func TestWatchesAreEtcds(t *testing.T) {
 	t.Parallel()
 	seed := *watchSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = randomtest.Seed(t)
 	}
 	t.Logf("replay with -kvserver.watchseed=%d -kvserver.watchrounds=%d -kvserver.watchsteps=%d", seed, *watchRounds, *watchSteps)
 	c := &watchComparison{t: t, rng: rand.New(rand.NewPCG(seed, 0)), revision: 1, counts: map[string]int{}} //nolint:gosec // a test

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/engine"
 	"muster/provision/observed"
 	"muster/provision/restore"
@@ -225,9 +225,7 @@ func TestRestoreInterrupted(t *testing.T) {
 
 func (l *lab) interruptRestores() {
 	t := l.t
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // it is a test
+	random := randomtest.New(t)
 	l.mustApply()
 	l.put(0, "k1", "old")
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})

@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/net/html"
 	"gopkg.in/yaml.v3"
+
+	"muster/kvserver/test/support/randomtest"
 )
 
 // unusualText returns printable text in which the characters that mean something to a
@@ -28,9 +30,7 @@ func unusualText(r *rand.Rand, letters string) string {
 // TestUserText puts unusual text into every file that has values of an inventory, and
 // reads it back as the program that reads the file.
 func TestUserText(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randomtest.New(t)
 	var printable strings.Builder
 	for c := byte(' '); c <= '~'; c++ {
 		printable.WriteByte(c)

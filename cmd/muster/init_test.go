@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"encoding/pem"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -18,9 +18,7 @@ import (
 // TestStarterKeepsPaths writes random file names into starter inventories and reads them
 // back.
 func TestStarterKeepsPaths(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randomtest.New(t)
 	key, err := ssh.MarshalPrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), "")
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision"
 	"muster/provision/simulated"
 )
@@ -255,7 +256,7 @@ func (w *workstation) random(t *testing.T) *rand.Rand {
 	t.Helper()
 	s := *seed
 	if s == 0 {
-		s = rand.Uint64()
+		s = randomtest.Seed(t)
 	}
 	t.Logf("again with: -run '%s' -seed %d", t.Name(), s)
 	return rand.New(rand.NewPCG(s, 0))

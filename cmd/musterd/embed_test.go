@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/pkg/v3/flags"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (
@@ -131,7 +133,7 @@ func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := *configSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = randomtest.Seed(t)
 	}
 	t.Logf("-config.seed=%d", seed)
 	return rand.New(rand.NewPCG(seed, 0))

@@ -20,6 +20,7 @@ import (
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (
@@ -37,7 +38,7 @@ func newGenerator(t testing.TB) *generator {
 	t.Helper()
 	s := *seed
 	if s == 0 {
-		s = rand.Uint64()
+		s = randomtest.Seed(t)
 	}
 	t.Logf("replay with -etcdsnap.seed=%d -etcdsnap.ops=%d", s, *ops)
 	return &generator{Rand: rand.New(rand.NewPCG(s, 9))}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (
@@ -25,7 +27,7 @@ func newGenerator(t testing.TB) *generator {
 	t.Helper()
 	seed := *randomSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = randomtest.Seed(t)
 	}
 	t.Logf("replay with -machine.seed=%d -machine.ops=%d", seed, *randomOps)
 	return &generator{Rand: rand.New(rand.NewPCG(seed, 1)), revision: 1, compacted: -1}

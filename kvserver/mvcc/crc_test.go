@@ -2,7 +2,6 @@ package mvcc
 
 import (
 	"hash/crc32"
-	"math/rand/v2"
 	"testing"
 )
 
@@ -15,7 +14,7 @@ func TestCRCJoiner(t *testing.T) {
 			size := g.IntN(1 << g.IntN(18))
 			text := make([]byte, size)
 			for i := range text {
-				text[i] = byte(rand.Uint32())
+				text[i] = byte(g.Uint32())
 			}
 			cut := g.IntN(size + 1)
 			before, after := crc32.Checksum(text[:cut], table), crc32.Checksum(text[cut:], table)

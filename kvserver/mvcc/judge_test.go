@@ -57,7 +57,7 @@ func newGenerator(t testing.TB) generator {
 	t.Helper()
 	seed := *judgeSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = randomtest.Seed(t)
 	}
 	t.Logf("replay with -mvcc.seed=%d -mvcc.ops=%d", seed, *judgeOps)
 	return generator{rand.New(rand.NewPCG(seed, 1))}

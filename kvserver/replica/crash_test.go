@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
@@ -21,6 +20,7 @@ import (
 
 	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/test/support/crashdisk"
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/tier"
 )
@@ -32,7 +32,7 @@ var crashSeed = flag.Uint64("replica.seed", 0, "repeat the random choices of an 
 func seededRandom(t *testing.T) *rand.Rand {
 	seed := *crashSeed
 	if seed == 0 {
-		seed = uint64(time.Now().UnixNano()) //nolint:gosec // any number will do
+		seed = randomtest.Seed(t)
 	}
 	t.Logf("-replica.seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret

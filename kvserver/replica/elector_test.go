@@ -1,12 +1,12 @@
 package replica
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"muster/kvserver/replica/peerpb"
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -86,7 +86,7 @@ func TestCandidatesAreOrdered(t *testing.T) {
 	view := peerpb.SuccessionResponse_LEADERLESS
 	want := []peerState{{view, 9, true, 3, 1}, {view, 8, true, 2, 7}, {view, 1, true, 2, 6}, {view, 2, true, 2, 6}, {view, 3, false, 4, 9}}
 	got := slices.Clone(want)
-	rand.Shuffle(len(got), func(i, j int) { got[i], got[j] = got[j], got[i] })
+	randomtest.New(t).Shuffle(len(got), func(i, j int) { got[i], got[j] = got[j], got[i] })
 	slices.SortFunc(got, func(a, b peerState) int {
 		if a.betterThan(b) {
 			return -1

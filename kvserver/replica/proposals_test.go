@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/replica/internal/raftconfig"
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -79,9 +79,7 @@ func TestUnknownOutcomeIsNotProposedAgain(t *testing.T) {
 // request at most once.
 func TestRequestsAreAppliedAtMostOnce(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret
+	random := randomtest.New(t)
 	c := startCluster(t, 3)
 	var stop atomic.Bool
 	var writing sync.WaitGroup
@@ -210,9 +208,7 @@ func TestAbandonedRequestsAreDropped(t *testing.T) {
 
 func TestCloseAtAnyMoment(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret
+	random := randomtest.New(t)
 	for range 5 {
 		c := newCluster(t, 3)
 		c.startAll()

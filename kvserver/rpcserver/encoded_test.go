@@ -3,7 +3,6 @@ package rpcserver_test
 import (
 	"bytes"
 	"context"
-	"math/rand/v2"
 	"strconv"
 	"testing"
 
@@ -15,16 +14,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/rpcserver"
+	"muster/kvserver/test/support/randomtest"
 )
 
 // Responses of all sizes arrive as they were encoded, also at the same time on one connection, and when
 // others are canceled.
 func TestEncodedResponse(t *testing.T) {
+	random := randomtest.New(t)
 	want := map[string]*pb.RangeResponse{"plain": {Count: 3, More: true}}
 	for i, sizes := range [][2]int{{0, 0}, {1, 10}, {10, 1000}, {100, 5000}, {300, 20_000}, {3, 100_000}, {1, 3 << 20}} {
 		response := &pb.RangeResponse{Count: int64(i)}
 		for range sizes[0] {
-			value := bytes.Repeat([]byte{byte(rand.IntN(256))}, 1+rand.IntN(sizes[1]))
+			value := bytes.Repeat([]byte{byte(random.IntN(256))}, 1+random.IntN(sizes[1]))
 			response.Kvs = append(response.Kvs, &mvccpb.KeyValue{Key: []byte("k"), Value: value})
 		}
 		want[strconv.Itoa(i)] = response

@@ -24,12 +24,13 @@ import (
 	"muster/kvserver/test/support/etcd34"
 	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (
 	seeds    = flag.Int("v2api.seeds", 1, "how many random histories are compared")
 	requests = flag.Int("v2api.requests", 400, "requests of a random history")
-	first    = flag.Uint64("v2api.seed", rand.Uint64(), "seed of the first random history")
+	first    = flag.Uint64("v2api.seed", 0, "seed of the first random history; 0 draws one")
 )
 
 // patience is the deadline for everything, long enough for a busy machine.
@@ -207,8 +208,12 @@ func (p pair) compare(t *testing.T, r request) (status int, body string) {
 // TestLikeEtcd sends random requests to etcd 3.4 and musterd and compares all answers
 // and the events of several watches.
 func TestLikeEtcd(t *testing.T) {
+	start := *first
+	if start == 0 {
+		start = randomtest.Seed(t)
+	}
 	for i := range *seeds {
-		seed := *first + uint64(i) //nolint:gosec // small
+		seed := start + uint64(i) //nolint:gosec // small
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			p := startPair(t)

@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2error"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/v2tree/v2pb"
 )
 
@@ -24,8 +25,8 @@ import (
 // compares the results, the content, the statistics and the events. It does not update
 // directories: etcd 3.4 allowed that, the store of this etcd version refuses it.
 func TestLikeEtcd(t *testing.T) {
-	for range 4 {
-		seed := rand.Uint64()
+	first := randomtest.Seed(t)
+	for seed := first; seed < first+4; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			compareWithEtcd(t, rand.New(rand.NewPCG(seed, 0)))
 		})

@@ -17,6 +17,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/tier"
 )
 
@@ -33,7 +34,7 @@ func TestRandom(t *testing.T) {
 	tier.Slow(t)
 	seed := *randomSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = randomtest.Seed(t)
 	}
 	t.Logf("replay with -watch.seed=%d -watch.writes=%d", seed, *randomWrites)
 	b := newBed(t, Options{StreamBytes: 3000, FeedBytes: 8000, Scans: 2})

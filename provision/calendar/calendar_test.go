@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/internal/testenv"
 )
 
@@ -26,9 +27,7 @@ func TestValid(t *testing.T) {
 // TestValidIsSystemds compares random events with systemd.
 func TestValidIsSystemds(t *testing.T) {
 	testenv.Need(t, "systemd-analyze")
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randomtest.New(t)
 	events := make([]string, 400)
 	for i := range events {
 		events[i] = randomEvent(r)

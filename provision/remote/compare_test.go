@@ -30,6 +30,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/internal/testenv"
 )
 
@@ -46,7 +47,7 @@ func TestSameAsSSH(t *testing.T) {
 	lab := newSSHLab(t)
 	seed := *compareSeed
 	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
+		seed = randomtest.Seed(t)
 	}
 	connected := 0
 	for i := range uint64(*configurations) {

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/hint"
 )
 
@@ -201,8 +202,7 @@ func TestCheckRefusesTheNewFile(t *testing.T) {
 func TestUpload(t *testing.T) {
 	h, _ := testHost(t)
 	name, group := owner(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := randomtest.Seed(t)
 	noise := make([]byte, 3<<20)
 	for i, r := 0, rand.New(rand.NewPCG(seed, 1)); i < len(noise); i++ {
 		noise[i] = byte(r.Uint32())

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/internal/testenv"
 )
 
@@ -17,9 +17,7 @@ import (
 // whatever its startup files print.
 func TestLoginShells(t *testing.T) {
 	testenv.Slow(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := randomtest.New(t)
 	for _, shell := range []string{"sh", "bash", "tcsh", "bsd-csh", "fish"} {
 		t.Run(shell, func(t *testing.T) {
 			testenv.Need(t, shell)

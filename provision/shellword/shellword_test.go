@@ -1,11 +1,11 @@
 package shellword
 
 import (
-	"math/rand/v2"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/provision/internal/testenv"
 )
 
@@ -22,9 +22,7 @@ func TestQuote(t *testing.T) {
 // TestShellReadsTheSame has bash read random words back.
 func TestShellReadsTheSame(t *testing.T) {
 	testenv.Need(t, "bash")
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := randomtest.New(t)
 	const special = "$`\"'\\ !*?~#&|;<>(){}[]\n\t%=-a0"
 	words := make([]string, 500)
 	for i := range words {

@@ -11,18 +11,19 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/wait"
 )
 
 var (
 	rounds = flag.Int("rounds", 3, "faults per test")
-	seed   = flag.Uint64("seed", 0, "seed of the clients' choices; 0 takes one from the clock")
+	seed   = flag.Uint64("seed", 0, "seed of the clients' choices; 0 draws one")
 )
 
 func theSeed(t *testing.T) uint64 {
 	chosen := *seed
 	if chosen == 0 {
-		chosen = uint64(time.Now().UnixNano())
+		chosen = randomtest.Seed(t)
 	}
 	t.Logf("seed %d (replay with -seed %d)", chosen, chosen)
 	return chosen

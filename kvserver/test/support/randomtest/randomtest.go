@@ -1,6 +1,5 @@
-// Package randomtest is for tests that make random requests for as long as they
-// are told to, and until all that they are about has happened: chance leaves out
-// the rare in a short run.
+// Package randomtest gives random tests their seeds, and lets them go on until every rare case
+// has occurred.
 package randomtest
 
 // Patience is how many requests a test may make until all has happened.
