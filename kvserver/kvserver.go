@@ -20,6 +20,7 @@ import (
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/lease"
 	"muster/kvserver/metrics"
 	"muster/kvserver/peerport"
@@ -55,6 +56,8 @@ type Server struct {
 	metrics *memberMetrics
 	peerTLS *tls.Config // nil without TLS
 	sockets *sockets.Sockets
+	started time.Time
+	slow    *slowperiod.Recorder
 	// backupProbe is nil without a continuous backup.
 	backupProbe http.Handler
 	trackClient func(*tls.Conn)
@@ -103,7 +106,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Server{config: config, failed: make(chan error, 1), stop: stop, trackClient: trackClient}
+	s := &Server{config: config, started: time.Now(), failed: make(chan error, 1), stop: stop, trackClient: trackClient}
 	s.sockets = sockets.New(sockets.Options{ReusePort: config.SocketReusePort, Inherited: config.Inherited})
 	replicaConfig.Sockets = s.sockets.Listen
 	s.metrics, s.peerTLS = newMetrics(config), replicaConfig.ServerTLS
@@ -168,7 +171,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
-		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration,
+		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}
 	s.grpc, frequent = etcdapi.NewServer(ctx, api)
 	s.registerState(clientTLS)
@@ -183,7 +186,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		s.rpc = frontedServer{s.front, s.grpc}
 	}
 	web := httpapi.Config{
-		Replica: s.replica, Confirm: s.replica.Confirm, Store: store, History: s.replica, Learner: s.learner,
+		Replica: s.replica, Confirm: s.replica.Confirm, Store: store, History: s.replica, Learner: s.learner, Condition: s.condition,
 		Version:  store.Membership().Version,
 		Timeout:  s.config.requestTimeout(),
 		Gatherer: s.metrics.registry, Health: s.metrics.health, Logger: s.config.Logger,

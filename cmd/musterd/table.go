@@ -203,7 +203,7 @@ func (o *options) loggingRows() []row {
 		{name: "log-format", value: choice{&o.log.format, []string{"json", "console"}}, usage: "Log format: json or console."},
 		{name: "enable-log-rotation", value: boolean{&o.log.rotate}, usage: "Rotate the log file."},
 		{name: "log-rotation-config-json", value: text{&o.log.rotation}, usage: "Log rotation settings: maxsize in megabytes, maxage in days (0 keeps files forever), maxbackups (0 keeps all files), localtime, compress."},
-		{name: "warning-unary-request-duration", old: []string{"experimental-warning-unary-request-duration"}, value: span{&o.config.WarningUnaryRequestDuration}, usage: "Log a warning for requests that take longer."},
+		{name: "warning-unary-request-duration", old: []string{"experimental-warning-unary-request-duration"}, value: span{&o.config.WarningUnaryRequestDuration}, usage: "Log the periods in which requests take longer."},
 	}
 }
 

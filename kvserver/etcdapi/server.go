@@ -24,6 +24,7 @@ import (
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/internal/budget"
 	"muster/kvserver/internal/runaway"
+	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/metrics"
@@ -125,7 +126,7 @@ type Config struct {
 	Credentials credentials.TransportCredentials
 	// Metrics is what is counted.
 	Metrics *metrics.RPC
-	// Logger receives failed logins, and requests that take longer than SlowRequest.
+	// Logger receives failed logins, and at level debug requests that take longer than SlowRequest.
 	Logger      *slog.Logger
 	SlowRequest time.Duration
 	// Responses bounds the memory of large responses; nil is no bound.
@@ -136,6 +137,8 @@ type Config struct {
 	Renewals Confirmer
 	// Growth refuses the writes of a resource that is about to fill the quota.
 	Growth *runaway.Guard
+	// SlowPeriods receives the slow requests.
+	SlowPeriods *slowperiod.Recorder
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -166,7 +169,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	}
 	learner := learnerRule{isLearner: func() bool { return c.Store.Membership().IsLearner(c.Replica.Member()) }}
 	leaders := newLeaderRule(a.hasLeader, limits, c.Replica.Ready())
-	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
+	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, periods: c.SlowPeriods, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
 	if c.Responses != nil {
 		unary = append(unary, budgetResponses(c.Responses))
 	}

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,45 +14,69 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/slowperiod"
+	"muster/kvserver/rpcserver"
 )
 
-// slowPause is the minimum time between two log lines about slow requests: logging
-// must not slow down an overloaded member even more.
-const slowPause = 100 * time.Millisecond
+// A request is large from this size of itself or its response, or this number of keys.
+const largeBytes, largeKeys = 512 << 10, 1000
 
-// slowRequests logs requests that take longer than expected. It logs the names of
+// slowRequests reports requests that take longer than expected, with the names of
 // their keys, but no values, which may be secret.
 type slowRequests struct {
 	expected time.Duration
+	periods  *slowperiod.Recorder // may be nil
 	logger   *slog.Logger
 	client   func(context.Context) string
-
-	quiet  atomic.Int64 // until then, in Unix nanoseconds
-	unsaid atomic.Int64 // slow requests since something was said
 }
 
 func (s *slowRequests) watch(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	began := time.Now()
 	response, err := handle(ctx, request)
-	ended := time.Now()
-	if ended.Sub(began) <= s.expected {
-		return response, err
-	}
-	if until := s.quiet.Load(); ended.UnixNano() < until || !s.quiet.CompareAndSwap(until, ended.Add(slowPause).UnixNano()) {
-		s.unsaid.Add(1)
+	took := time.Since(began)
+	if took <= s.expected {
 		return response, err
 	}
 	size := 0
 	if message, ok := request.(proto.Message); ok {
 		size = proto.Size(message)
 	}
-	fields := append([]any{"method", info.FullMethod, "took", ended.Sub(began), "expected", s.expected}, keyFields(request)...)
+	fields := append([]any{"method", info.FullMethod, "took", took, "expected", s.expected}, keyFields(request)...)
 	if client := s.client(ctx); client != "" {
 		fields = append(fields, "client", client)
 	}
-	s.logger.Warn("slow request", append(fields,
-		"bytes", size, "from", caller(ctx), "code", status.Code(err).String(), "others-not-logged", s.unsaid.Swap(0))...)
+	fields = append(fields, "bytes", size, "from", caller(ctx), "code", status.Code(err).String())
+	s.logger.Debug("slow request", fields...)
+	if s.periods != nil && shouldBeQuick(info.FullMethod) {
+		s.periods.Note(slowperiod.Request{Began: began, Large: size >= largeBytes || isLarge(response), Fields: fields})
+	}
 	return response, err
+}
+
+// shouldBeQuick excludes the methods that take long on a healthy member: locks, elections,
+// passwords and maintenance.
+func shouldBeQuick(method string) bool {
+	return strings.HasPrefix(method, "/etcdserverpb.KV/") && method != pb.KV_Compact_FullMethodName || strings.HasPrefix(method, "/etcdserverpb.Lease/")
+}
+
+func isLarge(response any) bool {
+	switch r := response.(type) {
+	case *budget.Response:
+		return true
+	case *rpcserver.Encoded:
+		return r != nil && r.Size() >= largeBytes
+	case *pb.RangeResponse:
+		return len(r.GetKvs()) >= largeKeys || proto.Size(r) >= largeBytes
+	case *pb.DeleteRangeResponse:
+		return r.GetDeleted() >= largeKeys
+	case *pb.TxnResponse:
+		return len(r.GetResponses()) >= largeKeys || slices.ContainsFunc(r.GetResponses(), func(op *pb.ResponseOp) bool {
+			return isLarge(op.GetResponseRange()) || isLarge(op.GetResponseDeleteRange()) || isLarge(op.GetResponseTxn())
+		})
+	}
+	return false
 }
 
 // keyFields returns the log fields for the key range of a request. For a transaction that is the

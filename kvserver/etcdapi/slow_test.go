@@ -16,31 +16,30 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+
+	"muster/kvserver/internal/slowperiod"
+	"muster/kvserver/report"
 )
 
-// A slow request is logged, without its value; of many at once, one.
-func TestSlowRequestsAreLogged(t *testing.T) {
-	var log bytes.Buffer
-	requests := &slowRequests{expected: time.Hour, logger: slog.New(slog.NewTextHandler(&log, nil)), client: someUsers(t).clientName}
-	call := func() {
-		_, _ = requests.watch(t.Context(), &pb.PutRequest{Key: []byte("a-key"), Value: []byte("a-secret")}, &grpc.UnaryServerInfo{FullMethod: "/put"}, func(context.Context, any) (any, error) { return nil, nil })
-	}
-	call()
-	if log.Len() > 0 {
-		t.Errorf("a quick request is logged: %s", &log)
-	}
-	requests.expected = -1
-	call()
-	if !strings.Contains(log.String(), "method=/put") || strings.Contains(log.String(), "a-secret") {
-		t.Errorf("said %s", &log)
-	}
-	requests.quiet.Store(time.Now().Add(time.Hour).UnixNano())
-	call()
-	call()
-	requests.quiet.Store(0)
-	call()
-	if n := strings.Count(log.String(), "slow request"); n != 2 || !strings.Contains(log.String(), "others-not-logged=2") {
-		t.Errorf("said %d times: %s", n, &log)
+func TestWhichRequestsBeginASlowPeriod(t *testing.T) {
+	for _, c := range []struct {
+		method   string
+		expected time.Duration
+		response any
+		want     report.SlowCause
+	}{
+		{pb.KV_Put_FullMethodName, time.Hour, nil, ""},
+		{"/v3lockpb.Lock/Lock", -1, nil, ""},
+		{pb.KV_Txn_FullMethodName, -1, &pb.TxnResponse{Responses: []*pb.ResponseOp{{}}}, report.SlowUnknown},
+		{pb.KV_DeleteRange_FullMethodName, -1, &pb.DeleteRangeResponse{Deleted: 5000}, report.SlowLargeRequest},
+	} {
+		logger := slog.New(slog.DiscardHandler)
+		periods := slowperiod.New(func(time.Time) (report.SlowCause, string) { return report.SlowUnknown, "" }, logger)
+		requests := &slowRequests{expected: c.expected, periods: periods, logger: logger, client: someUsers(t).clientName}
+		_, _ = requests.watch(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: c.method}, func(context.Context, any) (any, error) { return c.response, nil })
+		if got := append(periods.Periods(), report.SlowPeriod{})[0].Cause; got != c.want {
+			t.Errorf("%s: cause %q, want %q", c.method, got, c.want)
+		}
 	}
 }
 
@@ -64,7 +63,7 @@ func TestSlowRequestNamesKeysAndClient(t *testing.T) {
 		{certified, &pb.AuthenticateRequest{Password: "secret"}, "client=apiserver"},
 	} {
 		var log bytes.Buffer
-		requests := &slowRequests{expected: -1, logger: slog.New(slog.NewTextHandler(&log, nil)), client: someUsers(t).clientName}
+		requests := &slowRequests{expected: -1, logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), client: someUsers(t).clientName}
 		_, _ = requests.watch(c.ctx, c.request, &grpc.UnaryServerInfo{}, func(context.Context, any) (any, error) { return nil, nil })
 		if got := log.String(); !strings.Contains(got, "expected=-1ns "+c.want+" bytes=") || strings.Contains(got, "secret") {
 			t.Errorf("got %swant %s", got, c.want)

@@ -19,6 +19,7 @@ import (
 
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica"
+	"muster/kvserver/report"
 )
 
 // Replica tells whether this member takes part in the cluster.
@@ -43,6 +44,8 @@ type Config struct {
 	Confirm func(context.Context) error
 	// History answers /history on the metrics port; nil if nothing does.
 	History History
+	// Condition answers report.ConditionPath; nil if nothing does.
+	Condition func() report.Condition
 	// Learner reports whether this member is a learner now.
 	Learner func() bool
 	// Version is the cluster's.
@@ -89,7 +92,7 @@ func NewClientHandler(config Config) http.Handler {
 	return config.Admission.Admit(mux)
 }
 
-// NewMetricsHandler serves /health, /livez, /readyz (with sub-paths), /metrics and /history
+// NewMetricsHandler serves /health, /livez, /readyz (with sub-paths), /metrics, /condition and /history
 // without authentication.
 func NewMetricsHandler(config Config) http.Handler {
 	mux := newMux(config)
@@ -113,6 +116,12 @@ func newMux(config Config) *http.ServeMux {
 	h.install(mux, "/livez", live)
 	h.install(mux, "/readyz", ready)
 	mux.Handle("/metrics", promhttp.HandlerFor(config.Gatherer, promhttp.HandlerOpts{}))
+	if config.Condition != nil {
+		mux.HandleFunc(report.ConditionPath, getOnly(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(config.Condition()) // the client has left
+		}))
+	}
 	return mux
 }
 

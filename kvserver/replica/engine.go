@@ -159,6 +159,8 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 		leader, err := raftconfig.MemberID(id)
 		if id == "" || err != nil {
 			leader = 0
+		} else {
+			e.leadership.noteTerm(instance.CurrentTerm())
 		}
 		if leader != e.leadership.current() {
 			e.leadership.set(leader)

@@ -54,9 +54,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		return responses
 	}
 	began := time.Now()
-	f.progress.applying.Store(&began)
+	f.progress.applies.Begin(began)
 	outcomes, err := f.machine.Apply(entries, f.waiters.wanted)
-	f.progress.applying.Store(nil)
+	f.progress.applies.End(began, time.Now())
 	if err != nil {
 		f.failed = true
 		select {

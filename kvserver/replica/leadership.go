@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,11 @@ type leadership struct {
 	// ledTerm is the term of the newest applied entry that this member put
 	// into the log itself, which only the leader of that term can have done.
 	ledTerm uint64
+	// since is when leader was set. changes are the latest times at which the leader of a later term
+	// than term became known.
+	since   time.Time
+	term    uint64
+	changes []time.Time
 }
 
 func newLeadership(self uint64) *leadership {
@@ -33,12 +39,37 @@ func (l *leadership) set(leader uint64) {
 	if l.leader == leader {
 		return
 	}
-	l.leader = leader
+	l.leader, l.since = leader, time.Now()
 	if leader != 0 && l.onNew != nil {
 		l.onNew()
 	}
 	close(l.changed)
 	l.changed = make(chan struct{})
+}
+
+const maxLeaderChanges = 100
+
+// noteTerm records that a term has a leader. A leader that is heard again is no change.
+func (l *leadership) noteTerm(term uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.term != 0 && term > l.term {
+		l.changes = append(l.changes[max(0, len(l.changes)+1-maxLeaderChanges):], time.Now())
+	}
+	l.term = term
+}
+
+func (l *leadership) changesSince(since time.Time) []time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(l.changes), since.After)
+}
+
+// interruptedSince reports whether the leader was missing or has changed since a time.
+func (l *leadership) interruptedSince(since time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leader == 0 || l.since.After(since)
 }
 
 func (l *leadership) current() uint64 {

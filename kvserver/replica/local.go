@@ -80,6 +80,11 @@ func (l *local) stalled() bool {
 	return l.log.Stalled(now) > l.config.ElectionTimeout || l.disk.Stalled(now) > storeStall*l.config.ElectionTimeout
 }
 
+// diskPending returns the age of the oldest unfinished disk operation.
+func (l *local) diskPending(now time.Time) time.Duration {
+	return max(l.log.Stalled(now), l.disk.Stalled(now))
+}
+
 // storeStall is how many election timeouts a write to the store may take.
 const storeStall = 5
 

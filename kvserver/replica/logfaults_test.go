@@ -27,9 +27,9 @@ func openTestLog(t *testing.T, dir string) *raftlog.Log {
 
 // newClusterOnSlowDisks is newCluster with a disk for every member. None is
 // held when the members stop.
-func newClusterOnSlowDisks(t *testing.T, n int) (*testCluster, []*testlog.SlowDisk) {
+func newClusterOnSlowDisks(t *testing.T, n int, adjust ...func(*Config)) (*testCluster, []*testlog.SlowDisk) {
 	t.Helper()
-	c := newCluster(t, n)
+	c := newCluster(t, n, adjust...)
 	var disks []*testlog.SlowDisk
 	for _, m := range c.members {
 		disk := &testlog.SlowDisk{Files: raftlog.OSFiles()}

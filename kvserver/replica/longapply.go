@@ -17,8 +17,7 @@ const (
 )
 
 func (p *progress) inLongApply() bool {
-	began := p.applying.Load()
-	return began != nil && time.Since(*began) >= longApply
+	return p.applies.Pending(time.Now()) >= longApply
 }
 
 // Confirm is Linearize, except that it does not wait for a long apply on a working disk. It always

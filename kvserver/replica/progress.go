@@ -3,16 +3,16 @@ package replica
 import (
 	"context"
 	"sync"
-	"sync/atomic"
-	"time"
+
+	"muster/kvserver/replica/internal/timing"
 )
 
 // progress is the index this member's state machine has reached, and those who
 // wait for it. raft's own AppliedIndex counts entries when they are queued to
 // the state machine, which is too early for a read.
 type progress struct {
-	stopped  <-chan struct{}
-	applying atomic.Pointer[time.Time] // when the running apply began; nil if none runs
+	stopped <-chan struct{}
+	applies timing.Operations
 
 	mu      sync.Mutex
 	applied uint64

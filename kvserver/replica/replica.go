@@ -151,6 +151,7 @@ type Replica struct {
 	members         *reconfigurer
 	elector         *elector
 	space           *space
+	survey          *survey
 
 	closing sync.Once
 	closed  error

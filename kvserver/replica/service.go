@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -113,12 +114,16 @@ func (s *peerService) ReadIndex(ctx context.Context, request *peerpb.ReadIndexRe
 }
 
 // Term implements peerpb.PeerServer.
-func (s *peerService) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermResponse, error) {
+func (s *peerService) Term(_ context.Context, request *peerpb.TermRequest) (*peerpb.TermResponse, error) {
 	applied, _ := s.replica.machine.Applied()
-	return &peerpb.TermResponse{
+	response := &peerpb.TermResponse{
 		Term: s.replica.currentRaft().CurrentTerm(), Applied: applied, Logged: s.replica.currentRaft().LastIndex(),
 		ShortOfSpace: s.replica.space.short.Load(),
-	}, nil
+	}
+	if request.GetWithSpeed() {
+		response.Delay = int64(s.replica.survey.delay(time.Now()))
+	}
+	return response, nil
 }
 
 // Succession implements peerpb.PeerServer.

@@ -58,6 +58,7 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 		ready:  make(chan struct{}),
 	}
 	r.space = &space{Replica: r}
+	r.survey = &survey{engine: r.engine}
 	r.history = &historyCheck{engine: r.engine, conflicts: map[uint64]bool{}}
 	guard.servers = func() ([]raft.Server, error) { return serversOf(r.currentRaft()) }
 	opened := make(chan error, 1)
@@ -278,7 +279,7 @@ func (r *Replica) launch() {
 	for _, task := range []func(context.Context){
 		r.proposer.run, r.reader.run, r.commitReceiver.run, r.members.promoteVoters, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
 		upkeep.keepSnapshots, upkeep.removeHistory, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
-		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run,
+		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run,
 	} {
 		r.do(task)
 	}

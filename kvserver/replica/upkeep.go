@@ -131,7 +131,7 @@ func (u *upkeep) watchDisk(ctx context.Context) {
 	var longestBefore time.Duration
 	for tick(ctx, u.interval()) {
 		stalled, now := u.stalled(), time.Now()
-		longest := max(u.log.Stalled(now), u.disk.Stalled(now))
+		longest := u.diskPending(now)
 		if stalled && stalledBefore && !reported {
 			u.logger.Error("the disk does not respond; this member gives up leadership", "for", longest)
 		}

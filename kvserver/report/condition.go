@@ -37,7 +37,7 @@ type PeerCondition struct {
 	// SinceContact is the time since the member's last answer, or since the leader's first message
 	// if it has not answered.
 	SinceContact time.Duration `json:"sinceContact"`
-	// BehindEntries is the number of the leader's log entries that the member has not confirmed,
+	// BehindEntries is the number of committed log entries that the member has not confirmed,
 	// and Behind the age of the oldest one. Both are 0 if they are unknown.
 	BehindEntries uint64        `json:"behindEntries"`
 	Behind        time.Duration `json:"behind"`

@@ -72,10 +72,12 @@ func (e *Encoded) last() *[]byte {
 	return &e.rest[len(e.rest)-1]
 }
 
+// Size returns the bytes of all fields.
+func (e *Encoded) Size() int { return len(e.first) - prefixSize + sizeOf(e.rest) }
+
 // finish returns the message.
 func (e *Encoded) finish() (first message, rest [][]byte) {
-	size := len(e.first) - prefixSize + sizeOf(e.rest)
-	binary.BigEndian.PutUint32(e.first[1:], uint32(size)) //nolint:gosec // protobuf allows 2 GiB at most
+	binary.BigEndian.PutUint32(e.first[1:], uint32(e.Size())) //nolint:gosec // protobuf allows 2 GiB at most
 	return e.first, e.rest
 }
 

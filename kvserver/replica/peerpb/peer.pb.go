@@ -470,7 +470,9 @@ func (x *ReadIndexResponse) GetNotLeader() bool {
 }
 
 type TermRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Asks for the delay, too.
+	WithSpeed     bool `protobuf:"varint,1,opt,name=with_speed,json=withSpeed,proto3" json:"with_speed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -505,6 +507,13 @@ func (*TermRequest) Descriptor() ([]byte, []int) {
 	return file_peer_proto_rawDescGZIP(), []int{4}
 }
 
+func (x *TermRequest) GetWithSpeed() bool {
+	if x != nil {
+		return x.WithSpeed
+	}
+	return false
+}
+
 type TermResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Term  uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
@@ -513,7 +522,10 @@ type TermResponse struct {
 	// The index that the member's log, or the snapshot before it, reaches.
 	Logged uint64 `protobuf:"varint,3,opt,name=logged,proto3" json:"logged,omitempty"`
 	// True when the member's disk is almost full.
-	ShortOfSpace  bool `protobuf:"varint,4,opt,name=short_of_space,json=shortOfSpace,proto3" json:"short_of_space,omitempty"`
+	ShortOfSpace bool `protobuf:"varint,4,opt,name=short_of_space,json=shortOfSpace,proto3" json:"short_of_space,omitempty"`
+	// How long the member takes for one step of a write, in nanoseconds. 0 when
+	// it does not tell.
+	Delay         int64 `protobuf:"varint,5,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -574,6 +586,13 @@ func (x *TermResponse) GetShortOfSpace() bool {
 		return x.ShortOfSpace
 	}
 	return false
+}
+
+func (x *TermResponse) GetDelay() int64 {
+	if x != nil {
+		return x.Delay
+	}
+	return 0
 }
 
 type SuccessionRequest struct {
@@ -1048,13 +1067,16 @@ const file_peer_proto_rawDesc = "" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1d\n" +
 	"\n" +
-	"not_leader\x18\x02 \x01(\bR\tnotLeader\"\r\n" +
-	"\vTermRequest\"z\n" +
+	"not_leader\x18\x02 \x01(\bR\tnotLeader\",\n" +
+	"\vTermRequest\x12\x1d\n" +
+	"\n" +
+	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\x90\x01\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\x04R\x06logged\x12$\n" +
-	"\x0eshort_of_space\x18\x04 \x01(\bR\fshortOfSpace\"C\n" +
+	"\x0eshort_of_space\x18\x04 \x01(\bR\fshortOfSpace\x12\x14\n" +
+	"\x05delay\x18\x05 \x01(\x03R\x05delay\"C\n" +
 	"\x11SuccessionRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x04R\x06origin\x12\x16\n" +
 	"\x06stands\x18\x02 \x01(\bR\x06stands\"\xd8\x01\n" +

@@ -19,6 +19,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/replica/internal/compressed"
+	"muster/kvserver/replica/internal/timing"
 	"muster/kvserver/report"
 )
 
@@ -41,7 +42,8 @@ type Log struct {
 	closeFiles func()
 	// OnWrite, unless nil, is called after each synced write. Set it before the first write.
 	OnWrite func(bytes int, took time.Duration)
-	started atomic.Pointer[time.Time] // of the write under way, nil when idle
+	// Writes last until their entries are synced.
+	Writes  timing.Operations
 	written atomic.Uint64
 	late    lateSync
 	Backlog Backlog
@@ -108,10 +110,10 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 		plain += compressed.PlainSize(log)
 	}
 	began := time.Now()
-	l.started.Store(&began)
+	l.Writes.Begin(began)
 	first, last, count := logs[0].Index, logs[len(logs)-1].Index, len(logs)
 	done := func(err error) error {
-		l.started.Store(nil)
+		l.Writes.End(began, time.Now())
 		if err != nil {
 			return l.fail(fmt.Errorf("write %d raft log entries from index %d: %w", count, first, err))
 		}
@@ -181,13 +183,7 @@ func (l *Log) Failed() bool { return l.failed.Load() }
 func (l *Log) AllowLateSync(allowed func() bool) { l.late.allowed = allowed }
 
 // Stalled returns how long the write under way has been running, 0 when none is.
-func (l *Log) Stalled(now time.Time) time.Duration {
-	started := l.started.Load()
-	if started == nil {
-		return 0
-	}
-	return now.Sub(*started)
-}
+func (l *Log) Stalled(now time.Time) time.Duration { return l.Writes.Pending(now) }
 
 // BytesWritten counts payload bytes, before compression, since the log was opened.
 func (l *Log) BytesWritten() uint64 { return l.written.Load() }

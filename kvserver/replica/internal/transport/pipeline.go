@@ -10,21 +10,20 @@ import (
 )
 
 // heldPipeline is raft's pipeline to a follower. It sends only messages that admit
-// accepts, and shows an answer when the entries it is for are
-// synced here, too.
+// accepts, and shows an answer when release has returned.
 type heldPipeline struct {
 	raft.AppendPipeline
 	admit   func(*raft.AppendEntriesRequest) error
-	durable func(index uint64) error
+	release func(raft.AppendFuture) error
 	sent    func(*raft.AppendEntriesRequest)
 	ready   chan raft.AppendFuture
 	closed  chan struct{}
 	closing sync.Once
 }
 
-func holdPipeline(pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, durable func(uint64) error, sent func(*raft.AppendEntriesRequest)) *heldPipeline {
+func holdPipeline(pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, release func(raft.AppendFuture) error, sent func(*raft.AppendEntriesRequest)) *heldPipeline {
 	p := &heldPipeline{
-		AppendPipeline: pipeline, admit: admit, durable: durable, sent: sent,
+		AppendPipeline: pipeline, admit: admit, release: release, sent: sent,
 		ready: make(chan raft.AppendFuture), closed: make(chan struct{}),
 	}
 	go p.pass()
@@ -35,7 +34,7 @@ func (p *heldPipeline) pass() {
 	for {
 		select {
 		case answered := <-p.AppendPipeline.Consumer():
-			if awaitEntries(answered.Request(), p.durable) != nil {
+			if p.release(answered) != nil {
 				return // the member is stopping
 			}
 			select {

@@ -53,6 +53,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 type Transport struct {
 	*raft.NetworkTransport
 	*outgoing
+	followers
 	Config
 	// OnCommitSent, unless nil, is called when a commit index was sent to a member. Set it
 	// before raft starts.
@@ -267,6 +268,7 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 		return err
 	}
 	t.Metrics.Appends.Sent.Add(1)
+	t.note(id, args, nil)
 	err := retryClosed(func() error { return t.NetworkTransport.AppendEntries(id, raftconfig.Route(id, target), args, resp) })
 	if member, unnamed := raftconfig.MemberID(id); err != nil && unnamed == nil {
 		t.Metrics.Peers.Failed(member)
@@ -274,6 +276,7 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 	if err != nil {
 		return err
 	}
+	t.note(id, args, resp)
 	if resp.Success {
 		t.noteCommitSent(id, args)
 	}
@@ -334,7 +337,13 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		}
 		return t.holdRemoval(id, args)
 	}
-	return holdPipeline(pipeline, admit, t.Durable, func(args *raft.AppendEntriesRequest) {
+	release := func(answered raft.AppendFuture) error {
+		if answered.Error() == nil {
+			t.note(id, answered.Request(), answered.Response())
+		}
+		return awaitEntries(answered.Request(), t.Durable)
+	}
+	return holdPipeline(pipeline, admit, release, func(args *raft.AppendEntriesRequest) {
 		t.Metrics.Appends.Sent.Add(1)
 		t.noteCommitSent(id, args)
 	}), nil
