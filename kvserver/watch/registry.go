@@ -219,10 +219,8 @@ func (r *Registry) reach(rev int64) {
 	}
 }
 
-// awaitDispatched returns once everything up to the machine's present revision
-// was dispatched.
-func (r *Registry) awaitDispatched(ctx context.Context) error {
-	rev := r.machine.Revision()
+// awaitDispatched returns once everything up to rev was dispatched.
+func (r *Registry) awaitDispatched(ctx context.Context, rev int64) error {
 	for {
 		r.mu.Lock()
 		if r.watchers == 0 || r.dispatched >= rev {

@@ -263,20 +263,37 @@ func (s *Stream) isCurrent(w *watcher, rev int64) bool {
 // dispatched. Like etcd it says nothing to a client that does not read: the
 // next progress will do.
 func (s *Stream) progress(ctx context.Context, fn func(rev int64)) error {
-	if err := s.registry.awaitDispatched(ctx); err != nil {
-		return err
+	for rev := s.registry.machine.Revision(); ; {
+		err := s.registry.awaitDispatched(ctx, rev)
+		if err != nil {
+			return err
+		}
+		if rev, err = s.progressUnlessAhead(fn); rev == 0 {
+			return err
+		}
 	}
+}
+
+// progressUnlessAhead runs fn, unless a scan of the history has taken a watcher beyond the
+// dispatcher. It then returns the revision to wait for: progress must not be below a sent event.
+func (s *Stream) progressUnlessAhead(fn func(rev int64)) (ahead int64, err error) {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err != nil {
-		return s.err
+	if s.err != nil || !s.queue.hasRoom() {
+		return 0, s.err
 	}
-	if s.queue.hasRoom() {
-		fn(s.registry.dispatched)
+	for _, w := range s.watchers {
+		if w.isSynced() && w.next > w.Start {
+			ahead = max(ahead, w.next-1)
+		}
 	}
-	return nil
+	if ahead > s.registry.dispatched {
+		return ahead, nil
+	}
+	fn(s.registry.dispatched)
+	return 0, nil
 }
 
 // Next waits for responses and returns those that are ready, in the order in which
