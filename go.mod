@@ -43,7 +43,7 @@ require (
 	github.com/urfave/cli v1.22.17 // the command line of etcdctl of version 2, whose parsing and help scripts know
 	github.com/xhit/go-str2duration/v2 v2.1.0 // the durations of Go, with days and weeks
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // private keys in encrypted PKCS#8
-	go.etcd.io/bbolt v1.5.0 // the file format of etcd's snapshots
+	go.etcd.io/bbolt v1.5.0 // the file format of etcd's snapshots, and of raft's term and vote
 	go.etcd.io/etcd/api/v3 v3.7.3 // etcd's API, from etcd
 	go.etcd.io/etcd/client/pkg/v3 v3.7.3 // file locks as etcd takes them
 	go.etcd.io/etcd/client/v2 v2.305.35 // etcd's client of version 2

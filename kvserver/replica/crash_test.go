@@ -83,13 +83,13 @@ func (f recordedFiles) SyncDir(dir string) error {
 	return opened.Sync()
 }
 
-func (f recordedFiles) SegmentList() types.MetaStore {
-	return &recordedList{MetaStore: &metadb.BoltMetaDB{}, recorder: f.Recorder}
+func (f recordedFiles) SegmentList() raftlog.List {
+	return &recordedList{List: raftlog.OSFiles().SegmentList(), recorder: f.Recorder}
 }
 
 // recordedList has every transaction of the database recorded before the next.
 type recordedList struct {
-	types.MetaStore
+	raftlog.List
 	recorder *crashdisk.Recorder
 	mu       sync.Mutex
 }
@@ -103,11 +103,11 @@ func (l *recordedList) record(commit func() error) error {
 }
 
 func (l *recordedList) CommitState(state types.PersistentState) error {
-	return l.record(func() error { return l.MetaStore.CommitState(state) })
+	return l.record(func() error { return l.List.CommitState(state) })
 }
 
-func (l *recordedList) SetStable(key, value []byte) error {
-	return l.record(func() error { return l.MetaStore.SetStable(key, value) })
+func (l *recordedList) SetTogether(values map[string][]byte) error {
+	return l.record(func() error { return l.List.SetTogether(values) })
 }
 
 // recordedSegment syncs its directory with its first sync, as raft-wal's does.

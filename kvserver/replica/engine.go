@@ -98,6 +98,7 @@ func (e *engine) startRaft() error {
 		return err
 	}
 	e.log.AllowLateSync(e.replicatesFirst)
+	e.log.VoteWithTerm(e.candidate)
 	machineAdapter := &fsm{
 		machine: e.machine, snapshots: e.snapshots, log: e.log,
 		progress: e.progress, waiters: e.waiters, led: e.leadership.applied, installed: e.installed,
@@ -119,6 +120,15 @@ func (e *engine) startRaft() error {
 		e.followLeadership(instance, observations)
 	}()
 	return nil
+}
+
+// candidate returns this member's address while it is a candidate. raft becomes a follower before it
+// takes over the term of another member.
+func (e *engine) candidate() []byte {
+	if instance := e.currentRaft(); instance == nil || instance.State() != raft.Candidate {
+		return nil
+	}
+	return []byte(raftconfig.ServerID(e.Member()))
 }
 
 // recentEntries is how many entries of the log, each of a megabyte at most

@@ -15,7 +15,6 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
-	"github.com/hashicorp/raft-wal/types"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/replica/internal/compressed"
@@ -36,7 +35,8 @@ var errLogFailed = errors.New("an earlier write to the raft log failed, and the 
 // write under way has been running.
 type Log struct {
 	entries
-	list       types.MetaStore
+	list       List
+	ballot     ballot
 	failed     atomic.Bool
 	onFail     func(error)
 	closeFiles func()
@@ -65,7 +65,7 @@ func Open(dir string, files Files, logger hclog.Logger, onFail func(error)) (*Lo
 
 // Reopen is Open for a log that is known to have had the entry with index had.
 func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail func(error)) (*Log, error) {
-	l := &Log{onFail: onFail, closeFiles: func() {}}
+	l := &Log{onFail: onFail, ballot: ballot{synced: map[string][]byte{}}, closeFiles: func() {}}
 	if files == nil {
 		own := newReleasingFiles()
 		files, l.closeFiles = own, sync.OnceFunc(own.close)
@@ -142,30 +142,6 @@ func (l *Log) DeleteRange(first, last uint64) error {
 		return l.fail(fmt.Errorf("delete raft log entries %d to %d: %w", first, last, err))
 	}
 	return nil
-}
-
-// Set implements raft.StableStore; it keeps the vote.
-func (l *Log) Set(key, value []byte) error {
-	return l.stable(key, func() error { return l.entries.Set(key, value) })
-}
-
-// SetUint64 implements raft.StableStore; it keeps the terms.
-func (l *Log) SetUint64(key []byte, value uint64) error {
-	return l.stable(key, func() error { return l.entries.SetUint64(key, value) })
-}
-
-// stable never returns once a write has failed: raft panics when it cannot
-// save its term, and the member is stopping with a readable error already.
-func (l *Log) stable(key []byte, write func() error) error {
-	l.late.settle()
-	if !l.failed.Load() {
-		err := write()
-		if err == nil {
-			return nil
-		}
-		_ = l.fail(fmt.Errorf("write %s of raft: %w", key, err))
-	}
-	select {}
 }
 
 func (l *Log) fail(err error) error {

@@ -127,8 +127,6 @@ func (f *faultyEntries) StoreLogs([]*raft.Log) error {
 	return f.err
 }
 
-func (f *faultyEntries) SetUint64([]byte, uint64) error { return f.err }
-
 func TestFirstFailedWriteIsTheLast(t *testing.T) {
 	reported := make(chan error, 2)
 	faulty := &faultyEntries{err: errors.New("input/output error")}

@@ -23,8 +23,7 @@ type Files interface {
 	types.VFS
 	// SyncDir makes sure that the files in dir are found after a power loss.
 	SyncDir(dir string) error
-	// SegmentList keeps which segments there are, and raft's term and vote.
-	SegmentList() types.MetaStore
+	SegmentList() List
 }
 
 // OSFiles returns the files of the operating system.
@@ -34,7 +33,7 @@ type diskFiles struct{ *fs.FS }
 
 func (diskFiles) SyncDir(dir string) error { return disk.SyncDir(vfs.Default, dir) }
 
-func (diskFiles) SegmentList() types.MetaStore { return &metadb.BoltMetaDB{} }
+func (diskFiles) SegmentList() List { return &boltList{} }
 
 // segmentList is raft-wal's list of the files of the log. It repairs what a
 // stop has left, and never says of a file that it is complete before it is

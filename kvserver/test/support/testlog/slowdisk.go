@@ -11,7 +11,13 @@ import (
 type Files interface {
 	types.VFS
 	SyncDir(dir string) error
-	SegmentList() types.MetaStore
+	SegmentList() List
+}
+
+// List has the segments, the term and the vote.
+type List = interface {
+	types.MetaStore
+	SetTogether(values map[string][]byte) error
 }
 
 // SlowDisk delays the syncs of the log's files between Hold and Release.
