@@ -20,9 +20,13 @@ type Checkup struct {
 	Aside    []Aside     `json:"aside,omitempty"`
 	// Warnings are risks that Doctor cannot rule out. They do not count as problems.
 	Warnings []Finding `json:"warnings,omitempty"`
+	// Events are those of the last day, oldest first.
+	Events []MemberEvent `json:"events,omitempty"`
 }
 
 type (
+	// MemberEvent is a slow period, an election, or a start or stop of a member.
+	MemberEvent = doctor.Event
 	// Aside is data that replace, restore or recover has moved aside.
 	Aside = doctor.Aside
 	// HostCheck is what was measured on one host.
@@ -64,6 +68,6 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	}
 	return &Checkup{
 		Cluster: cluster.Name, Findings: findingsOf(report.Findings), Warnings: findingsOf(report.Warnings),
-		Hosts: report.Hosts, Pairs: report.Pairs, Timeouts: report.Timeouts, Aside: report.Aside,
+		Hosts: report.Hosts, Pairs: report.Pairs, Timeouts: report.Timeouts, Aside: report.Aside, Events: report.Events,
 	}, err
 }

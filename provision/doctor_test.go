@@ -11,6 +11,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/engine"
+	"muster/provision/probe"
 	"muster/provision/simulated"
 )
 
@@ -43,6 +44,16 @@ func (c *Checkup) finds(t *testing.T, where string, texts ...string) {
 		}
 	}
 	t.Errorf("no finding of %q on %s in %+v", texts, where, c.Findings)
+}
+
+// lists demands an event for each text.
+func (c *Checkup) lists(t *testing.T, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !slices.ContainsFunc(c.Events, func(e MemberEvent) bool { return strings.Contains(e.Host+" "+e.Kind+": "+e.Text, text) }) {
+			t.Errorf("no event %q in %+v; warnings: %+v", text, c.Events, c.Warnings)
+		}
+	}
 }
 
 // unexpected are the findings that do not depend on how loaded this machine is.
@@ -172,15 +183,27 @@ func TestDoctor(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := l.doctor()
-	c.finds(t, "controller-0", "/etc/muster/pki/peer.crt is not a PEM certificate")
+	c.finds(t, "controller-0", "/etc/muster/pki/peer.crt: not a certificate")
 	c.finds(t, "controller-0", "does not start at boot", "muster apply")
 	c.finds(t, "controller-1", "files are missing: /usr/local/bin/musterd, /etc/muster/pki/peer.key", "muster apply")
 	c.finds(t, "controller-1", "musterd.service is without its program", "muster logs controller-1")
-	c.finds(t, "controller-2", "/etc/muster/pki/server.crt was not signed by the CA on the host")
-	c.finds(t, "controller-2", "/etc/muster/pki/server.crt expires on")
+	c.finds(t, "controller-2", "/etc/muster/pki/server.crt: ", "CA", "muster certs renew")
+	c.lists(t, "controller-1 stop: stopped on request", "election: became the leader")
 
 	l.mustApply()
-	if found := l.doctor().unexpected(); len(found) > 0 {
+	c = l.doctor()
+	if found := c.unexpected(); len(found) > 0 {
 		t.Errorf("found after apply has put it right: %+v", found)
+	}
+	c.lists(t, "controller-1 restart: served again")
+
+	l.opts.SSH.RetryFor = 100 * time.Millisecond
+	l.hosts[0].Inject(simulated.Faults{FailCommands: map[string]string{"journalctl": "Input/output error"}})
+	l.hosts[2].Inject(simulated.Faults{RefuseConnections: true})
+	c = l.doctor()
+	c.finds(t, "controller-2", "connect")
+	(&Checkup{Findings: c.Warnings}).finds(t, "controller-0", "the events of the last day are unknown")
+	if len(c.Pairs) != 8 || slices.ContainsFunc(c.Pairs, func(p PairCheck) bool { return p.Trip.Data != probe.Delivered }) {
+		t.Errorf("with a host away: %+v", c.Pairs)
 	}
 }

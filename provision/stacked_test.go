@@ -46,6 +46,7 @@ func TestStackedFromNothing(t *testing.T) {
 	}
 	l.mustBeDone()
 	l.stackedLogs()
+	l.doctor().lists(t, "controller-2 start", "election: became the leader")
 	l.load(stacked)
 	l.mustBeDone()
 }

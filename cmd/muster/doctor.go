@@ -15,6 +15,7 @@ import (
 
 	"muster/provision"
 	"muster/provision/hint"
+	"muster/provision/probe"
 )
 
 // errFindings makes doctor exit with 1, after the problems were printed.
@@ -30,7 +31,9 @@ reports:
 
   - everything that muster status finds
   - ports of members that other hosts cannot reach, and the round-trip times
-  - the disk latency (fsync) of each host
+  - a network that loses large packets (MTU)
+  - the disk latency (fsync) of each host, and a disk that hangs
+  - the slow periods, elections and restarts of the last day
   - clocks that differ, and disks that are almost full
   - certificates that expire, belong to another CA, or that nothing renews
   - a configuration with which kubeadm would start its own etcd
@@ -86,7 +89,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	var slowest provision.PairCheck
 	reached := 0
 	for _, p := range c.Pairs {
-		if p.Trip.Error == "" && p.From != p.To {
+		if p.Trip.Data == probe.Delivered && p.From != p.To {
 			reached++
 			if p.Trip.Median >= slowest.Trip.Median {
 				slowest = p
@@ -97,7 +100,12 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 		fmt.Fprintf(w, "\n%d of %d member ports reachable from other hosts; slowest round trip %s, %s -> %s\n", reached, len(c.Pairs), short(slowest.Trip.Median), slowest.From, slowest.To)
 	}
 	t := c.Timeouts
-	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; proposed %d and %d\n\n", t.Heartbeat, t.Election, t.ProposedHeartbeat, t.ProposedElection)
+	proposal := fmt.Sprintf("proposed %d and %d", t.ProposedHeartbeat, t.ProposedElection)
+	if t.Sync == 0 || t.RoundTrip == 0 && len(c.Hosts) > 1 {
+		proposal = "it is unknown whether they fit"
+	}
+	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; %s\n\n", t.Heartbeat, t.Election, proposal)
+	printEvents(w, c.Events)
 	printAside(w, c.Aside)
 	for _, f := range c.Warnings {
 		fmt.Fprintf(w, "warning: %s: %s\n  fix: %s\n\n", f.Where, f.What, f.Remedy)
@@ -111,10 +119,22 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	}
 }
 
-// short formats a duration in milliseconds.
+func printEvents(w io.Writer, events []provision.MemberEvent) {
+	if len(events) == 0 {
+		return
+	}
+	t := newTable("LAST DAY", "HOST", "EVENT", "DETAILS")
+	for _, e := range events {
+		t.AppendRow(table.Row{e.Time.Local().Format(time.DateTime), e.Host, e.Kind, e.Text})
+	}
+	printTable(w, t)
+	fmt.Fprintln(w)
+}
+
+// short formats a measured duration in milliseconds.
 func short(d time.Duration) string {
 	if d == 0 {
-		return "-"
+		return "unknown"
 	}
 	return fmt.Sprintf("%.2f ms", float64(d)/float64(time.Millisecond))
 }

@@ -19,7 +19,7 @@ func newProbeCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := probe.Serve(cmd.Context(), os.Stdin, os.Stdout, probe.Near(args[0])); err != nil {
+			if err := probe.Serve(cmd.Context(), os.Stdin, os.Stdout, args[0]); err != nil {
 				return fmt.Errorf("measure the performance of this host: %w", err)
 			}
 			return nil

@@ -12,12 +12,20 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/probe"
 	"muster/provision/remote"
+)
+
+const (
+	// answerLimit bounds each answer of a host. The probe's own limits are shorter.
+	answerLimit = 30 * time.Second
+	// stallLimit ends an upload that makes no progress. A slow one may take any time.
+	stallLimit = time.Minute
 )
 
 // Mesh is what the hosts have measured of each other.
@@ -41,7 +49,7 @@ func address(text string) string {
 	return u.Host
 }
 
-// Measure has all connected hosts that may measure do so, at the same time.
+// Measure has all hosts whose facts are known measure, at the same time.
 // Each accepts connections at its member's ports meanwhile unless its member
 // does. On a host that has no program that can measure, one is placed in a
 // temporary directory, which is removed again.
@@ -50,7 +58,7 @@ func Measure(ctx context.Context, r *engine.Run, programs install.Programs) *Mes
 	var hosts []*engine.Host
 	var addresses []string
 	for _, h := range r.Hosts {
-		if h.Remote != nil {
+		if h.Remote != nil && h.Facts.Machine != "" {
 			hosts = append(hosts, h)
 		}
 		peer, client := Ports(h) // also of those that cannot be reached from here
@@ -81,7 +89,7 @@ func Measure(ctx context.Context, r *engine.Run, programs install.Programs) *Mes
 			defer s.close()
 			listening.Wait()
 			var result probe.Measured
-			err = s.ask(probe.Measuring{Dial: addresses}, &result)
+			err = s.ask(ctx, probe.Measuring{Dial: addresses}, &result)
 			measuring.Done()
 			if err != nil {
 				fail(h, err)
@@ -104,7 +112,6 @@ type probeSession struct {
 	host    *engine.Host
 	process *remote.Process
 	lines   *bufio.Reader
-	stop    func() bool
 	cleanUp func()
 }
 
@@ -128,7 +135,6 @@ func openProbe(ctx context.Context, r *engine.Run, programs install.Programs, h 
 	if err != nil {
 		return nil, err
 	}
-	s.stop = context.AfterFunc(ctx, func() { _ = s.process.Close() })
 	s.lines = bufio.NewReader(s.process.Stdout)
 	var opening probe.Opening
 	if !h.Facts.Unit.Running() {
@@ -138,7 +144,7 @@ func openProbe(ctx context.Context, r *engine.Run, programs install.Programs, h 
 		}
 	}
 	var opened probe.Opened
-	if err := s.ask(opening, &opened); err != nil {
+	if err := s.ask(ctx, opening, &opened); err != nil {
 		_ = s.process.Close()
 		return nil, err
 	}
@@ -164,7 +170,7 @@ func (s *probeSession) program(ctx context.Context, programs install.Programs) (
 			return b.Path, nil
 		}
 		probeDir := path.Join(cmp.Or(h.Facts.Restrictions.TempDir, "/var/tmp"), "muster-doctor")
-		result, err := h.Remote.Run(ctx, remote.Command{
+		result, err := s.run(ctx, remote.Command{
 			Label: "create a directory for the probe", Script: `rm -rf "$1".*; mktemp -d "$1.XXXXXX"`, Args: []string{probeDir},
 			AsLogin: h.Remote.Privilege().Problem != "",
 		})
@@ -173,7 +179,7 @@ func (s *probeSession) program(ctx context.Context, programs install.Programs) (
 		}
 		dir := strings.TrimSpace(result.Stdout)
 		s.cleanUp = func() {
-			_, err := h.Remote.Run(context.WithoutCancel(ctx), remote.Command{
+			_, err := s.run(context.WithoutCancel(ctx), remote.Command{
 				Label: "remove the probe", Script: `rm -rf "$1"`, Args: []string{dir}, AsLogin: h.Remote.Privilege().Problem != "",
 			})
 			if err != nil {
@@ -185,20 +191,59 @@ func (s *probeSession) program(ctx context.Context, programs install.Programs) (
 			return "", errors.New("root access is needed to install the program that measures")
 		}
 		file := remote.File{Path: path.Join(dir, b.Program), Mode: 0o700, Owner: owner, Group: owner}
-		return file.Path, h.Remote.Upload(ctx, file, payload, nil)
+		return file.Path, s.upload(ctx, file, payload)
 	}
 	return "", errors.New("there is no program to measure with")
 }
 
+func (s *probeSession) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := s.host.Remote.Limit(answerLimit)
+	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
+}
+
+func (s *probeSession) run(ctx context.Context, c remote.Command) (remote.Result, error) {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	return s.host.Remote.Run(ctx, c)
+}
+
+func (s *probeSession) upload(ctx context.Context, file remote.File, payload *remote.Payload) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(stallLimit, func() { cancel(fmt.Errorf("the upload of %s has made no progress for %v", file.Path, stallLimit)) })
+	defer stalled.Stop()
+	return await(ctx, func() error {
+		return s.host.Remote.Upload(ctx, file, payload, func(_, _ int64) { stalled.Reset(stallLimit) })
+	})
+}
+
+// await abandons a call when the context ends. sshd does not close the session of a process that waits
+// for a disk, so the call may last as long as the connection.
+func await(ctx context.Context, call func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- call() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
 // ask sends one line and reads one. A line that is no JSON is an error's text.
-func (s *probeSession) ask(question, answer any) error {
+func (s *probeSession) ask(ctx context.Context, question, answer any) error {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	var line string
 	err := json.NewEncoder(s.process.Stdin).Encode(question)
 	if err == nil {
-		var line string
-		line, err = s.lines.ReadString('\n')
-		if err == nil && json.Unmarshal([]byte(line), answer) != nil {
-			err = errors.New(strings.TrimSpace(line))
-		}
+		err = await(ctx, func() (err error) {
+			line, err = s.lines.ReadString('\n')
+			return err
+		})
+	}
+	if err == nil && json.Unmarshal([]byte(line), answer) != nil {
+		err = errors.New(strings.TrimSpace(line))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: measure: %w", s.host.Name, err)
@@ -207,8 +252,6 @@ func (s *probeSession) ask(question, answer any) error {
 }
 
 func (s *probeSession) close() {
-	if s.stop() {
-		_ = s.process.Close() // the answers are in
-	}
+	_ = s.process.Close() // the answers are in
 	s.cleanUp()
 }

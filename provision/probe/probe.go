@@ -53,6 +53,8 @@ type Trip struct {
 	Worst  time.Duration `json:"worst"`
 	// Error says why it was not possible; it may be one of several attempts.
 	Error string `json:"error,omitempty"`
+	// Data says whether data has arrived, too. Lost data is an Error.
+	Data Delivery `json:"data,omitempty"`
 }
 
 // Sync is how long writing 4 KiB and flushing them to disk takes.
@@ -62,6 +64,8 @@ type Sync struct {
 	Worst  time.Duration `json:"worst"`
 	// Error says why it was not measured.
 	Error string `json:"error,omitempty"`
+	// Hangs reports that the disk has not answered in time.
+	Hangs bool `json:"hangs,omitempty"`
 }
 
 const (
@@ -72,9 +76,11 @@ const (
 	syncBytes  = 4 << 10
 	// syncLimit ends the measurement on a slow disk.
 	syncLimit = 2 * time.Second
+	// hangLimit ends the wait for that measurement.
+	hangLimit = 10 * time.Second
 )
 
-// Serve answers on out what is asked on in. The disk is that of dir, where a
+// Serve answers on out what is asked on in. The disk is that of Near(dir), where a
 // file is made and removed again. It returns when in ends.
 func Serve(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
 	lines, answers := json.NewDecoder(bufio.NewReader(in)), json.NewEncoder(out)
@@ -82,6 +88,9 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
 	if err := lines.Decode(&opening); err != nil {
 		return fmt.Errorf("read the addresses to listen on: %w", err)
 	}
+	// An exit while the disk hangs could leave the file behind. The ports are closed before this wait.
+	var writing sync.WaitGroup
+	defer writing.Wait()
 	opened, listeners := listen(ctx, opening.Listen)
 	defer listeners.close()
 	if err := answers.Encode(opened); err != nil {
@@ -93,7 +102,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
 	}
 	// One after the other: flushing takes time away from connecting.
 	result := Measured{Trips: connect(ctx, m.Dial)}
-	result.Sync = flush(ctx, dir)
+	result.Sync = unlessHanging(&writing, hangLimit, func() Sync { return flush(ctx, Near(dir)) })
 	if err := answers.Encode(result); err != nil {
 		return err
 	}
@@ -136,7 +145,10 @@ func accept(l net.Listener) {
 		if err != nil {
 			return
 		}
-		_ = conn.Close() // that it was opened is all
+		go func() {
+			defer conn.Close()
+			_, _ = io.Copy(io.Discard, conn) // the sender judges
+		}()
 	}
 }
 
@@ -171,7 +183,23 @@ func trip(ctx context.Context, address string) Trip {
 		_ = conn.Close() // that it was opened is all
 	}
 	slices.Sort(took)
-	return Trip{Median: took[len(took)/2], Worst: took[len(took)-1]}
+	t := Trip{Median: took[len(took)/2], Worst: took[len(took)-1], Data: deliver(ctx, address, deliveryLimit)}
+	if t.Data == Lost {
+		t.Error = "large packets are lost"
+	}
+	return t
+}
+
+// unlessHanging gives up on a measurement, because no signal interrupts a system call that waits for a disk.
+func unlessHanging(running *sync.WaitGroup, limit time.Duration, measure func() Sync) Sync {
+	result := make(chan Sync, 1)
+	running.Go(func() { result <- measure() })
+	select {
+	case s := <-result:
+		return s
+	case <-time.After(limit):
+		return Sync{Hangs: true, Error: fmt.Sprintf("a test write has not ended within %v", limit)}
+	}
 }
 
 func flush(ctx context.Context, dir string) (s Sync) {

@@ -7,7 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 func TestServe(t *testing.T) {
@@ -16,6 +18,7 @@ func TestServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
+	go accept(taken)
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +55,7 @@ func TestServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, address := range []string{free, taken.Addr().String()} {
-		if trip := m.Trips[address]; trip.Error != "" || trip.Median <= 0 || trip.Worst < trip.Median {
+		if trip := m.Trips[address]; trip.Error != "" || trip.Data != Delivered || trip.Median <= 0 || trip.Worst < trip.Median {
 			t.Errorf("%s: %+v", address, trip)
 		}
 	}
@@ -95,5 +98,15 @@ func TestNear(t *testing.T) {
 		if got := Near(path); got != want {
 			t.Errorf("near %s is %s, want %s", path, got, want)
 		}
+	}
+}
+
+func TestHangingDisk(t *testing.T) {
+	s := unlessHanging(&sync.WaitGroup{}, time.Millisecond, func() Sync {
+		<-t.Context().Done()
+		return Sync{}
+	})
+	if !s.Hangs || s.Error == "" {
+		t.Errorf("%+v", s)
 	}
 }

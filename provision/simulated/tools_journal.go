@@ -18,6 +18,7 @@ func journalctlTool(c *call) error {
 	output := f.StringP("output", "o", "short-iso-precise", "")
 	since := f.StringP("since", "S", "", "")
 	after := f.Int("after-cursor", 0, "")
+	f.String("output-fields", "", "")
 	f.Bool("no-pager", false, "")
 	quiet := f.BoolP("quiet", "q", false, "")
 	f.String("no-hostname", "", "")

@@ -163,12 +163,8 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection) map[str
 			}
 			continue
 		}
-		one := in.Judge(h.Name, name, text)
-		renewed := isStacked(h) && in.Succeeds(h.Name, name, text)
-		switch {
-		case renewed:
-			one.Problems = nil // such as another key algorithm
-		case text != nil && len(one.Problems) == 0 && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content)):
+		one, renewed := Judge(h, in, name, text)
+		if !renewed && text != nil && len(one.Problems) == 0 && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content)) {
 			one.Problems = append(one.Problems, "it differs from the certificate on the workstation; run muster apply to install that one")
 		}
 		if !renewed && len(one.Problems) == 0 {
@@ -181,8 +177,15 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection) map[str
 	return installed
 }
 
-// isStacked says that kubeadm may renew the host's certificates as well.
-func isStacked(h *engine.Host) bool { return len(h.Want.Units) > 0 && h.Want.Units[0].IsPod() }
+// Judge describes a certificate of a host, such as "server". renewed reports that kubeadm has renewed
+// it, so that it may differ from that of the workstation, even in its key algorithm.
+func Judge(h *engine.Host, in *pki.Inspection, name string, text []byte) (c pki.Certificate, renewed bool) {
+	c = in.Judge(h.Name, name, text)
+	if renewed = len(h.Want.Units) > 0 && h.Want.Units[0].IsPod() && in.Succeeds(h.Name, name, text); renewed {
+		c.Problems = nil
+	}
+	return c, renewed
+}
 
 // keyProblem compares the key beside a certificate with the workstation's: by
 // its hash, for a key does not travel to be looked at.
@@ -216,10 +219,7 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 			c.problems = append(c.problems, fmt.Sprintf("%s: %v", h.Name, s.Err))
 			continue
 		}
-		one := in.Judge(h.Name, string(s.Role), s.PEM())
-		if isStacked(h) && in.Succeeds(h.Name, string(s.Role), s.PEM()) {
-			one.Problems = nil
-		}
+		one, _ := Judge(h, in, string(s.Role), s.PEM())
 		if one.Serial != installed[string(s.Role)].Serial {
 			one.Problems = append(one.Problems, "it differs from the installed certificate; run muster certs renew to load that one")
 		}

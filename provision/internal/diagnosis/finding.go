@@ -61,6 +61,14 @@ const (
 	DataDirChanged      Code = "data-dir-changed"
 	CAKeyMissing        Code = "ca-key-missing"
 	CertificateWrong    Code = "certificate-wrong"
+	NotRead             Code = "not-read"
+	WritesBlocked       Code = "writes-blocked"
+	SlowDisk            Code = "slow-disk"
+	DiskHangs           Code = "disk-hangs"
+	MemberLags          Code = "member-lags"
+	MemberRestarted     Code = "member-restarted"
+	FrequentElections   Code = "frequent-elections"
+	SettingsDiffer      Code = "settings-differ"
 )
 
 // The kinds of findings that only doctor looks for.
@@ -68,15 +76,15 @@ const (
 	HostUnfit           Code = "host-unfit"
 	HostLocked          Code = "host-locked"
 	InstallationDiffers Code = "installation-differs"
-	MemberRestarted     Code = "member-restarted"
 	NoRenewal           Code = "no-renewal"
 	NoGrowthLimit       Code = "no-growth-limit"
 	OldInstaller        Code = "old-installer"
 	SnapshotMissing     Code = "snapshot-missing"
 	SnapshotOld         Code = "snapshot-old"
-	SlowDisk            Code = "slow-disk"
 	ShortTimeouts       Code = "short-timeouts"
 	NotChecked          Code = "not-checked"
+	PacketsLost         Code = "packets-lost"
+	SlowNetwork         Code = "slow-network"
 )
 
 // Need is what only a person can provide. Scripts depend on the values.

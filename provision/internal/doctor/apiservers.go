@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"muster/pki"
 	"muster/provision/apiserver"
-	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/plan"
 )
@@ -26,14 +26,7 @@ func (d *doctor) reachAPIServers(ctx context.Context) {
 
 // fromAPIServers asks the members that run from the machines with a
 // kube-apiserver, as that would, and looks at what it would do so with.
-func (d *doctor) fromAPIServers(ctx context.Context) error {
-	if len(d.run.APIServers) == 0 {
-		return nil
-	}
-	in, err := d.run.PKI.Inspect(desired.Certificates(d.run.Cluster))
-	if err != nil {
-		return err
-	}
+func (d *doctor) fromAPIServers(ctx context.Context, in *pki.Inspection) {
 	running := map[string]bool{}
 	for _, h := range d.run.Hosts {
 		running[h.Name] = h.Remote != nil && h.Facts.Unit.Active == "active"
@@ -60,5 +53,4 @@ func (d *doctor) fromAPIServers(ctx context.Context) error {
 		})
 	}
 	wg.Wait()
-	return nil
 }

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"muster/provision/converge"
+	"muster/provision/desired"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/mesh"
 	"muster/provision/shellword"
 )
 
@@ -27,8 +29,8 @@ type Status struct {
 // Version is the version of etcd that a member shows, and its release of musterd. Both may be empty.
 type Version struct{ Etcd, Release string }
 
-// measureLimit bounds the measurements.
-const measureLimit = 30 * time.Second
+// readLimit bounds each check that reads from a host, whose disks may hang.
+const readLimit = 20 * time.Second
 
 // Examine checks the hosts that status has reached. Their facts must include the programs.
 func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
@@ -46,28 +48,33 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 		}
 	}
 	d.reachAPIServers(ctx)
+	d.measured = mesh.Measure(ctx, r.Run, r.Programs)
 	if err := d.examine(ctx); err != nil {
 		return nil, err
 	}
 	if status.Observation.Workstation.PKIError == "" {
-		if err := d.fromAPIServers(ctx); err != nil {
+		in, err := r.PKI.Inspect(desired.Certificates(r.Cluster))
+		if err != nil {
 			return nil, err
 		}
+		d.certificates(in)
+		d.fromAPIServers(ctx, in)
 	}
 	d.probeStore(ctx)
-	d.oldInstaller(ctx)
+	d.kubeadmConfiguration(ctx)
 	d.renewal()
 	d.growthLimit()
-	d.measure(ctx)
+	d.judgeMeasurements()
 	return &d.report, ctx.Err()
 }
 
 // doctor is one run of Examine.
 type doctor struct {
-	status Status
-	run    *converge.State
-	mu     sync.Mutex
-	report Report
+	status   Status
+	measured *mesh.Mesh
+	run      *converge.State
+	mu       sync.Mutex
+	report   Report
 }
 
 func (d *doctor) find(code diagnosis.Code, where, what, remedy string) {
@@ -104,3 +111,9 @@ func (d *doctor) listHosts() {
 
 // looked says that the host's facts are known.
 func (d *doctor) looked(i int) bool { return d.report.Hosts[i].Reached }
+
+// diagnosed reports whether status has a finding already.
+func (d *doctor) diagnosed(where string, code diagnosis.Code) bool {
+	_, found := d.status.Findings.With(code).About(where)
+	return found
+}

@@ -2,14 +2,11 @@ package doctor
 
 import (
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
@@ -18,8 +15,7 @@ import (
 	"muster/provision/remote"
 )
 
-// expirySoon is when a certificate is worth a word, before it ends.
-const expirySoon = 30 * 24 * time.Hour
+const apply = "run muster apply to correct it"
 
 // examine looks at the facts of each host.
 func (d *doctor) examine(ctx context.Context) error {
@@ -33,23 +29,46 @@ func (d *doctor) examine(ctx context.Context) error {
 			d.find(diagnosis.HostUnfit, p.Host, p.Text, p.Hint)
 		}
 	}
+	var readable []*engine.Host
 	for i, h := range d.run.Hosts {
-		if !d.looked(i) || h.Remote.Privilege().Problem != "" {
-			continue
-		}
-		d.programs(ctx, h)
-		d.installed(h)
-		d.scheduledSnapshots(ctx, h)
-		d.certificates(h, time.Now())
-		by, err := h.Holder(ctx)
-		switch {
-		case errors.Is(err, remote.ErrConnectionLost):
-			d.findError(diagnosis.HostUnreachable, h.Name, "", err)
-		case err == nil && by != "":
-			d.find(diagnosis.HostLocked, h.Name, "another muster command is running on this host: "+by, "wait until it ends; the lock is released when its SSH connection closes")
+		if d.looked(i) && h.Remote.Privilege().Problem == "" {
+			d.programs(ctx, h)
+			d.installed(h)
+			readable = append(readable, h)
 		}
 	}
+	d.read(ctx, readable, d.scheduledSnapshots, d.lock, d.oldInstaller, d.lastDay)
 	return nil
+}
+
+// read runs checks on all hosts at once, and sorts their findings by host.
+func (d *doctor) read(ctx context.Context, hosts []*engine.Host, checks ...func(context.Context, *engine.Host)) {
+	findings, warnings := len(d.report.Findings), len(d.report.Warnings)
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		all.Go(func() {
+			for _, check := range checks {
+				ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(readLimit))
+				check(ctx, h)
+				cancel()
+			}
+		})
+	}
+	all.Wait()
+	byHost := func(a, b diagnosis.Finding) int { return strings.Compare(a.Where, b.Where) }
+	slices.SortStableFunc(d.report.Findings[findings:], byHost)
+	slices.SortStableFunc(d.report.Warnings[warnings:], byHost)
+}
+
+func (d *doctor) lock(ctx context.Context, h *engine.Host) {
+	switch by, err := h.Holder(ctx); {
+	case errors.Is(err, remote.ErrConnectionLost):
+		d.findError(diagnosis.HostUnreachable, h.Name, "", err)
+	case err != nil:
+		d.warn(diagnosis.NotChecked, h.Name, "it is unknown whether another muster command is running: "+err.Error(), "run muster doctor again")
+	case by != "":
+		d.find(diagnosis.HostLocked, h.Name, "another muster command is running on this host: "+by, "wait until it ends; the lock is released when its SSH connection closes")
+	}
 }
 
 // programs finds what keeps the programs from running on a host. They are loaded only for a host
@@ -71,7 +90,6 @@ func (d *doctor) programs(ctx context.Context, h *engine.Host) {
 // installed finds a host on which an installation has stopped half-way, or of
 // which somebody has removed a part.
 func (d *doctor) installed(h *engine.Host) {
-	const apply = "run muster apply to correct it"
 	f, unit := h.Facts, h.Want.Units[0]
 	var missing []string
 	count := 0
@@ -129,71 +147,4 @@ func filePaths(h *engine.Host) []string {
 		paths = append(paths, f.Path)
 	}
 	return paths
-}
-
-// certificates looks at those on the host: whether they hold now and for a while,
-// whether the host's own CA has signed them, and whether they name the host.
-func (d *doctor) certificates(h *engine.Host, now time.Time) {
-	const renew = "run muster certs renew"
-	var roots *x509.CertPool
-	for _, file := range h.Want.Files {
-		text := h.Facts.Files[file.Path].Text
-		if path.Base(file.Path) == "ca.crt" && text != "" {
-			roots = x509.NewCertPool()
-			roots.AppendCertsFromPEM([]byte(text))
-		}
-	}
-	for _, file := range h.Want.Files {
-		text, known := h.Facts.Files[file.Path]
-		if path.Ext(file.Path) != ".crt" || !known {
-			continue
-		}
-		cert, err := parseCertificate(text.Text)
-		if err != nil {
-			d.find(diagnosis.CertificateWrong, h.Name, file.Path+" "+err.Error(), renew)
-			continue
-		}
-		day := cert.NotAfter.Format(time.DateOnly)
-		switch {
-		case now.After(cert.NotAfter) && len(d.run.Findings.With(diagnosis.CertificatesExpired)) > 0:
-		case now.After(cert.NotAfter):
-			d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s expired on %s", file.Path, day), renew)
-		case now.Add(expirySoon).After(cert.NotAfter):
-			d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s expires on %s", file.Path, day), renew)
-		case now.Before(cert.NotBefore):
-			d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s is not valid before %s", file.Path, cert.NotBefore.Format(time.RFC3339)), "compare the clocks of the workstation and the host")
-		}
-		if cert.IsCA {
-			continue
-		}
-		if roots != nil {
-			options := x509.VerifyOptions{Roots: roots, CurrentTime: middle(cert), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-			if _, err := cert.Verify(options); err != nil {
-				d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s was not signed by the CA on the host (issuer %q)", file.Path, cert.Issuer.CommonName), renew)
-			}
-		}
-		if base := path.Base(file.Path); base == "server.crt" || base == "peer.crt" {
-			if err := cert.VerifyHostname(h.InternalAddress); err != nil {
-				d.find(diagnosis.CertificateWrong, h.Name, fmt.Sprintf("%s does not contain %s, the address that the other members use for this host", file.Path, h.InternalAddress), renew)
-			}
-		}
-	}
-}
-
-// middle is a time at which the certificate was or will be valid: whether it is
-// now is another question.
-func middle(cert *x509.Certificate) time.Time {
-	return cert.NotBefore.Add(cert.NotAfter.Sub(cert.NotBefore) / 2)
-}
-
-func parseCertificate(text string) (*x509.Certificate, error) {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil, errors.New("is not a PEM certificate")
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("is not a certificate: %w", err)
-	}
-	return cert, nil
 }

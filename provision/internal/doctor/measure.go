@@ -1,120 +1,99 @@
 package doctor
 
 import (
-	"context"
 	"fmt"
-	"strconv"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/firewall"
 	"muster/provision/mesh"
+	"muster/provision/probe"
 )
 
-const (
-	// etcd's own, config.go.
-	defaultHeartbeat = 100
-	defaultElection  = 1000
-	maxElection      = 50_000
-	// syncWarning is the 99th percentile that etcd's hardware guide asks for.
-	syncWarning = 10 * time.Millisecond
-)
+// syncWarning is the 99th percentile that etcd's hardware guide asks for.
+const syncWarning = 10 * time.Millisecond
 
-// measure has the hosts measure each other and their disks.
-func (d *doctor) measure(ctx context.Context) {
-	d.report.Timeouts = inForce(d.run.Run)
-	ctx, cancel := context.WithTimeout(ctx, measureLimit)
-	defer cancel()
-	measured := mesh.Measure(ctx, d.run.Run, d.run.Programs)
+// judgeMeasurements reports what the hosts have measured of each other and of their disks.
+func (d *doctor) judgeMeasurements() {
 	for i, h := range d.run.Hosts {
-		if err := measured.Failed[h.Name]; err != nil {
-			d.findError(diagnosis.NotChecked, h.Name, "cannot measure the disk and the network: ", err)
+		if err := d.measured.Failed[h.Name]; err != nil {
+			d.report.Hosts[i].Sync.Error = err.Error()
+			d.findError(diagnosis.NotChecked, h.Name, "cannot measure the disk and the network, so their state is unknown: ", err)
 		}
-		m, ok := measured.Hosts[h.Name]
+		m, ok := d.measured.Hosts[h.Name]
 		if !ok {
 			continue
 		}
 		d.report.Hosts[i].Sync = m.Sync
-		d.disk(h, i)
+		d.disk(h.Name, h.Want.Member.DataDir, m.Sync)
 		for _, to := range d.run.Hosts {
 			if to == h && len(d.run.Hosts) > 1 {
 				continue
 			}
 			peer, client := mesh.Ports(to)
-			d.pair(PairCheck{From: h.Name, To: to.Name, Port: "peer", Address: peer, Trip: m.Trips[peer]}, measured)
-			d.pair(PairCheck{From: h.Name, To: to.Name, Port: "client", Address: client, Trip: m.Trips[client]}, measured)
+			d.pair(PairCheck{From: h.Name, To: to.Name, Port: "peer", Address: peer, Trip: m.Trips[peer]}, to)
+			d.pair(PairCheck{From: h.Name, To: to.Name, Port: "client", Address: client, Trip: m.Trips[client]}, to)
 		}
 	}
-	d.propose()
+	d.lostPackets()
+	d.report.Timeouts = inForce(d.run.Run)
+	d.judgeTimeouts()
 }
 
-func (d *doctor) disk(h *engine.Host, i int) {
-	s := d.report.Hosts[i].Sync
+func (d *doctor) disk(host, dir string, s probe.Sync) {
 	switch {
+	case d.diagnosed(host, diagnosis.DiskHangs):
+	case s.Hangs:
+		d.find(diagnosis.DiskHangs, host, fmt.Sprintf("the disk of %s hangs: %s", dir, s.Error), "check the volume, and run muster exec "+host+" -- dmesg")
 	case s.Error != "":
-		d.find(diagnosis.NotChecked, h.Name, "cannot measure the disk: "+s.Error, "")
-	case s.P99 > syncWarning:
-		d.find(diagnosis.SlowDisk, h.Name, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", h.Want.Member.DataDir, round(s.P99), syncWarning), "put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
+		d.find(diagnosis.NotChecked, host, "cannot measure the disk, so its speed is unknown: "+s.Error, "")
+	case s.P99 > syncWarning && !d.diagnosed(host, diagnosis.SlowDisk):
+		d.find(diagnosis.SlowDisk, host, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", dir, round(s.P99), syncWarning),
+			"remove other load from this disk, or put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
 	}
-	d.report.Timeouts.Sync = max(d.report.Timeouts.Sync, s.P99)
 }
 
-func (d *doctor) pair(p PairCheck, measured *mesh.Mesh) {
+func (d *doctor) pair(p PairCheck, to *engine.Host) {
 	d.report.Pairs = append(d.report.Pairs, p)
-	_, listens := measured.Hosts[p.To]
-	for _, h := range d.run.Hosts {
-		if h.Name == p.To && h.Facts.Unit.Running() && len(h.Facts.Unit.MainPIDs) == 0 {
-			listens = false // the probe leaves the ports to a member that waits for its start
-		}
-	}
-	switch {
+	_, probed := d.measured.Hosts[p.To]
+	// The probe leaves the ports to a member that waits for its start.
+	listens := probed && (!to.Facts.Unit.Running() || len(to.Facts.Unit.MainPIDs) > 0)
+	switch where := p.From + " -> " + p.To; {
+	case p.Trip.Data != "" || !listens:
 	case p.Trip.Error == "":
-		if p.From != p.To {
-			d.report.Timeouts.RoundTrip = max(d.report.Timeouts.RoundTrip, p.Trip.Median)
-		}
-	case listens: // else the host itself is what is wrong
-		d.find(diagnosis.PortClosed, p.From+" -> "+p.To, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
+		d.warn(diagnosis.NotChecked, where, fmt.Sprintf("the %s port of %s accepts connections, but it is unknown whether data arrives", p.Port, p.To),
+			"run muster doctor again when the member answers")
+	case p.Port != "peer" || !d.diagnosed(where, diagnosis.PortClosed):
+		d.find(diagnosis.PortClosed, where, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
 			firewall.Remedy(p.To, p.Address))
 	}
 }
 
-// inForce are the timeouts that the inventory asks for.
-func inForce(r *engine.Run) Timeouts {
-	t := Timeouts{Heartbeat: defaultHeartbeat, Election: defaultElection}
-	for _, h := range r.Hosts {
-		if ms, err := strconv.Atoi(h.Server.Flags["heartbeat-interval"]); err == nil {
-			t.Heartbeat = ms
+// lostPackets reports all routes that lose data as one finding, about the host that they have in common.
+func (d *doctor) lostPackets() {
+	var routes, common []string
+	for _, p := range d.report.Pairs {
+		if p.Trip.Data != probe.Lost {
+			continue
 		}
-		if ms, err := strconv.Atoi(h.Server.Flags["election-timeout"]); err == nil {
-			t.Election = ms
+		if routes == nil {
+			common = []string{p.From, p.To}
 		}
+		routes = slices.Compact(append(routes, p.From+" -> "+p.To))
+		common = slices.DeleteFunc(common, func(host string) bool { return host != p.From && host != p.To })
 	}
-	return t
-}
-
-// propose works out timeouts from what was measured. etcd's tuning guide wants
-// a heartbeat of about the slowest round trip, at most one and a half of it,
-// and an election timeout of at least ten round trips; a member that flushes
-// slowly answers late, too. Nothing shorter than etcd's defaults is proposed.
-func (d *doctor) propose() {
-	t := &d.report.Timeouts
-	trip, flush := float64(t.RoundTrip)/float64(time.Millisecond), float64(t.Sync)/float64(time.Millisecond)
-	t.ProposedHeartbeat = max(defaultHeartbeat, upTo(1.5*trip, 10))
-	t.ProposedElection = min(maxElection, max(defaultElection, 10*t.ProposedHeartbeat, upTo(10*(trip+flush), 100)))
-	if float64(t.Heartbeat) < trip || float64(t.Election) < 10*(trip+flush) {
-		d.find(diagnosis.ShortTimeouts, "cluster", fmt.Sprintf("a heartbeat interval of %d ms and an election timeout of %d ms are too short for a round-trip time of %v and an fsync time of %v", t.Heartbeat, t.Election, round(t.RoundTrip), round(t.Sync)),
-			fmt.Sprintf("add under server: flags: {heartbeat-interval: %q, election-timeout: %q}", strconv.Itoa(t.ProposedHeartbeat), strconv.Itoa(t.ProposedElection)))
+	if routes == nil {
+		return
 	}
-}
-
-// upTo rounds up to a multiple.
-func upTo(ms float64, multiple int) int {
-	n := int(ms / float64(multiple))
-	if float64(n*multiple) < ms {
-		n++
+	where := diagnosis.Cluster
+	if len(common) > 0 {
+		where = strings.Join(common, " -> ")
 	}
-	return n * multiple
+	d.find(diagnosis.PacketsLost, where, "the network loses large packets: connections open, but their data does not arrive ("+strings.Join(routes, ", ")+")",
+		"compare the MTU of the hosts (ip link) with that of the switches and tunnels between them, and let ICMP through")
 }
 
 // round leaves what can be told from noise.

@@ -1,8 +1,11 @@
 package doctor
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/probe"
 )
 
 func TestTimeoutsAreProposed(t *testing.T) {
@@ -27,5 +30,59 @@ func TestTimeoutsAreProposed(t *testing.T) {
 				t.Errorf("proposed %d and %d, found %+v", got.ProposedHeartbeat, got.ProposedElection, d.report.Findings)
 			}
 		})
+	}
+}
+
+// network returns a doctor that has measured the hosts a, b and c.
+func network(trip func(route string) probe.Trip, syncs ...time.Duration) *doctor {
+	d := &doctor{report: Report{Timeouts: Timeouts{Heartbeat: 100, Election: 1000}}}
+	for _, route := range []string{"ab", "ac", "ba", "bc", "ca", "cb"} {
+		d.report.Pairs = append(d.report.Pairs, PairCheck{From: route[:1], To: route[1:], Trip: trip(route)})
+	}
+	for i, took := range syncs {
+		h := HostCheck{Name: "abc"[i : i+1], Sync: probe.Sync{P99: took * time.Millisecond, Hangs: took == 0}}
+		d.report.Hosts = append(d.report.Hosts, h)
+		d.disk(h.Name, "/data", h.Sync)
+	}
+	return d
+}
+
+func TestTheSickHostIsBlamed(t *testing.T) {
+	for name, test := range map[string]struct {
+		slow, lossy string
+		syncs       []time.Duration
+		want        string
+		election    int
+	}{
+		"healthy":            {syncs: []time.Duration{1, 2, 9}, election: 1000},
+		"one slow disk":      {syncs: []time.Duration{2, 1080, 3}, want: "b slow-disk", election: 1000},
+		"a disk hangs":       {syncs: []time.Duration{2, 2, 0}, want: "c disk-hangs", election: 1000},
+		"all disks slow":     {syncs: []time.Duration{120, 150, 130}, want: "a slow-disk, b slow-disk, c slow-disk, cluster short-timeouts", election: 1600},
+		"one slow host":      {slow: "ac ca bc cb", want: "c slow-network", election: 1000},
+		"three sites":        {slow: "ab ba ac ca bc cb", want: "cluster short-timeouts", election: 3000},
+		"loss to one host":   {lossy: "ab cb", want: "b packets-lost", election: 1000},
+		"loss from one host": {lossy: "ca cb", want: "c packets-lost", election: 1000},
+		"loss on one route":  {lossy: "ca", want: "c -> a packets-lost", election: 1000},
+		"loss everywhere":    {lossy: "ab bc ca", want: "cluster packets-lost", election: 1000},
+	} {
+		d := network(func(route string) probe.Trip {
+			trip := probe.Trip{Median: time.Millisecond, Data: probe.Delivered}
+			if strings.Contains(test.slow, route) {
+				trip.Median *= 200
+			}
+			if strings.Contains(test.lossy, route) {
+				trip.Data = probe.Lost
+			}
+			return trip
+		}, test.syncs...)
+		d.lostPackets()
+		d.judgeTimeouts()
+		var found []string
+		for _, f := range d.report.Findings {
+			found = append(found, f.Where+" "+string(f.Code))
+		}
+		if got := strings.Join(found, ", "); got != test.want || d.report.Timeouts.ProposedElection != test.election {
+			t.Errorf("%s: found %q with %+v, want %q and %d ms", name, got, d.report.Timeouts, test.want, test.election)
+		}
 	}
 }

@@ -14,6 +14,7 @@ type Report struct {
 	Pairs              []PairCheck
 	Timeouts           Timeouts
 	Aside              []Aside
+	Events             []Event
 }
 
 // Aside is data that replace, restore or recover has moved aside. muster never deletes it.
@@ -55,7 +56,8 @@ type Timeouts struct {
 	ProposedHeartbeat int `json:"proposedHeartbeat"`
 	ProposedElection  int `json:"proposedElection"`
 	// RoundTrip is the slowest one between two hosts, Sync the slowest flush at
-	// the 99th percentile; they are 0 when nothing was measured.
+	// the 99th percentile; they are 0 when nothing was measured. Both leave out a
+	// host that is much slower than the others, and has a finding for that.
 	RoundTrip time.Duration `json:"roundTripNanoseconds"`
 	Sync      time.Duration `json:"syncNanoseconds"`
 }

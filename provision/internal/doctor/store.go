@@ -17,8 +17,9 @@ func (d *doctor) probeStore(ctx context.Context) {
 	tools := copies.Reader{Unlocked: true}
 	defer tools.TidyAll(ctx, d.run.Run)
 	var wg sync.WaitGroup
-	for i, h := range d.run.Hosts {
-		if d.looked(i) && h.Remote.Privilege().Problem == "" {
+	for _, h := range d.run.Hosts {
+		// The test writes to the host, and would wait for a disk that hangs.
+		if m, ok := d.measured.Hosts[h.Name]; ok && !m.Sync.Hangs && h.Remote.Privilege().Problem == "" {
 			wg.Go(func() {
 				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
 					d.findError(diagnosis.BackupBroken, h.Name, "", err)
