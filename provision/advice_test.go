@@ -12,8 +12,8 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
-	"muster/provision/internal/ownership"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
@@ -187,7 +187,7 @@ func TestNewerCAOfAnotherClusterIsNotOurs(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.loadHosts("", l.hosts...)
-	if changes, err := l.reset(ResetOptions{Data: true}); changes > 0 || hint.Of(err) != ownership.LeaveOut {
+	if changes, err := l.reset(ResetOptions{Data: true}); changes > 0 || hint.Of(err) != evidence.LeaveOut {
 		t.Errorf("%d changes: %v; %s", changes, err, hint.Of(err))
 	}
 	if s := l.status(); s.Healthy || slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Code == "pki-outdated" }) {

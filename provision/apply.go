@@ -23,19 +23,15 @@ import (
 // the checks come before everything that outlives the run. While the operator
 // reviews the plan nothing is locked: afterwards the hosts are read again.
 func applySteps(o Options, s *converge.State) []engine.Step {
-	look, deliver := apiServerSteps(s)
+	_, deliver := apiServerSteps(s)
 	steps := []engine.Step{connectStep(s)}
 	if o.Confirm != nil {
-		steps = append(steps, engine.EachHost("look", converge.Look))
-		steps = append(steps, look...)
+		steps = append(steps, readSteps(s, "look", converge.Look)...)
 		steps = append(steps, planSteps(o, s)...)
 		steps = append(steps, engine.Together("confirm", s.Approve(o.Confirm)))
 	}
-	steps = append(steps,
-		engine.Together("lock", s.Lock),
-		engine.EachHost("facts", converge.GatherFacts),
-	)
-	steps = append(steps, look...)
+	steps = append(steps, engine.Together("lock", s.Lock))
+	steps = append(steps, readSteps(s, "facts", converge.GatherFacts)...)
 	steps = append(steps, planSteps(o, s)...)
 	steps = append(steps,
 		engine.Together("compare", s.CheckApproved(o.Approved)),
@@ -67,12 +63,21 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 	return slices.Concat(steps, deliver, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
 }
 
-// connectStep connects to every host.
+// connectStep connects to the hosts, and leaves out a minority that cannot be reached.
 func connectStep(s *converge.State) engine.Step {
 	if len(s.Replaces) > 0 {
 		return engine.Together("connect", s.ConnectPresent)
 	}
-	return engine.EachHost("connect", engine.Connect)
+	return engine.EachHostOr("connect", engine.Connect, s.WithoutFailed)
+}
+
+// readSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
+func readSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
+	steps := []engine.Step{engine.EachHostOr(name, look, s.WithoutFailed)}
+	if len(s.Cluster.Callers()) > 0 {
+		steps = append(steps, engine.Together("look at kube-apiservers", s.LookAtAPIServers))
+	}
+	return steps
 }
 
 // apiServerSteps are those that look at the machines with a kube-apiserver, and
@@ -100,7 +105,8 @@ type Report struct {
 // form: members are added and removed too. It may be run again at any time, and
 // after a run that failed or was killed it goes on from what is there. It does
 // what its plan says and nothing else, never deletes data and never creates a
-// cluster over data that exists. The error of a run that began is a *Failure;
+// cluster over data that exists. The error of a run that began is a *Failure,
+// which wraps a *converge.IncompleteError if a minority of the hosts was left out;
 // when Options.Confirm declines it is ErrDeclined.
 func Apply(ctx context.Context, cluster *inventory.Cluster, o Options) (*Report, error) {
 	return apply(ctx, cluster, o, nil)
@@ -167,6 +173,9 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 	}
 	warnOfClearSnapshots(s)
+	if err := incomplete(ctx, s); err != nil {
+		return nil, s.Changes(), err
+	}
 	return &Report{Status: verified(ctx, s)}, s.Changes(), nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/copies"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/scratch"
@@ -113,7 +114,7 @@ func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options,
 
 func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, error) {
 	spans, err := r.List(ctx)
-	known, _ := ledger.Read(cluster) // without it there is more to ask
+	known := evidence.ReadLedger(cluster).Value // without it the operator chooses among more histories
 	archive.MarkReplaced(spans, append(known.Replaced, known.ClusterID))
 	return spans, err
 }

@@ -6,7 +6,9 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/subject"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
@@ -40,7 +42,12 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 // rememberSaved notes the cluster of a snapshot in the ledger. If the ledger has another one, only
 // the records of the hosts tell which of the two is the later.
 func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved) {
-	if known, _ := ledger.Read(s.Cluster); known.ClusterID != saved.ClusterID {
+	known := evidence.ReadLedger(s.Cluster)
+	if known.State == evidence.Failed {
+		s.Report(engine.Warning, "snapshot", "", known.Error+"; "+known.Hint)
+		return
+	}
+	if known.Value.ClusterID != saved.ClusterID {
 		reached := s.Only(func(h *engine.Host) bool { return h.Remote != nil })
 		if err := s.On(reached, func(h *engine.Host) error { return converge.Glance(ctx, h) }); err != nil {
 			s.Log.Info("the records of the hosts cannot be read", "error", err)
@@ -48,7 +55,7 @@ func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved
 	}
 	s.FindCopy()
 	s.Note(func(e *ledger.Entry) {
-		if !e.SawOn(s.Run, saved.ClusterID, saved.Revision, saved.Time) {
+		if !e.SawOn(subject.Of(s.Run).Records(), saved.ClusterID, saved.Revision, saved.Time) {
 			s.Report(engine.Warning, "snapshot", "", "the members were set back: the snapshot is of cluster "+saved.ClusterID+", which a restore has replaced; run muster status")
 		}
 	})

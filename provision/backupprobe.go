@@ -2,11 +2,13 @@ package provision
 
 import (
 	"context"
+	"slices"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/checkup"
+	"muster/provision/internal/diagnosis"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -20,10 +22,14 @@ func backupSteps(s *converge.State) []engine.Step {
 		if s.SparesPlace() {
 			return nil
 		}
+		if !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { v := s.Roster.Views[h.Name]; return v.Leader == v.MemberID }) {
+			s.Report(engine.Warning, name, "", "the continuous backup was not checked: the leader, which writes it, is on a host that is left out")
+			return nil
+		}
 		err := backupstore.Verify(ctx, s)
 		switch {
 		case err == nil || ctx.Err() != nil:
-		case s.Operation != "apply":
+		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
 			s.Report(engine.Warning, name, "", err.Error())
 			return nil
 		default:

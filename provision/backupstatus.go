@@ -3,8 +3,8 @@ package provision
 import (
 	"time"
 
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 )
 
 // BackupStatus is the state of the backups that the cluster makes by itself.
@@ -16,7 +16,7 @@ type BackupStatus struct {
 	Problems []string  `json:"problems,omitempty"`
 }
 
-func backupStatusOf(r *checkup.Result) *BackupStatus {
+func backupStatusOf(r *evidence.Result) *BackupStatus {
 	status := &BackupStatus{}
 	if b := r.Backup; b != nil {
 		status.Complete, status.Verified = b.Complete, b.Verified

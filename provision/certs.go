@@ -16,7 +16,20 @@ import (
 	"muster/provision/rotation"
 )
 
-// openSteps is how every operation on certificates begins.
+// renewalSteps is how a renewal begins. It can leave out a minority of the hosts.
+func renewalSteps(r *rotation.Rotation) []engine.Step {
+	steps := append([]engine.Step{connectStep(r.State), engine.Together("lock", r.Lock)}, readSteps(r.State, "facts", converge.Look)...)
+	return append(steps, engine.Together("preflight", func(ctx context.Context) error {
+		if err := leaveOutLost(ctx, r.State); err != nil {
+			return err
+		}
+		r.LeaveOutUnfit()
+		return r.CheckMembers(ctx)
+	}))
+}
+
+// openSteps is how a replacement of the CA begins. It needs every host: a member that misses a phase
+// is cut off from the others.
 func openSteps(r *rotation.Rotation) []engine.Step {
 	look, _ := apiServerSteps(r.State)
 	steps := append([]engine.Step{
@@ -116,13 +129,13 @@ type CertificateReport struct {
 func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal) (*CertificateReport, error) {
 	return certificates(ctx, "certs renew", cluster, o, func(r *rotation.Rotation) error {
 		_, deliver := apiServerSteps(r.State)
-		steps := append(openSteps(r),
+		steps := append(renewalSteps(r),
 			engine.Together("certificates", r.RenewCertificates(which.due)),
 			engine.Together("take up", r.RollCertificates),
 			engine.Together("ready", r.Members.AwaitReady),
 			engine.Together("verify", r.Verify))
 		err := r.Do(ctx, append(steps, deliver...)...)
-		if err == nil {
+		if err == nil && r.Incomplete() == nil {
 			noteRenewalRun(cluster, o)
 		}
 		return err
@@ -228,6 +241,9 @@ func certificates(ctx context.Context, operation string, cluster *inventory.Clus
 	r := &rotation.Rotation{State: s}
 	if err := do(r); err != nil {
 		return nil, diagnose(ctx, r.Run, err)
+	}
+	if err := incomplete(ctx, s); err != nil {
+		return nil, err
 	}
 	rotation, err := r.PKI.Rotation(ctx)
 	if err != nil {

@@ -59,7 +59,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	wg.Wait()
 	found := checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true, EtcdPrefix: o.EtcdPrefix})
 	status := doctor.Status{Observation: found.Observation, Findings: found.Findings, RenewalRun: found.Ledger.RenewalRun, RenewalAdvice: RenewalAdvice(cluster)}
-	for _, m := range statusOf(ctx, r, found).Members {
+	for _, m := range statusOf(r, found).Members {
 		status.Versions = append(status.Versions, doctor.Version{Etcd: m.Version, Release: m.ServerRelease})
 	}
 	report, err := doctor.Examine(ctx, r, status)

@@ -33,7 +33,25 @@ type Diagnosis struct {
 	Journal []string // the last lines, oldest first
 }
 
-func (f *Failure) Error() string { return f.Operation + " failed: " + f.Errors.Error() }
+func (f *Failure) Error() string {
+	var partial *converge.IncompleteError
+	if errors.As(f.Errors, &partial) {
+		return f.Operation + " is incomplete: " + partial.Error()
+	}
+	return f.Operation + " failed: " + f.Errors.Error()
+}
+
+// incomplete returns the Failure of an operation that has left hosts out, or nil. It is a step, so
+// that the events and the hooks show it.
+func incomplete(ctx context.Context, s *converge.State) error {
+	err := s.Incomplete()
+	if err == nil {
+		return nil
+	}
+	return diagnose(ctx, s.Run, s.Do(ctx, engine.Together("complete", func(context.Context) error {
+		return engine.Errors{{Step: "complete", Err: engine.Local(err)}}
+	})))
+}
 
 // Unwrap gives errors.Is and errors.As the causes.
 func (f *Failure) Unwrap() error { return f.Errors }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"muster/pki"
 	"muster/provision/converge"
@@ -12,6 +11,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/preflight"
 )
 
@@ -27,6 +27,8 @@ type Finding struct {
 	Code  string `json:"code,omitempty"`
 	Next  string `json:"next,omitempty"`
 	Needs string `json:"needs,omitempty"`
+	// Command is Next without the program and its arguments, such as "certs renew".
+	Command string `json:"command,omitempty"`
 	// Warning is set if the cluster is healthy all the same.
 	Warning bool `json:"warning,omitempty"`
 }
@@ -34,15 +36,15 @@ type Finding struct {
 func findingsOf(all diagnosis.Findings) []Finding {
 	found := []Finding{}
 	for _, f := range all {
-		found = append(found, Finding{Where: f.Where, What: f.What, Remedy: f.Remedy, Code: string(f.Code), Next: f.Next, Needs: string(f.Needs), Warning: f.Warning})
+		found = append(found, Finding{Where: f.Where, What: f.What, Remedy: f.Remedy, Code: string(f.Code), Next: f.Next.String(), Command: string(f.Next.Verb), Needs: string(f.Needs), Warning: f.Warning})
 	}
 	return found
 }
 
 // findCauses gives an operation the diagnosis of the cluster. The facts of the hosts must be known.
 // Only a replacement depends on a comparison of the keys.
-func findCauses(ctx context.Context, s *converge.State) *checkup.Result {
-	found := &checkup.Result{}
+func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
+	found := &evidence.Result{}
 	begun := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		return h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
@@ -57,12 +59,15 @@ func findCauses(ctx context.Context, s *converge.State) *checkup.Result {
 func advised(s *converge.State, step func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		err := step(ctx)
-		f, found := s.Findings.First()
-		running := f.Next == "muster apply" && len(s.Replaces) == 0 || strings.HasPrefix(f.Next, "muster "+s.Operation)
+		// The fix for a host that is left out does not end a refusal.
+		f, found := slices.DeleteFunc(slices.Clone(s.Findings), func(f diagnosis.Finding) bool { return slices.Contains(engine.Names(s.Absent), f.Where) }).First()
+		running := f.Next.Verb == diagnosis.Apply && len(s.Replaces) == 0 || f.Next.Verb == diagnosis.Verb(s.Operation)
 		if err == nil || !found || running || bare(s) || f.Needs == diagnosis.Inspection || errors.Is(err, pki.ErrOutdated) {
 			return err
 		}
-		if !strings.Contains(err.Error(), f.What) {
+		var refused *preflight.Error
+		named := errors.As(err, &refused) && slices.ContainsFunc(refused.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
+		if !named {
 			return hint.Add(err, f.Where+": "+f.What+"; "+f.Remedy)
 		}
 		return hint.Add(err, f.Remedy)
@@ -93,7 +98,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves }):
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were set back: none of them answers now"), "run muster status"))
 		}
-		seen.Remember(s)
+		checkup.Remember(s, seen)
 		return nil
 	}
 }

@@ -111,7 +111,8 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if err := someReached(s.Run, unreachable); err != nil {
 		return "", diagnose(ctx, s.Run, err)
 	}
-	found := checkup.Run(ctx, s, checkup.Options{Unreachable: unreachable, Compare: true}).Findings
+	seen := checkup.Run(ctx, s, checkup.Options{Unreachable: unreachable, Compare: true})
+	found := seen.Findings
 	if f, blocked := found.Blocking(); blocked {
 		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)
 	}
@@ -124,6 +125,9 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	}
 	if first == nil {
 		return "", nil
+	}
+	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Heal, Names: []string{first.Name}}, seen.Observation); err != nil {
+		return "", err
 	}
 	return first.Name, notReplacedToday(ctx, first)
 }

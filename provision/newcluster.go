@@ -11,8 +11,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
 	"muster/provision/observed"
 )
@@ -29,13 +29,13 @@ func bare(s *converge.State) bool {
 
 // refuseExisted refuses to create a cluster of which the workstation or the backup place shows
 // that it existed: its clients would take the empty one for it.
-func refuseExisted(o Options, s *converge.State, seen *checkup.Result) error {
+func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
 	if o.NewCluster || !bare(s) {
 		return nil
 	}
 	const unknown = ", so it is unknown whether this cluster existed before; if it did, run muster restore"
-	if seen.LedgerError != nil {
-		s.Report(engine.Warning, "history", "", seen.LedgerError.Error()+unknown)
+	if err := seen.Evidence.Ledger.Err(); err != nil {
+		s.Report(engine.Warning, "history", "", err.Error()+unknown)
 	}
 	if b := seen.Backup; b != nil && b.ReadError != "" {
 		s.Report(engine.Warning, "history", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s)%s", s.Cluster.Backup.To, b.ReadError, unknown))
@@ -48,20 +48,20 @@ func refuseExisted(o Options, s *converge.State, seen *checkup.Result) error {
 		return nil
 	}
 	known := seen.Ledger
-	evidence := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID, known.Reached, known.Seen.Local().Format(time.DateTime))
+	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID, known.Reached, known.Seen.Local().Format(time.DateTime))
 	if spans := seen.Spans(); len(spans) > 0 {
-		evidence = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, spans[len(spans)-1].To.Local().Format(time.DateTime))
+		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, spans[len(spans)-1].To.Local().Format(time.DateTime))
 	}
 	if seen.Original != nil {
-		evidence += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")
+		sign += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")
 	}
-	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, evidence), f.Remedy+"; muster apply --new-cluster starts without the data"))
+	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign), f.Remedy+"; muster apply --new-cluster starts without the data"))
 }
 
 // forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.
 func forgetEnded(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
-		if known, _ := ledger.Read(s.Cluster); bare(s) && known.ClusterID != "" {
+		if bare(s) && evidence.ReadLedger(s.Cluster).Value.ClusterID != "" {
 			ledger.Note(s.Cluster, s.Log, (*ledger.Entry).Delete)
 		}
 		return nil

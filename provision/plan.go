@@ -5,21 +5,21 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
+	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
 func planSteps(o Options, s *converge.State) []engine.Step {
-	var seen *checkup.Result
+	var seen *evidence.Result
 	return []engine.Step{
 		engine.Together("survey", advised(s, func(ctx context.Context) error {
 			seen = findCauses(ctx, s)
 			if err := refuseOtherCluster(s); err != nil {
 				return err
 			}
-			return s.Survey(ctx)
+			return s.SurveyFit(ctx)
 		})),
 		engine.Together("preflight", func(ctx context.Context) error {
 			if err := advised(s, s.Preflight)(ctx); err != nil {
@@ -35,7 +35,8 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 // Plan says what Apply would do. It only reads: nothing is locked, and no file or certificate is
 // made. Only the data of a cluster that must be rebuilt is read from a temporary copy.
 // The ports of new members are opened for a moment, to try
-// them. The error of a plan that began is a *Failure.
+// them. The error of a plan that began is a *Failure. If hosts were left out, the plan for the
+// others comes with it.
 func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Plan, error) {
 	o = o.withDefaults()
 	s, err := begin("plan", cluster, o)
@@ -43,10 +44,9 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		return nil, err
 	}
 	defer finish(s, o)
-	look, _ := apiServerSteps(s)
-	steps := append([]engine.Step{connectStep(s), engine.EachHost("look", converge.Look)}, look...)
+	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.Look)...)
 	if err := s.Do(ctx, append(steps, planSteps(o, s)...)...); err != nil {
 		return nil, diagnose(ctx, s.Run, err)
 	}
-	return s.Plan, nil
+	return s.Plan, incomplete(ctx, s)
 }

@@ -12,8 +12,10 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/release"
+	"muster/provision/internal/subject"
 	"muster/provision/remote"
 )
 
@@ -43,7 +45,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) error {
 		change := release.Change{
 			From: *from, To: *to, Muster: *semver.New(report.Release()),
 			Alone: len(s.Cluster.Hosts) == 1 && len(s.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
-			Rebuilds: s.Operation == "restore" || s.Operation == "recover",
+			Rebuilds: diagnosis.Verb(s.Operation).Rebuilds(),
 		}
 		if err := change.Check(); err != nil {
 			return hint.Add(fmt.Errorf("%s: %w", h.Name, err), hint.Of(err))
@@ -58,7 +60,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) error {
 // installedRelease asks the member, or else its program. For a stopped pod and for data without a
 // program, it takes the release of the muster that has verified the host last.
 func installedRelease(ctx context.Context, h *engine.Host) string {
-	if running := checkup.Release(ctx, h); running != "" {
+	if running := evidence.ReadMetrics(ctx, subject.Host(h)).Value.Release; running != "" {
 		return running
 	}
 	if !h.Unit().IsPod() {
@@ -76,7 +78,7 @@ func (s *Status) readReleases(ctx context.Context, r *converge.State) {
 	var all sync.WaitGroup
 	for i, h := range r.Hosts {
 		if m := &s.Members[i]; m.ID != "" {
-			all.Go(func() { m.ServerRelease = checkup.Release(ctx, h) })
+			all.Go(func() { m.ServerRelease = evidence.ReadMetrics(ctx, subject.Host(h)).Value.Release })
 		}
 	}
 	all.Wait()

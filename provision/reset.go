@@ -9,6 +9,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/checkup"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/removal"
@@ -76,7 +77,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		}
 		return r.Changes(), diagnose(ctx, r.Run, err)
 	}
-	if known, _ := ledger.Read(cluster); reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
+	if known := evidence.ReadLedger(cluster).Value; reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
 		ledger.Note(cluster, o.Log, (*ledger.Entry).Delete)
 	}
 	return r.Changes(), nil

@@ -44,7 +44,7 @@ type RestoreOptions struct {
 // known reason comes before the members stop.
 func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (bool, error)) []engine.Step {
 	steps := []engine.Step{
-		engine.EachHost("connect", engine.Connect),
+		engine.EachHost("connect", connectAll),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", s.Resume),

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/member"
 )
@@ -31,6 +33,19 @@ type Status struct {
 	Problem string `json:"problem,omitempty"`
 	// Backups is missing if the inventory has no backup.
 	Backups *BackupStatus `json:"backups,omitempty"`
+	// Verdict is missing in the result of an operation.
+	Verdict *Verdict `json:"verdict,omitempty"`
+}
+
+// Verdict says whether clients can write now, and how many more members may fail.
+type Verdict struct {
+	// Writes is "yes", "no" or "unknown".
+	Writes string `json:"writes"`
+	// Serving and MayFail count only the voters that are known to work.
+	Voters  int    `json:"voters"`
+	Serving int    `json:"serving"`
+	MayFail int    `json:"mayFail"`
+	Text    string `json:"text"`
 }
 
 // MemberStatus is one member of the inventory.
@@ -61,6 +76,8 @@ type MemberStatus struct {
 	RaftTerm  uint64 `json:"raftTerm"`
 	RaftIndex uint64 `json:"raftIndex"`
 	Healthy   bool   `json:"healthy"`
+	// Health is "ok", "degraded", "failing" or "unknown". It is missing in the result of an operation.
+	Health string `json:"health,omitempty"`
 	// CertificateExpires is the end of the certificate the member serves
 	// with; zero when it does not answer.
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
@@ -86,20 +103,20 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, err
 	}
-	found.Remember(s)
-	return statusOf(ctx, s, found), nil
+	checkup.Remember(s, found)
+	return statusOf(s, found), nil
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
 
-func statusOf(ctx context.Context, s *converge.State, found *checkup.Result) *Status {
+func statusOf(s *converge.State, found *evidence.Result) *Status {
 	status := blank(s)
 	views := make([]member.View, len(s.Hosts))
 	for i, h := range found.Hosts {
-		m := &status.Members[i]
-		views[i] = found.Answers[i].View
+		m, read := &status.Members[i], found.Evidence.Hosts[i]
+		views[i] = read.Member.Value.View
 		m.fill(views[i])
-		m.CertificateExpires, m.History = found.Answers[i].Expires, h.Member.History
+		m.CertificateExpires, m.History, m.ServerRelease = read.Member.Value.Expires, h.Member.History, read.Metrics.Value.Release
 		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
 		switch f, wrong := found.Findings.With(diagnosis.DataDiffers).About(h.Name); {
 		case h.Unreachable != "":
@@ -109,14 +126,15 @@ func statusOf(ctx context.Context, s *converge.State, found *checkup.Result) *St
 		case wrong && m.Problem == "":
 			m.Problem = f.What
 		}
-		m.Healthy = m.Problem == ""
+		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
 	}
-	status.readReleases(ctx, s)
-	status.judge(s.Members.Expected(), views)
+	status.summarize(views, found.Disagreement)
 	status.Findings = findingsOf(found.Findings)
 	if f, failed := found.Findings.First(); failed && status.Healthy {
 		status.Healthy, status.Problem = false, f.What
 	}
+	v := diagnosis.Judge(s.Cluster.Name, found.Observation, found.Findings)
+	status.Verdict = &Verdict{Writes: string(v.Writes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
 	if s.Cluster.Backup != nil {
 		status.Backups = backupStatusOf(found)
 	}
@@ -134,10 +152,10 @@ func verified(ctx context.Context, r *converge.State) Status {
 		}
 		views[i] = r.Roster.Views[h.Name]
 		s.Members[i].fill(views[i])
-		s.Members[i].CertificateExpires = checkup.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
+		s.Members[i].CertificateExpires = evidence.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
 	}
 	s.readReleases(ctx, r)
-	s.judge(r.Members.Expected(), views)
+	s.summarize(views, "")
 	return s
 }
 
@@ -170,33 +188,31 @@ func (m *MemberStatus) fill(v member.View) {
 	m.Healthy = m.Problem == ""
 }
 
-// judge compares the members with each other and with the inventory.
-func (s *Status) judge(expected []member.Expected, views []member.View) {
-	answers := map[string]member.View{}
-	s.Healthy = true
-	for i, m := range s.Members {
-		s.Healthy = s.Healthy && m.Healthy
-		if views[i].MemberID == 0 {
-			continue
+// summarize sets the fields of the cluster from those of its members. The leader is that of the
+// latest term: a member with a hanging disk may not have noticed the election.
+func (s *Status) summarize(views []member.View, disagreement string) {
+	var term uint64
+	for _, v := range views {
+		if v.MemberID != 0 {
+			s.ClusterID = cmp.Or(s.ClusterID, hexID(v.ClusterID))
 		}
-		if s.ClusterID == "" {
-			s.ClusterID = hexID(views[i].ClusterID)
-		}
-		if views[i].Leader != 0 {
-			s.Leader = hexID(views[i].Leader)
-		}
-		if m.Healthy {
-			answers[m.Name] = views[i]
+		if v.Leader != 0 && v.RaftTerm >= term {
+			s.Leader, term = hexID(v.Leader), v.RaftTerm
 		}
 	}
-	err := member.Agree(expected, answers)
+	healthy := 0
+	for i := range s.Members {
+		m := &s.Members[i]
+		if m.Leader = m.Leader && m.ID == s.Leader; m.Healthy {
+			healthy++
+		}
+	}
+	s.Healthy, s.Problem = healthy == len(s.Members) && disagreement == "", disagreement
 	switch {
-	case len(answers) == 0 && s.ClusterID != "":
-		s.Problem = "no member is healthy"
-	case len(answers) == 0:
+	case s.ClusterID == "":
 		s.Problem = "no member answers"
-	case err != nil:
-		s.Healthy, s.Problem = false, err.Error()
+	case healthy == 0:
+		s.Problem = "no member is healthy"
 	}
 }
 

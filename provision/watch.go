@@ -36,7 +36,7 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		status := statusOf(ctx, r, checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Undecided: true}))
+		status := statusOf(r, checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Undecided: true}))
 		if ctx.Err() != nil {
 			return nil
 		}

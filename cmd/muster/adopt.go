@@ -52,10 +52,12 @@ func (f adoptFlags) readCAKey() ([]byte, error) {
 	return key, nil
 }
 
+const adoptName = "adopt"
+
 func newAdoptCommand(a *app) *cobra.Command {
 	var flags adoptFlags
 	cmd := &cobra.Command{
-		Use:   "adopt [[user@]address[:port]...]",
+		Use:   adoptName + " [[user@]address[:port]...]",
 		Short: "take over an etcd cluster that kubeadm, etcdadm or kubespray has installed",
 		Long: `adopt takes over an etcd cluster that kubeadm, etcdadm or kubespray has
 installed. It is used in two steps:

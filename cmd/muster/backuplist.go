@@ -24,12 +24,12 @@ func newBackupListCommand(a *app) *cobra.Command {
 	var source backups.Source
 	cmd := &cobra.Command{
 		Use:   "list [PLACE]",
-		Short: "list the snapshots on this workstation, and the times in the continuous backup",
+		Short: "list the snapshots on this workstation and on the hosts, and the times in the continuous backup",
 		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times
-for which the continuous backup has every state, and the snapshots that apply, restore,
-recover and other commands have saved before they changed the cluster. muster restore
-restores a snapshot by its path, and a time with --at. The headings go to standard error, so
-that scripts read only rows.`,
+for which the continuous backup has every state, the snapshots that apply, restore,
+recover and other commands have saved before they changed the cluster, and the scheduled
+snapshots on the hosts, as HOST:PATH. muster restore restores a snapshot by its path, and a
+time with --at. The headings go to standard error, so that scripts read only rows.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -46,6 +46,9 @@ type backupList struct {
 	Snapshots  []snapshot.Manifest           `json:"snapshots"`
 	Continuous []archive.Span                `json:"continuous"`
 	Automatic  []provision.AutomaticSnapshot `json:"automatic"`
+	Scheduled  []provision.AutomaticSnapshot `json:"scheduled,omitempty"`
+	// Unread says why scheduled snapshots may be missing.
+	Unread string `json:"unread,omitempty"`
 }
 
 func (a *app) listBackups(ctx context.Context, source backups.Source) error {
@@ -67,11 +70,15 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 			return err
 		}
 	}
+	if list.Scheduled, err = provision.ScheduledSnapshots(ctx, cluster, a.options(ctx, operationFlags{}, nil)); err != nil {
+		list.Unread = strings.ReplaceAll(err.Error(), "\n", "; ")
+		fmt.Fprintln(a.err, "warning: scheduled snapshots may be missing from the list: "+list.Unread)
+	}
 	if a.output != outputText {
 		return a.print.Line(list, nil)
 	}
 	tables := list.tables(cluster)
-	if len(tables) == 0 {
+	if len(tables) == 0 && list.Unread == "" {
 		return a.print.Line(list, output.Textf("there are no backups\n"))
 	}
 	for i, table := range tables {
@@ -98,7 +105,7 @@ func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 			tables = append(tables, b.String())
 		}
 	}
-	var saved, continuous, automatic []string
+	var saved, continuous, automatic, scheduled []string
 	for _, s := range list.Snapshots {
 		saved = append(saved, snapshotRow(provision.AutomaticSnapshot{Path: s.File, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys}))
 	}
@@ -109,9 +116,13 @@ func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 	for _, s := range list.Automatic {
 		automatic = append(automatic, snapshotRow(s))
 	}
+	for _, s := range list.Scheduled {
+		scheduled = append(scheduled, snapshotRow(s))
+	}
 	add("TIME\tREVISION\tSIZE\tSNAPSHOT\tKEYS", saved)
 	add("FROM\tUNTIL\tKIND\tCLUSTER\tREVISION\tKEYS", continuous)
 	add("TIME\tREVISION\tSIZE\tSAVED BEFORE A CHANGE\tKEYS", automatic)
+	add("TIME\tREVISION\tSIZE\tSCHEDULED\tKEYS", scheduled)
 	return tables
 }
 

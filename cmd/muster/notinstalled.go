@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"muster/provision"
 	"muster/provision/hint"
@@ -37,7 +36,7 @@ func notInstalledIn(cluster *inventory.Cluster, findings []provision.Finding) er
 	for _, f := range findings {
 		switch {
 		case f.Code != "not-installed":
-		case strings.Contains(f.Next, "--rehearse"):
+		case f.Command == adoptName:
 			return hint.Add(errors.New(f.What), f.Remedy)
 		default:
 			return errNotInstalled(cluster)

@@ -39,7 +39,7 @@ lock and creates no certificate.
 With several clusters it prints every plan. If one of them fails, the exit code
 is 1.
 
-exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed`,
+exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out a host`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.plan(cmd.Context(), flags) },
 	}
@@ -63,9 +63,9 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 		return a.planFleet(ctx, flags, clusters)
 	}
 	cluster := clusters[0]
-	p, err := provision.Plan(ctx, cluster, a.options(ctx, flags, &quietReporter{plainReporter{out: a.err}}))
-	if err != nil {
-		return a.explain(err)
+	p, failed := provision.Plan(ctx, cluster, a.options(ctx, flags, &quietReporter{plainReporter{out: a.err}}))
+	if p == nil {
+		return a.explain(failed)
 	}
 	err = a.print.Document(planJSON{p, p.Fingerprint()}, func(w io.Writer) {
 		_ = p.WriteText(w, a.colorsOn(a.out))
@@ -75,6 +75,9 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 			fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
 		}
 	})
+	if failed != nil {
+		return answeredError{failed}
+	}
 	if err == nil && !p.Empty() {
 		return errDrift
 	}

@@ -46,7 +46,8 @@ THE WHOLE CLUSTER
 
 restore creates the cluster again, on every host of the inventory, from a snapshot
 by muster backup or "etcdctl snapshot save". It works even if no member runs and no
-host has data. Everything written since the snapshot is lost.
+host has data. Everything written since the snapshot is lost. HOST:PATH names a
+scheduled snapshot on a host, as muster backup list shows it.
 
 Instead of a file, restore can use the continuous backup: that of the inventory without
 an argument, or another one by its place (s3://BUCKET/PREFIX or a directory). --at

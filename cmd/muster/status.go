@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -27,8 +28,11 @@ func newStatusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "show the status of every member",
-		Long: `status queries every member of the inventory through its host and prints one line
-per member. It verifies that the members have the same history and the same keys,
+		Long: `status says in its first line whether clients can write now, and how many more
+members may fail. Then it prints one line per member. HEALTH is ok, degraded (it
+serves, with a warning), failing, or unknown (it could not be asked).
+
+status verifies that the members have the same history and the same keys,
 and changes nothing on the hosts. For each problem it prints the cause and the next
 command. The exit code is 1 unless every member is healthy, all agree, and the
 backups of the inventory work. VERSION is the release of musterd, or of etcd.
@@ -77,6 +81,8 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 		err = a.print.Document(status, func(w io.Writer) {
 			if missing == nil {
 				printStatus(w, *status, a.output == outputWide)
+			} else {
+				printProblems(w, provision.Status{Findings: slices.DeleteFunc(slices.Clone(status.Findings), func(f provision.Finding) bool { return !f.Warning })})
 			}
 		})
 	}
@@ -93,6 +99,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 }
 
 func printStatus(w io.Writer, s provision.Status, wide bool) {
+	printVerdict(w, s)
 	fmt.Fprintf(w, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
 	printMemberTable(w, s, wide)
 	printUsage(w, s)
@@ -102,6 +109,12 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 		}
 	}
 	printProblems(w, s)
+}
+
+func printVerdict(w io.Writer, s provision.Status) {
+	if s.Verdict != nil {
+		fmt.Fprintln(w, s.Verdict.Text)
+	}
 }
 
 // backupText describes the continuous backup; empty if there is none.
@@ -144,6 +157,7 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 			if inPlace {
 				fmt.Fprint(raw(a.out), clearScreen)
 			}
+			printVerdict(w, *s)
 			fmt.Fprintf(w, "cluster %s (%s) at %s\n\n", s.Cluster, orDash(s.ClusterID), now.Format(time.TimeOnly))
 			printMemberTable(w, *s, a.output == outputWide)
 			printProblems(w, *s)
@@ -185,6 +199,7 @@ func memberRow(m provision.MemberStatus) table.Row {
 	if !m.Healthy {
 		health = "failing"
 	}
+	health = cmp.Or(m.Health, health)
 	if m.ID == "" {
 		return table.Row{m.Name, "-", m.Endpoint, "-", "-", "-", "-", "-", health, "-"}
 	}

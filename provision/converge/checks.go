@@ -24,7 +24,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f, blocked := s.Findings.Blocking(); blocked && !slices.Contains(found.Problems, preflight.Problem{Host: f.Where, Text: f.What, Hint: f.Remedy}) {
+	if f, blocked := s.Findings.Blocking(); blocked && s.Seen.Of(f.Where).Facts.Value.Mismatch == nil {
 		found.Add(f.Where, f.What, f.Remedy)
 	}
 	if err := s.Refuse(found); err != nil {
@@ -53,7 +53,7 @@ func (s *State) Preflight(ctx context.Context) error {
 // unlessHookOpens turns closed ports into warnings if a hook that has not run yet may open them.
 func (s *State) unlessHookOpens(err error) error {
 	pending := func(h inventory.Hook) bool {
-		return h.On == "before-host" || h.On == "before-apply" && s.Operation == "plan"
+		return h.On == "before-host" || h.On == "before-apply" && diagnosis.Verb(s.Operation) == diagnosis.Plan
 	}
 	var closed *preflight.Error
 	if !errors.As(err, &closed) || !slices.ContainsFunc(s.Cluster.Hooks, pending) {

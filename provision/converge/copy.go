@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/provision/engine"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
 )
 
@@ -24,8 +25,11 @@ func (s *State) FindCopy() {
 	}
 	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record.CA != "" })
 	if len(recorded) == 0 {
-		known, _ := ledger.Read(s.Cluster) // other steps report a damaged ledger
-		s.Copy = Copy{Is: ledger.IsSeparate(s.Cluster), Spares: known.Spares}
+		known := evidence.ReadLedger(s.Cluster)
+		s.Copy = Copy{Is: ledger.IsSeparate(s.Cluster), Spares: known.Value.Spares}
+		if b := s.Cluster.Backup; s.Copy.Is && known.State == evidence.Failed && b != nil { // the place may be that of the original
+			s.Copy.Spares = b.To
+		}
 		return
 	}
 	s.Copy = Copy{}

@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/evidence"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
@@ -75,7 +76,7 @@ func useDataDir(h *engine.Host, dir string, move *engine.Move) error {
 func isWithin(name, dir string) bool { return strings.HasPrefix(name+"/", dir+"/") }
 
 func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool) error {
-	facts, err := observed.Gather(ctx, h.Remote, want, probe)
+	facts, err := evidence.ReadFacts(ctx, h.Remote, want, probe)
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,10 @@ import (
 )
 
 // planKubeadm returns the change of kubeadm's configuration. Kubernetes may be down for the reason
-// that apply repairs, so a silent API is only a warning. A replacement changes only members.
+// that apply repairs, so a silent API is only a warning. A replacement changes only members,
+// and with a host left out the members may not be those of the inventory yet.
 func (s *State) planKubeadm(ctx context.Context) []plan.Change {
-	if len(s.Replaces) > 0 {
+	if len(s.Replaces) > 0 || s.Members.KeepOthers {
 		return nil
 	}
 	change, err := kubeadm.For(s.Run).Compare(ctx)

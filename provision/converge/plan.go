@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -8,6 +9,7 @@ import (
 
 	"muster/provision/apiserver"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
@@ -16,6 +18,7 @@ import (
 // decides what changes.
 func (s *State) MakePlan(ctx context.Context) error {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Changes: []plan.Change{}}
+	s.postponed = nil
 	if err := s.planSharing(p); err != nil {
 		return err
 	}
@@ -23,6 +26,9 @@ func (s *State) MakePlan(ctx context.Context) error {
 		p.Changes = append(p.Changes, plan.Change{Action: plan.Create, Kind: plan.Certificate, Name: c.Path, Details: []string{c.Reason}})
 	}
 	for _, h := range s.Hosts {
+		if s.Seen.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
+			h.Facts.RestartPending = true
+		}
 		if err := s.Compare(ctx, h); err != nil {
 			return err
 		}
@@ -33,6 +39,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		if plan.Restarts(h.Planned) && s.Roster.Views[h.Name].Leader != 0 {
 			h.Role = engine.Rolls
 		}
+		s.postponeRestart(h)
 		p.Hosts = append(p.Hosts, h.Name)
 		p.Changes = append(p.Changes, h.Planned...)
 	}
@@ -50,7 +57,32 @@ func (s *State) MakePlan(ctx context.Context) error {
 	}
 	p.Changes = append(p.Changes, moves...)
 	p.Changes = append(p.Changes, s.planKubeadm(ctx)...)
+	p.Changes = append(p.Changes, s.planOmissions()...)
+	if s.unfit != nil && !slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Host != "" && c.Action != plan.Note }) {
+		return s.unfit // no other host needs a change
+	}
 	s.Plan = p
+	return s.checkEvidence(moves)
+}
+
+// checkEvidence refuses the parts of a plan that rest on a member which has not answered.
+func (s *State) checkEvidence(moves []plan.Change) error {
+	if s.Seen == nil {
+		return nil
+	}
+	// A member that only a certificate keeps from answering is asked again when it has the new files.
+	restart := diagnosis.Operation{Action: diagnosis.Reconfigure, Names: engine.Names(s.Only(func(h *engine.Host) bool {
+		return h.Role == engine.Stays && plan.Restarts(h.Planned) && !s.Seen.Of(h.Name).Untrusted
+	}))}
+	prune := diagnosis.Operation{Action: diagnosis.Prune}
+	for _, c := range moves {
+		if c.Action == plan.Remove {
+			prune.Names = append(prune.Names, c.Name)
+		}
+	}
+	if err := cmp.Or(diagnosis.Allow(prune, s.Seen.Observation), diagnosis.Allow(restart, s.Seen.Observation)); err != nil {
+		return engine.Local(err)
+	}
 	return nil
 }
 

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/subject"
 )
 
 // Note changes the ledger of the cluster, and never that of its original.
 func (s *State) Note(change func(*ledger.Entry)) {
 	if s.Copy.Is {
 		if err := ledger.Separate(s.Cluster); err != nil {
-			s.Log.Info("the workstation cannot remember the copy of the cluster", "error", err)
+			s.Log.Warn("the workstation cannot remember the copy of the cluster", "error", err)
 			return
 		}
 	}
@@ -28,9 +29,10 @@ func (s *State) remember() {
 	for _, v := range s.Roster.Views {
 		clusterID, revision = fmt.Sprintf("%x", v.ClusterID), max(revision, v.Revision)
 	}
+	hosts := subject.Of(s.Run).Records()
 	s.Note(func(e *ledger.Entry) {
-		if e.SawOn(s.Run, clusterID, revision, time.Now()) {
-			e.Verified(ledger.MembersOf(s.Run, clusterID))
+		if e.SawOn(hosts, clusterID, revision, time.Now()) && !s.Members.KeepOthers {
+			e.Verified(ledger.MembersOf(hosts, clusterID))
 		}
 	})
 }

@@ -13,9 +13,11 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/membership"
 	"muster/provision/plan"
+	"muster/provision/preflight"
 	"muster/provision/service"
 )
 
@@ -33,6 +35,8 @@ type State struct {
 	Roster membership.Roster
 	// Findings are the diagnosis of the cluster before it is surveyed; none for a new cluster.
 	Findings diagnosis.Findings
+	// Seen is the evidence that was read last; nil if there is none.
+	Seen *evidence.Result
 	// Plan is what is to be done, once that is known.
 	Plan *plan.Plan
 	// Copy says whether the cluster is a copy of another one.
@@ -43,6 +47,9 @@ type State struct {
 	toMake     []pki.Change      // certificates that do not exist yet
 	bootstraps map[string]desired.Bootstrap
 	images     map[string]string // names of the container images, by host
+	// leftOut are the hosts that the run goes on without, and postponed those that its plan cannot bring up to date.
+	leftOut, postponed engine.Errors
+	unfit              *preflight.Error // the problems for which hosts were left out
 	// keepsRenewed leaves certificates as they are that kubeadm has renewed.
 	keepsRenewed bool
 }

@@ -6,6 +6,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/member"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -49,14 +50,20 @@ func (s *State) askRunning(ctx context.Context) error {
 	return nil // apply creates the certificate, and asks then
 }
 
-// Ask asks the members of some hosts for the roster.
+// Ask determines the roster from the members of some hosts. It asks those whose answer is not in Seen.
 func (s *State) Ask(ctx context.Context, hosts []*engine.Host) error {
 	c, err := s.Members.Converse()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	s.Roster = c.Ask(ctx, hosts)
+	known := map[string]member.View{}
+	for _, h := range hosts {
+		if answer := s.Seen.Of(h.Name).Member.Value; answer.Led() && answer.OwnRoute {
+			known[h.Name] = answer.View
+		}
+	}
+	s.Roster = c.AskOthers(ctx, hosts, known)
 	return nil
 }
 
@@ -133,13 +140,13 @@ func (s *State) predictBootstraps() {
 			return // the checks report it
 		}
 		i := slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == move.Name })
-		var member desired.Member
+		var wanted desired.Member
 		if i >= 0 {
-			member = want[i]
+			wanted = want[i]
 		}
 		if move.Action == plan.Start {
 			s.bootstraps[move.Name] = members.Joining(want)
 		}
-		members = members.After(*move, member)
+		members = members.After(*move, wanted)
 	}
 }

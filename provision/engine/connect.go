@@ -60,3 +60,20 @@ func bastion(s *inventory.SSH) *remote.Target {
 		Bastion:      bastion(s.Bastion),
 	}
 }
+
+// Disconnect releases the lock of the host, and closes its connection.
+func (h *Host) Disconnect() error {
+	err := h.release()
+	h.Remote, h.lock = nil, nil
+	return err
+}
+
+func (h *Host) release() error {
+	if h.Remote == nil || h.controller != nil {
+		return nil
+	}
+	if h.lock != nil {
+		h.lock.release()
+	}
+	return h.Remote.Close()
+}

@@ -67,6 +67,14 @@ const (
 // New reports whether the host gets a member that is not in the cluster yet.
 func (r Role) New() bool { return r == Joins || r == Replaced }
 
+// Names returns the names of some hosts.
+func Names(hosts []*Host) (names []string) {
+	for _, h := range hosts {
+		names = append(names, h.Name)
+	}
+	return names
+}
+
 // Unit returns the unit that runs the member.
 func (h *Host) Unit() desired.Unit { return h.Want.Units[0] }
 

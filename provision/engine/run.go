@@ -17,7 +17,7 @@ type Run struct {
 	Operation string // "apply"
 	Cluster   *inventory.Cluster
 	Hosts     []*Host // the controllers, in the order of the inventory
-	// Absent are controllers that this operation leaves out, because their members are dead.
+	// Absent are controllers that this operation leaves out.
 	Absent []*Host
 	// APIServers are the machines with a kube-apiserver. They run no member.
 	APIServers []*Host
@@ -73,15 +73,7 @@ func (r *Run) Close() error {
 	errs := make([]error, len(all))
 	var wg sync.WaitGroup
 	for i, h := range all {
-		if h.Remote == nil || h.controller != nil {
-			continue
-		}
-		wg.Go(func() {
-			if h.lock != nil {
-				h.lock.release()
-			}
-			errs[i] = h.Remote.Close()
-		})
+		wg.Go(func() { errs[i] = h.release() })
 	}
 	wg.Wait()
 	return errors.Join(errs...)

@@ -14,12 +14,19 @@ type Step struct {
 	Name    string
 	host    func(context.Context, *Host) error
 	cluster func(context.Context) error
+	decide  func(context.Context, Errors) error
 }
 
 // EachHost is a step that every host takes by itself. Hosts do not wait for each
 // other between two such steps.
 func EachHost(name string, do func(context.Context, *Host) error) Step {
 	return Step{Name: name, host: do}
+}
+
+// EachHostOr is EachHost for a step that some hosts may fail. All hosts take it. If any has failed,
+// decide returns the error that ends the run, or nil.
+func EachHostOr(name string, do func(context.Context, *Host) error, decide func(context.Context, Errors) error) Step {
+	return Step{Name: name, host: do, decide: decide}
 }
 
 // Together is a step that is taken once, after every host has finished the steps before.
@@ -42,15 +49,17 @@ func (r *Run) Do(ctx context.Context, steps ...Step) error {
 func (r *Run) DoWithin(ctx context.Context, steps ...Step) error {
 	for len(steps) > 0 {
 		n := 0
-		for n < len(steps) && steps[n].host != nil {
+		for n < len(steps) && steps[n].host != nil && steps[n].decide == nil {
 			n++
 		}
 		var err error
-		if n > 0 {
+		switch {
+		case n > 0:
 			err = r.eachHost(ctx, steps[:n])
-		} else {
-			n = 1
-			err = r.together(ctx, steps[0])
+		case steps[0].decide != nil:
+			n, err = 1, r.eachHostOr(ctx, steps[0])
+		default:
+			n, err = 1, r.together(ctx, steps[0])
 		}
 		if err != nil {
 			return err
@@ -97,6 +106,15 @@ func (r *Run) eachHost(ctx context.Context, steps []Step) error {
 		}
 		return nil
 	})
+}
+
+func (r *Run) eachHostOr(ctx context.Context, s Step) error {
+	err := r.On(r.Hosts, func(h *Host) error { return h.take(ctx, s) })
+	var failed Errors
+	if !errors.As(err, &failed) || ctx.Err() != nil {
+		return err
+	}
+	return s.decide(ctx, failed)
 }
 
 func (h *Host) take(ctx context.Context, s Step) error {

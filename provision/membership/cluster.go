@@ -44,6 +44,8 @@ type Cluster struct {
 	Ready service.Readiness
 	// Replaced are the IDs of the dead members that make room for new ones.
 	Replaced []uint64
+	// KeepOthers leaves the members as they are that are on no host of the run.
+	KeepOthers bool
 
 	saved bool // a snapshot was taken before the first member was disturbed
 }

@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/subject"
 	"muster/provision/plan"
 	"muster/provision/service"
 )
@@ -90,12 +93,39 @@ func (c *Conversation) Restart(ctx context.Context, h *engine.Host) error {
 	if _, err := c.PrepareStop(ctx, h); err != nil {
 		return engine.OnHost(h.Name, err)
 	}
-	return c.RestartTogether(ctx, []*engine.Host{h})
+	return c.restart(ctx, h)
 }
 
 // RestartTogether restarts members that are not ready, then waits for them: they may need
-// each other to become ready.
+// each other to become ready. A member that has only failed to answer may still hold the quorum.
+// So each round restarts as many as the evidence allows, and fails if that is none.
 func (c *Cluster) RestartTogether(ctx context.Context, hosts []*engine.Host) error {
+	for len(hosts) > 0 {
+		voters := subject.Of(c.Run)
+		joining := engine.Names(c.Only(func(h *engine.Host) bool { return h.Role == engine.Joins }))
+		voters.Hosts = slices.DeleteFunc(voters.Hosts, func(h evidence.Host) bool { return slices.Contains(joining, h.Name) })
+		seen := evidence.Pulse(ctx, voters)
+		var now, later []*engine.Host
+		var refusal error
+		for _, h := range hosts {
+			if refusal = diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Restart, Names: append(engine.Names(now), h.Name)}, seen); refusal == nil {
+				now = append(now, h)
+			} else {
+				later = append(later, h)
+			}
+		}
+		if len(now) == 0 {
+			return refusal
+		}
+		if err := c.restart(ctx, now...); err != nil {
+			return err
+		}
+		hosts = later
+	}
+	return nil
+}
+
+func (c *Cluster) restart(ctx context.Context, hosts ...*engine.Host) error {
 	for _, do := range []func(context.Context, *engine.Host) error{service.Restart, c.Ready.Await} {
 		for _, h := range hosts {
 			if err := do(ctx, h); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -83,8 +84,14 @@ func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[stri
 // Ask puts the roster together from the members of some hosts, and of the listed members
 // that are on no host of the inventory.
 func (c *Conversation) Ask(ctx context.Context, hosts []*engine.Host) Roster {
-	views, err := c.Look(ctx, hosts)
-	if err != nil { // who does not answer has no view
+	return c.AskOthers(ctx, hosts, nil)
+}
+
+// AskOthers is Ask with the views that are known already.
+func (c *Conversation) AskOthers(ctx context.Context, hosts []*engine.Host, known map[string]member.View) Roster {
+	views, err := c.Look(ctx, slices.DeleteFunc(slices.Clone(hosts), func(h *engine.Host) bool { return known[h.Name].MemberID != 0 }))
+	maps.Copy(views, known)
+	if err != nil {
 		c.Log.Debug("not all members answer", "error", err)
 	}
 	answer := Roster{Views: views}
@@ -110,17 +117,18 @@ func (c *Conversation) Ask(ctx context.Context, hosts []*engine.Host) Roster {
 			l.Alive = ok && v.Leader != 0 && v.MemberID == l.ID
 			continue
 		}
-		wg.Go(func() { l.Alive = c.isAlive(ctx, from, l.ClientURLs) })
+		wg.Go(func() { l.Alive = c.isAlive(ctx, from, l.ID, l.ClientURLs) })
 	}
 	wg.Wait()
 	return answer
 }
 
-// isAbsent reports whether a listed member belongs to a host that the operation leaves out.
+// isAbsent reports whether the operation leaves a listed member as it is.
 func (c *Cluster) isAbsent(m *etcdserverpb.Member) bool {
-	return slices.ContainsFunc(c.Absent, func(h *engine.Host) bool {
+	has := func(h *engine.Host) bool {
 		return h.Name == m.Name || slices.Contains(m.PeerURLs, h.Want.Member.PeerURL)
-	})
+	}
+	return slices.ContainsFunc(c.Absent, has) || c.KeepOthers && !slices.ContainsFunc(c.Hosts, has)
 }
 
 // AskAll is Ask for every host whose member can be in the cluster already.
@@ -129,7 +137,7 @@ func (c *Conversation) AskAll(ctx context.Context) Roster {
 }
 
 // isAlive asks a member that is on no host of the inventory for its status.
-func (c *Conversation) isAlive(ctx context.Context, from *engine.Host, urls []string) bool {
+func (c *Conversation) isAlive(ctx context.Context, from *engine.Host, id uint64, urls []string) bool {
 	if len(urls) == 0 {
 		return false
 	}
@@ -143,5 +151,5 @@ func (c *Conversation) isAlive(ctx context.Context, from *engine.Host, urls []st
 		return false
 	}
 	status, err := client.Status(ctx, urls[0])
-	return err == nil && status.Leader != 0
+	return err == nil && status.Leader != 0 && status.Header.MemberId == id
 }

@@ -50,6 +50,7 @@ func (m Move) Change() (Change, bool) {
 	case Update:
 		c.Details = []string{"peer URL: " + m.PeerURL}
 	case Remove:
+		c.removed = m.ID
 		c.Details = []string{fmt.Sprintf("%x at %s, which is not in the inventory", m.ID, m.PeerURL)}
 		if m.Replaced {
 			c.Details[0] = fmt.Sprintf("%x at %s, which is replaced", m.ID, m.PeerURL)
@@ -64,12 +65,12 @@ func (m Move) Change() (Change, bool) {
 // Lists reports whether the plan lists this change of the members. The start of a member is one
 // of its host's changes.
 func (p *Plan) Lists(move Move) bool {
-	want, isListed := move.Change()
+	_, isListed := move.Change()
 	return !isListed || slices.ContainsFunc(p.Changes, func(c Change) bool {
 		if c.Kind != Member || c.Action != move.Action || c.Name != move.Name {
 			return false
 		}
-		return move.Action != Remove || len(c.Details) > 0 && strings.HasPrefix(c.Details[0], strings.Fields(want.Details[0])[0]+" ")
+		return move.Action != Remove || c.removed == move.ID
 	})
 }
 

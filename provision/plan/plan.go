@@ -64,6 +64,8 @@ type Change struct {
 	// Shared says that the certificate is that of other clusters too, whose run
 	// may make it first.
 	Shared bool `json:"shared,omitempty"`
+
+	removed uint64 // the ID of the member to remove
 }
 
 // Plan is every change that makes a cluster what its inventory says: first

@@ -9,7 +9,8 @@ import (
 
 	"muster/pki"
 	"muster/provision/engine"
-	"muster/provision/internal/ownership"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/subject"
 	"muster/provision/observed"
 )
 
@@ -20,7 +21,7 @@ type Exam struct {
 	store   *pki.Store
 	trusted []string // fingerprints of the CAs on the workstation
 	found   *Error
-	owner   ownership.Owner
+	owner   evidence.Owner
 }
 
 // Check looks for one kind of problem. An error means that it could not look.
@@ -39,7 +40,7 @@ func (x Examiner) Examine(hosts []*engine.Host, checks ...Check) (*Error, error)
 	if err != nil {
 		return nil, err
 	}
-	owner := ownership.Of(x.Run)
+	owner := subject.Of(x.Run).Owner()
 	for _, h := range hosts {
 		e := &Exam{Host: h, run: x.Run, store: x.Store, trusted: trusted, found: found, owner: owner}
 		for _, check := range checks {

@@ -14,12 +14,12 @@ func Record(e *Exam) error {
 	if record == (observed.Record{}) {
 		return nil
 	}
-	if m := e.owner.Mismatch(e.Host); m != nil {
+	if m := e.owner.Mismatch(e.Name, e.Facts); m != nil {
 		e.Problem(m.Text, m.Hint)
 		return nil
 	}
 	switch {
-	case e.owner.Trusts(e.Host), record.Reclaimed(): // a host may have missed a rotation
+	case e.owner.Trusts(e.Facts), record.Reclaimed(): // a host may have missed a rotation
 	case len(e.trusted) == 0:
 		e.Problem(fmt.Sprintf("the CA that this host trusts (SHA-256 %.16s...) is not in %s, which is empty", record.CA, cluster.PKI.Dir),
 			"restore that directory, set pki.dir to the directory that has the CA, or run muster certs recover")
@@ -42,7 +42,7 @@ func OwnData(e *Exam) error {
 	return nil
 }
 
-// Returning refuses to continue while an etcd is being given back.
+// Returning refuses to continue while adopt --undo is unfinished.
 func Returning(e *Exam) error {
 	if e.Facts.Adoption.Returning != "" {
 		e.Problem("the return to the old etcd on this host was interrupted", "run muster adopt --undo again")

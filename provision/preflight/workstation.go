@@ -10,14 +10,14 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/ownership"
+	"muster/provision/internal/subject"
 )
 
 // Outdated returns an error that wraps pki.ErrOutdated if another copy of the certificate directory
 // has changed a machine of the run since this copy was made. If the newer certificates are only on
 // hosts of another cluster, the error says that instead.
 func Outdated(r *engine.Run, store *pki.Store) (foreign error) {
-	spec, owner := desired.Certificates(r.Cluster), ownership.Of(r)
+	spec, owner := desired.Certificates(r.Cluster), subject.Of(r).Owner()
 	for _, h := range slices.Concat(r.Hosts, r.Absent, r.APIServers) {
 		on := pki.Installed{Host: h.Name, Files: map[string][]byte{}}
 		for name, file := range h.Facts.Files {
@@ -27,8 +27,8 @@ func Outdated(r *engine.Run, store *pki.Store) (foreign error) {
 			delete(on.Files, "ca.crt")
 		}
 		if err := store.Current(spec, on); err != nil {
-			m := owner.Foreign(h)
-			if m == nil || !slices.ContainsFunc(slices.Concat(r.Hosts, r.Absent), owner.Trusts) {
+			m := owner.Foreign(h.Facts)
+			if m == nil || !slices.ContainsFunc(slices.Concat(r.Hosts, r.Absent), func(h *engine.Host) bool { return owner.Trusts(h.Facts) }) {
 				return engine.Local(err)
 			}
 			foreign = engine.Local(hint.Add(fmt.Errorf("%s: %s", h.Name, m.Text), m.Hint))

@@ -4,20 +4,17 @@ package recovery
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"time"
 
 	"muster/provision/archive"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/hint"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/observed"
 	"muster/provision/restore"
-	"muster/provision/service"
 )
 
 // Copy is the data that a host has.
@@ -63,9 +60,10 @@ type Recovery struct {
 	quorum error // the refusal that stands unless the histories differ
 	ask    func(Find) (bool, error)
 	chosen *Find
-	seen   *checkup.Result
+	seen   *evidence.Result
 	// inMemory reports that the chosen copy exists only in its running member.
 	inMemory bool
+	blocked  bool // Stop may have blocked writes
 }
 
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
@@ -73,26 +71,16 @@ type Recovery struct {
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
 	r.seen = checkup.Run(ctx, r.State, checkup.Options{Looked: true, Compare: r.From != "", Tools: &r.tools})
 	r.Findings = r.seen.Findings
-	if err := r.seen.CheckHosts(r.State); err != nil {
+	if err := checkup.CheckHosts(r.State, r.seen); err != nil {
 		return err
 	}
 	_, rebuilds := r.Findings.Rebuild()
 	if r.From != "" && (rebuilds || len(r.Findings.With(diagnosis.DataDiffers)) > 0) {
 		return nil
 	}
-	fix := "run muster replace HOST for a lost member, or muster restore FILE to return to a backup"
-	if f, found := r.Findings.First(); found && f.Next != "muster recover" {
-		fix = f.Remedy
+	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Salvage}, r.seen.Observation); err != nil {
+		r.quorum = engine.Local(err)
 	}
-	const patience = 3 * time.Second
-	r.quorum = r.On(r.Hosts, func(h *engine.Host) error {
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		if !h.Facts.Unit.Running() || r.observed(h.Name).CloneOf != "" || !(service.Readiness{}).Within(ctx, h) {
-			return nil
-		}
-		return engine.Local(hint.Add(fmt.Errorf("%s serves requests, so the cluster has a quorum", h.Name), fix))
-	})
 	if r.From != "" {
 		return nil
 	}

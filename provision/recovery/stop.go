@@ -20,11 +20,16 @@ import (
 // sealTimeout allows for an election.
 const sealTimeout = 20 * time.Second
 
-// Stop stops all members. If the chosen member serves, it first blocks writes. If the files of that
-// member were deleted, it also saves its data.
-func (r *Recovery) Stop(ctx context.Context) error {
+// Stop stops all members. If the chosen member may serve, it first blocks writes. If the files of that
+// member were deleted, it also saves its data. After a failure it allows writes again.
+func (r *Recovery) Stop(ctx context.Context) (err error) {
 	chosen := r.Only(func(h *engine.Host) bool { return h.Name == r.chosen.Copies[0].Host })
-	if r.inMemory || r.observed(chosen[0].Name).Member.Serves {
+	defer func() {
+		if err != nil && r.blocked {
+			r.allowWrites(context.WithoutCancel(ctx))
+		}
+	}()
+	if m := r.observed(chosen[0].Name).Member; r.inMemory || m.Serves || m.Unknown {
 		switch err := r.keepWrites(ctx, chosen[0]); {
 		case err == nil:
 		case r.inMemory:
@@ -44,8 +49,8 @@ func (r *Recovery) Stop(ctx context.Context) error {
 }
 
 // keepWrites blocks writes through a member, which answers when it has applied all earlier writes,
-// and saves a snapshot if its data is only in memory. After a failure it allows writes again.
-func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) (err error) {
+// and saves a snapshot if its data is only in memory.
+func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	c, err := r.converse(ctx, h)
 	if err != nil {
 		return err
@@ -55,11 +60,6 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) (err error) {
 	clone := r.observed(h.Name).CloneOf != ""
 	if !clone {
 		r.blockWrites(ctx, c, h)
-		defer func() {
-			if err != nil {
-				r.allowWrites(context.WithoutCancel(ctx), c, h)
-			}
-		}()
 	}
 	if !r.inMemory {
 		return ctx.Err()
@@ -92,6 +92,7 @@ func (r *Recovery) converse(ctx context.Context, h *engine.Host) (*membership.Co
 func (r *Recovery) blockWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
+	r.blocked = true // also if the answer is lost
 	if err := seal.Raise(ctx, c, h); err != nil {
 		r.warnNotBlocked(h, err)
 		return
@@ -103,11 +104,16 @@ func (r *Recovery) warnNotBlocked(h *engine.Host, cause error) {
 	r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); the last writes before the stop may be lost", cause))
 }
 
-func (r *Recovery) allowWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
+func (r *Recovery) allowWrites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
-	if err := seal.Lift(ctx, c, h); err != nil {
-		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes may still be blocked (%v); to allow them, run muster ctl -- alarm disarm", err))
+	c, err := r.Members.Converse()
+	if err == nil {
+		defer c.Close()
+		err = seal.Lift(ctx, c, r.Hosts...)
+	}
+	if err != nil {
+		r.Report(engine.Warning, "stop", "", fmt.Sprintf("writes may still be blocked (%v); run muster status", err))
 		return
 	}
 	r.Changed("stop", "the members accept writes again")

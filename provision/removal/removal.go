@@ -12,8 +12,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/datadir"
-	"muster/provision/internal/ledger"
-	"muster/provision/internal/ownership"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -56,12 +56,14 @@ func (r *Removal) Look(context.Context) error {
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
 func (r *Removal) AskMembers(ctx context.Context) error {
 	running := r.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
-	if len(running) == 0 || len(r.Members.CA) == 0 || len(r.Members.Client.Cert) == 0 {
+	if len(running) == 0 {
 		return nil
 	}
 	if err := r.Ask(ctx, running); err != nil {
 		r.Log.Debug("cannot ask the members", "error", err)
-		return nil
+	}
+	if len(r.Roster.Members) == 0 {
+		r.Report(engine.Warning, "survey", "", "the member list cannot be read, so it is not known whether members on other hosts need these for their quorum")
 	}
 	r.voters = map[string]int{}
 	others := 0
@@ -71,7 +73,7 @@ func (r *Removal) AskMembers(ctx context.Context) error {
 		}
 	}
 	for _, h := range r.Hosts {
-		if l, ok := r.Roster.Members.Find(h.Want.Member); ok && !l.Learner && l.Alive && others > 0 {
+		if l, ok := r.Roster.Members.Find(h.Want.Member); ok && !l.Learner && h.Facts.Unit.Running() && others > 0 {
 			r.voters[h.Name] = others
 		}
 	}
@@ -161,17 +163,16 @@ func (r *Removal) Preflight(context.Context) error {
 
 func (r *Removal) checkOwner(e *preflight.Exam) error {
 	record, dir := e.Facts.Record, e.Want.Member.DataDir
-	owner := ownership.Of(r.Run)
-	known, _ := ledger.Read(r.Cluster) // the CA decides without it
-	proven := record == observed.Record{} || owner.Trusts(e.Host) || record.ClusterID != "" && record.ClusterID == known.ClusterID
+	owner := subject.Of(r.Run).Owner()
+	proven := record == observed.Record{} || owner.Trusts(e.Facts) || owner.Remembers(e.Facts)
 	if !proven && !owner.HasCA() {
 		e.Warn(fmt.Sprintf("%s has no CA, so only the name %q shows that this host belongs to the cluster of the inventory", r.Cluster.PKI.Dir, record.Cluster))
 	}
-	switch foreign := owner.Foreign(e.Host); {
+	switch foreign := owner.Foreign(e.Facts); {
 	case foreign != nil:
 		e.Problem(foreign.Text, foreign.Hint)
 	case !proven && owner.HasCA():
-		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s, so it belongs to another cluster", record.CA, r.Cluster.PKI.Dir), ownership.LeaveOut)
+		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s, so it belongs to another cluster", record.CA, r.Cluster.PKI.Dir), evidence.LeaveOut)
 	case record == (observed.Record{}) && r.Data && e.Facts.Data == observed.DataFilled:
 		e.Problem(dir+" contains data, and no record says that it belongs to this cluster", "remove it by hand if it is not needed")
 	case r.Data && record != (observed.Record{}) && record.DataDir != dir && e.Facts.Data == observed.DataFilled:

@@ -12,7 +12,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
+	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 )
@@ -25,8 +25,8 @@ func (s *Restore) CheckCAKey(ctx context.Context) error {
 	if has, _ := s.PKI.HasKey(); has || s.CAKeyLost || s.Copy.Is || s.Cluster.PKI.External || len(s.Cluster.Siblings()) > 0 {
 		return nil
 	}
-	bundle, due, _ := s.PKI.Examine(desired.Certificates(s.Cluster))  // MakeCertificates reports an error
-	if len(due) == 0 || time.Now().After(checkup.Expiry(bundle.CA)) { // a missing or expired CA is replaced
+	bundle, due, _ := s.PKI.Examine(desired.Certificates(s.Cluster))   // MakeCertificates reports an error
+	if len(due) == 0 || time.Now().After(evidence.Expiry(bundle.CA)) { // a missing or expired CA is replaced
 		return nil
 	}
 	if begun, _ := s.PKI.Rotation(ctx); begun.Expired {

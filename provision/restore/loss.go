@@ -3,9 +3,10 @@ package restore
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
 	"muster/provision/observed"
 	"muster/provision/preflight"
@@ -79,39 +80,14 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 	}
 }
 
-// current asks every member what it has, and returns the most advanced one.
-func (s *Restore) current(ctx context.Context) *Current {
-	var mu sync.Mutex
-	var most *Current
-	var wg sync.WaitGroup
-	for _, h := range s.Hosts {
-		if !h.Facts.Unit.Running() {
-			continue
+// mostAdvanced returns the state of the member with the highest revision; nil if none has answered.
+func mostAdvanced(seen *evidence.Result) (most *Current) {
+	for _, h := range seen.Evidence.Hosts {
+		if c := h.Contents.Value; h.Contents.State == evidence.Present && (most == nil || c.Revision > most.Revision) {
+			most = &Current{Member: h.Name, ClusterID: c.ClusterID, Revision: c.Revision, Keys: c.Keys}
 		}
-		wg.Go(func() {
-			c, err := s.currentOf(ctx, h)
-			if err != nil {
-				s.Log.Debug("cannot read the revision of the member", "host", h.Name, "error", err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if most == nil || c.Revision > most.Revision {
-				most = c
-			}
-		})
 	}
-	wg.Wait()
 	return most
-}
-
-// currentOf asks without a leader: what a member has is what can be lost.
-func (s *Restore) currentOf(ctx context.Context, h *engine.Host) (*Current, error) {
-	got, err := s.Members.Content(ctx, h)
-	if err != nil {
-		return nil, err
-	}
-	return &Current{Member: h.Name, ClusterID: fmt.Sprintf("%x", got.Header.ClusterId), Revision: got.Header.Revision, Keys: got.Count}, nil
 }
 
 // storedCopies is the number of copies of a snapshot that are on a host at most: the snapshot, and the
@@ -127,7 +103,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		return err
 	}
-	if err := s.evidence(ctx).CheckHosts(s.State); err != nil {
+	if err := checkup.CheckHosts(s.State, s.evidence(ctx)); err != nil {
 		return err
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,

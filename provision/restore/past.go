@@ -2,19 +2,16 @@ package restore
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/url"
 	"slices"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/ledger"
-	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
@@ -56,7 +53,12 @@ func (p *Past) addMember(m Member) {
 // Learn adds what the workstation, the records of the hosts, copies of the data and running
 // members tell.
 func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy) {
-	known, _ := ledger.Read(s.Cluster)              // Examine warns
+	if s.Seen == nil {
+		tools := &copies.Reader{Unlocked: true}
+		defer tools.TidyAll(ctx, s.Run)
+		checkup.Run(ctx, s, checkup.Options{Looked: true, Tools: tools})
+	}
+	known := s.Seen.Evidence.Ledger.Value
 	if s.Copy.Is && !ledger.IsSeparate(s.Cluster) { // it describes the original
 		known = ledger.Entry{}
 	}
@@ -72,40 +74,21 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy
 		p.addClusters(c.Cluster)
 		p.saw(max(c.Revision, c.Reached))
 	}
-	p.askMembers(ctx, s)
+	for _, h := range s.Seen.Evidence.Hosts {
+		p.addClusters(h.Contents.Value.ClusterID)
+		p.saw(max(h.Member.Value.View.Revision, h.History.Value.Revision))
+		for _, m := range h.Contents.Value.Members {
+			p.addMember(m)
+		}
+		for _, saved := range h.Scheduled.Value {
+			p.saw(saved.Revision)
+		}
+	}
 	for _, m := range known.Members {
 		p.addMember(m)
 	}
 	if len(p.Members) == 0 {
 		p.readUnits(s)
-	}
-}
-
-// askMembers asks the running members for their member lists, for which they need no quorum.
-func (p *Past) askMembers(ctx context.Context, s *converge.State) {
-	c, err := s.Members.Converse()
-	if err != nil {
-		return // without certificates no member can be asked
-	}
-	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
-	defer cancel()
-	for _, h := range s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() }) {
-		client, err := c.ClientOf(h)
-		if err != nil || !membership.IsListening(ctx, h, h.Serving.ClientURL) {
-			continue
-		}
-		list, err := client.MemberList(ctx, clientv3.WithSerializable())
-		if err != nil {
-			continue
-		}
-		id := fmt.Sprintf("%x", list.Header.ClusterId)
-		p.addClusters(id)
-		for _, m := range list.Members {
-			if len(m.ClientURLs) > 0 {
-				p.addMember(Member{ClusterID: id, Name: m.Name, ClientURL: m.ClientURLs[0]})
-			}
-		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
 	"muster/provision/observed"
 	"muster/provision/snapshot"
@@ -59,7 +60,7 @@ type present struct {
 	moves    Moves
 	now      *Current // nil if no member answers
 	live     bool     // that member has a leader
-	evidence *checkup.Result
+	evidence *evidence.Result
 	tools    copies.Reader
 	// presentDone reports that SavePresent has done what it can.
 	presentDone bool
@@ -85,10 +86,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	seen := s.evidence(ctx)
 	known := seen.Ledger
 	s.decideCopy(seen)
-	if err := seen.LedgerError; err != nil {
-		s.Report(engine.Warning, "examine", "", err.Error()+", so the revisions that this workstation has seen are unknown")
-	}
-	s.seen().now = s.current(ctx)
+	s.seen().now = mostAdvanced(seen)
 	if s.resumes() {
 		s.seen().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
 		s.seen().moves = s.seen().past.Moves(s.Hosts)
@@ -115,7 +113,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFilled }
 
 // evidence reads the hosts and the backup store, once.
-func (s *Restore) evidence(ctx context.Context) *checkup.Result {
+func (s *Restore) evidence(ctx context.Context) *evidence.Result {
 	if s.seen().evidence == nil {
 		s.seen().evidence = checkup.Run(ctx, s.State, checkup.Options{Looked: true, Tools: &s.seen().tools})
 	}
@@ -124,7 +122,7 @@ func (s *Restore) evidence(ctx context.Context) *checkup.Result {
 
 // decideCopy determines whether the restored cluster is a copy. An inventory that has made one always
 // does: the original may only be out of reach.
-func (s *Restore) decideCopy(seen *checkup.Result) {
+func (s *Restore) decideCopy(seen *evidence.Result) {
 	switch original := seen.Original; {
 	case original != nil:
 		s.Report(engine.Note, "examine", "", original.Notice())
@@ -152,7 +150,7 @@ type Newer struct {
 	Outvoted bool `json:"outvoted,omitempty"`
 }
 
-// compare adds the sources with writes that the snapshot lacks.
+// compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
 func (s *Restore) compare(ctx context.Context, loss *Loss) {
 	if s.resumes() || s.Recovers {
 		return
@@ -166,6 +164,9 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 	}
 	at.Revision, at.Estimated = s.Saved.Revision, false
 	decision := diagnosis.Rebuild(seen.Observation, diagnosis.Request{Snapshot: &at})
+	for _, gap := range decision.Gaps {
+		s.Report(engine.Warning, "confirm", "", gap)
+	}
 	for _, other := range decision.Losses {
 		switch {
 		case !slices.ContainsFunc(decision.Best, func(best diagnosis.Source) bool { return best.Name == other.Name }):
@@ -174,7 +175,7 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 		case other.Kind == diagnosis.Copy && loss.Newer == nil:
 			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.seen().live || len(decision.Best) > 1}
 		default:
-			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other)+" keeps them")
+			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other).String()+" keeps them")
 		}
 	}
 }

@@ -48,6 +48,11 @@ func (r *Rotation) CheckMembers(context.Context) error {
 	return found.OrNil()
 }
 
+// LeaveOutUnfit goes on without a minority of hosts whose members cannot take new certificates now.
+func (r *Rotation) LeaveOutUnfit() {
+	_ = r.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember)) // Incomplete has the problems
+}
+
 func checkMember(e *preflight.Exam) error {
 	switch {
 	case e.Facts.Record == (observed.Record{}) || !e.Facts.Unit.Loaded:

@@ -2,19 +2,21 @@ package checkup
 
 import (
 	"context"
-	"errors"
+	"strconv"
 	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/subject"
 )
 
 // Remember notes in the ledger how far a cluster has come, so that a later checkup notices if all
 // members are set back. It keeps the older state while a finding depends on it.
-func (r *Result) Remember(s *converge.State) {
-	if len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted, diagnosis.OtherCluster)) > 0 {
+func Remember(s *converge.State, r *evidence.Result) {
+	if r.Evidence.Ledger.State == evidence.Failed || len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted, diagnosis.OtherCluster)) > 0 {
 		return
 	}
 	best := -1
@@ -24,7 +26,7 @@ func (r *Result) Remember(s *converge.State) {
 		}
 	}
 	if best >= 0 {
-		told := r.Answers[best].history
+		told := r.Evidence.Hosts[best].History.Value
 		told.Revision = r.Hosts[best].Member.Revision
 		remember(s, r.Hosts[best].ClusterID, told)
 	}
@@ -35,11 +37,11 @@ func (r *Result) Remember(s *converge.State) {
 // answer, it keeps the ledger and returns true.
 func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
 	h := s.Hosts[0]
-	known, _ := ledger.Read(s.Cluster) // empty after an error
-	told, err := historyOf(ctx, h)
-	clusterID := hexID(s.Roster.Views[h.Name].ClusterID)
-	if err != nil {
-		return !errors.Is(err, errNoRoute) || known.Ended(clusterID)
+	known, history := evidence.ReadLedger(s.Cluster).Value, evidence.ReadHistory(ctx, subject.Host(h))
+	told := history.Value
+	clusterID := strconv.FormatUint(s.Roster.Views[h.Name].ClusterID, 16)
+	if history.State != evidence.Present {
+		return history.State == evidence.Failed || known.Ended(clusterID)
 	}
 	relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
 	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
@@ -53,7 +55,7 @@ func remember(s *converge.State, clusterID string, told report.History) (current
 	hasLineage := len(told.Lineage.Terms) > 0
 	current = true // also if the ledger cannot be opened
 	s.Note(func(e *ledger.Entry) {
-		if current = e.SawOn(s.Run, clusterID, told.Revision, time.Now()); !current {
+		if current = e.SawOn(subject.Of(s.Run).Records(), clusterID, told.Revision, time.Now()); !current {
 			return
 		}
 		if e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/remote"
+	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
@@ -77,6 +79,38 @@ func FetchSnapshot(ctx context.Context, h *engine.Host, from, dir string) (file 
 		return "", contents, engine.Local(err)
 	}
 	return file, contents, nil
+}
+
+// FetchScheduled is FetchSnapshot for a file that keeps its name and its manifest, and may be encrypted.
+func FetchScheduled(ctx context.Context, h *engine.Host, from, dir string) (string, error) {
+	existing, err := h.Remote.Run(ctx, remote.Command{
+		Label: "look for the snapshot", Script: `[ -f "$1" ] || exit 0; echo "$1"; [ ! -f "$1.json" ] || echo "$1.json"`, Args: []string{from},
+	})
+	if err != nil {
+		return "", err
+	}
+	if existing.Stdout == "" {
+		return "", hint.Add(fmt.Errorf("%s has no file %s", h.Name, from), "pass a snapshot that muster backup list shows")
+	}
+	own := filepath.Join(dir, h.Name)
+	if err := errors.Join(os.MkdirAll(own, 0o700), pki.KeepOutOfGit(filepath.Dir(dir))); err != nil {
+		return "", err
+	}
+	work, remove, err := scratch.Dir(own, ".incoming-")
+	if err != nil {
+		return "", err
+	}
+	defer remove()
+	for file := range strings.SplitSeq(strings.TrimSuffix(existing.Stdout, "\n"), "\n") {
+		name := path.Base(file)
+		if err := Fetch(ctx, h, file, filepath.Join(work, name)); err != nil {
+			return "", err
+		}
+		if err := os.Rename(filepath.Join(work, name), filepath.Join(own, name)); err != nil {
+			return "", err
+		}
+	}
+	return filepath.Join(own, path.Base(from)), nil
 }
 
 // Fetch copies a file from the host to the workstation, and compares the checksums.

@@ -15,18 +15,18 @@ const (
 
 // OfAccess reports removed recipients whose keys still work, and a replacement of the CA that has not ended.
 func OfAccess(e pki.Exposure, externalCA bool) (found Findings) {
-	const rotate = "muster certs rotate-ca"
+	rotate := Command{Verb: RotateCA}
 	f := Finding{Where: Cluster, Code: AccessRemains, Warning: true}
 	switch {
 	case len(e.Readers) > 0:
 		f.What = strings.Join(e.Readers, ", ") + " can decrypt the certificate directory, but is not in pki.recipients"
-		f.Next, f.Remedy = "muster apply", "if the inventory is current, run muster apply, and then replace the CA"
+		f.Next, f.Remedy = apply, "if the inventory is current, run muster apply, and then replace the CA"
 		found = append(found, f)
 	case len(e.Former) > 0:
 		f.What = strings.Join(e.Former, ", ") + " was removed from pki.recipients, but the keys in earlier copies of the certificate directory still work"
 		f.Next, f.Remedy = rotate, "replace "+Replacement(externalCA, e.NewCAKnown)
 		if externalCA {
-			f.Next, f.Needs = "muster certs csr", PKI
+			f.Next, f.Needs = Command{Verb: RequestCerts}, PKI
 		}
 		found = append(found, f)
 	}
@@ -34,7 +34,7 @@ func OfAccess(e pki.Exposure, externalCA bool) (found Findings) {
 		found = append(found, Finding{
 			Where: Cluster, Code: RotationUnfinished, Warning: true, Next: rotate,
 			What:   fmt.Sprintf("the replacement of the CA has not ended (phase: %s)", e.Phase),
-			Remedy: "when all other clients have the files of this phase, run " + rotate,
+			Remedy: "when all other clients have the files of this phase, run " + rotate.String(),
 		})
 	}
 	return found

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/dustin/go-humanize"
 )
@@ -33,17 +34,29 @@ func (d *diagnosis) hasWrongData(h host) bool {
 	return found
 }
 
-const disarm = "muster ctl -- alarm disarm"
+func isSeal(memberID string) bool { return memberID == strconv.FormatUint(SealID, 16) }
+
+// sealed reports the block of writes that recover has left. An interrupted adoption ends its own.
+func (d *diagnosis) sealed() {
+	if !slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) || d.has(Interrupted) {
+		return
+	}
+	d.add(Finding{
+		Where: Cluster, Code: WritesBlocked, Needs: Inspection, Next: disarm,
+		What:   "writes are blocked: a recovery has raised the alarm CORRUPT for that purpose, and has not ended",
+		Remedy: "unless the recovery still runs, repeat it; to allow writes without it, " + disarm.run(),
+	})
+}
 
 // wrongData finds members whose keys differ although their history is the same.
 func (d *diagnosis) wrongData() {
-	for _, id := range d.alarmed("CORRUPT") {
+	for _, id := range slices.DeleteFunc(d.alarmed("CORRUPT"), isSeal) {
 		f := Finding{Where: d.hostOf(id), Code: DataDiffers, What: "alarm CORRUPT: the data of this member differs from that of the others, and all writes are refused"}
-		f.Next = "muster replace " + f.Where
-		f.Remedy = "run " + f.Next
+		f.Next = Command{Replace, f.Where}
+		f.Remedy = f.Next.run()
 		if f.Where == Cluster {
 			f.What, f.Next, f.Needs = fmt.Sprintf("alarm CORRUPT about member %s, which no host has; all writes are refused", id), disarm, Inspection
-			f.Remedy = "if no other finding reports different data, run " + disarm
+			f.Remedy = "if no other finding reports different data, run " + disarm.String()
 		}
 		d.add(f)
 	}
@@ -56,8 +69,8 @@ func (d *diagnosis) wrongData() {
 	case most >= 0:
 		right := agreeing(hashed[most])
 		for _, h := range hashed {
-			if next := "muster replace " + h.Name; h.Member.Hash != right[0].Member.Hash && !d.hasWrongData(h) {
-				d.add(Finding{Where: h.Name, Code: DataDiffers, What: "the keys of this member differ from those of " + names(right, ", "), Remedy: "run " + next, Next: next})
+			if next := (Command{Replace, h.Name}); h.Member.Hash != right[0].Member.Hash && !d.hasWrongData(h) {
+				d.add(Finding{Where: h.Name, Code: DataDiffers, What: "the keys of this member differ from those of " + names(right, ", "), Remedy: next.run(), Next: next})
 			}
 		}
 	case len(hashed) > 0 && len(agreeing(hashed[0])) < len(hashed):
@@ -70,7 +83,7 @@ func (d *diagnosis) wrongData() {
 	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" }) {
 		d.add(Finding{
 			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,
-			What: "the keys of this member could not be compared with those of the others: " + h.Member.HashError, Remedy: "run " + status + " again",
+			What: "the keys of this member could not be compared with those of the others: " + h.Member.HashError, Remedy: status.run() + " again",
 		})
 	}
 }
@@ -103,11 +116,11 @@ func (d *diagnosis) noSpace() {
 		m := full[0].Member
 		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota)) + d.consumer()
 		f.Needs = Quota
-		f.Remedy = freeQuota(m) + "; if the alarm remains, run " + disarm
+		f.Remedy = freeQuota(m) + "; if the alarm remains, run " + disarm.String()
 	case d.has(DiskFull):
-		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space; if the alarm remains, run "+disarm
+		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space; if the alarm remains, run "+disarm.String()
 	default:
-		f.What, f.Remedy = f.What+", although there is space again", "run "+disarm
+		f.What, f.Remedy = f.What+", although there is space again", disarm.run()
 	}
 	d.add(f)
 }

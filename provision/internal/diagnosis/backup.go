@@ -13,8 +13,8 @@ const (
 
 func (d *diagnosis) backups() {
 	for _, h := range d.only(func(h host) bool { return h.SnapshotLog != "" }) {
-		next := "muster exec " + h.Name + " -- " + h.SnapshotLog
-		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: "run " + next, Needs: Inspection, Next: next})
+		next := onHost(h, h.SnapshotLog)
+		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: next.run(), Needs: Inspection, Next: next})
 	}
 	b := d.Backup
 	if b == nil || d.SparedPlace != "" || len(d.serving()) == 0 { // only a leader writes it
@@ -22,12 +22,18 @@ func (d *diagnosis) backups() {
 	}
 	broken := func(what string, warning bool) {
 		d.add(Finding{
-			Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: "muster logs",
+			Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs},
 			Remedy: "check the store; muster logs has the reason",
 		})
 	}
 	late := func(since time.Time) bool { return d.Now.Sub(since) > lateBackup*b.Every }
 	switch {
+	case b.LeaderUnread:
+		d.add(Finding{
+			Where: Cluster, Code: NotRead, Needs: Inspection, Next: status,
+			What:   "it is not known whether the continuous backup works: the metrics of the leader cannot be read",
+			Remedy: "check the metrics port of the leader, and " + status.run(),
+		})
 	case b.Complete.IsZero() && (b.Failed || late(b.Started)):
 		broken("has not been complete since the leader started", false)
 	case !b.Complete.IsZero() && late(b.Complete):

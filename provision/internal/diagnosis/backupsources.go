@@ -7,6 +7,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
+	"muster/provision/snapshot"
 )
 
 // backupsOf returns the backups that belong to the cluster of some known sources. A place or a directory
@@ -23,13 +24,16 @@ func (d *diagnosis) backupsOf(known []Source) []Source {
 	if saved, ok := d.snapshotOf(known); ok {
 		ours = append(ours, saved)
 	}
+	if saved, ok := d.scheduledOf(known); ok {
+		ours = append(ours, saved)
+	}
 	if len(ofKind(slices.Concat(known, ours), Copy, Continuous, File)) > 0 {
 		return ours
 	}
 	if earlier := slices.DeleteFunc(slices.Clone(others), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }); len(earlier) > 0 {
 		return earlier
 	}
-	if saved := d.Workstation.Snapshots; len(others) == 0 && len(saved) > 0 {
+	if saved := d.newestFirst(d.Workstation.Snapshots); len(others) == 0 && len(saved) > 0 {
 		s := newSource(File, saved[0].Path, report.Position{Cluster: saved[0].ClusterID, Revision: saved[0].Revision})
 		id := s.Holds.Cluster
 		s.unproven = id == "" || !d.replaced(id) && !slices.ContainsFunc(known, func(k Source) bool { return k.Holds.Cluster == id })
@@ -92,6 +96,33 @@ func (d *diagnosis) snapshotOf(known []Source) (Source, bool) {
 		if current && saved.ClusterID == w.ClusterID && saved.Revision <= w.Revision && !saved.Time.Before(w.Since) {
 			at.Revision = saved.Revision
 			return newSource(File, saved.Path, at), true
+		}
+	}
+	return Source{}, false
+}
+
+// newestFirst returns the scheduled snapshots of all hosts together with some others.
+func (d *diagnosis) newestFirst(others []snapshot.Manifest) []snapshot.Manifest {
+	all := slices.Clone(others)
+	for _, h := range d.hosts {
+		all = append(all, h.Scheduled...)
+	}
+	slices.SortStableFunc(all, func(a, b snapshot.Manifest) int { return b.Time.Compare(a.Time) })
+	return all
+}
+
+// scheduledOf returns the newest snapshot that a host has saved of the present cluster. The ledger has
+// not seen its revision, so the snapshot gets no lineage.
+func (d *diagnosis) scheduledOf(known []Source) (Source, bool) {
+	w := d.Workstation
+	_, current := d.remembered(ofKind(known, Copy))
+	for _, saved := range d.newestFirst(nil) {
+		ofLedger := current && saved.ClusterID == w.ClusterID && !saved.Time.Before(w.Since)
+		ofRecord := slices.ContainsFunc(d.hosts, func(h host) bool {
+			return h.ClusterID == saved.ClusterID && !h.Joined.IsZero() && !saved.Time.Before(h.Joined.Truncate(time.Second))
+		})
+		if (ofLedger || ofRecord) && !d.replaced(saved.ClusterID) {
+			return newSource(File, saved.Path, report.Position{Cluster: saved.ClusterID, Revision: saved.Revision}), true
 		}
 	}
 	return Source{}, false

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -11,19 +10,19 @@ import (
 func (d *diagnosis) workstation() {
 	w := d.Workstation
 	recorded := d.only(func(h host) bool { return h.CA != "" })
-	const next = "muster certs recover"
+	next := Command{Verb: RecoverCerts}
 	switch {
 	case len(recorded) == 0:
 	case w.PKIError != "":
 		d.add(Finding{
 			Where: Cluster, Code: PKIMissing, What: w.PKIError, Next: next,
-			Remedy: "set pki.dir to the directory that the cluster was created with, or run " + next + " to copy the certificates back from the hosts",
+			Remedy: "set pki.dir to the directory that the cluster was created with, or run " + next.String() + " to copy the certificates back from the hosts",
 		})
 	case !slices.ContainsFunc(recorded, func(h host) bool { return slices.Contains(w.CAs, h.CA) || h.FormerCA }):
 		d.add(Finding{
 			Where: Cluster, Code: PKIOutdated, Needs: PKI, Next: next,
 			What:   fmt.Sprintf("the hosts trust another CA (SHA-256 %.16s...) than the one in %s", recorded[0].CA, w.PKIDir),
-			Remedy: "get the current directory from the workstation that has last changed the CA, or move this one away and run " + next,
+			Remedy: "get the current directory from the workstation that has last changed the CA, or move this one away and run " + next.String(),
 		})
 	case w.Outdated != "" && !d.Listed && len(d.only(func(h host) bool { return !h.Running })) == 0:
 		// All members run and none answers, as after the end of a replacement of the CA.
@@ -36,7 +35,7 @@ func (d *diagnosis) workstation() {
 func (d *diagnosis) behindHosts() {
 	if w := d.Workstation; w.Outdated != "" && !d.has(PKIMissing, PKIOutdated) {
 		d.found = slices.Insert(d.found, 0, Finding{
-			Where: Cluster, Code: PKIOutdated, Warning: true, Needs: PKI, Next: "muster certs recover", What: w.Outdated, Remedy: w.OutdatedHint,
+			Where: Cluster, Code: PKIOutdated, Warning: true, Needs: PKI, Next: Command{Verb: RecoverCerts}, What: w.Outdated, Remedy: w.OutdatedHint,
 		})
 	}
 }
@@ -51,10 +50,10 @@ func (d *diagnosis) certificates() {
 	hosts := d.only(func(h host) bool {
 		return h.data.state == intact && (d.expired(h.CertificatesExpire) || d.expired(h.CAExpires))
 	})
-	f := Finding{Where: Cluster, Code: CertificatesExpired, Next: "muster certs renew"}
+	f := Finding{Where: Cluster, Code: CertificatesExpired, Next: Command{Verb: RenewCerts}}
 	switch {
 	case d.expired(w.CAExpires):
-		f.What, f.Next = "the CA expired on "+w.CAExpires.Format(time.DateOnly), "muster certs rotate-ca"
+		f.What, f.Next = "the CA expired on "+w.CAExpires.Format(time.DateOnly), Command{Verb: RotateCA}
 	case len(hosts) > 0:
 		f.What = "the certificates on " + names(hosts, ", ") + " have expired"
 	case d.expired(w.ClientExpires):
@@ -64,12 +63,12 @@ func (d *diagnosis) certificates() {
 	}
 	// The certs commands need running members.
 	d.stopped()
-	f.Remedy = "run " + f.Next
+	f.Remedy = f.Next.run()
 	switch {
 	case w.ExternalCA:
 		f.Needs, f.Remedy = PKI, f.Remedy+", and have your CA sign the requests that it writes"
 	case !w.CanSign:
-		f.Next = "muster certs rotate-ca"
+		f.Next = Command{Verb: RotateCA}
 		f.Remedy = fmt.Sprintf("the CA key is not in %s: put it there and run muster certs renew, or run %s to create a new CA", w.PKIDir, f.Next)
 	}
 	d.add(f)
@@ -77,15 +76,15 @@ func (d *diagnosis) certificates() {
 
 // missingKey comes before the first command that would have to sign a certificate.
 func (d *diagnosis) missingKey() {
-	at := slices.IndexFunc(d.found, func(f Finding) bool { return f.Next == apply || strings.HasPrefix(f.Next, "muster replace") })
+	at := slices.IndexFunc(d.found, func(f Finding) bool { return f.Next.Verb == Apply || f.Next.Verb == Replace })
 	if at < 0 || !d.Workstation.NeedsKey || d.has(CertificatesExpired) {
 		return
 	}
-	const next = "muster certs rotate-ca"
+	next := Command{Verb: RotateCA}
 	f := Finding{
 		Where: Cluster, Code: CAKeyMissing, Next: next,
 		What:   "the next repair needs a new certificate, and the CA key is not in " + d.Workstation.PKIDir,
-		Remedy: "put the key there; if it is lost, run " + next + " to create a new CA",
+		Remedy: "put the key there; if it is lost, run " + next.String() + " to create a new CA",
 	}
 	if moved := d.only(func(h host) bool { return h.Member.Serves && d.moved(h) }); len(moved) > 0 {
 		f.Needs, f.Next = PKI, status
@@ -100,6 +99,6 @@ func (d *diagnosis) distrusting() {
 		return
 	}
 	for _, h := range d.only(func(h host) bool { return h.Distrusts && !d.explained(h) }) {
-		d.add(Finding{Where: h.Name, Code: CertificateWrong, What: "this host does not trust the present CA in " + d.Workstation.PKIDir, Next: apply, Remedy: "run " + apply + " to install it"})
+		d.add(Finding{Where: h.Name, Code: CertificateWrong, What: "this host does not trust the present CA in " + d.Workstation.PKIDir, Next: apply, Remedy: apply.run() + " to install it"})
 	}
 }

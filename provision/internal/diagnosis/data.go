@@ -137,9 +137,9 @@ func (d *diagnosis) needsReplacement(h host) bool {
 
 func (d *diagnosis) lostMembers() {
 	lost := d.only(func(h host) bool { return d.needsReplacement(h) && !d.hasWrongData(h) })
-	next := "muster replace " + names(lost, " ")
+	next := Command{Replace, names(lost, " ")}
 	for _, h := range lost {
-		f := Finding{Where: h.Name, Code: MemberEmptied, What: h.data.cause, Next: next, Remedy: "run " + next + "; a new member gets the data of the others"}
+		f := Finding{Where: h.Name, Code: MemberEmptied, What: h.data.cause, Next: next, Remedy: next.run() + "; a new member gets the data of the others"}
 		switch h.data.state {
 		case bare:
 			f.What = "the cluster has a member " + h.Name + ", but this host has no data"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/shellword"
 	"muster/provision/snapshot"
 )
 
@@ -34,6 +35,8 @@ type Decision struct {
 	Losses []Source
 	// Doubts say what is not known.
 	Doubts []string
+	// Gaps are the doubts that come from failed readings, and from the source itself.
+	Gaps []string
 	// Complete reports that Source has every acknowledged write, unless a disk was set back and no
 	// trace of that is left.
 	Complete bool
@@ -68,7 +71,7 @@ func Rebuild(o Observation, want Request) Decision {
 			result.Doubts = append(result.Doubts, fmt.Sprintf("%s may have further writes", other))
 		}
 	}
-	result.Doubts = append(result.Doubts, d.flaws(used)...)
+	result.Doubts, result.Gaps = append(result.Doubts, d.flaws(used)...), append(d.unknowns(), d.flaws(used)...)
 	result.Complete = want == Request{} && len(result.Losses)+len(result.Doubts) == 0 && meetsEveryQuorum(used, result.Copies)
 	return result
 }
@@ -143,27 +146,26 @@ func (d Decision) Advice() string {
 }
 
 // Command returns the command that builds the cluster from a source.
-func (d Decision) Command(s Source) string {
+func (d Decision) Command(s Source) Command {
 	plain := len(d.Best) == 1 && d.Best[0].Name == s.Name
+	var args []string
 	switch {
-	case s.Kind == File:
-		return "muster " + snapshot.RestoreCommand(s.Name)
 	case s.Kind == Copy && plain && !slices.ContainsFunc(d.Copies, func(c Source) bool { return c.Serves }):
-		return "muster recover"
+		return Command{Verb: Recover}
 	case s.Kind == Copy:
-		return "muster recover --from " + s.Name
-	}
-	command := "muster restore"
-	if !plain || !s.only || len(d.Copies) > 0 {
-		command += " --history " + s.Name
+		return Command{Recover, "--from " + s.Name}
+	case s.Kind == File:
+		args = append(args, shellword.Join(s.Name))
+	case !plain || !s.only || len(d.Copies) > 0:
+		args = append(args, "--history", s.Name)
 	}
 	if s.Span.Broken {
-		command += " --at " + s.Span.To.UTC().Format(time.RFC3339Nano)
+		args = append(args, "--at", s.Span.To.UTC().Format(time.RFC3339Nano))
 	}
-	if s.encrypted {
-		command += " --identity IDENTITY-FILE"
+	if s.encrypted || s.Kind == File && strings.HasSuffix(s.Name, snapshot.EncryptedSuffix) {
+		args = append(args, "--identity", "IDENTITY-FILE")
 	}
-	return command
+	return Command{Restore, strings.Join(args, " ")}
 }
 
 // Loss describes one of the losses.

@@ -17,25 +17,29 @@ import (
 // them are warnings.
 func Of(o Observation) Findings {
 	d := newDiagnosis(o)
-	if d.unadopted() || d.otherClusters() || d.outsiders() || d.nothingInstalled() {
-		return d.found
+	if !d.unadopted() && !d.otherClusters() && !d.outsiders() && !d.nothingInstalled() {
+		d.damage()
 	}
-	for _, check := range []func(){
-		d.clocks, d.unreachable, d.workstation, d.unmounted, d.fullDisks, d.interrupted, d.leftBehind,
-	} {
-		check()
-	}
+	d.holdBack()
+	d.gaps()
+	return d.found
+}
+
+// damage examines the cluster that the inventory describes.
+func (d *diagnosis) damage() {
+	inOrder(d.clocks, d.unreachable, d.workstation, d.unmounted, d.fullDisks, d.hangingDisks, d.interrupted, d.leftBehind)
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
-		for _, check := range []func(){d.certificates, d.closedPorts, d.missingImages, d.stopped, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting, d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quotaAlmostFull} {
-			check()
-		}
+		inOrder(d.certificates, d.closedPorts, d.missingImages, d.stopped, d.strangers, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting)
+		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quotaAlmostFull, d.settings)
 	}
-	d.backups()
-	d.newDataDirs()
-	d.relatives()
-	d.behindHosts()
-	return d.found
+	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.newDataDirs, d.relatives, d.behindHosts)
+}
+
+func inOrder(checks ...func()) {
+	for _, check := range checks {
+		check()
+	}
 }
 
 func newDiagnosis(o Observation) *diagnosis {
@@ -60,11 +64,6 @@ type host struct {
 	Host
 	data data
 }
-
-const (
-	status = "muster status"
-	apply  = "muster apply"
-)
 
 func (d *diagnosis) add(f Finding) { d.found = append(d.found, f) }
 
@@ -92,7 +91,7 @@ func names(hosts []host, separator string) string {
 // nothingInstalled handles hosts that have no member and no sign of one that was lost.
 func (d *diagnosis) nothingInstalled() bool {
 	if len(d.only(func(h host) bool {
-		return h.Unreachable != "" || h.Installed || h.MissingMount != "" && d.Workstation.ClusterID != "" || h.Interrupted != "" || h.data.lost()
+		return h.Unreachable != "" || h.Installed || h.MissingMount != "" && d.Workstation.ClusterID != "" || h.Interrupted.Verb != "" || h.data.lost()
 	})) > 0 {
 		return false
 	}
@@ -109,7 +108,7 @@ func (d *diagnosis) nothingInstalled() bool {
 		d.clocks()
 		d.fullDisks()
 	}
-	d.add(Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: "run " + apply, Next: apply})
+	d.add(Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: apply.run(), Next: apply})
 	return true
 }
 
@@ -133,7 +132,10 @@ func (d *diagnosis) clocks() {
 func (d *diagnosis) unreachable() {
 	for _, h := range d.only(func(h host) bool { return h.Unreachable != "" }) {
 		remedy := "start the machine; if it is lost or has a new address, enter the new one in the inventory"
-		if h.UnreachableHint != "" {
+		switch {
+		case h.works():
+			remedy = cmp.Or(h.UnreachableHint, "repair the SSH access") + "; the member on this host works"
+		case h.UnreachableHint != "":
 			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory"
 		}
 		d.add(Finding{Where: h.Name, Code: HostUnreachable, What: h.Unreachable, Remedy: remedy, Needs: Machine, Next: status})
@@ -141,11 +143,11 @@ func (d *diagnosis) unreachable() {
 }
 
 func (d *diagnosis) interrupted() {
-	if hosts := d.only(func(h host) bool { return h.Interrupted != "" }); len(hosts) > 0 {
+	if hosts := d.only(func(h host) bool { return h.Interrupted.Verb != "" }); len(hosts) > 0 {
 		command := hosts[0].Interrupted
 		d.add(Finding{
 			Where: Cluster, Code: Interrupted, Next: command,
-			What: fmt.Sprintf("%s has not ended on %s", command, names(hosts, ", ")), Remedy: "unless it still runs, run " + command + " again; it resumes",
+			What: fmt.Sprintf("%s has not ended on %s", command, names(hosts, ", ")), Remedy: "unless it still runs, run " + command.String() + " again; it resumes",
 		})
 	}
 }
@@ -193,17 +195,17 @@ func (d *diagnosis) addresses() {
 		switch {
 		case d.moved(h):
 			d.add(Finding{
-				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: "run " + apply + " to move the member",
+				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: apply.run() + " to move the member",
 				What: "the inventory has the new address " + h.PeerURL + ", which the cluster does not know yet",
 			})
 		case h.hasOldAddress() && !h.Member.Serves:
 			d.add(Finding{
-				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: "run " + apply,
+				Where: h.Name, Code: AddressChanged, Next: apply, Remedy: apply.run(),
 				What: fmt.Sprintf("%s has the address %s, but the cluster and the inventory have %s", h.Unit, h.InstalledPeerURL, h.PeerURL),
 			})
 		case h.NeedsReload && exitLine(h.Host) != "" && !d.applyRefuses():
 			d.add(Finding{
-				Where: h.Name, Code: MemberFailing, Next: apply, Remedy: "run " + apply,
+				Where: h.Name, Code: MemberFailing, Next: apply, Remedy: apply.run(),
 				What: fmt.Sprintf("%s has changed, but systemd still starts the earlier version, which exits with %s", h.Unit, exitLine(h.Host)),
 			})
 		case strings.Contains(exitLine(h.Host), "cannot assign requested address"):
@@ -220,7 +222,7 @@ func (d *diagnosis) missingImages() {
 		d.add(Finding{
 			Where: h.Name, Code: MemberStopped, Next: apply,
 			What:   h.Unit + " cannot start: the container runtime has lost its image, or does not run",
-			Remedy: "start the runtime if it is stopped, and run " + apply + " to import the image",
+			Remedy: "start the runtime if it is stopped, and run " + apply.String() + " to import the image",
 		})
 	}
 }
@@ -230,8 +232,8 @@ func (d *diagnosis) stopped() {
 		return h.data.state == intact && (h.Installed || !d.applyRefuses()) && !h.Started && !d.explained(h)
 	}) {
 		next := apply
-		if h.Start != "" && d.applyRefuses() {
-			next = fmt.Sprintf("muster exec %s -- %s", h.Name, h.Start)
+		if h.Start != "" && h.Installed && (d.applyRefuses() || len(d.Strangers) > 0 || 2*len(d.only(func(h host) bool { return h.Unreachable != "" })) >= len(d.hosts)) {
+			next = onHost(h, h.Start)
 		}
 		d.add(Finding{
 			Where: h.Name, Code: MemberStopped, What: h.Unit + " is " + h.UnitState, Next: next,
@@ -249,10 +251,10 @@ func (d *diagnosis) applyRefuses() bool {
 func (d *diagnosis) uninstalled() {
 	next := apply
 	if lost := d.only(d.needsReplacement); len(lost) > 0 {
-		next = "muster replace " + names(lost, " ")
+		next = Command{Replace, names(lost, " ")}
 	}
 	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Installed && !h.Started && !d.explained(h) }) {
-		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is " + h.UnitState, Next: next, Remedy: "run " + next})
+		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is " + h.UnitState, Next: next, Remedy: next.run()})
 	}
 }
 
@@ -267,17 +269,24 @@ func (d *diagnosis) failing() {
 		if exited == "" && cause && len(d.serving()) == 0 {
 			continue // it waits for a majority
 		}
-		what := "the member is not healthy: " + h.Member.Problem
-		if exited != "" {
+		code, what := MemberFailing, "the member is not healthy: "+h.Member.Problem
+		switch m := h.Member; {
+		case exited != "":
 			what = "the member exits with " + exited
+		case h.unknown():
+			code, what = NotRead, "it is not known whether the member serves: "+m.Problem
+		case h.works():
+			what = "the member votes, but cannot be asked at its client port: " + m.Problem
+		case m.Silent > 0:
+			what += fmt.Sprintf("; the leader has had no contact with it for %v", m.Silent.Round(time.Second))
 		}
-		next := "muster logs " + h.Name
-		d.add(Finding{Where: h.Name, Code: MemberFailing, What: what, Remedy: "run " + next, Needs: Inspection, Next: next})
+		next := Command{Logs, h.Name}
+		d.add(Finding{Where: h.Name, Code: code, What: what, Remedy: next.run(), Needs: Inspection, Next: next})
 	}
 }
 
 func (d *diagnosis) memberLists() {
-	if d.has(MemberEmptied, MemberDamaged, MemberForeign, AddressChanged) {
+	if d.has(MemberEmptied, MemberDamaged, MemberForeign, AddressChanged, MembersDiffer) {
 		return
 	}
 	what := d.Disagreement
@@ -285,6 +294,6 @@ func (d *diagnosis) memberLists() {
 		what = "no member is installed on " + names(added, ", ")
 	}
 	if what != "" {
-		d.add(Finding{Where: Cluster, Code: MembersDiffer, What: what, Remedy: "run " + apply, Next: apply})
+		d.add(Finding{Where: Cluster, Code: MembersDiffer, What: what, Remedy: apply.run(), Next: apply})
 	}
 }

@@ -74,7 +74,7 @@ func on(names string, change func(*Host)) accident {
 	}
 }
 
-func waits(h *Host) { h.Member = Member{Problem: "no leader"} }
+func waits(h *Host) { h.Member = Member{Problem: "no leader", Leaderless: true} }
 
 func exits(lines ...string) func(*Host) {
 	return func(h *Host) { waits(h); h.Running, h.UnitState, h.Log = false, "activating", lines }
@@ -115,7 +115,7 @@ func workstation(change func(*Workstation)) accident {
 func summary(all Findings) string {
 	var lines []string
 	for _, f := range all {
-		line := fmt.Sprintf("%s %s: %s", f.Where, f.Code, strings.TrimPrefix(f.Next, "muster "))
+		line := fmt.Sprintf("%s %s: %s", f.Where, f.Code, strings.TrimPrefix(f.Next.String(), "muster "))
 		if f.Needs != "" {
 			line += " (" + string(f.Needs) + ")"
 		}
@@ -181,7 +181,7 @@ func TestFindings(t *testing.T) {
 			"cluster data-lost: restore s.db blocks"},
 		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "my backups/s.db"}} })},
 			"cluster data-lost: restore 'my backups/s.db' blocks"},
-		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = "muster restore" })}, "cluster interrupted: restore"},
+		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = Command{Verb: Restore} })}, "cluster interrupted: restore"},
 
 		"both sides have writes": {3, []accident{on("c", forks(80, 70))}, "c history-differs: recover --from c (choice) blocks"},
 		"only the stopped side":  {3, []accident{on("c", forks(120, 100))}, "c history-differs: recover --from c blocks"},
@@ -219,7 +219,7 @@ func TestFindings(t *testing.T) {
 		"disk almost full": {3, []accident{on("b", func(h *Host) { h.Free = 1 << 20 })}, "b disk-full: status (disk-space) warning"},
 		"disk full and emptied": {1, []accident{on("a", empties), on("a", func(h *Host) { h.Free = 0 })},
 			"a disk-full: status (disk-space); cluster data-lost: restore FILE (snapshot) blocks"},
-		"unmounted during a restore": {1, []accident{on("a", empties), on("a", func(h *Host) { h.MissingMount, h.Interrupted = "/data", "muster restore" })},
+		"unmounted during a restore": {1, []accident{on("a", empties), on("a", func(h *Host) { h.MissingMount, h.Interrupted = "/data", Command{Verb: Restore} })},
 			"a disk-unmounted: status (disk); cluster interrupted: restore"},
 		"disk full": {3, []accident{on("b", exits("error: no space left on device")), on("b", func(h *Host) { h.Free = 0 })}, "b disk-full: status (disk-space)"},
 
@@ -270,7 +270,7 @@ func TestFindings(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
 		}
 		for _, f := range found {
-			if f.What == "" || f.Remedy == "" || f.Needs == "" && !strings.Contains(f.Remedy, f.Next) {
+			if f.What == "" || f.Remedy == "" || f.Needs == "" && !strings.Contains(f.Remedy, f.Next.String()) {
 				t.Errorf("%s: the finding lacks its cause or its fix: %+v", name, f)
 			}
 		}

@@ -10,7 +10,7 @@ type Finding struct {
 	What, Remedy string
 	Code         Code
 	// Next is the command to run; Needs is what a person must provide before it.
-	Next  string
+	Next  Command
 	Needs Need
 	// Warning is set if the cluster is healthy all the same.
 	Warning bool

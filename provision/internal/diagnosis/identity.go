@@ -17,7 +17,7 @@ func (d *diagnosis) otherClusters() bool {
 	f := Finding{Where: Cluster, Code: OtherCluster, Needs: Inventory, Next: status}
 	clones := d.only(func(h host) bool { return h.CloneOf != "" })
 	switch {
-	case len(d.only(func(h host) bool { return h.Interrupted != "" })) > 0:
+	case len(d.only(func(h host) bool { return h.Interrupted.Verb != "" })) > 0:
 		return false
 	case len(clones) > 0:
 		f.Blocks, f.What = true, fmt.Sprintf("the machines of %s are clones: member %s runs on another machine, at %s", names(clones, ", "), clones[0].MemberID, clones[0].CloneOf)
@@ -65,20 +65,34 @@ func (d *diagnosis) outsiders() bool {
 	return true
 }
 
+func (s Stranger) cause() string {
+	return fmt.Sprintf("the inventory lacks the member %s (%s), which does not answer, and may have been written before that member joined", s.Name, s.ID)
+}
+
+func (s Stranger) fix() string {
+	return "get the current inventory (git pull); if the machine of that member is lost for good, run muster ctl -- member remove " + s.ID
+}
+
+func (d *diagnosis) strangers() {
+	for _, s := range d.Strangers {
+		d.add(Finding{Where: Cluster, Code: MembersDiffer, Needs: Inventory, Next: status, What: s.cause(), Remedy: s.fix()})
+	}
+}
+
 // relatives warns of what a healthy cluster shares with a second one.
 func (d *diagnosis) relatives() {
 	if d.SparedPlace != "" {
 		d.add(Finding{
 			Where: Cluster, Code: IsCopy, Warning: true, Needs: Inventory, Next: status,
 			What:   "this cluster is a copy and has no continuous backup, because " + d.SparedPlace + " belongs to the original",
-			Remedy: "if it needs one, set another backup.to in its inventory and run " + apply,
+			Remedy: "if it needs one, set another backup.to in its inventory and run " + apply.String(),
 		})
 	}
 	if other := d.Workstation.Elsewhere; len(other) > 0 {
 		d.add(Finding{
 			Where: Cluster, Code: OtherCluster, Warning: true, Needs: Inventory, Next: status,
 			What:   "this workstation has since created a cluster of the same name at " + strings.Join(other, ", "),
-			Remedy: "if clients use that one, get its inventory; if it was a drill, " + apply + " with this inventory ends the warning",
+			Remedy: "if clients use that one, get its inventory; if it was a drill, " + apply.String() + " with this inventory ends the warning",
 		})
 	}
 }
@@ -86,7 +100,7 @@ func (d *diagnosis) relatives() {
 func (d *diagnosis) newDataDirs() {
 	for _, h := range d.only(func(h host) bool { return h.NewDataDir != "" && h.Member.Serves }) {
 		d.add(Finding{
-			Where: h.Name, Code: DataDirChanged, Warning: true, Next: apply, Remedy: "run " + apply + " to move the data",
+			Where: h.Name, Code: DataDirChanged, Warning: true, Next: apply, Remedy: apply.run() + " to move the data",
 			What: fmt.Sprintf("the data is in %s, and the inventory has %s", h.DataDir, h.NewDataDir),
 		})
 	}

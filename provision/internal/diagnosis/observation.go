@@ -35,7 +35,14 @@ type Observation struct {
 	SparedPlace string
 	// Undecided reports that the data directories and the backups were not read.
 	Undecided bool
+	// Strangers are the members that do not answer, and that the inventory may lack only because it is old.
+	Strangers []Stranger
+	// Gaps are the readings that have failed. The fields that they would have set are zero.
+	Gaps []Gap
 }
+
+// Stranger is a member on a machine that the inventory lacks.
+type Stranger struct{ Name, ID string }
 
 // Original is a cluster that runs on other machines.
 type Original struct {
@@ -92,7 +99,7 @@ type Workstation struct {
 type Host struct {
 	Name, DataDir, PeerURL string
 	// Unreachable says why the host could not be examined, and UnreachableHint what to do. All
-	// other fields are empty then.
+	// other fields but Member are empty then.
 	Unreachable, UnreachableHint string
 	// Unprivileged says that muster cannot see the files of the host.
 	Unprivileged bool
@@ -127,8 +134,8 @@ type Host struct {
 	CloneOf string
 	// NewDataDir is that of the inventory, while the data is still in DataDir.
 	NewDataDir string
-	// Interrupted is the command that has not ended on this host, such as "muster restore".
-	Interrupted string
+	// Interrupted is the command that has not ended on this host.
+	Interrupted Command
 	// CertificatesExpire is when the first certificate of the host expires; CAExpires likewise
 	// for the last CA that it trusts.
 	CertificatesExpire, CAExpires time.Time
@@ -151,17 +158,52 @@ type Host struct {
 	Free, DiskBytes int64 // of the disk of the data; DiskBytes is 0 if they are unknown
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed, if it has.
 	SnapshotLog string
+	// Scheduled are the snapshots on the host, if they were read. Their paths begin with "HOST:".
+	Scheduled []snapshot.Manifest
+	// Joined is when the IDs were recorded; zero for older releases.
+	Joined time.Time
+	// Restarts counts the starts by systemd or the kubelet. Crash is the reason of the last one, if that was recent.
+	Restarts int
+	Crash    string
+	Settings Settings
 
 	Member Member
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.
 	Closed []string
 }
 
+// Settings compares the settings in effect with the inventory.
+type Settings struct {
+	// Differences are texts such as "--heartbeat-interval is 50, not 100".
+	Differences []string
+	// DropIn is the file of systemd that causes them. Defeats reports that apply cannot take effect with it.
+	DropIn  string
+	Defeats bool
+}
+
+// Condition is how well a member works. A figure is zero if it is unknown.
+type Condition struct {
+	// Sync is the typical time of a recent sync, and Pending the age of the oldest unfinished disk operation.
+	Sync, Pending time.Duration
+	// Elections is the number of changes of the leader within ElectionWindow.
+	Elections int
+	// Heard reports that the leader is in contact with the member. Otherwise Silent says since when it is not.
+	Heard  bool
+	Silent time.Duration
+	// Lag is how far the member is behind the leader.
+	Lag time.Duration
+}
+
 // Member is what the member of a host answers.
 type Member struct {
 	// Problem says why it does not serve; empty if it does, even with an alarm.
-	Problem       string
-	Serves        bool
+	Problem string
+	Serves  bool
+	// Unknown reports that no reading shows whether it serves. Leaderless reports that it runs without a leader.
+	Unknown, Leaderless bool
+	// Untrusted reports that a certificate keeps muster from asking it.
+	Untrusted bool
+	Condition
 	ID, ClusterID string
 	Revision      int64
 	InUse, Quota  int64 // bytes; Quota is 0 if it is unknown
@@ -179,6 +221,9 @@ type Member struct {
 	// were not compared; HashError says why that has failed.
 	Hash, HashError string
 }
+
+// SealID is the member ID in the alarm with which muster blocks writes. It spells muster.
+const SealID = 0x6d7573746572
 
 // Alarm is one of etcd's, such as NOSPACE, about a member.
 type Alarm struct{ Type, MemberID string }
@@ -201,4 +246,8 @@ type Backup struct {
 	ReadError string
 	// Missing is the number of revisions that the backup has and the cluster has lost.
 	Missing int64
+	// LeaderUnread reports that the metrics of the member that writes the backup are unknown.
+	LeaderUnread bool
+	// EmptyPlace is the place, if it was read and has no backup.
+	EmptyPlace string
 }

@@ -9,7 +9,7 @@ import (
 
 // needsRebuild adds a finding, and returns true, if only recover or restore can help.
 func (d *diagnosis) needsRebuild() bool {
-	before, serving := len(d.found), d.serving()
+	before, serving := len(d.found), d.examined()
 	if len(serving) > 0 {
 		d.lostWrites()
 	}
@@ -19,17 +19,25 @@ func (d *diagnosis) needsRebuild() bool {
 		d.addRebuild(Finding{Where: Cluster, Code: SetBack, Blocks: true, What: what}, Rebuild(d.Observation, Request{}))
 	}
 	// A member whose files were deleted serves only until it stops.
-	if len(d.found) == before && (len(serving) == 0 || slices.ContainsFunc(serving, func(h host) bool { return h.data.state == emptied })) {
+	if len(d.found) == before && (len(d.serving()) == 0 || slices.ContainsFunc(serving, func(h host) bool { return h.data.state == emptied })) {
 		d.majority()
 	}
 	return len(d.found) > before
+}
+
+// examined returns the serving members whose hosts were read. The others have shown no history.
+func (d *diagnosis) examined() []host {
+	return d.only(func(h host) bool { return h.Member.Serves && h.Unreachable == "" })
 }
 
 // majority finds out whether a cluster that does not serve can get a majority again.
 func (d *diagnosis) majority() {
 	votes := func(h host) bool { _, listed := d.voter(h); return listed }
 	decision := Rebuild(d.Observation, Request{})
-	away := d.only(func(h host) bool { return h.data.state == unknown && votes(h) })
+	// A member without files that still runs may have the data in memory.
+	away := d.only(func(h host) bool {
+		return (h.data.state == unknown || h.data.state == emptied && h.Running && h.unknown()) && votes(h)
+	})
 	usable := d.only(func(h host) bool { return h.data.state == intact && votes(h) })
 	// Members tell each other of a new address through the log, which needs a majority.
 	inPlace := slices.DeleteFunc(slices.Clone(usable), func(h host) bool { return d.moved(h) && (len(d.Voters) > 1 || d.Workstation.NeedsKey) })
@@ -37,12 +45,20 @@ func (d *diagnosis) majority() {
 	if d.applyRefuses() { // which would install the others
 		inPlace = slices.DeleteFunc(inPlace, func(h host) bool { return !h.Installed })
 	}
-	need := len(d.Voters)/2 + 1
+	need := d.quorum()
+	mayReturn := len(away) > 0 && len(inPlace)+len(away) >= need
 	verified := d.Workstation.ClusterID != "" || d.hasBackup() || len(d.only(func(h host) bool { return h.ClusterID != "" })) > 0
 	certain := d.Listed || len(d.only(func(h host) bool { return h.data.lost() })) > 0
 	switch {
 	case !verified || len(inPlace) >= need && !d.split(inPlace):
-	case len(inPlace)+len(away) >= need && len(away) > 0:
+	case mayReturn && !d.lacksQuorum() && len(d.leaderless()) == 0, !mayReturn && len(away) > 0 && len(decision.Copies) == 0:
+		d.stopped()
+		d.add(Finding{
+			Where: Cluster, Code: NotRead, Needs: Machine, Next: status,
+			What:   "the next step depends on " + names(away, ", ") + ", whose data could not be examined" + d.losses(),
+			Remedy: "get access to these hosts, and " + status.run(),
+		})
+	case mayReturn:
 		d.add(Finding{
 			Where: Cluster, Code: MajorityLost, Needs: Machine, Next: status,
 			What: fmt.Sprintf("%d of %d members are available, and %d are needed", len(inPlace), len(d.Voters), need),
@@ -59,7 +75,7 @@ func (d *diagnosis) majority() {
 			what = fmt.Sprintf("only %d of %d members have both their data and a server, and %d are needed", len(inPlace), len(d.Voters), need)
 		}
 		d.addRebuild(Finding{Where: Cluster, Code: MajorityLost, Blocks: certain || d.applyRefuses(), What: what + d.losses()}, decision)
-	case len(away) == 0:
+	default:
 		d.addRebuild(Finding{Where: Cluster, Code: DataLost, Blocks: certain, What: "no host has usable data of the cluster" + d.losses()}, decision)
 	}
 }
@@ -71,7 +87,7 @@ func (d *diagnosis) hasBackup() bool { return len(ofKind(d.sources(""), Continuo
 func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 	f.Rebuilds = true
 	if d.Undecided {
-		f.Next, f.Remedy = status, "run "+status+", which compares the data directories and the backups"
+		f.Next, f.Remedy = status, status.run()+", which compares the data directories and the backups"
 		d.add(f)
 		return
 	}
@@ -85,15 +101,15 @@ func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 			f.Remedy += "; " + decision.Losses[0].Loss() + ", so restore a later backup instead if you have one"
 		}
 	case b != nil && b.ReadError != "":
-		f.Next, f.Remedy = "muster restore", "run muster restore (with a snapshot file if the store is lost)"
+		f.Next, f.Remedy = Command{Verb: Restore}, "run muster restore (with a snapshot file if the store is lost)"
 	default:
-		f.Next, f.Needs, f.Remedy = "muster restore FILE", Snapshot, "run muster restore FILE with the last backup"
+		f.Next, f.Needs, f.Remedy = Command{Restore, "FILE"}, Snapshot, "run muster restore FILE with the last backup"
 		if b != nil {
 			f.What += "; the continuous backup has no state that can be restored"
 		}
 	}
 	if d.Workstation.NeedsKey {
-		f.Remedy += "; put the CA key into " + d.Workstation.PKIDir + " first; if it is lost, add the flag for a new CA: " + f.Next + " --new-ca"
+		f.Remedy += "; put the CA key into " + d.Workstation.PKIDir + " first; if it is lost, add the flag for a new CA: " + f.Next.String() + " --new-ca"
 	}
 	for _, doubt := range decision.Doubts {
 		f.What += "; " + doubt
@@ -125,18 +141,18 @@ func (d *diagnosis) losses() (text string) {
 	return text
 }
 
-func recoverFrom(h host) string { return "muster recover --from " + h.Name }
+func recoverFrom(h host) Command { return Command{Recover, "--from " + h.Name} }
 
 // unreadHistory reports that lostWrites had only revisions to compare, which new writes can hide.
 func (d *diagnosis) unreadHistory() {
-	serving := d.serving()
+	serving := d.examined()
 	if len(serving) == 0 || len(d.Workstation.Lineage.Terms) == 0 || slices.ContainsFunc(serving, func(h host) bool { return h.Member.HistoryError == "" }) {
 		return
 	}
 	d.add(Finding{
 		Where: serving[0].Name, Code: NotCompared, Needs: Inspection, Next: status,
 		What:   "it is not known whether the members were set back: " + serving[0].Member.HistoryError,
-		Remedy: "check that the host can connect to its own metrics port, and run " + status,
+		Remedy: "check that the host can connect to its own metrics port, and run " + status.String(),
 	})
 }
 
@@ -148,7 +164,7 @@ func ByEvidence(a, b Member) int {
 // lostWrites finds writes that a serving cluster has lost. Clients may have seen their revisions,
 // so the cluster is rebuilt at a higher one, whichever data is kept.
 func (d *diagnosis) lostWrites() {
-	live := slices.MaxFunc(d.serving(), func(a, b host) int { return ByEvidence(a.Member, b.Member) })
+	live := slices.MaxFunc(d.examined(), func(a, b host) int { return ByEvidence(a.Member, b.Member) })
 	kept := Rebuild(d.Observation, Request{From: live.Name})
 	if kept.Source == nil {
 		return

@@ -166,6 +166,11 @@ func (d *diagnosis) unknowns() (doubts []string) {
 	if away := d.only(func(h host) bool { return h.data.state == unknown && h.Mismatch == nil }); len(away) > 0 {
 		doubts = append(doubts, "the data on "+names(away, ", ")+" is out of reach")
 	}
+	for _, g := range d.Gaps {
+		if d.isDoubt(g) && g.Topic != Store && d.named(g.Where).Unreachable == "" {
+			doubts = append(doubts, g.String())
+		}
+	}
 	return doubts
 }
 
@@ -173,6 +178,9 @@ func (d *diagnosis) unknowns() (doubts []string) {
 func (d *diagnosis) flaws(s Source) (doubts []string) {
 	if s.Name != "" && d.replaced(s.Holds.Cluster) {
 		doubts = append(doubts, fmt.Sprintf("a restore has replaced cluster %s, and %s has nothing that was written since", s.Holds.Cluster, s))
+	}
+	if b := d.Backup; b != nil && b.EmptyPlace != "" && s.Kind == File {
+		doubts = append(doubts, "the continuous backup may have newer writes, but "+b.EmptyPlace+" is empty, so check that it is mounted")
 	}
 	if s.unproven {
 		doubts = append(doubts, fmt.Sprintf("%s may belong to another cluster of the same name, so check its contents first", s))

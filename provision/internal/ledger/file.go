@@ -98,10 +98,10 @@ func Update(cluster *inventory.Cluster, change func(*Entry)) error {
 	return nil
 }
 
-// Note is Update for a command that has done its work: a failure is only logged.
+// Note is Update for a command that has done its work: a failure is only a warning.
 func Note(cluster *inventory.Cluster, log *slog.Logger, change func(*Entry)) {
 	if err := Update(cluster, change); err != nil {
-		log.Info("the workstation cannot remember the state of the cluster", "error", err)
+		log.Warn("the workstation cannot remember the state of the cluster", "error", err)
 	}
 }
 

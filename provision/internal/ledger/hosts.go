@@ -5,24 +5,31 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/engine"
+	"muster/provision/observed"
 )
 
-// SawOn is Saw for a cluster on the hosts of a run. It keeps the entry and returns false if the
+// Host is a host of the inventory. Its record is zero if it is unknown.
+type Host struct {
+	Name, ClientURL string
+	Record          observed.Record
+}
+
+// SawOn is Saw for a cluster on some hosts. It keeps the entry and returns false if the
 // hosts were set back to a cluster that a restore has replaced.
-func (e *Entry) SawOn(r *engine.Run, clusterID string, revision int64, at time.Time) (current bool) {
-	e.FindNewCluster(r)
-	members := MembersOf(r, clusterID)
+func (e *Entry) SawOn(hosts []Host, clusterID string, revision int64, at time.Time) (current bool) {
+	e.FindNewCluster(hosts)
+	members := MembersOf(hosts, clusterID)
 	sameHosts := len(e.Members) == 0 || slices.ContainsFunc(members, func(m Member) bool { return e.Has(m.ClientURL) })
 	if e.ClusterID != "" && e.Ended(clusterID) && sameHosts {
 		return false
 	}
 	e.Saw(clusterID, revision, at)
 	// Another workstation may have made the restore.
-	for _, h := range r.Only(func(h *engine.Host) bool {
-		return h.Facts.Record.ClusterID == clusterID && h.Facts.Record.Replaces != ""
-	}) {
-		e.Replace(slices.DeleteFunc(strings.Split(h.Facts.Record.Replaces, ","), func(id string) bool { return id == clusterID }), nil)
+	for _, h := range hosts {
+		if h.Record.ClusterID != clusterID || h.Record.Replaces == "" {
+			continue
+		}
+		e.Replace(slices.DeleteFunc(strings.Split(h.Record.Replaces, ","), func(id string) bool { return id == clusterID }), nil)
 		if len(e.Members) == 0 {
 			e.Members = members
 		}
@@ -32,25 +39,25 @@ func (e *Entry) SawOn(r *engine.Run, clusterID string, revision int64, at time.T
 
 // FindNewCluster updates the entry if the cluster was created again since. It then has the ID of the
 // first cluster, like hosts that were set back, but all of its records are new.
-func (e *Entry) FindNewCluster(r *engine.Run) {
-	recorded := r.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })
+func (e *Entry) FindNewCluster(hosts []Host) {
+	recorded := slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return h.Record.ClusterID == "" })
 	if len(recorded) == 0 {
 		return
 	}
-	first := slices.MinFunc(recorded, func(a, b *engine.Host) int { return a.Facts.Record.Joined.Compare(b.Facts.Record.Joined) }).Facts.Record
+	first := slices.MinFunc(recorded, func(a, b Host) int { return a.Record.Joined.Compare(b.Record.Joined) }).Record
 	if e.Ended(first.ClusterID) && first.Joined.After(e.Seen) && first.Joined.After(e.Deleted) {
 		if e.ClusterID != "" {
 			e.Delete()
 		}
 		e.Saw(first.ClusterID, 0, first.Joined)
-		e.Verified(MembersOf(r, first.ClusterID))
+		e.Verified(MembersOf(hosts, first.ClusterID))
 	}
 }
 
 // MembersOf returns a member for each host of the inventory.
-func MembersOf(r *engine.Run, clusterID string) (members []Member) {
-	for _, h := range slices.Concat(r.Hosts, r.Absent) {
-		members = append(members, Member{ClusterID: clusterID, Name: h.Name, ClientURL: h.Want.Member.ClientURL})
+func MembersOf(hosts []Host, clusterID string) (members []Member) {
+	for _, h := range hosts {
+		members = append(members, Member{ClusterID: clusterID, Name: h.Name, ClientURL: h.ClientURL})
 	}
 	return members
 }

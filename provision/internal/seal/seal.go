@@ -14,14 +14,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/membership"
 )
 
-// memberID spells muster. No member has it.
-const memberID = 0x6d7573746572
-
 // Is reports whether an alarm in the status of a member is the seal.
-func Is(alarm string) bool { return strings.Contains(alarm, strconv.FormatUint(memberID, 10)) }
+func Is(alarm string) bool { return strings.Contains(alarm, strconv.FormatUint(diagnosis.SealID, 10)) }
 
 // Raise blocks writes, through the member of any of the hosts.
 func Raise(ctx context.Context, c *membership.Conversation, hosts ...*engine.Host) error {
@@ -43,7 +41,7 @@ func set(ctx context.Context, c *membership.Conversation, hosts []*engine.Host, 
 			client, err := c.ClientOf(h)
 			if err == nil {
 				call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
-				_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(call, &pb.AlarmRequest{Action: action, MemberID: memberID, Alarm: pb.AlarmType_CORRUPT})
+				_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(call, &pb.AlarmRequest{Action: action, MemberID: diagnosis.SealID, Alarm: pb.AlarmType_CORRUPT})
 				cancel()
 			}
 			if err == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -38,7 +39,24 @@ func (s Source) inArchive() bool {
 }
 
 // IsSnapshot reports whether the source is a file, which Open reads without an inventory.
-func (s Source) IsSnapshot() bool { return !s.inArchive() }
+func (s Source) IsSnapshot() bool { return !s.inArchive() && !s.onHost() }
+
+var hostPath = regexp.MustCompile(`^[\w.-]+:/[^/]`)
+
+// onHost reports whether the source has the form HOST:PATH, and is no file on the workstation.
+func (s Source) onHost() bool {
+	_, err := os.Stat(s.File)
+	return err != nil && hostPath.MatchString(s.File)
+}
+
+// local returns the path of a snapshot on the workstation. It copies one that is on a host.
+func (s Source) local(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (string, error) {
+	if !s.onHost() {
+		return s.File, nil
+	}
+	host, file, _ := strings.Cut(s.File, ":")
+	return provision.FetchSnapshot(ctx, cluster, o, host, file)
+}
 
 var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"), "pass a snapshot that muster backup list shows, or the place of a continuous backup")
 
@@ -50,7 +68,7 @@ func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
 	}
 	if s.File != "" && !strings.Contains(s.File, "://") {
 		info, err := os.Stat(s.File)
-		if err == nil && info.Mode().IsRegular() {
+		if err == nil && info.Mode().IsRegular() || s.onHost() {
 			return place, usage.Error(fmt.Errorf("%s is a file, not a continuous backup", s.File), "a snapshot has only one state: omit the time, or pass the directory or bucket of a continuous backup")
 		}
 		if place.URL, err = filepath.Abs(s.File); err != nil {
@@ -88,11 +106,15 @@ type Opened struct {
 }
 
 // Open decrypts a snapshot, or saves a state of a continuous backup beside the other backups.
-// For a snapshot the cluster may be nil.
+// If IsSnapshot is true, the cluster may be nil.
 func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (Opened, error) {
 	if !s.inArchive() {
-		file, remove, err := snapshot.Decrypted(ctx, s.File, s.Identity)
-		return Opened{Name: s.File, File: file, Close: remove}, err
+		name, err := s.local(ctx, cluster, o)
+		if err != nil {
+			return Opened{}, err
+		}
+		file, remove, err := snapshot.Decrypted(ctx, name, s.Identity)
+		return Opened{Name: name, File: file, Close: remove}, err
 	}
 	want, err := s.request(cluster)
 	if err != nil {
@@ -146,8 +168,9 @@ func (s Source) OrNewest(cluster *inventory.Cluster) (Source, error) {
 // saved, Prepare returns it; choose is as in provision.ArchiveRequest.
 func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provision.Options, how *provision.RestoreOptions, choose func([]provision.ArchivedState) (int, error)) (*provision.ArchivedState, error) {
 	if !s.inArchive() {
-		how.File, how.Identity = s.File, s.Identity
-		return nil, nil
+		file, err := s.local(ctx, cluster, o)
+		how.File, how.Identity = file, s.Identity
+		return nil, err
 	}
 	want, unusable := s.request(cluster)
 	request := ""

@@ -1,20 +1,44 @@
-package checkup
+package evidence
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
-	"muster/provision/engine"
+	"muster/provision/desired"
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/plan"
+	"muster/provision/remote"
 )
 
-// readFacts takes over what the host has said about itself.
-func readFacts(to *diagnosis.Host, h *engine.Host) {
-	f, unit := h.Facts, h.Unit()
+// factsTimeout ends the wait for a host whose disk hangs. An operation that is about to change
+// the host waits a minute longer: it measures the disk, and the kubelet may be restarting.
+const factsTimeout = 30 * time.Second
+
+// ReadFacts is observed.Gather with a deadline.
+func ReadFacts(ctx context.Context, host *remote.Host, want desired.Host, probe bool) (observed.Facts, error) {
+	limit := host.Limit(factsTimeout)
+	if probe {
+		limit += time.Minute
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, hint.Add(fmt.Errorf("no answer within %v", limit), "check whether a disk of the host hangs, or the host is overloaded"))
+	defer cancel()
+	return observed.Gather(ctx, host, want, probe)
+}
+
+// factsOf takes over what a host has said about itself.
+func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
+	if h.Remote == nil {
+		return to, h.Err
+	}
+	f, unit := h.Facts, h.unit()
+	to.Mismatch, to.Distrusts = owner.Mismatch(h.Name, f), c.distrusts(h)
+	to.FormerCA = to.Distrusts && owner.Trusts(f)
 	to.Unprivileged = h.Remote.Privilege().Problem != ""
 	if f.ClockOffset > 0 {
 		to.ClockOffset = max(0, f.ClockOffset-f.ClockError)
@@ -41,10 +65,8 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
 	to.Interrupted, to.OtherEtcd = interrupted(f), runsOtherEtcd(h)
 	to.Replaces, to.Restored = strings.Split(f.Record.Replaces, ","), f.Record.Restored
-	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, to.DataDir+"/")
-	if h.Move != nil {
-		to.NewDataDir = h.Move.To
-	}
+	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, h.Want.Member.DataDir+"/")
+	to.NewDataDir, to.Joined, to.Restarts = h.NewDataDir, f.Record.Joined, f.Unit.Restarts
 	for name, file := range f.Files {
 		switch path.Base(name) {
 		case "ca.crt":
@@ -58,17 +80,18 @@ func readFacts(to *diagnosis.Host, h *engine.Host) {
 
 	to.HasData, to.MemberFile = f.Data == observed.DataFilled || f.Data == observed.DataLink, f.MemberFile
 	to.MissingMount, to.Free, to.DiskBytes = f.MissingMount, f.Free["data"], f.DataDiskBytes
+	return to, nil
 }
 
 // interrupted returns the command that has not ended on a host.
-func interrupted(f observed.Facts) string {
+func interrupted(f observed.Facts) diagnosis.Command {
 	switch {
 	case f.Adoption.Returning != "":
-		return "muster adopt --undo"
+		return diagnosis.Command{Verb: diagnosis.Adopt, Args: "--undo"}
 	case f.Adoption.Begun() || f.Restoring.Adopts:
-		return "muster adopt"
+		return diagnosis.Command{Verb: diagnosis.Adopt}
 	case f.Restoring != (observed.Restoring{}):
-		return "muster restore"
+		return diagnosis.Command{Verb: diagnosis.Restore}
 	}
-	return ""
+	return diagnosis.Command{}
 }

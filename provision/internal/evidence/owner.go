@@ -1,6 +1,4 @@
-// Package ownership decides whose cluster a host belongs to. A cluster is known by its CA and its
-// IDs. Its name proves nothing: muster init gives every cluster the same one.
-package ownership
+package evidence
 
 import (
 	"cmp"
@@ -13,14 +11,14 @@ import (
 
 	"muster/kvserver/report"
 	"muster/pki"
-	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 )
 
-// Owner is the cluster that an inventory describes.
+// Owner is the cluster that an inventory describes. A cluster is known by its CA and its IDs. Its name
+// proves nothing: muster init gives every cluster the same one.
 type Owner struct {
 	cluster *inventory.Cluster
 	// cas are the fingerprints of the present and the former CAs on the workstation.
@@ -29,17 +27,24 @@ type Owner struct {
 	record observed.Record
 	// ids are those of the cluster, and of the clusters before and after a restore of it.
 	ids []string
+	// remembered is the ID in the ledger.
+	remembered string
 }
 
-// Of determines the cluster from the workstation and the records of the hosts. The CA counts most,
-// then the ledger, then the number of hosts.
-func Of(r *engine.Run) Owner {
-	o := Owner{cluster: r.Cluster}
-	if ca, err := os.ReadFile(filepath.Join(r.Cluster.PKI.Dir, "ca.crt")); err == nil {
-		o.cas, _ = observed.Fingerprints(slices.Concat(ca, []byte("\n"), pki.FormerCAs(r.Cluster.PKI.Dir))) // other checks report a damaged file
+// Owner determines the cluster from the workstation and the records of the hosts. The CA counts most,
+// then the ledger, then the number of hosts. Read reports a CA or a ledger that cannot be read.
+func (s Subject) Owner() Owner { return s.owner(ReadLedger(s.Cluster).Value) }
+
+func allCAs(dir string) ([]string, error) {
+	ca, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
+	if err != nil {
+		return nil, err
 	}
-	known, _ := ledger.Read(r.Cluster) // the records decide without it
-	hosts := slices.Concat(r.Hosts, r.Absent)
+	return observed.Fingerprints(slices.Concat(ca, []byte("\n"), pki.FormerCAs(dir)))
+}
+
+func (s Subject) owner(known ledger.Entry) Owner {
+	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).Value, remembered: known.ClusterID}, s.Hosts
 	votes, most := map[string]int{}, 0
 	for _, h := range hosts {
 		record := h.Facts.Record
@@ -76,7 +81,12 @@ func (o *Owner) join(succession []string) {
 func (o Owner) has(id string) bool { return id != "" && slices.Contains(o.ids, id) }
 
 // Trusts reports whether the workstation has, or has had, the CA of a host.
-func (o Owner) Trusts(h *engine.Host) bool { return slices.Contains(o.cas, h.Facts.Record.CA) }
+func (o Owner) Trusts(f observed.Facts) bool { return slices.Contains(o.cas, f.Record.CA) }
+
+// Remembers reports whether the ledger has the cluster of a host.
+func (o Owner) Remembers(f observed.Facts) bool {
+	return o.remembered != "" && o.remembered == f.Record.ClusterID
+}
 
 // HasCA reports whether the workstation has a CA at all.
 func (o Owner) HasCA() bool { return len(o.cas) > 0 }
@@ -85,9 +95,10 @@ func (o Owner) HasCA() bool { return len(o.cas) > 0 }
 const LeaveOut = "correct the address of this host, or delete its entry from this inventory"
 
 // Foreign returns why a host belongs to another cluster, or nil.
-func (o Owner) Foreign(h *engine.Host) *diagnosis.Mismatch {
-	record := h.Facts.Record
-	file, _ := memberFile(h)
+func (o Owner) Foreign(f observed.Facts) *diagnosis.Mismatch {
+	record := f.Record
+	file, err := memberFile(f)
+	ended := err == nil && (file.Removed || file.Replaced)
 	switch {
 	case record == observed.Record{}:
 	case record.Cluster != o.cluster.Name:
@@ -96,16 +107,16 @@ func (o Owner) Foreign(h *engine.Host) *diagnosis.Mismatch {
 			m.Hint = fmt.Sprintf("a cluster cannot be renamed: write cluster: %s in the inventory, or enter other hosts", record.Cluster)
 		}
 		return m
-	case record.ClusterID != "" && !o.has(record.ClusterID) && !file.Removed && !file.Replaced:
+	case record.ClusterID != "" && !o.has(record.ClusterID) && !ended:
 		return &diagnosis.Mismatch{Hint: LeaveOut, Text: fmt.Sprintf("this host is in cluster %s, but %s is in cluster %s, and two clusters cannot be merged", record.ClusterID, o.record.Member, o.record.ClusterID)}
 	}
 	return nil
 }
 
 // Mismatch is Foreign, and also finds the settings of a member that cannot change.
-func (o Owner) Mismatch(h *engine.Host) *diagnosis.Mismatch {
-	record := h.Facts.Record
-	switch foreign := o.Foreign(h); {
+func (o Owner) Mismatch(name string, f observed.Facts) *diagnosis.Mismatch {
+	record := f.Record
+	switch foreign := o.Foreign(f); {
 	case foreign != nil || record == observed.Record{}:
 		return foreign
 	case record.Token != o.cluster.Token:
@@ -113,38 +124,31 @@ func (o Owner) Mismatch(h *engine.Host) *diagnosis.Mismatch {
 			Text: fmt.Sprintf("this host belongs to cluster %q (token %q), not to %q (token %q)", record.Cluster, record.Token, o.cluster.Name, o.cluster.Token),
 			Hint: fmt.Sprintf("a token cannot change: write token: %s in the inventory, or enter other hosts", record.Token),
 		}
-	case record.Member != h.Name:
-		return &diagnosis.Mismatch{Text: fmt.Sprintf("this host is member %q and cannot be renamed to %q", record.Member, h.Name), Hint: fmt.Sprintf("write name: %s in the inventory", record.Member)}
+	case record.Member != name:
+		return &diagnosis.Mismatch{Text: fmt.Sprintf("this host is member %q and cannot be renamed to %q", record.Member, name), Hint: fmt.Sprintf("write name: %s in the inventory", record.Member)}
 	}
 	return nil
 }
 
-func memberFile(h *engine.Host) (file report.MemberFile, err error) {
-	err = json.Unmarshal([]byte(h.Facts.MemberFile), &file)
+func memberFile(f observed.Facts) (file report.MemberFile, err error) {
+	err = json.Unmarshal([]byte(f.MemberFile), &file)
 	return file, err
 }
 
-// Reclaim derives the record of each host that has lost it from the data, if that belongs to the
-// cluster. It changes only the facts: the record has no CA, so the next plan writes it.
-func Reclaim(r *engine.Run) {
-	o := Of(r)
-	for _, h := range r.Hosts {
-		o.reclaim(h)
-	}
-}
-
-func (o Owner) reclaim(h *engine.Host) {
+// Record returns the record of a host. If the host has lost it, and its data belongs to the cluster,
+// the record is derived from that data. It then has no CA, so the next plan writes it.
+func (o Owner) Record(h Host) observed.Record {
 	if h.Facts.Record != (observed.Record{}) || h.Facts.MemberFile == "" {
-		return
+		return h.Facts.Record
 	}
-	file, err := memberFile(h)
+	file, err := memberFile(h.Facts)
 	switch {
 	case err != nil && o.ids[0] != "": // damaged data is only ever moved aside
 		file.Cluster, file.Member = o.ids[0], "0"
 	case err != nil || !o.has(file.Cluster) && (o.ids[0] != "" || file.Token != o.cluster.Token):
-		return
+		return observed.Record{}
 	}
-	h.Facts.Record = observed.Record{
+	return observed.Record{
 		Cluster: o.cluster.Name, Token: o.cluster.Token, Member: h.Name, DataDir: h.Want.Member.DataDir, ClusterID: file.Cluster, MemberID: file.Member,
 	}
 }

@@ -1,4 +1,4 @@
-package checkup
+package evidence
 
 import (
 	"cmp"
@@ -12,9 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/provision/engine"
 	"muster/provision/member"
-	"muster/provision/membership"
 )
 
 const (
@@ -25,18 +23,20 @@ const (
 )
 
 // compareKeys has all serving members hash their keys at one revision.
-func (c *checkup) compareKeys(ctx context.Context) {
+func (c *reader) compareKeys(ctx context.Context, seen *Result) {
 	var clients []*clientv3.Client
 	var hosts []int
 	var gib int64
+	var limit time.Duration
 	for i, h := range c.hosts {
-		if m := &c.Observation.Hosts[i].Member; m.Serves && m.ID != "" {
+		if m := seen.Hosts[i].Member; c.o.Hashes && m.Serves && m.ID != "" && c.Hosts[i].Member.Value.OwnRoute {
 			client, err := member.Connect(h.Serving.ClientURL, c.client, h.Remote.DialContext)
 			if err != nil {
-				m.HashError = err.Error()
+				c.Hosts[i].Hash = readingOf("", err)
 				continue
 			}
-			defer client.Close() //nolint:errcheck // nothing is lost
+			defer release(client)
+			limit = max(limit, h.Remote.Limit(callTimeout))
 			clients, hosts = append(clients, client), append(hosts, i)
 			gib = max(gib, m.InUse>>30)
 		}
@@ -45,26 +45,25 @@ func (c *checkup) compareKeys(ctx context.Context) {
 		return
 	}
 	if gib > 0 {
-		c.Report(engine.Note, "compare keys", "", fmt.Sprintf("comparing the keys of the members, which reads more than %d GiB on each; muster status --quick omits that", gib))
+		c.o.Note(fmt.Sprintf("comparing the keys of the members, which reads more than %d GiB on each; muster status --quick omits that", gib))
 	}
-	timeout := hashTimeout + time.Duration(gib)*hashTimePerGiB
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := within(ctx, hashTimeout+time.Duration(gib)*hashTimePerGiB)
 	defer cancel()
 	var hashes []uint32
 	var errs []error
 	for range hashTries {
-		if hashes, errs = hashAll(ctx, clients); errors.Join(errs...) == nil || ctx.Err() != nil {
+		if hashes, errs = hashAll(ctx, clients, limit); errors.Join(errs...) == nil || ctx.Err() != nil {
 			break
 		}
 	}
 	for at, i := range hosts {
-		switch m := &c.Observation.Hosts[i].Member; {
+		switch to := &c.Hosts[i]; {
 		case errs[at] != nil && ctx.Err() != nil:
-			m.HashError = fmt.Sprintf("no answer within %v", timeout)
+			to.Hash = readingOf("", context.Cause(ctx))
 		case errs[at] != nil:
-			m.HashError = errs[at].Error()
+			to.Hash = readingOf("", errs[at])
 		case hashes != nil:
-			m.Hash = fmt.Sprintf("%08x", hashes[at])
+			to.Hash = readingOf(fmt.Sprintf("%08x", hashes[at]), nil)
 		}
 	}
 }
@@ -72,7 +71,7 @@ func (c *checkup) compareKeys(ctx context.Context) {
 var errMoved = errors.New("its revision or its compaction has changed during each try")
 
 // hashAll returns comparable hashes, or none and the errors by member.
-func hashAll(ctx context.Context, clients []*clientv3.Client) ([]uint32, []error) {
+func hashAll(ctx context.Context, clients []*clientv3.Client, limit time.Duration) ([]uint32, []error) {
 	errs := make([]error, len(clients))
 	all := func(ask func(i int, client *clientv3.Client, endpoint string) error) bool {
 		var asking sync.WaitGroup
@@ -84,7 +83,7 @@ func hashAll(ctx context.Context, clients []*clientv3.Client) ([]uint32, []error
 	}
 	revisions := make([]int64, len(clients))
 	if !all(func(i int, client *clientv3.Client, endpoint string) error {
-		ctx, cancel := context.WithTimeout(ctx, membership.CallTimeout)
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		status, err := client.Status(ctx, endpoint)
 		if err == nil {

@@ -1,4 +1,4 @@
-package checkup
+package evidence
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"muster/provision/desired"
-	"muster/provision/engine"
 	"muster/provision/observed"
 )
 
@@ -36,7 +35,7 @@ func TestOnlyAProvenAddressIsAsked(t *testing.T) {
 		"the second call times out":         {named, moved, everywhere, 2, []float64{1, 0}, nil, moved},
 		"the host times out":                {named, moved, everywhere, 2, []float64{1}, context.DeadlineExceeded, moved},
 	} {
-		h := &engine.Host{Serving: desired.Member{ClientURL: c.inUnit, MetricsURL: "http://127.0.0.1:2381"}}
+		h := &Host{Serving: desired.Member{ClientURL: c.inUnit, MetricsURL: "http://127.0.0.1:2381"}}
 		h.Want.Member.ClientURL = c.inInventory
 		h.Facts.SocketsUnknown, h.Facts.Unit.MainPIDs = c.sockets == "", []int{7}
 		for socket := range strings.FieldsSeq(c.sockets) {

@@ -1,6 +1,7 @@
-package checkup
+package evidence
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"net/url"
@@ -8,9 +9,7 @@ import (
 	"strconv"
 
 	"muster/kvserver/report"
-	"muster/provision/converge"
 	"muster/provision/desired"
-	"muster/provision/engine"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
@@ -26,27 +25,35 @@ const (
 
 // cloneOf returns the client URL in the unit of a host if its member answers there from another
 // machine. No later step of the operation talks to that machine.
-func (c *checkup) cloneOf(ctx context.Context, h *engine.Host) string {
-	installed := plan.Addresses(h.Facts.Files[h.Unit().Path].Text, h.Want.Member)
+func (c *reader) cloneOf(ctx context.Context, h *Host) (string, error) {
+	noClone := absent("the member runs on no other machine")
+	installed, record := plan.Addresses(h.Facts.Files[h.unit().Path].Text, h.Want.Member), h.Facts.Record
 	at := installed.ClientURL
-	if h.Facts.Record.MemberID == "" || h.Remote.Privilege().Problem != "" || at == h.Want.Member.ClientURL && isBound(h.Facts, at) {
-		return ""
+	if record.MemberID == "" || record.Reclaimed() || h.Remote.Privilege().Problem != "" || at == h.Want.Member.ClientURL && isBound(h.Facts, at) {
+		return "", noClone
 	}
 	where := unknownMachine
-	if status := c.statusAt(ctx, h, at); status != nil && hexID(status.Header.MemberId) == h.Facts.Record.MemberID {
+	status, err := c.statusAt(ctx, h, at)
+	if err == nil && hexID(status.Header.MemberId) == record.MemberID {
 		where = locate(installed, h.Facts, func(base string) float64 {
-			body, _ := getURL(ctx, h, c.client, base+"/metrics") // 0 if it is unknown
-			return parseMetrics(body)[report.ProcessStart]
+			metrics := metricsOf(through(h).get(ctx, c.client, base+"/metrics"))
+			err = cmp.Or(err, metrics.Err())
+			return metrics.Value.Values[report.ProcessStart]
 		}, func() (observed.Facts, error) {
-			again := &engine.Host{Want: h.Want, Remote: h.Remote}
-			err := converge.Glance(ctx, again)
-			return again.Facts, err
+			want := h.Want
+			want.Binaries, want.Links = nil, nil
+			facts, failed := ReadFacts(ctx, h.Remote, want, false)
+			err = cmp.Or(err, failed)
+			return facts, failed
 		})
 	}
-	if h.Serving = safeAddresses(h, at, where); where != otherMachine {
-		return ""
+	switch h.Serving = safeAddresses(h, at, where); {
+	case where == otherMachine:
+		return at, nil
+	case where == unknownMachine && err != nil && at != h.Want.Member.ClientURL && !isBound(h.Facts, at):
+		return "", err
 	}
-	return at
+	return "", noClone
 }
 
 // locate compares the start time of the process that answers clients with that of the process on the
@@ -73,7 +80,7 @@ func locate(installed desired.Member, facts observed.Facts, started func(url str
 
 // safeAddresses returns where the operation may ask the member of a host. A client URL that only the
 // unit has needs proof: an original that has just timed out may answer the next call.
-func safeAddresses(h *engine.Host, inUnit string, where location) desired.Member {
+func safeAddresses(h *Host, inUnit string, where location) desired.Member {
 	safe := h.Serving
 	switch {
 	case where == otherMachine:

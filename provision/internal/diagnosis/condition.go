@@ -1,0 +1,99 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// hangingDisk is above the default election timeout, and above the pauses of a busy disk.
+	hangingDisk = 3 * time.Second
+	// A sync is slow from slowSync on, or from suspectSync on if another member is slowFactor times faster.
+	slowSync, suspectSync, slowFactor = 100 * time.Millisecond, 25 * time.Millisecond, 10
+	longLag                           = 5 * time.Second
+	// ElectionWindow and manyElections are those of etcd's alert on changes of the leader.
+	ElectionWindow, manyElections = 15 * time.Minute, 4
+)
+
+func (d *diagnosis) hangingDisks() {
+	for _, h := range d.only(func(h host) bool { return h.Member.Pending >= hangingDisk }) {
+		next := onHost(h, "dmesg")
+		d.add(Finding{
+			Where: h.Name, Code: DiskHangs, Needs: Disk, Next: next, Warning: h.Member.Serves && !d.lacksQuorum(),
+			What:   fmt.Sprintf("the disk of %s hangs: a write has not ended for %v", h.DataDir, h.Member.Pending.Round(time.Second)),
+			Remedy: "check the disk, its volume and whether the file system is frozen; for the messages of the kernel, " + next.run(),
+		})
+	}
+}
+
+func (d *diagnosis) slowDisks() {
+	measured := d.only(func(h host) bool { return h.Member.Sync > 0 && h.Member.Pending < hangingDisk })
+	for _, h := range measured {
+		fastest := slices.MinFunc(measured, func(a, b host) int { return cmp.Compare(a.Member.Sync, b.Member.Sync) })
+		alone := h.Member.Sync >= max(suspectSync, slowFactor*fastest.Member.Sync)
+		if !alone && h.Member.Sync < slowSync {
+			continue
+		}
+		what := fmt.Sprintf("the disk of %s is slow: a sync takes %v", h.DataDir, h.Member.Sync.Round(time.Millisecond))
+		if alone {
+			what += fmt.Sprintf(", and %v on %s", fastest.Member.Sync.Round(10*time.Microsecond), fastest.Name)
+		}
+		d.add(Finding{
+			Where: h.Name, Code: SlowDisk, Warning: true, Needs: Disk, Next: Command{Verb: Doctor}, What: what,
+			Remedy: "stop other work on that disk, or raise the I/O limit of its volume; muster doctor measures it",
+		})
+	}
+}
+
+func (d *diagnosis) lagging() {
+	for _, h := range d.only(func(h host) bool { return h.Member.Heard && h.Member.Lag >= longLag && h.Member.Pending < hangingDisk }) {
+		d.add(Finding{
+			Where: h.Name, Code: MemberLags, Warning: true, Needs: Inspection, Next: Command{Verb: Doctor},
+			What:   fmt.Sprintf("the member is %v behind the leader", h.Member.Lag.Round(time.Second)),
+			Remedy: "unless it catches up after a start, run muster doctor to measure its disk and its network",
+		})
+	}
+}
+
+func (d *diagnosis) crashes() {
+	for _, h := range d.only(func(h host) bool { return h.Crash != "" && h.Member.Serves }) {
+		next := Command{Logs, h.Name}
+		d.add(Finding{
+			Where: h.Name, Code: MemberRestarted, Warning: true, Needs: Inspection, Next: next, Remedy: next.run(),
+			What: fmt.Sprintf("%s was restarted within the last hour (%d in all): %s", h.Unit, h.Restarts, h.Crash),
+		})
+	}
+}
+
+func (d *diagnosis) elections() {
+	most := 0
+	for _, h := range d.hosts {
+		most = max(most, h.Member.Elections)
+	}
+	if most >= manyElections {
+		d.add(Finding{
+			Where: Cluster, Code: FrequentElections, Warning: true, Needs: Inspection, Next: Command{Verb: Doctor},
+			What:   fmt.Sprintf("the leader has changed %d times in the last %.0f minutes", most, ElectionWindow.Minutes()),
+			Remedy: "unless members were restarted, run muster doctor to measure the disks and the network",
+		})
+	}
+}
+
+func (d *diagnosis) settings() {
+	for _, h := range d.only(func(h host) bool { return len(h.Settings.Differences) > 0 }) {
+		differences := strings.Join(h.Settings.Differences, "; ")
+		f := Finding{
+			Where: h.Name, Code: SettingsDiffer, Warning: true, Next: Command{Verb: Plan},
+			What:   "the settings in effect differ from the inventory: " + differences,
+			Remedy: "if the inventory is current, run muster plan to see what apply would change",
+		}
+		if file := h.Settings.DropIn; file != "" {
+			f.What, f.Needs = "the drop-in "+file+" overrides the inventory: "+differences, Inventory
+			f.Remedy = "enter the settings that you want to keep in the inventory, delete that file, and run muster apply"
+		}
+		d.add(f)
+	}
+}

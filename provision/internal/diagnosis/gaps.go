@@ -1,0 +1,125 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Topic is the subject of a reading, in the words of a finding.
+type Topic string
+
+// The readings that can fail.
+const (
+	HostState       Topic = "the state of the host"
+	MemberState     Topic = "the status of the member"
+	Readiness       Topic = "the readiness of the member"
+	MemberHistory   Topic = "the history of the member"
+	MemberMetrics   Topic = "the metrics of the member"
+	MemberCondition Topic = "the sync times of the member"
+	MemberLog       Topic = "the log of the member"
+	MemberContents  Topic = "the revision of the member"
+	KeyHash         Topic = "the hash of the keys"
+	UnitSettings    Topic = "the settings in effect"
+	PeerPorts       Topic = "the connections to the peer ports"
+	FormerAddress   Topic = "the member at the address in the unit"
+	DataDirectory   Topic = "the data directory"
+	SnapshotTimer   Topic = "the result of the last scheduled snapshot"
+	HostSnapshots   Topic = "the scheduled snapshots"
+	LocalSnapshots  Topic = "the snapshots on this workstation"
+	Certificates    Topic = "the certificates on this workstation"
+	Ledger          Topic = "the ledger of this workstation"
+	Store           Topic = "the continuous backup"
+	OtherMember     Topic = "a member that the inventory lacks"
+	FormerMember    Topic = "a member of a replaced cluster"
+	FormerMachines  Topic = "the former machines of the cluster"
+)
+
+// Gap is a reading that has failed. It proves neither health nor damage.
+type Gap struct {
+	Where       string
+	Topic       Topic
+	Error, Hint string
+}
+
+func (g Gap) String() string {
+	if g.Where == Cluster {
+		return g.cause()
+	}
+	return g.Where + ": " + g.cause()
+}
+
+func (g Gap) cause() string { return fmt.Sprintf("%s cannot be read: %s", g.Topic, g.Error) }
+
+func (d *diagnosis) named(name string) host {
+	if hosts := d.only(func(h host) bool { return h.Name == name }); len(hosts) > 0 {
+		return hosts[0]
+	}
+	return host{}
+}
+
+// hidesWrites reports whether a gap can hide a running cluster, or a source with more writes.
+func (d *diagnosis) hidesWrites(g Gap) bool {
+	switch m := d.named(g.Where).Member; g.Topic {
+	case MemberState:
+		return m.Unknown
+	case MemberHistory:
+		return m.Serves
+	case HostState, FormerAddress, DataDirectory, HostSnapshots, LocalSnapshots, Ledger, Store, OtherMember:
+		return true
+	}
+	return false
+}
+
+// holdBack leaves it to a person to rebuild the cluster while a gap may hide a better way.
+func (d *diagnosis) holdBack() {
+	at := slices.IndexFunc(d.Gaps, d.hidesWrites)
+	for i := range d.found {
+		if f := &d.found[i]; at >= 0 && f.Rebuilds && f.Needs == "" && f.Next.Verb.Rebuilds() {
+			f.Needs = Inspection
+			f.Remedy = fmt.Sprintf("first check %s (%s), which may show a way that loses less; if that is not possible, %s", d.Gaps[at].Topic, d.Gaps[at].Where, f.Remedy)
+		}
+	}
+}
+
+// told reports whether a finding has the error of a gap, or the cause of that error.
+func (d *diagnosis) told(g Gap) bool {
+	about := func(codes ...Code) bool { _, found := d.found.With(codes...).About(g.Where); return found }
+	_, rebuilds := d.found.Rebuild()
+	switch g.Topic {
+	case HostState:
+		return about(HostUnreachable)
+	case Certificates:
+		return d.has(PKIMissing, NotInstalled)
+	case KeyHash:
+		return about(NotCompared)
+	case MemberState:
+		return about(HostUnreachable, MemberFailing, NotRead)
+	}
+	return rebuilds && !d.Undecided && d.isDoubt(g)
+}
+
+// isDoubt reports whether Rebuild names a gap.
+func (d *diagnosis) isDoubt(g Gap) bool {
+	return d.hidesWrites(g) || g.Topic == FormerMachines
+}
+
+// gaps adds one finding for each place with readings that have failed.
+func (d *diagnosis) gaps() {
+	var added Findings
+	for _, g := range d.Gaps {
+		if d.told(g) {
+			continue
+		}
+		at := slices.IndexFunc(added, func(f Finding) bool { return f.Where == g.Where })
+		if at >= 0 {
+			added[at].What += "; " + g.cause()
+			continue
+		}
+		added = append(added, Finding{
+			Where: g.Where, Code: NotRead, Warning: true, Needs: Inspection, Next: status, What: g.cause(),
+			Remedy: cmp.Or(g.Hint, "correct the cause, and "+status.run()+" again"),
+		})
+	}
+	d.found = append(d.found, added...)
+}

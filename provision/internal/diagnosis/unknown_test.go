@@ -1,0 +1,107 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func silent(h *Host) { h.Member = Member{Problem: "no answer", Unknown: true} }
+func refusesSSH(h *Host) {
+	*h = Host{Name: h.Name, Unreachable: "no key is accepted", Member: h.Member}
+}
+func is(c Condition) func(*Host) { return func(h *Host) { h.Member.Condition = c } }
+
+func unread(where string, topic Topic) accident {
+	return func(o *Observation) { o.Gaps = append(o.Gaps, Gap{Where: where, Topic: topic, Error: "timeout"}) }
+}
+
+func after(size int, accidents ...accident) Observation {
+	o := healthy(size)
+	for _, happen := range accidents {
+		happen(&o)
+	}
+	return o
+}
+
+func TestEverydayIncidents(t *testing.T) {
+	const (
+		all, two = "prod serves with 3 of 3 members; 1 may fail", "prod serves with 2 of 3 members; one more failure stops it"
+		down     = "NO QUORUM: writes fail"
+		noSSH    = "a host-unreachable: status (machine); b host-unreachable: status (machine); c host-unreachable: status (machine)"
+	)
+	fast, hangs := on("ab", is(Condition{Sync: time.Millisecond})), is(Condition{Pending: 9 * time.Second})
+	for name, c := range map[string]struct {
+		seen     Observation
+		verdict  string
+		health   Health // of the last host
+		findings string
+	}{
+		"healthy":              {after(3), all, Healthy, ""},
+		"one member":           {after(1), "prod serves with 1 of 1 members; one failure stops it", Healthy, ""},
+		"stopped":              {after(3, on("c", stops)), two, Failing, "c member-stopped: apply"},
+		"two stopped":          {after(3, on("a", waits), on("bc", stops)), down, Failing, "b member-stopped: apply; c member-stopped: apply"},
+		"silent":               {after(3, on("c", silent)), two + "; c could not be asked; some checks were not possible", HealthUnknown, "c not-read: logs c (inspection)"},
+		"silent, but it votes": {after(3, on("c", silent), on("c", is(Condition{Heard: true}))), all, HealthUnknown, "c member-failing: logs c (inspection)"},
+		"lost to the leader":   {after(3, on("c", vanishes), on("c", is(Condition{Silent: time.Minute}))), two, Failing, "c host-unreachable: status (machine)"},
+		"no SSH":               {after(3, on("abc", refusesSSH)), all + "; the hosts were not examined", Healthy, noSSH},
+		"no route at all": {after(3, on("abc", vanishes)), "UNKNOWN whether prod serves: a, b, c could not be asked", HealthUnknown,
+			noSSH + "; cluster not-read: status (machine)"},
+		"the last copy may be in memory": {after(1, on("a", silent), on("a", func(h *Host) { h.HasData = false })),
+			"UNKNOWN whether prod serves: a could not be asked", HealthUnknown, "cluster not-read: status (machine)"},
+		"snapshots not read": {after(3, on("a", waits), on("bc", empties), unread("b", HostSnapshots)), down, Failing, "cluster majority-lost: recover (inspection) blocks"},
+		"busy disk":          {after(3, fast, on("c", is(Condition{Sync: 20 * time.Millisecond, Pending: time.Second}))), all, Healthy, ""},
+		"slow disk":          {after(3, fast, on("c", is(Condition{Sync: 30 * time.Millisecond}))), all, Degraded, "c slow-disk: doctor (disk) warning"},
+		"equally slow disks": {after(3, on("abc", is(Condition{Sync: 30 * time.Millisecond}))), all, Healthy, ""},
+		"hanging disk":       {after(3, on("c", silent), on("c", hangs)), two, Failing, "c disk-hangs: exec c -- dmesg (disk)"},
+		"two hanging disks":  {after(3, on("bc", hangs)), down, Failing, "b disk-hangs: exec b -- dmesg (disk); c disk-hangs: exec c -- dmesg (disk)"},
+		"lag":                {after(3, on("c", is(Condition{Heard: true, Lag: time.Minute}))), all, Degraded, "c member-lags: doctor (inspection) warning"},
+		"crash":              {after(3, on("c", func(h *Host) { h.Crash = "oom-kill" })), all, Degraded, "c member-restarted: logs c (inspection) warning"},
+		"elections":          {after(3, on("c", is(Condition{Elections: 4}))), all, Healthy, "cluster frequent-elections: doctor (inspection) warning"},
+		"drop-in": {after(3, on("c", func(h *Host) { h.Settings = Settings{Differences: []string{"x"}, DropIn: "override.conf"} })), all, Healthy,
+			"c settings-differ: plan (inventory) warning"},
+		"recover was killed": {after(3, alarm("CORRUPT", "6d7573746572"), on("ab", func(h *Host) { h.HasData = false })),
+			"WRITES ARE BLOCKED by the alarm CORRUPT: prod serves only reads, with 3 of 3 members; 1 may fail", Failing,
+			"cluster majority-lost: recover --from a blocks; cluster writes-blocked: ctl -- alarm disarm (inspection)"},
+	} {
+		found := Of(c.seen)
+		verdict, health := Judge("prod", c.seen, found).Text, HealthOf(c.seen.Hosts[len(c.seen.Hosts)-1], found)
+		if got := summary(found); got != c.findings || verdict != c.verdict || health != c.health {
+			t.Errorf("%s:\n got %s | %s | %s\nwant %s | %s | %s", name, verdict, health, got, c.verdict, c.health, c.findings)
+		}
+	}
+}
+
+func TestAllow(t *testing.T) {
+	stranger := func(o *Observation) { o.Strangers = []Stranger{{"d", "d1"}} }
+	for name, c := range map[string]struct {
+		action  Action
+		names   string
+		seen    Observation
+		allowed bool
+	}{
+		"one of three":                 {Restart, "a", after(3), true},
+		"two of three":                 {Restart, "ab", after(3), false},
+		"beside a silent member":       {Restart, "a", after(3, on("c", silent)), false},
+		"beside a host that is away":   {Restart, "a", after(3, on("c", vanishes)), false},
+		"the silent member":            {Reconfigure, "c", after(3, on("c", silent)), true},
+		"all are silent":               {Reconfigure, "abc", after(3, on("abc", silent)), false},
+		"none has a leader":            {Reconfigure, "abc", after(3, on("abc", waits)), true},
+		"silent without a quorum":      {Reconfigure, "abc", after(3, on("ab", exits()), on("c", silent)), true},
+		"the only member":              {Restart, "a", after(1), true},
+		"the only member, no rollback": {Reconfigure, "a", after(1, on("a", silent)), false},
+		"a dropped member":             {Prune, "e", after(3, stranger), true},
+		"a member of a colleague":      {Prune, "d", after(3, stranger), false},
+		"without a minority":           {LeaveOut, "ab", after(5), true},
+		"without half":                 {LeaveOut, "ab", after(4), false},
+		"first installation":           {LeaveOut, "a", after(3, on("abc", isNew)), false},
+		"heal without the ledger":      {Heal, "a", after(3, unread(Cluster, Ledger)), false},
+		"heal with a host away":        {Heal, "a", after(5, on("e", vanishes), unread("e", HostState)), true},
+		"recover what serves":          {Salvage, "", after(3), false},
+		"recover what is unknown":      {Salvage, "", after(3, on("abc", silent)), true},
+	} {
+		if err := Allow(Operation{c.action, strings.Split(c.names, "")}, c.seen); (err == nil) != c.allowed {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+// Package evidence reads hosts, members, backups and the workstation for package diagnosis, and
+// changes none of them. Each reading is present, absent, failed or not asked, and its deadline follows
+// the link to its host. The slow readings are taken only when a finding depends on them.
+package evidence
+
+import (
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/archive"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/ledger"
+)
+
+// Evidence is all that was read of a cluster. It is a plain value: the debug log has it as JSON, and
+// tests replay it.
+type Evidence struct {
+	Now          time.Time
+	Setup        Setup
+	Hosts        []OfHost
+	Certificates Reading[Certificates]       `json:",omitzero"`
+	Ledger       Reading[ledger.Entry]       `json:",omitzero"`
+	Snapshots    Reading[[]Snapshot]         `json:",omitzero"`
+	Store        Reading[[]archive.Span]     `json:",omitzero"`
+	Outsiders    []Outsider                  `json:",omitzero"`
+	Former       []Former                    `json:",omitzero"`
+	Original     Reading[diagnosis.Original] `json:",omitzero"`
+	// Largest only completes the text of a finding.
+	Largest Reading[diagnosis.Consumer] `json:",omitzero"`
+}
+
+// Setup is what the inventory and the operation say.
+type Setup struct {
+	PKIDir     string
+	ExternalCA bool `json:",omitzero"`
+	// BackupTo is empty without a continuous backup.
+	BackupTo    string        `json:",omitzero"`
+	BackupEvery time.Duration `json:",omitzero"`
+	Encrypted   bool          `json:",omitzero"`
+	// Spared reports that BackupTo belongs to the original of this cluster, and ForeignLedger that the ledger does.
+	Spared, ForeignLedger bool `json:",omitzero"`
+	Undecided             bool `json:",omitzero"`
+}
+
+// OfHost are the readings of one host and its member.
+type OfHost struct {
+	Name, DataDir, PeerURL, ClientURL string
+	Facts                             Reading[diagnosis.Host] `json:",omitzero"`
+	// Clone is the client URL at which the member of this host runs on another machine.
+	Clone Reading[string] `json:",omitzero"`
+	// Member is absent if no process listens. Untrusted reports that a certificate is why it is not present.
+	Member    Reading[Answer]           `json:",omitzero"`
+	Untrusted bool                      `json:",omitzero"`
+	Metrics   Reading[Metrics]          `json:",omitzero"`
+	Ready     Reading[bool]             `json:",omitzero"`
+	History   Reading[report.History]   `json:",omitzero"`
+	Condition Reading[report.Condition] `json:",omitzero"`
+	Contents  Reading[Contents]         `json:",omitzero"`
+	Hash      Reading[string]           `json:",omitzero"`
+	Log       Reading[Log]              `json:",omitzero"`
+	Settings  Reading[Settings]         `json:",omitzero"`
+	// Closed are the hosts whose peer port listens but cannot be reached from this one.
+	Closed Reading[[]string] `json:",omitzero"`
+	// SnapshotLog is the command that shows why the last scheduled snapshot has failed.
+	SnapshotLog Reading[string]     `json:",omitzero"`
+	Scheduled   Reading[[]Snapshot] `json:",omitzero"`
+	Data        Reading[Data]       `json:",omitzero"`
+}
+
+// Result is the evidence, and what follows from it.
+type Result struct {
+	diagnosis.Observation
+	Evidence Evidence
+	Findings diagnosis.Findings
+	// Ledger is zero if it describes another cluster, or cannot be read.
+	Ledger ledger.Entry
+}
+
+// Result is a pure function of the evidence.
+func (e Evidence) Result() *Result {
+	r := e.observe()
+	r.Findings = diagnosis.Of(r.Observation)
+	return r
+}
+
+// Of returns the readings of a host. A nil Result has none.
+func (r *Result) Of(host string) OfHost {
+	if r != nil {
+		for _, h := range r.Evidence.Hosts {
+			if h.Name == host {
+				return h
+			}
+		}
+	}
+	return OfHost{}
+}
+
+// Spans returns what the continuous backup can restore, as far as it was read.
+func (r *Result) Spans() []archive.Span {
+	if r.Backup == nil {
+		return nil
+	}
+	return r.Backup.Spans
+}

@@ -1,0 +1,161 @@
+package evidence
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"muster/provision/internal/diagnosis"
+)
+
+// observe combines the readings. A failed one leaves its fields zero, and is listed as a gap.
+func (e Evidence) observe() *Result {
+	r := &Result{Evidence: e}
+	r.Now, r.Undecided = e.Now, e.Setup.Undecided
+	for _, h := range e.Hosts {
+		r.Hosts = append(r.Hosts, e.host(h))
+	}
+	r.useWorkstation()
+	r.listMembers()
+	r.useBackup()
+	r.useOtherMembers()
+	if e.Original.State == Present {
+		r.Original = &e.Original.Value
+	}
+	if e.Largest.State == Present {
+		r.Largest = &e.Largest.Value
+	}
+	r.listGaps()
+	return r
+}
+
+func gap[T any](r *Result, where string, topic diagnosis.Topic, of Reading[T]) {
+	if of.State == Failed {
+		r.Gaps = append(r.Gaps, diagnosis.Gap{Where: where, Topic: topic, Error: of.Error, Hint: of.Hint})
+	}
+}
+
+func (r *Result) listGaps() {
+	e := r.Evidence
+	for i, h := range e.Hosts {
+		gap(r, h.Name, diagnosis.HostState, h.Facts)
+		gap(r, h.Name, diagnosis.FormerAddress, h.Clone)
+		gap(r, h.Name, diagnosis.MemberState, h.Member)
+		// The metrics port of a member that is known to be down, or not to answer, is no further news.
+		if h.Member.State == Present || h.Untrusted || r.Hosts[i].Member.Serves {
+			gap(r, h.Name, diagnosis.MemberMetrics, h.Metrics)
+			gap(r, h.Name, diagnosis.MemberHistory, h.History)
+			gap(r, h.Name, diagnosis.MemberCondition, h.Condition)
+		}
+		gap(r, h.Name, diagnosis.Readiness, h.Ready)
+		gap(r, h.Name, diagnosis.MemberContents, h.Contents)
+		gap(r, h.Name, diagnosis.KeyHash, h.Hash)
+		gap(r, h.Name, diagnosis.MemberLog, h.Log)
+		gap(r, h.Name, diagnosis.UnitSettings, h.Settings)
+		gap(r, h.Name, diagnosis.PeerPorts, h.Closed)
+		gap(r, h.Name, diagnosis.SnapshotTimer, h.SnapshotLog)
+		gap(r, h.Name, diagnosis.HostSnapshots, h.Scheduled)
+		gap(r, h.Name, diagnosis.DataDirectory, h.Data)
+	}
+	gap(r, diagnosis.Cluster, diagnosis.Certificates, e.Certificates)
+	gap(r, diagnosis.Cluster, diagnosis.Ledger, e.Ledger)
+	gap(r, diagnosis.Cluster, diagnosis.LocalSnapshots, e.Snapshots)
+	gap(r, diagnosis.Cluster, diagnosis.Store, e.Store)
+	gap(r, diagnosis.Cluster, diagnosis.FormerMachines, e.Original)
+	for _, m := range e.Outsiders {
+		if contact := e.contact(m.ID); !contact.Heard && contact.Silent == 0 {
+			gap(r, diagnosis.Cluster, diagnosis.OtherMember, m.Led)
+		}
+	}
+	for _, m := range e.Former {
+		gap(r, diagnosis.Cluster, diagnosis.FormerMember, m.Runs)
+	}
+}
+
+func (e Evidence) host(of OfHost) diagnosis.Host {
+	h := of.Facts.Value
+	h.Name, h.DataDir, h.PeerURL, h.Member = of.Name, of.DataDir, of.PeerURL, e.member(of)
+	if of.Facts.State != Present {
+		h.Unreachable, h.UnreachableHint = of.Facts.Error, of.Facts.Hint
+		return h
+	}
+	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
+	h.Log, h.Crash = of.Log.Value.Lines, of.Log.Value.Crash
+	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
+		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
+	}
+	h.SnapshotLog, h.Scheduled = of.SnapshotLog.Value, manifests(of.Scheduled.Value)
+	h.Data, h.DataError = of.Data.Value.Found, of.Data.Value.Unusable
+	return h
+}
+
+func (h *OfHost) serves() bool {
+	return h.Member.Value.Led() && !h.Member.Value.View.Learner || h.Ready.Value
+}
+
+func (e Evidence) member(h OfHost) diagnosis.Member {
+	answer, told, metrics := h.Member.Value, h.History.Value, h.Metrics.Value
+	m := diagnosis.Member{
+		Serves: h.serves(), Untrusted: h.Untrusted, Problem: cmp.Or(answer.Stuck, h.Member.Error), GrowthLimits: metrics.GrowthLimits,
+		History: told.History, Conflicts: told.Conflicts, Lineage: told.Lineage, Revision: max(answer.View.Revision, told.Revision),
+		Hash: h.Hash.Value, HashError: h.Hash.Error,
+	}
+	if facts := h.Facts.Value; m.Problem != "" && facts.Unit != "" {
+		m.Problem += fmt.Sprintf(" (%s is %s)", facts.Unit, facts.UnitState)
+	}
+	if h.History.State == Failed {
+		m.HistoryError = h.History.Error
+	}
+	if v := answer.View; v.MemberID != 0 {
+		m.ID, m.ClusterID = hexID(v.MemberID), hexID(v.ClusterID)
+		m.InUse, m.Quota, m.Alarms = v.DBInUse, v.Quota, alarmsIn(v.Errors)
+	}
+	led, measured := metrics.Values[hasLeader]
+	m.Leaderless = !m.Serves && (measured && led == 0 || m.ID != "" && answer.View.Leader == 0)
+	m.Unknown = !m.Leaderless && h.Ready.State != Present && (h.Member.State == Failed || h.Member.State == NotAsked || h.Ready.State == Failed)
+	m.Condition = e.contact(cmp.Or(m.ID, e.listedID(h), h.Facts.Value.MemberID))
+	own := h.Condition.Value
+	if m.Pending = own.DiskPending; own.SyncSamples >= enoughSyncs {
+		m.Sync = own.Sync
+	}
+	for _, at := range own.LeaderChanges {
+		if own.Now.Sub(at) < diagnosis.ElectionWindow {
+			m.Elections++
+		}
+	}
+	return m
+}
+
+// enoughSyncs keeps a single slow sync of an idle member from being a finding.
+const enoughSyncs = 5
+
+// contact returns what a serving leader knows of a member.
+func (e *Evidence) contact(id string) (c diagnosis.Condition) {
+	for i := range e.Hosts {
+		for _, peer := range e.Hosts[i].Condition.Value.Peers {
+			if peer.Member != id || !e.Hosts[i].serves() {
+				continue
+			}
+			if c.Heard, c.Lag = peer.SinceContact < recentContact, peer.Behind; peer.SinceContact >= lostContact {
+				c.Silent = peer.SinceContact
+			}
+		}
+	}
+	return c
+}
+
+var alarmText = regexp.MustCompile(`^(?:memberID:(\d+) )?alarm:(\w+)`)
+
+func alarmsIn(texts []string) (alarms []diagnosis.Alarm) {
+	for _, text := range texts {
+		if m := alarmText.FindStringSubmatch(text); m != nil {
+			alarm := diagnosis.Alarm{Type: m[2], MemberID: "0"} // it may name no member
+			if id, err := strconv.ParseUint(m[1], 10, 64); err == nil {
+				alarm.MemberID = hexID(id)
+			}
+			alarms = append(alarms, alarm)
+		}
+	}
+	return alarms
+}

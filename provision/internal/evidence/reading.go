@@ -1,0 +1,76 @@
+package evidence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"muster/provision/hint"
+)
+
+// State says what has become of a reading.
+type State string
+
+// Only Present and Absent are evidence.
+const (
+	NotAsked State = ""
+	Present  State = "present"
+	Absent   State = "absent"
+	Failed   State = "failed"
+)
+
+// Reading is the result of one question. Value is zero unless it is Present.
+type Reading[T any] struct {
+	State State `json:",omitzero"`
+	Value T     `json:",omitzero"`
+	// Error says why it has failed, or what shows that it is absent. Hint is the fix, if one is known.
+	Error, Hint string `json:",omitzero"`
+}
+
+// Err returns the error of a failed reading, or nil.
+func (r Reading[T]) Err() error {
+	if r.State != Failed {
+		return nil
+	}
+	return hint.Add(errors.New(r.Error), r.Hint)
+}
+
+// absence is an error which proves that the subject of a reading does not exist.
+type absence struct{ error }
+
+func absent(format string, args ...any) error { return absence{fmt.Errorf(format, args...)} }
+
+func readingOf[T any](value T, err error) Reading[T] {
+	switch {
+	case err == nil:
+		return Reading[T]{State: Present, Value: value}
+	case errors.As(err, new(absence)):
+		return Reading[T]{State: Absent, Error: err.Error()}
+	}
+	return Reading[T]{State: Failed, Error: err.Error(), Hint: hint.Of(err)}
+}
+
+// within returns a context whose cause names its time limit.
+func within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
+}
+
+func together(tasks ...func()) {
+	var all sync.WaitGroup
+	for _, task := range tasks {
+		all.Go(task)
+	}
+	all.Wait()
+}
+
+// pause reports whether the time has passed before the context has ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,152 @@
+package evidence
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/member"
+	"muster/provision/remote"
+)
+
+// The time limits, without the time on the link.
+const (
+	callTimeout   = 5 * time.Second
+	listenTimeout = 2 * time.Second
+	scriptTimeout = 20 * time.Second
+)
+
+// route is a way to the members: through a host, or with none directly from the workstation.
+type route struct{ host *remote.Host }
+
+func through(h *Host) route { return route{h.Remote} }
+
+func (r route) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if r.host == nil {
+		return (&net.Dialer{Timeout: listenTimeout}).DialContext(ctx, network, address)
+	}
+	return r.host.DialContext(ctx, network, address)
+}
+
+func (r route) call(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.host == nil { // this link is not measured
+		return within(ctx, 2*callTimeout)
+	}
+	return within(ctx, r.host.Limit(callTimeout))
+}
+
+// errNoConnection is wrapped when the route works, and the address neither accepts nor refuses a connection.
+var errNoConnection = errors.New("no connection")
+
+// listens returns nil if a process listens at a URL. Only a refusal proves its absence.
+func (r route) listens(ctx context.Context, text string) error {
+	u, err := url.Parse(text)
+	if err != nil {
+		return err
+	}
+	var conn net.Conn
+	if r.host == nil {
+		conn, err = r.dial(ctx, "tcp", u.Host)
+	} else {
+		conn, err = r.host.DialWithin(ctx, u.Host, listenTimeout)
+	}
+	switch {
+	case err == nil:
+		release(conn)
+		return nil
+	case isRefusal(err):
+		return absent("no process listens at %s", text)
+	case errors.Is(err, remote.ErrConnectionLost) || errors.Is(err, remote.ErrNoForwarding) || ctx.Err() != nil:
+		return err
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%w to %s: timeout", errNoConnection, text)
+	}
+	return fmt.Errorf("%w to %s: %w", errNoConnection, text, err)
+}
+
+// isRefusal goes by the text, which is all that sshd tells of the cause.
+func isRefusal(err error) bool {
+	return strings.Contains(strings.ToLower(err.Error()), "connection refused")
+}
+
+// release closes a connection that has only read.
+func release(conn io.Closer) { conn.Close() }
+
+// ask calls a function with a client of the member at a URL, which must listen.
+func ask[T any](ctx context.Context, r route, config *tls.Config, at string, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
+	ctx, cancel := r.call(ctx)
+	defer cancel()
+	client, err := member.Connect(at, config, r.dial)
+	if err != nil {
+		return answer, err
+	}
+	defer release(client)
+	if answer, err = do(ctx, client); err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return answer, err
+}
+
+// rejects returns the error of a TLS connection if one side does not accept the certificate of the other.
+// A gRPC client tries again until its deadline, and does not tell.
+func (r route) rejects(ctx context.Context, config *tls.Config, at string) error {
+	_, err := r.get(ctx, config, at+"/version")
+	var alert *net.OpError
+	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &alert) && alert.Op == "remote error" {
+		return fmt.Errorf("no TLS connection to the member is possible: %w", errors.Unwrap(err))
+	}
+	return nil
+}
+
+var errUnavailable = errors.New("503 Service Unavailable")
+
+// get reads a URL. A route that the server does not have is absent, as in etcd and in earlier releases.
+func (r route) get(ctx context.Context, config *tls.Config, address string) ([]byte, error) {
+	ctx, cancel := r.call(ctx)
+	defer cancel()
+	client := &http.Client{Transport: &http.Transport{DialContext: r.dial, TLSClientConfig: config, DisableKeepAlives: true}}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		return io.ReadAll(io.LimitReader(response.Body, 10<<20))
+	case http.StatusNotFound:
+		return nil, absent("%s returns %s", address, response.Status)
+	case http.StatusServiceUnavailable:
+		return nil, fmt.Errorf("%s returns %w", address, errUnavailable)
+	}
+	return nil, fmt.Errorf("%s returns %s", address, response.Status)
+}
+
+func decoded[T any](body []byte, err error) Reading[T] {
+	var value T
+	if err == nil {
+		err = json.Unmarshal(body, &value)
+	}
+	return readingOf(value, err)
+}
+
+// run returns the output of a script that only reads.
+func (h *Host) run(ctx context.Context, c remote.Command) (string, error) {
+	ctx, cancel := within(ctx, h.Remote.Limit(scriptTimeout))
+	defer cancel()
+	result, err := h.Remote.Run(ctx, c)
+	return result.Stdout, err
+}

@@ -1,0 +1,130 @@
+package evidence
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/kvserver/report"
+	"muster/provision/desired"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/remote"
+	"muster/templates"
+)
+
+// Settings compares the flags in effect with the inventory.
+type Settings struct {
+	diagnosis.Settings
+	// Stale reports a process with other flags than a restart would give it.
+	Stale bool `json:",omitzero"`
+}
+
+// settingsScript prints the command line of the process $2, and the drop-ins of the unit $1.
+const settingsScript = `cat "/proc/$2/cmdline" 2>/dev/null
+[ -n "$1" ] || exit 0
+files=$(systemctl show -p DropInPaths "$1") || exit
+for file in ${files#DropInPaths=}; do
+	printf '\nmuster drop-in %s\n' "$file"
+	[ ! -e "$file" ] || cat "$file" || exit
+done`
+
+func readSettings(ctx context.Context, h *Host) (Settings, error) {
+	unit, pid := h.unit(), 0
+	for _, latest := range h.Facts.Unit.MainPIDs {
+		pid = latest
+	}
+	name, parse := unit.Name, templates.ReadUnit
+	if unit.IsPod() {
+		name, parse = "", templates.ReadPod
+	}
+	out, err := h.run(ctx, remote.Command{Label: "read the settings of the member", Script: settingsScript, Args: []string{name, strconv.Itoa(pid)}})
+	if err != nil {
+		return Settings{}, err
+	}
+	installed, _, err := parse(h.Facts.Files[unit.Path].Text)
+	if err != nil {
+		return Settings{}, hint.Add(err, "run muster apply to write it again")
+	}
+	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
+	if err != nil {
+		return Settings{}, err
+	}
+	s, err := compareSettings(out, installed, wanted, h.Facts.Record.Release == report.Release())
+	s.Stale = s.Stale && !unit.IsPod()
+	return s, err
+}
+
+// compareSettings reads the output of settingsScript. Another release of muster sets other flags by
+// itself, so the flags of its unit count only as far as both have them.
+func compareSettings(output string, installed, wanted []string, sameRelease bool) (s Settings, err error) {
+	parts := strings.Split(output, "\nmuster drop-in ")
+	var variables []string
+	var override, variablesFile string
+	for _, part := range parts[1:] {
+		file, text, _ := strings.Cut(part, "\n")
+		command, settings, err := templates.ReadUnit(text + "\n")
+		if err != nil {
+			return s, fmt.Errorf("%s: %w", file, err)
+		}
+		if len(command) > 0 {
+			installed, override = command, file
+		}
+		for _, setting := range settings {
+			for _, name := range serverVariable.FindAllString(setting.Value, -1) { // a value can be a secret
+				variables, variablesFile = append(variables, name+" is set"), file
+			}
+		}
+	}
+	inEffect := installed
+	if running := strings.Split(strings.TrimSuffix(parts[0], "\x00"), "\x00"); len(installed) > 0 && running[0] == installed[0] && override == "" {
+		inEffect, s.Stale = running, len(differences(running, installed, true)) > 0
+	}
+	s.Differences = differences(inEffect, wanted, sameRelease || override != "")
+	switch {
+	case len(s.Differences) > 0 && override != "":
+		s.DropIn, s.Defeats = override, true
+	case len(s.Differences) == 0:
+		s.DropIn, s.Differences = variablesFile, variables
+	}
+	return s, nil
+}
+
+var (
+	serverVariable = regexp.MustCompile(`\bETCD_[A-Z0-9_]+`)
+	// placement matches the flags that count only at the first start, or have findings of their own.
+	placement = regexp.MustCompile(`^--(initial-.*|.*-urls|data-dir)$`)
+)
+
+func differences(have, want []string, all bool) (texts []string) {
+	is, should := flagsOf(have), flagsOf(want)
+	both := maps.Clone(is)
+	maps.Copy(both, should)
+	for _, name := range slices.Sorted(maps.Keys(both)) {
+		if is[name] != should[name] && !placement.MatchString(name) && (all || is[name] != "" && should[name] != "") {
+			texts = append(texts, fmt.Sprintf("%s is %s instead of %s", name, cmp.Or(is[name], "unset"), cmp.Or(should[name], "unset")))
+		}
+	}
+	return texts
+}
+
+func flagsOf(command []string) map[string]string {
+	flags := map[string]string{}
+	for i, word := range command {
+		switch name, value, joined := strings.Cut(word, "="); {
+		case !strings.HasPrefix(name, "--"):
+		case joined:
+			flags[name] = value
+		case i+1 < len(command) && !strings.HasPrefix(command[i+1], "--"):
+			flags[name] = command[i+1]
+		default:
+			flags[name] = "true"
+		}
+	}
+	return flags
+}

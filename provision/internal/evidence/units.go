@@ -1,0 +1,89 @@
+package evidence
+
+import (
+	"context"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/remote"
+	"muster/provision/runner"
+)
+
+// Log is what a host tells of the ends of its member.
+type Log struct {
+	// Lines are the last ones of a member that does not serve, oldest first.
+	Lines []string `json:",omitzero"`
+	// MissingProgram is the program of the unit, if it does not exist.
+	MissingProgram string `json:",omitzero"`
+	// Crash is the reason for a recent restart of a member that serves.
+	Crash string `json:",omitzero"`
+}
+
+// logScript prints the program $1 if it is missing, and then $2 lines of the log.
+const logScript = `if [ -e "$1" ]; then echo; else echo "$1"; fi
+unit_log "$2" || true`
+
+func readLog(ctx context.Context, h *Host, to *OfHost) {
+	facts, serves := to.Facts.Value, to.serves()
+	started := time.Unix(int64(to.Metrics.Value.Values[report.ProcessStart]), 0).Add(-facts.ClockOffset)
+	if !facts.Installed || facts.Unprivileged || serves && (facts.Restarts == 0 || time.Since(started) > time.Hour) {
+		return
+	}
+	program, count := path.Join(h.Want.Programs.Dir, h.Want.Programs.Server), "20"
+	if serves {
+		count = "1000"
+	}
+	out, err := h.run(ctx, remote.Command{Label: "read the journal", Functions: runner.Functions(h.Want), Script: logScript, Args: []string{program, count}})
+	missing, text, _ := strings.Cut(out, "\n")
+	log := Log{Lines: strings.Split(strings.TrimSpace(text), "\n")}
+	if !facts.Running && strings.Contains(h.Facts.Files[h.unit().Path].Text, "ExecStart="+program+" ") {
+		log.MissingProgram = missing
+	}
+	if serves {
+		log = Log{Crash: crashIn(log.Lines)}
+		if log.Crash == "" && !h.unit().IsPod() { // the kubelet also counts reboots, and restarts by muster
+			log.Crash = "the end of the log has no reason"
+		}
+	}
+	to.Log = readingOf(log, err)
+}
+
+var (
+	crashCause = regexp.MustCompile(`^(error|panic|fatal error): |OOM killer|oom-kill|Watchdog timeout`)
+	processEnd = regexp.MustCompile(`Main process exited.*`)
+)
+
+// crashIn returns the line that best explains the last end of a process.
+func crashIn(lines []string) (end string) {
+	for _, line := range slices.Backward(lines) {
+		switch ended := processEnd.FindString(line); {
+		case crashCause.MatchString(line):
+			return line
+		case end != "" && (ended != "" || strings.Contains(line, "Started ")):
+			return end
+		case ended != "":
+			end = ended
+		}
+	}
+	return end
+}
+
+// readUnits reads the settings of the member and the result of its scheduled snapshots.
+func (c *reader) readUnits(ctx context.Context, h *Host, to *OfHost) {
+	if facts := to.Facts.Value; facts.Installed && !facts.Unprivileged {
+		to.Settings = readingOf(readSettings(ctx, h))
+	}
+	if h.Remote == nil || h.Want.Backup == nil {
+		return
+	}
+	unit := h.Want.Paths.BackupService
+	out, err := h.run(ctx, remote.Command{Label: "read the state of " + unit, Script: `systemctl show --property=Result "$1"`, Args: []string{unit}, AsLogin: true})
+	if result := strings.TrimPrefix(strings.TrimSpace(out), "Result="); err == nil && (result == "" || result == "success") {
+		err = absent("no snapshot has failed")
+	}
+	to.SnapshotLog = readingOf("journalctl -u "+unit, err)
+}

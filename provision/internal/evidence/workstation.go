@@ -1,0 +1,168 @@
+package evidence
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"path"
+	"slices"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/desired"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/ledger"
+	"muster/provision/inventory"
+	"muster/provision/member"
+	"muster/provision/observed"
+)
+
+// Certificates describes the certificate directory, as in diagnosis.Workstation.
+type Certificates struct {
+	CAs                      []string
+	CAExpires, ClientExpires time.Time
+	CanSign, NeedsKey        bool
+	Outdated, OutdatedHint   string `json:",omitzero"`
+}
+
+// ReadLedger reads what the workstation remembers of a cluster.
+func ReadLedger(cluster *inventory.Cluster) Reading[ledger.Entry] {
+	r := readingOf(ledger.Read(cluster))
+	if r.State == Failed && r.Hint == "" {
+		r.Hint = "without it muster cannot tell whether the members were set back: put back a readable copy, or check the data and delete " + ledger.Path(cluster)
+	}
+	return r
+}
+
+func (c *reader) readWorkstation(s Subject) {
+	c.Setup = Setup{
+		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
+		Spared: c.o.Spared, ForeignLedger: c.o.IsCopy && !ledger.IsSeparate(c.cluster),
+	}
+	if b := c.cluster.Backup; b != nil {
+		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
+	}
+	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
+	c.Ledger.Value.FindNewCluster(s.Records())
+}
+
+// Records returns the hosts as the ledger takes them.
+func (s Subject) Records() (hosts []ledger.Host) {
+	for _, h := range s.Hosts {
+		hosts = append(hosts, ledger.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record})
+	}
+	return hosts
+}
+
+// readCertificates also sets the client, if its certificate is valid.
+func (c *reader) readCertificates() (w Certificates, err error) {
+	ca, pair, err := c.o.PKI.OpenClient()
+	if err != nil {
+		return w, err
+	}
+	if w.CAs, err = observed.Fingerprints(ca); err != nil {
+		return w, err
+	}
+	client, err := member.TLS(ca, pair)
+	if err != nil {
+		return w, err
+	}
+	if w.CAExpires, w.ClientExpires = lastEnd(ca), Expiry(pair.Cert); c.Now.Before(w.ClientExpires) && c.Now.Before(w.CAExpires) {
+		c.client = client
+	}
+	if c.o.Outdated != nil {
+		w.Outdated, w.OutdatedHint = c.o.Outdated.Error(), hint.Of(c.o.Outdated)
+	}
+	if w.CanSign, err = c.o.PKI.HasKey(); err != nil || w.CanSign || c.Setup.ExternalCA {
+		return w, err
+	}
+	spec := desired.Certificates(c.cluster)
+	spec.PostponeRenewal = true
+	_, due, unfit := c.o.PKI.Examine(spec)
+	w.NeedsKey = unfit == nil && len(due) > 0 // an operation refuses an unfit directory with its own reason
+	return w, nil
+}
+
+// useWorkstation takes over the certificates, the snapshots, and the ledger unless that describes
+// another cluster of the same name.
+func (r *Result) useWorkstation() {
+	e := r.Evidence
+	certs, known := e.Certificates.Value, e.Ledger.Value
+	r.Workstation = diagnosis.Workstation{
+		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
+		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
+		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint,
+	}
+	ours := slices.ContainsFunc(e.Hosts, func(h OfHost) bool { return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID })
+	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })
+	switch w := &r.Workstation; {
+	case e.Setup.ForeignLedger:
+	case !ours && superseded && len(known.Members) > 0:
+		w.Elsewhere = endpoints(known.Members)
+	default:
+		r.Ledger = known
+		w.ClusterID, w.Lineage, w.Revision = known.ClusterID, report.At("", known.Lineage).Lineage, known.Reached
+		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
+		for i, h := range e.Hosts {
+			r.Hosts[i].Relocated = !h.Facts.Value.Installed && h.Facts.Value.ClusterID == known.ClusterID &&
+				slices.ContainsFunc(known.Members, func(m ledger.Member) bool { return m.Name == h.Name && m.ClientURL != h.ClientURL })
+		}
+	}
+}
+
+func endpoints(members []ledger.Member) (urls []string) {
+	for _, m := range members {
+		urls = append(urls, m.ClientURL)
+	}
+	return urls
+}
+
+// Expiry returns the end of the first certificate in a PEM text; zero if it cannot be read.
+func Expiry(text []byte) time.Time {
+	if cert := firstCertificate(text); cert != nil {
+		return cert.NotAfter
+	}
+	return time.Time{}
+}
+
+func firstCertificate(text []byte) *x509.Certificate {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil
+	}
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	return cert
+}
+
+// lastEnd returns when the last certificate of a bundle expires.
+func lastEnd(bundle []byte) (last time.Time) {
+	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && cert.NotAfter.After(last) {
+			last = cert.NotAfter
+		}
+	}
+	return last
+}
+
+// distrusts reports whether a host lacks the CA of muster's client certificate, as after it was set
+// back to before a replacement of the CA.
+func (c *reader) distrusts(h *Host) bool {
+	trusted := h.Facts.Files[path.Join(desired.PKIDir(c.cluster), "ca.crt")].Text
+	if c.client == nil || trusted == "" {
+		return false
+	}
+	return signs(c.o.PKI.Trusted(), c.client) && !signs([]byte(trusted), c.client)
+}
+
+func signs(bundle []byte, client *tls.Config) bool {
+	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
+		if ca, err := x509.ParseCertificate(block.Bytes); err == nil && client.Certificates[0].Leaf.CheckSignatureFrom(ca) == nil {
+			return true
+		}
+	}
+	return false
+}
