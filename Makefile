@@ -31,7 +31,7 @@ NFPM_VERSION := v2.45.2
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
+SCRIPTS := .ci/run .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
 SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/kubeadm/lifecycle/testdata/prepare provision/internal/lab/testdata/ansible/certificates
 
@@ -54,6 +54,7 @@ NODES ?= 1000
 HOSTS ?= 50,125,250,500
 INVENTORIES ?= 10,25,50,100
 TAGS ?=
+COMMIT ?= HEAD
 PREFIX ?= /usr/local
 DESTDIR ?=
 PLATFORMS ?=
@@ -109,7 +110,7 @@ dist: $(NFPM) $(SBOM) ## create archives, packages, SBOMs and checksums in dist/
 clean: ## remove what build, dist and lint created
 	rm -rf bin dist .cache
 
-##@ Before a commit (CI runs lint and test)
+##@ Before a commit (CI runs lint, test and test-readme)
 
 check: ## vet and short tests of all packages; needs only Go (3 minutes)
 	$(GO) vet -tags clients,grpcnotrace ./...
@@ -147,6 +148,9 @@ test-chaos-short: ## cause faults in clusters under load for one minute
 
 test-lab: build $(ROOTFS)/lab ## install a cluster on three systemd hosts in namespaces, and test it under faults
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestLab
+
+test-readme: $(ROOTFS)/minimal ## run the first two commands of the README of COMMIT (HEAD) as a new user on a minimal Debian (root or sudo)
+	TESTED_MODULES='$(TESTED_MODULES)' .ci/readme $< $(COMMIT)
 
 ##@ Long tests
 
@@ -302,6 +306,14 @@ $(ROOTFS)/nodes: PACKAGES := containerd runc jq podman conmon containernetworkin
 $(ROOTFS)/lab $(ROOTFS)/nodes:
 	examples/lab/require mmdebstrap:mmdebstrap
 	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/testenv/realhost/rootfs $@ $(PACKAGES)
+
+# It has only what the README names. .ci/readme adds Go.
+$(ROOTFS)/minimal:
+	examples/lab/require mmdebstrap:mmdebstrap
+	$(AS_ROOT) rm -rf --one-file-system $@.part
+	$(AS_ROOT) mkdir -p $@.part
+	$(AS_ROOT) mmdebstrap --quiet --variant=minbase --include=git,make bookworm $@.part $(or $(MUSTER_LAB_MIRROR),http://deb.debian.org/debian)
+	$(AS_ROOT) mv -T $@.part $@
 
 .cache/s3-servers:
 	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18

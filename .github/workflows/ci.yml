@@ -18,6 +18,7 @@ jobs:
           - {name: unit, targets: setup test-unit}
           - {name: clusters, targets: setup test-clusters}
           - {name: lab, targets: setup test-chaos-short test-lab}
+          - {name: readme, targets: test-readme}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -37,6 +38,6 @@ jobs:
             .cache/released-*
           key: ${{ matrix.name }}-${{ hashFiles('**/go.sum', 'Makefile') }}
           restore-keys: ${{ matrix.name }}-
-      - if: matrix.name == 'lab'
+      - if: matrix.name == 'lab' || matrix.name == 'readme'
         run: sudo apt-get install -y debian-archive-keyring
       - run: .ci/run ${{ matrix.targets }}
