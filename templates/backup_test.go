@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"muster/kvserver/test/support/tier"
 )
 
 func exampleBackup() Backup {
@@ -40,7 +42,7 @@ func TestBackupUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	analyze := need(t, "systemd-analyze")
+	analyze := tier.Need(t, "systemd-analyze")
 	if out, err := exec.Command(analyze, append([]string{"verify", "--man=no"}, paths...)...).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}

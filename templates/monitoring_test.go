@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"gopkg.in/yaml.v3"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // TestAlerts has promtool judge the alert rules.
 func TestAlerts(t *testing.T) {
-	need(t, "promtool")
+	tier.Need(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", "alerts.yml"}, {"test", "rules", "testdata/alerts.test.yml", "testdata/alerts-days.test.yml"}} {
 		if output, err := exec.Command("promtool", args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, output)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/coreos/go-systemd/v22/unit"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // A disk with nofail or _netdev in fstab may be mounted late or never. A service that
@@ -59,7 +61,7 @@ func dependenciesOnMount(t *testing.T, service []byte, mountPoint string) []stri
 			t.Fatal(err)
 		}
 	}
-	verify := exec.Command(need(t, "systemd-analyze"), "verify", "--man=no", filepath.Join(dir, "tested.service"))
+	verify := exec.Command(tier.Need(t, "systemd-analyze"), "verify", "--man=no", filepath.Join(dir, "tested.service"))
 	// At this level systemd prints the loaded unit.
 	verify.Env = append(os.Environ(), "SYSTEMD_LOG_LEVEL=debug")
 	out, err := verify.Output()

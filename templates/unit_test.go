@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/coreos/go-systemd/v22/unit"
+
+	"muster/kvserver/test/support/tier"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -133,7 +135,7 @@ func TestSystemdUnderstandsTheUnit(t *testing.T) {
 	u := exampleUnit()
 	u.Binary = "/bin/true"
 	u.Args = append(u.Args, Argument{Flag: "odd", Value: `50% of "$HOME"`})
-	out, err := exec.Command(need(t, "systemd-analyze"), "verify", "--man=no", unitFile(t, u)).CombinedOutput()
+	out, err := exec.Command(tier.Need(t, "systemd-analyze"), "verify", "--man=no", unitFile(t, u)).CombinedOutput()
 	if err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
@@ -157,7 +159,7 @@ func unitFile(t *testing.T, u MusterdUnit) string {
 const maxExposure = "15"
 
 func TestExposure(t *testing.T) {
-	analyze, path := need(t, "systemd-analyze"), unitFile(t, exampleUnit())
+	analyze, path := tier.Need(t, "systemd-analyze"), unitFile(t, exampleUnit())
 	// With --threshold the command fails when the unit is more exposed.
 	out, err := exec.Command(analyze, "security", "--offline=true", "--no-pager", "--threshold="+maxExposure, path).CombinedOutput()
 	if err != nil {
@@ -227,7 +229,7 @@ func TestUnitTestsTheGuard(t *testing.T) {
 			t.Errorf("%s: %v: %s", step.name, err, out)
 		}
 	}
-	if out, err := exec.Command(need(t, "systemd-analyze"), "verify", "--man=no", filepath.Join(dir, "tested.service")).CombinedOutput(); err != nil || strings.Contains(string(out), "tested.service") {
+	if out, err := exec.Command(tier.Need(t, "systemd-analyze"), "verify", "--man=no", filepath.Join(dir, "tested.service")).CombinedOutput(); err != nil || strings.Contains(string(out), "tested.service") {
 		t.Errorf("systemd-analyze verify: %v: %s", err, out)
 	}
 }

@@ -12,18 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/test/support/tier"
 	"muster/templates"
 )
 
 // monitored runs Prometheus with the files of muster monitoring, and runs the queries
 // of the dashboard.
 func (w *workstation) monitored(t *testing.T) {
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatalf("%v; make setup installs it", err)
-		}
-		t.Skip("prometheus is not installed; make setup installs it")
-	}
+	tier.Need(t, "prometheus")
 	file, dir := w.hosts(t), t.TempDir()
 	w.mustApply(t, file)
 	if output, err := w.command("monitoring", dir, "-f", file).CombinedOutput(); err != nil {

@@ -15,6 +15,8 @@ import (
 	"filippo.io/age/armor"
 	"filippo.io/age/plugin"
 	"golang.org/x/text/encoding/unicode"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // TestMain makes the test program a plugin of age, whose keys are X25519 keys in another encoding.
@@ -91,9 +93,7 @@ func TestAgeKeys(t *testing.T) {
 }
 
 func TestSSHKeys(t *testing.T) {
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Skip(err)
-	}
+	tier.Need(t, "ssh-keygen")
 	for _, options := range []string{
 		"-t ed25519", "-t ed25519 -Z aes256-gcm@openssh.com", "-t ed25519 -Z aes128-ctr", "-t ed25519 -Z aes192-cbc",
 		"-t ed25519 -Z chacha20-poly1305@openssh.com", "-t rsa -b 2048 -m PKCS8",

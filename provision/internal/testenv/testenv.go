@@ -3,34 +3,24 @@ package testenv
 
 import (
 	"flag"
-	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"testing"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // Need returns the path of a reference program. Without the program the test is skipped. In CI,
 // which installs the program, the test fails.
 func Need(t testing.TB, program string) string {
 	t.Helper()
-	path, err := exec.LookPath(program)
-	if err == nil {
-		return path
-	}
-	if os.Getenv("CI") != "" {
-		t.Fatalf("%v; make setup installs it", err)
-	}
-	t.Skipf("%v; make setup installs it", err)
-	return ""
+	return tier.Need(t, program)
 }
 
 // Slow skips the test with -short.
 func Slow(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("too slow for -short; make test runs it")
-	}
+	tier.Slow(t)
 }
 
 // testsPerProcessor is more than one because tests of clusters mostly wait, for elections and restarts.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,6 +25,9 @@ func TestMain(m *testing.M) {
 
 func TestStep(t *testing.T) {
 	if err := clock.Probe(); err != nil {
+		if os.Getenv("CI") != "" && runtime.GOARCH == "amd64" {
+			t.Fatal(err)
+		}
 		t.Skip(err)
 	}
 	teller := exec.Command(os.Args[0])

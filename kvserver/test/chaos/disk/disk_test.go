@@ -18,6 +18,9 @@ func newDisk(t *testing.T) (*disk.Disk, string) {
 	path := filepath.Join(t.TempDir(), "disk")
 	d, err := disk.New(path)
 	if err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal(err)
+		}
 		t.Skipf("no FUSE here: %v", err)
 	}
 	t.Cleanup(func() {

@@ -1,8 +1,9 @@
-// Package tier decides which tests of the server run: with -short, and in CI.
+// Package tier decides which tests run: with -short, and in CI.
 package tier
 
 import (
 	"os"
+	"os/exec"
 	"testing"
 )
 
@@ -14,11 +15,21 @@ func Slow(t testing.TB) {
 	}
 }
 
-// Missing skips a test that lacks a reference program. In CI the test fails.
+// Missing skips a test that lacks a program, a right or a feature of the kernel. In CI the test fails.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if os.Getenv("CI") != "" {
 		t.Fatalf(format, args...)
 	}
 	t.Skipf(format, args...)
+}
+
+// Need returns the path of a reference program that make setup installs; see Missing.
+func Need(t testing.TB, program string) string {
+	t.Helper()
+	path, err := exec.LookPath(program)
+	if err != nil {
+		Missing(t, "%v; make setup installs it", err)
+	}
+	return path
 }
