@@ -164,6 +164,7 @@ test-repeated: ## repeat tests with more kills, more members, every installer of
 	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
 	$(GO) test -count=1 -timeout 30m $(TESTFLAGS) -run TestOnlyThoseNamedGetAccess ./provision -access-seeds 40
+	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./kvserver/internal/runaway -runaway.seeds $(SEEDS)
 	$(GO) test -count=1 $(TESTFLAGS) -run TestSameAsSSH ./provision/remote -configurations 50
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnSimulatedHosts ./cmd/muster -kills 30
 

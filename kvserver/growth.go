@@ -2,6 +2,7 @@ package kvserver
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -15,8 +16,10 @@ func (s *Server) limitGrowth(ctx context.Context) *runaway.Guard {
 		return nil
 	}
 	guard, space := runaway.New(s.config.quota(), s.config.Logger), s.replica.Machine().Space()
+	file := filepath.Join(s.config.DataDir, "growth.json")
+	guard.Load(file)
 	space.Observe(guard.Note)
-	s.serve("growth limit", func() error { guard.Run(ctx, space); return nil })
+	s.serve("growth limit", func() error { guard.Run(ctx, space, file); return nil })
 	limited := prometheus.NewDesc(report.GrowthLimited, "1 for each resource whose growth is refused.", []string{"resource", "cause"}, nil)
 	s.metrics.registry.MustRegister(prometheus.CollectorFunc(func(metrics chan<- prometheus.Metric) {
 		for _, limit := range guard.Limits() {

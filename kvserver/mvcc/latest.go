@@ -3,7 +3,7 @@ package mvcc
 import "hash/maphash"
 
 const (
-	// latestSlots is how many keys are remembered at most. A slot has 48 bytes.
+	// latestSlots is how many keys are remembered at most. A slot has 56 bytes.
 	leastLatestSlots, latestSlots = 1 << 10, 1 << 18
 	// latestProbes is how many slots a key can be in. They are fewer in a table that does not grow any more,
 	// because most slots are taken then.
@@ -23,10 +23,8 @@ type latest struct {
 type latestSlot struct {
 	key                         [2]uint64
 	create, mod, version, lease int64
+	size                        int // of the encoded version; 0 if the key does not exist
 }
-
-// noVersion marks a key that does not exist.
-const noVersion = -1
 
 func newLatest(most int) *latest {
 	return &latest{
@@ -36,17 +34,14 @@ func newLatest(most int) *latest {
 	}
 }
 
-// get returns the newest version of a key without its value; ok is false if the key is not known.
-func (l *latest) get(key []byte) (r Record, exists, ok bool) {
+// get returns the newest version of a key without its value, and latestSlot.size; ok is false if the key is not known.
+func (l *latest) get(key []byte) (r Record, size int, ok bool) {
 	hashed := [2]uint64{maphash.Bytes(l.seeds[0], key), maphash.Bytes(l.seeds[1], key)}
 	slot := l.find(hashed)
 	if slot == nil || slot.key != hashed {
-		return Record{}, false, false
+		return Record{}, 0, false
 	}
-	if slot.version == noVersion {
-		return Record{}, false, true
-	}
-	return Record{CreateRevision: slot.create, ModRevision: slot.mod, Version: slot.version, Lease: slot.lease}, true, true
+	return Record{CreateRevision: slot.create, ModRevision: slot.mod, Version: slot.version, Lease: slot.lease}, slot.size, true
 }
 
 // find returns the slot of a key, or else a free one that it can have, or nil.
@@ -73,12 +68,9 @@ func (l *latest) set(key string, raw []byte) error {
 	if err != nil {
 		return err
 	}
-	if len(raw) == 0 {
-		r.Version = noVersion
-	}
 	l.put(latestSlot{
 		key:    [2]uint64{maphash.String(l.seeds[0], key), maphash.String(l.seeds[1], key)},
-		create: r.CreateRevision, mod: r.ModRevision, version: r.Version, lease: r.Lease,
+		create: r.CreateRevision, mod: r.ModRevision, version: r.Version, lease: r.Lease, size: len(raw),
 	})
 	return nil
 }

@@ -32,13 +32,13 @@ func TestLatest(t *testing.T) {
 		}
 		known := 0
 		for key, want := range last {
-			got, exists, ok := l.get([]byte(key))
+			got, size, ok := l.get([]byte(key))
 			if !ok {
 				continue
 			}
 			known++
-			if exists != (want.Version != 0) || got.CreateRevision != want.CreateRevision || got.ModRevision != want.ModRevision || got.Version != want.Version || got.Lease != want.Lease {
-				t.Errorf("%s: %+v, exists: %t; want %+v", key, got, exists, want)
+			if size != want.size() || got.CreateRevision != want.CreateRevision || got.ModRevision != want.ModRevision || got.Version != want.Version || got.Lease != want.Lease {
+				t.Errorf("%s: %+v, %d bytes; want %+v", key, got, size, want)
 			}
 		}
 		if want := min(keys, most) * 9 / 10; known < want {

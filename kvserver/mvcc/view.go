@@ -77,8 +77,8 @@ func (v View) VisitNumbers(ctx context.Context, key, end []byte, fn func(Record)
 	if v.writer == nil || len(end) != 0 {
 		return v.Visit(ctx, key, end, fn)
 	}
-	r, exists, err := v.writer.numbers(key)
-	if err == nil && exists {
+	r, size, err := v.writer.numbers(key)
+	if err == nil && size > 0 {
 		_, err = fn(r)
 	}
 	return err

@@ -133,10 +133,11 @@ func (w *Writer) Put(key, value []byte, lease int64) error {
 		Lease:          lease,
 	}
 	kind := byte(kindCreate)
-	previous, exists, err := w.previous(key)
+	previous, previousSize, err := w.previous(key)
 	if err != nil {
 		return err
 	}
+	exists := previousSize > 0
 	if exists {
 		record.CreateRevision = previous.CreateRevision
 		record.Version = previous.Version + 1
@@ -148,7 +149,8 @@ func (w *Writer) Put(key, value []byte, lease int64) error {
 	if err := w.write(rev, kind, record); err != nil {
 		return err
 	}
-	w.tell(Written{Key: key, Bytes: versionSize(key, record.size()), Created: !exists})
+	size := record.size()
+	w.tell(Written{Key: key, Bytes: versionSize(key, size), Created: !exists, Enlarged: int64(size - previousSize)})
 	return w.leaseChanged(key, previous.Lease, lease)
 }
 
@@ -340,7 +342,7 @@ func putVersion(batch *pebble.Batch, rev Revision, kind byte, record Record, siz
 
 // previous returns the newest version of a key for the next one. It has key and value only if the
 // events need them.
-func (w *Writer) previous(key []byte) (r Record, exists bool, err error) {
+func (w *Writer) previous(key []byte) (r Record, size int, err error) {
 	if w.record == nil || w.record.lazy && !w.store.rows.has(string(key)) {
 		return w.numbers(key)
 	}
@@ -348,22 +350,23 @@ func (w *Writer) previous(key []byte) (r Record, exists bool, err error) {
 }
 
 // numbers returns the newest version of a key, without key and value if that saves a read.
-func (w *Writer) numbers(key []byte) (r Record, exists bool, err error) {
+// size is that of the whole version, and 0 if the key does not exist.
+func (w *Writer) numbers(key []byte) (r Record, size int, err error) {
 	if _, changed := w.written[string(key)]; !changed {
-		if r, exists, ok := w.store.latest.get(key); ok {
-			return r, exists, nil
+		if r, size, ok := w.store.latest.get(key); ok {
+			return r, size, nil
 		}
 	}
 	return w.decodeNewest(key)
 }
 
-func (w *Writer) decodeNewest(key []byte) (r Record, exists bool, err error) {
+func (w *Writer) decodeNewest(key []byte) (r Record, size int, err error) {
 	raw, err := w.newest(key)
 	if err != nil {
-		return Record{}, false, err
+		return Record{}, 0, err
 	}
 	r, err = decodeRecord(raw)
-	return r, len(raw) != 0, err
+	return r, len(raw), err
 }
 
 // newest returns the encoded newest version of key, empty when there is none.

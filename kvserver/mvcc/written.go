@@ -8,6 +8,8 @@ type Written struct {
 	// Bytes are those of the new version, or of the deletion.
 	Bytes   int64
 	Created bool
+	// Enlarged is by how much an update has made the newest version larger; it may be negative.
+	Enlarged int64
 	// Deleted is the bytes of the version that a deletion has ended; 0 for a put.
 	Deleted int64
 	// InUse is that of the store with this change.

@@ -7,37 +7,45 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// resourceOf returns the prefix of the resource of a key: /registry/pods/, or with an API group
-// /registry/example.com/widgets/. Another key belongs to its first two directories. A vital key is
+const registry = "/registry/"
+
+// resourceOf returns the widest prefix by which a key can be limited: /registry/pods/, or with an
+// API group /registry/example.com/widgets/. It is empty for a key of another layout. A vital key is
 // never refused.
 func resourceOf(key []byte) (prefix []byte, vital bool) {
-	const registry = "/registry/"
-	end := 0
-	next := func() []byte {
-		begin := end
-		if end < len(key) {
-			if i := bytes.IndexByte(key[end+1:], '/'); i >= 0 {
-				end += i + 2
-			}
-		}
-		return key[begin:end]
-	}
 	if at := bytes.Index(key, []byte(registry)); at >= 0 {
-		end = at + len(registry)
-	} else {
-		next()
-	}
-	if bytes.IndexByte(next(), '.') >= 0 {
-		next()
+		begin := at + len(registry)
+		end := nextDirectory(key, begin)
+		if bytes.IndexByte(key[begin:end], '.') >= 0 {
+			end = nextDirectory(key, end)
+		}
+		if end > begin {
+			prefix = key[:end]
+		}
 	}
 	// Below an unknown --etcd-prefix the resource can be any directory.
 	known := key
 	if bytes.HasPrefix(key, []byte(registry)) {
-		known = key[:end]
+		known = prefix
 	}
-	return key[:end], string(key) == "compact_rev_key" || slices.ContainsFunc(
+	return prefix, string(key) == "compact_rev_key" || slices.ContainsFunc(
 		[]string{"/leases/", "/minions/", "/masterleases/", "/peerserverleases/"},
 		func(name string) bool { return bytes.Contains(known, []byte(name)) })
+}
+
+// nextDirectory returns the end of the directory of a key that starts at begin, or begin if there is
+// none. In a key without slashes, colons separate the directories.
+func nextDirectory(key []byte, begin int) int {
+	separator := byte('/')
+	if bytes.IndexByte(key, separator) < 0 {
+		separator = ':'
+	}
+	if key = key[:min(len(key), maxPrefixBytes)]; begin < len(key) {
+		if i := bytes.IndexByte(key[begin+1:], separator); i >= 0 {
+			return begin + i + 2
+		}
+	}
+	return begin
 }
 
 // isTerminating reports whether a value is a Kubernetes object with a deletionTimestamp. It is false

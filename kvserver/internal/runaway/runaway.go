@@ -1,66 +1,22 @@
-// Package runaway finds the resource that is about to fill the quota, and refuses its growth.
-//
-// Growth counts while more than four fifths of the quota are in use. A resource is limited when it
-// has grown by more than the room that is left, so each one can take about half of the room that the
-// one before it has left. The limit ends when the room is twice its growth, or half of the quota.
+// Package runaway finds the narrowest prefix that is about to fill the quota, and refuses its growth.
+// DESIGN.md has the rules.
 //
 // Every member sees all writes, and decides for its own clients before it proposes a write. Nothing
-// is replicated or stored, so members may differ in flags and releases.
+// is replicated, so members may differ in flags and releases.
 package runaway
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
+	"math"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
 	"muster/kvserver/mvcc"
 )
-
-const (
-	// maxAccounts bounds the memory. Further resources share the account of the keys without a prefix.
-	maxAccounts = 4096
-	// markBytes is by how much the mark of a deletion enlarges an object at most.
-	markBytes = 256
-	// maxKeyBytes bounds the updates of one key of a limited resource in a minute.
-	maxKeyBytes = 256 << 10
-	// Every minute one fadeShare of the new keys stops counting as growth: half of them in a day.
-	fadeShare = 2048
-)
-
-// Cause is how a resource grows.
-type Cause string
-
-// The causes are labels of a metric: do not change them.
-const (
-	NewKeys  Cause = "new keys"
-	Rewrites Cause = "rewritten keys"
-)
-
-// Limit is a resource whose growth is refused. It is also the error of a refused write.
-type Limit struct {
-	Resource string
-	Cause    Cause
-}
-
-func (l Limit) Error() string {
-	fix := "delete the keys that are not needed"
-	if l.Cause == Rewrites {
-		fix = "stop the client that rewrites them"
-	}
-	return fmt.Sprintf("musterd: the growth of %s is refused, because its %s have almost filled the quota; %s, and the limit ends after a compaction", l.Resource, l.Cause, fix)
-}
-
-func (a *account) limit() Limit {
-	return Limit{cmp.Or(strings.ToValidUTF8(a.prefix, "?"), "(other keys)"), a.cause}
-}
 
 // Space is the store; see machine.Space.
 type Space interface {
@@ -68,87 +24,112 @@ type Space interface {
 	Purged() int64
 }
 
-// Guard follows the growth of the resources on one member. It is safe for concurrent use.
+// Guard follows the growth of the prefixes on one member. It is safe for concurrent use.
 type Guard struct {
 	quota  int64
 	logger *slog.Logger
 
-	mu       sync.Mutex
-	accounts map[string]*account
-	// These are sums over the accounts, and can be read without mu.
+	mu sync.Mutex
+	tree
+	round           int64 // the sum of Round over the resources
+	periods         []period
+	inUse, revision int64
+	counted         int64 // the revision up to which the loaded accounts have all changes
+
+	// These can be read without mu.
 	limited, excused atomic.Int64
 }
 
 // New returns a guard for a positive quota in bytes.
 func New(quota int64, logger *slog.Logger) *Guard {
-	return &Guard{quota: quota, logger: logger, accounts: map[string]*account{}}
+	return &Guard{quota: quota, logger: logger, tree: tree{accounts: map[string]*account{}}}
 }
 
-// Excused is the bytes in use that do not count for the quota: the updates and deletions of limited
-// resources, until they are compacted. Deleting objects with finalizers writes each of them again,
-// which would stop the cluster after all.
+// Excused is the bytes in use that do not count for the quota: the old versions of limited prefixes,
+// until they are compacted. Deleting objects with finalizers writes each of them again, which would
+// stop the cluster after all.
 func (g *Guard) Excused() int64 { return g.excused.Load() }
 
-// find returns the account of a key, or nil. The caller holds mu.
-func (g *Guard) find(key []byte, open bool) *account {
-	if len(g.accounts) == 0 && !open {
-		return nil
+func (g *Guard) free() int64 { return g.quota - g.inUse + g.Excused() }
+
+// room has a minimum: the rest may have gone to vital keys, which is no fault of the next writer.
+func (g *Guard) room() int64 { return max(g.free(), g.quota/200) }
+
+// relaxed reports whether there is too much room to count. Once begun, counting goes on down to a
+// lower level, or compactions would hide the deletions that belong to counted keys.
+func (g *Guard) relaxed() bool {
+	if len(g.accounts) == 0 {
+		return g.quota-g.inUse >= g.quota/5
 	}
-	prefix, vital := resourceOf(key)
-	if vital {
-		return nil
-	}
-	if g.accounts[string(prefix)] == nil && len(g.accounts) >= maxAccounts {
-		prefix = nil
-	}
-	a := g.accounts[string(prefix)]
-	if a == nil && open {
-		a = &account{prefix: string(prefix), updated: map[string]int64{}}
-		g.accounts[a.prefix] = a
-	}
-	return a
+	return g.quota-g.inUse >= g.quota/4
 }
 
 // Note counts a change that this member applies.
 func (g *Guard) Note(change mvcc.Written) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	room := g.quota - change.InUse + g.Excused()
-	grows := room < g.quota/5 && change.Deleted == 0
-	a := g.find(change.Key, grows)
-	if a == nil || !grows && change.Deleted == 0 && a.cause == "" {
+	if change.Revision <= g.counted {
 		return
 	}
-	before := a.old.excused
-	a.note(change, g.quota/1000)
-	g.excused.Add(a.old.excused - before)
-	// The rest of the room may have gone to vital keys, which is no fault of the next writer.
-	allowed := max(room, g.quota/200)
+	g.inUse, g.revision = change.InUse, change.Revision
+	if g.relaxed() {
+		return
+	}
+	a := g.find(change.Key, true)
+	if a == nil {
+		return
+	}
+	live, written := effectOf(change)
+	g.grow(a, live)
+	switch limited := a.limited(); {
+	case limited.closed():
+		g.record(a, writes{}, change.Bytes)
+		l := limited.Limit
+		if !change.Created {
+			l.Enlarged = max(0, l.Enlarged+live)
+		}
+		if l.Until == 0 && limited.Grown <= l.Start/2 {
+			l.Until = change.Revision
+		}
+		return
+	case limited != nil:
+		g.record(a, writes{created: written.created, deleted: written.deleted}, written.rewritten)
+	default:
+		g.record(a, written, 0)
+	}
+	if live > 0 {
+		g.judgeLive(a)
+	}
+	if change.Deleted == 0 {
+		g.judgeOld(a.below(nil))
+	}
+}
+
+func effectOf(change mvcc.Written) (live int64, written writes) {
 	switch {
-	case !grows || a.cause == NewKeys:
-	case a.created() > allowed, a.growth() > allowed && a.created() >= a.old.rewritten:
-		g.begin(a, NewKeys)
-	case a.growth() > allowed && a.cause == "":
-		g.begin(a, Rewrites)
+	case change.Created:
+		return change.Bytes, writes{created: change.Bytes}
+	case change.Deleted > 0:
+		return -change.Deleted, writes{deleted: change.Deleted}
 	}
+	return change.Enlarged, writes{rewritten: change.Bytes}
 }
 
-func (g *Guard) begin(a *account, cause Cause) {
-	if a.cause == "" {
-		g.limited.Add(1)
-	}
-	a.cause = cause
-	g.logger.Warn("the quota is almost full; refusing the growth of one resource", "resource", a.limit().Resource, "cause", cause, "hint", "run muster top")
-}
-
-// Run ends limits that are no longer needed, until ctx ends.
-func (g *Guard) Run(ctx context.Context, space Space) {
+// Run ends limits that are no longer needed, and saves the accounts in file, until ctx ends.
+func (g *Guard) Run(ctx context.Context, space Space, file string) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
+	defer g.save(file)
+	var saved int64
 	for seconds := 1; ; seconds++ {
 		select {
 		case <-ticker.C:
-			g.review(space, seconds%60 == 0)
+			newMinute := seconds%60 == 0
+			g.review(space, newMinute)
+			if limited := g.limited.Load(); newMinute || limited != saved {
+				g.save(file)
+				saved = limited
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -156,80 +137,37 @@ func (g *Guard) Run(ctx context.Context, space Space) {
 }
 
 func (g *Guard) review(space Space, newMinute bool) {
-	purged, room := space.Purged(), g.quota-space.InUse()
+	purged, inUse := space.Purged(), space.InUse()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for prefix, a := range g.accounts {
-		before := a.old.excused
-		a.forget(purged)
-		g.excused.Add(a.old.excused - before)
-		if newMinute {
-			clear(a.updated)
-			if a.cause == "" {
-				a.kept -= (a.kept + fadeShare - 1) / fadeShare
-			}
+	g.inUse = inUse
+	g.forget(purged)
+	for _, a := range g.accounts {
+		if a.Limit != nil {
+			g.reviewLimit(a, purged, newMinute)
 		}
-		if a.cause != "" && room > min(2*a.growth(), g.quota/2) {
-			a.cause, a.enlarged = "", 0
-			g.limited.Add(-1)
-			g.logger.Info("the resource may grow again", "resource", a.limit().Resource)
-		}
-		if a.cause == "" && a.kept == 0 && len(a.periods) == 0 {
-			delete(g.accounts, prefix)
-		}
+	}
+	switch {
+	case g.relaxed():
+		g.forget(math.MaxInt64)
+		g.resources, g.round = nil, 0
+		clear(g.accounts)
+	case len(g.accounts) >= maxAccounts:
+		g.resources = g.prune(g.resources, g.quota/2000)
 	}
 }
 
-// Limits returns the limited resources by name.
+// Limits returns the limited prefixes by name.
 func (g *Guard) Limits() (limits []Limit) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, a := range g.accounts {
-		if a.cause != "" {
-			limits = append(limits, a.limit())
+		if a.Limit != nil {
+			limits = append(limits, Limit{a.name(), a.Limit.Cause})
 		}
 	}
 	slices.SortFunc(limits, func(a, b Limit) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Cause, b.Cause))
 	})
 	return slices.Compact(limits) // prefixes that are not UTF-8 can have the same name
-}
-
-// Covers reports whether a put of key needs Admit.
-func (g *Guard) Covers(key []byte) bool {
-	if g.limited.Load() == 0 {
-		return false
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	a := g.find(key, false)
-	return a != nil && a.cause != ""
-}
-
-// Admit returns a Limit if a put is refused. current is nil for a new key.
-func (g *Guard) Admit(key, value []byte, current *mvccpb.KeyValue) error {
-	added := int64(len(value) - len(current.GetValue()))
-	deleting := added < 0 || added <= markBytes && isTerminating(value) && !isTerminating(current.GetValue())
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	a := g.find(key, false)
-	if a == nil || a.cause == "" {
-		return nil
-	}
-	var admitted bool
-	switch {
-	case current == nil:
-		admitted = a.cause == Rewrites
-	case deleting:
-		admitted = g.Excused() < 2*g.quota // the disk has to hold it
-	case added > markBytes && (a.cause == NewKeys || a.enlarged+added > g.quota/100):
-	case g.Excused() < g.quota && a.updated[string(key)] < min(g.quota/1000, maxKeyBytes):
-		a.updated[string(key)] += int64(len(key) + len(value))
-		a.enlarged += added
-		admitted = true
-	}
-	if !admitted {
-		return a.limit()
-	}
-	return nil
 }

@@ -1,8 +1,11 @@
 package runaway
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -44,7 +47,7 @@ func (s *store) put(key, value string) bool {
 	if s.Covers([]byte(key)) && s.Admit([]byte(key), []byte(value), s.keys[key]) != nil {
 		return false
 	}
-	s.write(key, mvcc.Written{Bytes: int64(len(value)), Created: s.keys[key] == nil})
+	s.write(key, mvcc.Written{Bytes: int64(len(value)), Created: s.keys[key] == nil, Enlarged: int64(len(value) - len(s.keys[key].GetValue()))})
 	s.keys[key] = &mvccpb.KeyValue{Value: []byte(value)}
 	return true
 }
@@ -82,7 +85,36 @@ func TestChoice(t *testing.T) {
 		"beside a larger resource": {func(s *store) { s.create(pods, 840); s.create(widgets, 999); s.create(pods, 5) }, []Limit{{widgets, NewKeys}}},
 		"one key in a loop":        {func(s *store) { s.create(pods, 700); s.rewrite(widgets+"a", 999) }, []Limit{{widgets, Rewrites}}},
 		"two in turn":              {func(s *store) { s.create(widgets, 999); s.create(pods, 999) }, []Limit{{widgets, NewKeys}, {pods, NewKeys}}},
-		"leases":                   {func(s *store) { s.create(leases, 960); s.create(pods, 1) }, nil},
+		"a namespace before its resource": {func(s *store) {
+			s.create(pods+"shop/", 810)
+			s.create(pods+"ci/", 999)
+			s.create(pods+"kube-system/", 5)
+		}, []Limit{{pods + "ci/", NewKeys}}},
+		"after growth that has ended": {func(s *store) {
+			s.create(pods, 890)
+			for range 99 {
+				s.create(widgets, 1)
+				s.put(pods+"job", object)
+				s.remove(pods + "job")
+				s.compact()
+			}
+		}, []Limit{{widgets, NewKeys}}},
+		"one namespace after growth in all": {func(s *store) {
+			for i := range 875 {
+				s.create(fmt.Sprint(pods, i%30, "/"), 1)
+			}
+			s.create(pods+"ci/", 999)
+		}, []Limit{{pods + "ci/", NewKeys}}},
+		"keys without a directory": {func(s *store) { s.create("key", 999) }, []Limit{{"(other keys)", NewKeys}}},
+		"more directories than accounts": {func(s *store) {
+			s.create(pods, 800)
+			for i := range 3 * maxAccounts {
+				if s.put(fmt.Sprint("/jobs/", i, "/state"), "12345678"); i%1000 == 0 {
+					s.review(s, false)
+				}
+			}
+		}, []Limit{{"/jobs/", NewKeys}}},
+		"leases": {func(s *store) { s.create(leases, 960); s.create(pods, 1) }, nil},
 		"slowly beside many updates": {func(s *store) {
 			for range 999 {
 				s.compact()
@@ -135,13 +167,79 @@ func TestRewrittenKeyCanBeDeleted(t *testing.T) {
 	}
 }
 
+func TestLimitOfAResourceSparesAQuietNamespace(t *testing.T) {
+	for _, shortLived := range []bool{false, true} {
+		s := newStore()
+		for i := range 999 {
+			if key := fmt.Sprint(pods, i%12, "/", i); s.put(key, object) && shortLived {
+				s.remove(key)
+			}
+		}
+		if s.put(pods+"3/new", object) || !s.put(pods+"kube-system/new", object[:400]) || !s.put(pods+"kube-system/new", object) {
+			t.Errorf("short-lived %v: the wrong namespace is refused: %v", shortLived, s.Limits())
+		}
+	}
+}
+
+func TestSmallEnlargementsEnd(t *testing.T) {
+	s := newStore()
+	s.create(widgets, 999)
+	for value := object; s.put(widgets+"0", value); value += object[:markBytes] {
+		if s.compact(); s.inUse > quota*92/100 {
+			t.Fatal("the value grows without end")
+		}
+	}
+}
+
+func TestLimitEndsWhenOthersMakeRoom(t *testing.T) {
+	s := newStore()
+	s.create(pods, 100)
+	s.create(widgets, 999)
+	for i := range 100 {
+		s.remove(fmt.Sprint(pods, i))
+	}
+	for minute := range calmMinutes + 1 {
+		if s.compact(); s.put(widgets+"new", object) != (minute == calmMinutes) {
+			t.Fatalf("minute %d: %v", minute, s.Limits())
+		}
+	}
+}
+
+func TestFile(t *testing.T) {
+	s, file := newStore(), filepath.Join(t.TempDir(), "growth.json")
+	limitsAfterStart := func(quota int64) int {
+		g := New(quota, s.logger)
+		g.Load(file)
+		return len(g.Limits())
+	}
+	s.create(widgets, 999)
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	s.Run(stopped, s, file)
+	if same, raised := limitsAfterStart(quota), limitsAfterStart(quota+1); same != 1 || raised != 0 {
+		t.Errorf("%d limits with the same quota, %d with another one", same, raised)
+	}
+	content, _ := os.ReadFile(file)
+	for _, unusable := range []string{string(content[:50]), strings.Replace(string(content), `"format":1`, `"format":2`, 1)} {
+		if os.WriteFile(file, []byte(unusable), 0o600); limitsAfterStart(quota) != 0 {
+			t.Errorf("%s was used", unusable)
+		}
+	}
+	clear(s.keys)
+	s.compact()
+	s.save(file)
+	if _, err := os.Stat(file); err == nil {
+		t.Error("the file remains in an empty store")
+	}
+}
+
 func TestResourceOf(t *testing.T) {
 	for key, want := range map[string]string{
 		"/registry/pods/leases/a":             pods,
 		widgets + "default/a":                 widgets,
 		"/clusters/a/registry/pods/default/a": "/clusters/a/registry/pods/",
-		"/kubernetes.io/pods/default/a":       "/kubernetes.io/pods/",
-		"jobs/1":                              "jobs/",
+		"/kubernetes.io/pods/default/a":       "",
+		"jobs/1":                              "",
 		"/flat":                               "",
 		"":                                    "",
 		"/registry/minions/a":                 "vital",

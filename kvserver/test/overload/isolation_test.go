@@ -145,3 +145,22 @@ func TestRunawayResourceStopsOnlyItself(t *testing.T) {
 	must(t, errorOf(kv.Compact(ctx, &pb.CompactionRequest{Revision: deleted.Header.Revision})))
 	wait.NoError(t, "the limit ends", func() error { return put(ctx, kv, widgets+"new", size) })
 }
+
+func TestLimitOfGrowingValuesOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	const ci, size = "/registry/secrets/ci/", 50_000
+	config := inprocess.Configs(t, 1)[0]
+	config.QuotaBackendBytes, config.LimitGrowth = 60*size, true
+	server := inprocess.Start(t, config)[0]
+	ctx, kv := t.Context(), pb.NewKVClient(dial(t, config.AdvertiseClientURLs[0]))
+	for i := 0; put(ctx, kv, fmt.Sprint(ci, i), 10) == nil && put(ctx, kv, fmt.Sprint(ci, i), size) == nil; {
+		i++
+	}
+	must(t, server.Close())
+	inprocess.Start(t, config)
+	kv = pb.NewKVClient(dial(t, config.AdvertiseClientURLs[0]))
+	if err := put(ctx, kv, ci+"new", 10); err == nil || !strings.Contains(err.Error(), "growth of "+ci) {
+		t.Errorf("a new key: %v", err)
+	}
+	must(t, put(ctx, kv, "/registry/secrets/shop/new", size))
+}
