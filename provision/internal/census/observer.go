@@ -215,9 +215,9 @@ func (r *Report) addQuota(m Member, etcd bool, status *clientv3.StatusResponse, 
 
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
 
-// LargestConsumer returns Report.LargestConsumer of a running cluster, without waiting for writes.
+// Sizes returns the report of a running cluster, without waiting for writes.
 // Unless maySnapshot, it fails for a server that does not list the sizes of its keys.
-func LargestConsumer(ctx context.Context, members []Member, etcdPrefix string, maySnapshot bool) (*Group, error) {
+func Sizes(ctx context.Context, members []Member, etcdPrefix string, maySnapshot bool) (*Report, error) {
 	c, err := choose(ctx, members)
 	if err != nil {
 		return nil, err
@@ -227,5 +227,5 @@ func LargestConsumer(ctx context.Context, members []Member, etcdPrefix string, m
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Name, err)
 	}
-	return newReport(s, newWrites(Options{})).LargestConsumer, nil
+	return newReport(s, newWrites(Options{})), nil
 }

@@ -116,7 +116,7 @@ func (d *diagnosis) noSpace() {
 		m := full[0].Member
 		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota)) + d.consumer()
 		f.Needs = Quota
-		f.Remedy = freeQuota(m) + "; if the alarm remains, run " + disarm.String()
+		f.Remedy = d.freeQuota(m) + "; if the alarm remains, run " + disarm.String()
 	case d.has(DiskFull):
 		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space; if the alarm remains, run "+disarm.String()
 	default:
@@ -134,10 +134,6 @@ func (d *diagnosis) consumer() string {
 	return fmt.Sprintf("; the largest consumer is %s, with %s live and %s in old versions (muster top shows more)", c.Name, size(c.LiveBytes), size(c.OldBytes))
 }
 
-func freeQuota(m Member) string {
-	return fmt.Sprintf("run muster ctl -- compact %d; if that frees too little, delete keys and compact the new revision, or raise quota (or quota-backend-bytes under server.flags) in the inventory and run muster apply", m.Revision)
-}
-
 // quotaWarning is the percentage of the quota from which there is a warning, as in the alert
 // MusterDatabaseAlmostFull.
 const quotaWarning = 80
@@ -153,7 +149,7 @@ func (d *diagnosis) quotaAlmostFull() {
 	}
 	m := full[0].Member
 	d.add(Finding{
-		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: freeQuota(m),
+		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: d.freeQuota(m),
 		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)) + d.consumer(),
 	})
 }

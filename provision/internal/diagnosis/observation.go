@@ -57,6 +57,8 @@ type Mismatch struct{ Text, Hint string }
 type Consumer struct {
 	Name                string
 	LiveBytes, OldBytes int64
+	// StoreOldPercent is the share of old versions in the bytes of all consumers.
+	StoreOldPercent int64
 }
 
 // Voter is an entry of the member list. Only Name is certain to be known.

@@ -31,10 +31,13 @@ func (c *reader) findLargestConsumer(ctx context.Context, found diagnosis.Findin
 	}
 	ctx, cancel := within(ctx, c.anyHost(nil).Remote.Limit(consumerTimeout))
 	defer cancel()
-	largest, err := census.LargestConsumer(ctx, members, c.o.EtcdPrefix, found[at].Code == diagnosis.NoSpace)
-	if largest == nil {
+	all, err := census.Sizes(ctx, members, c.o.EtcdPrefix, found[at].Code == diagnosis.NoSpace)
+	if err != nil || all.LargestConsumer == nil {
 		c.Largest = readingOf(diagnosis.Consumer{}, cmp.Or(err, absent("no keys were counted")))
 		return
 	}
-	c.Largest = readingOf(diagnosis.Consumer{Name: largest.Name, LiveBytes: largest.LiveBytes, OldBytes: largest.OldBytes}, nil)
+	largest := all.LargestConsumer
+	c.Largest = readingOf(diagnosis.Consumer{
+		Name: largest.Name, LiveBytes: largest.LiveBytes, OldBytes: largest.OldBytes, StoreOldPercent: 100 * all.OldBytes / max(1, all.Bytes()),
+	}, nil)
 }
