@@ -3,7 +3,6 @@ package etcdapi
 import (
 	"context"
 	"errors"
-	"io"
 	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -108,44 +107,4 @@ func (s *leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 		response.Leases = append(response.Leases, &pb.LeaseStatus{ID: id})
 	}
 	return response, nil
-}
-
-// LeaseKeepAlive implements etcdserverpb.LeaseServer. A lease that does not
-// exist is answered with TTL 0, and the stream goes on.
-func (s *leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	for {
-		request, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		// The header is older than the renewal: a client must not see a lease
-		// renewed at a revision at which it was revoked.
-		response := &pb.LeaseKeepAliveResponse{ID: request.GetID(), Header: s.headerNow()}
-		if response.TTL, err = s.renew(stream.Context(), request.GetID()); err != nil {
-			return wireError(err)
-		}
-		if err := stream.Send(response); err != nil {
-			return err
-		}
-	}
-}
-
-func (s *leaseService) renew(ctx context.Context, id int64) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.limits.RequestTimeout)
-	defer cancel()
-	catchUp := s.replica.Linearize
-	if s.renewals != nil {
-		catchUp = s.renewals.Confirm
-	}
-	if err := s.mayUseLeases(ctx, []int64{id}, catchUp, mayPut); err != nil {
-		return 0, timedOut(ctx, err)
-	}
-	ttl, err := s.keeper.Renew(ctx, id)
-	if errors.Is(err, lease.ErrNotFound) {
-		return 0, nil
-	}
-	return ttl, timedOut(ctx, err)
 }

@@ -416,7 +416,11 @@ func (k *Keeper) confirm(ctx context.Context, id int64) (uint64, error) {
 		confirm = k.config.Confirm
 	}
 	k.mu.Unlock()
-	if err := confirm(ctx); err != nil {
+	leading, stop := k.whileLeading(ctx, before)
+	defer stop()
+	if err := confirm(leading); errors.Is(context.Cause(leading), ErrNotLeader) {
+		return 0, ErrNotLeader
+	} else if err != nil {
 		return 0, err
 	}
 	after, err := k.lead()
@@ -424,6 +428,22 @@ func (k *Keeper) confirm(ctx context.Context, id int64) (uint64, error) {
 		err = ErrNotLeader
 	}
 	return after, err
+}
+
+// whileLeading returns a context that ends with ErrNotLeader soon after the term. A leader that was
+// deposed because of its disk may not catch up before the lease has expired.
+func (k *Keeper) whileLeading(ctx context.Context, term uint64) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var check func()
+	check = func() {
+		if now, leading := k.config.Replica.Leading(); !leading || now != term {
+			cancel(ErrNotLeader)
+		} else if ctx.Err() == nil {
+			time.AfterFunc(retryInterval, check)
+		}
+	}
+	first := time.AfterFunc(retryInterval, check)
+	return ctx, func() { first.Stop(); cancel(nil) }
 }
 
 func seconds(n int64) time.Duration {

@@ -347,3 +347,20 @@ func TestRenewalDuringACheckpointClearsIt(t *testing.T) {
 		t.Errorf("the next leader would give the lease %d s: %v", w.leases[1].Remaining, err)
 	}
 }
+
+func TestRenewalLeavesADeposedLeaderThatCannotCatchUp(t *testing.T) {
+	w := newWorld()
+	k := w.keeper(t)
+	w.term = 1
+	w.grant(1, 10)
+	k.config.Confirm = func(ctx context.Context) error {
+		w.set(func() { w.term = 0 })
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := k.renewHere(ctx, 1); !errors.Is(err, ErrNotLeader) {
+		t.Errorf("got %v, want ErrNotLeader", err)
+	}
+}
