@@ -14,6 +14,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -114,12 +115,26 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 		logger.Warn("cannot notify systemd that the member is stopping", "error", notifyErr)
 	}
 	if errors.Is(err, kvserver.ErrRemoved) {
-		return errors.Join(err, server.Close()) // nothing is wrong with the disk
+		return errors.Join(err, closeInTime(server.Close)) // nothing is wrong with the disk
 	}
 	if err != nil {
 		return err // the data on disk may be wrong: do not flush it or transfer leadership
 	}
-	return server.Close()
+	return closeInTime(server.Close)
+}
+
+const closeTimeout = 15 * time.Second
+
+// closeInTime gives up on a stop that waits for the disk. The raft log has all acknowledged writes.
+func closeInTime(closeServer func() error) error {
+	closed := make(chan error, 1)
+	go func() { closed <- closeServer() }()
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(closeTimeout):
+		return hint.Add(fmt.Errorf("the member has not closed its files within %v", closeTimeout), "check the disk; no acknowledged write is lost")
+	}
 }
 
 // slogWriter writes gRPC's errors to the log. gRPC prints them in its own format.

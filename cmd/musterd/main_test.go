@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -90,4 +91,12 @@ func TestExitCodes(t *testing.T) {
 	if !errors.As(usageError{io.EOF}, &usageError{}) || !errors.Is(usageError{io.EOF}, io.EOF) {
 		t.Error("a usage error hides its cause")
 	}
+}
+
+func TestHangingStopEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if closeInTime(func() error { <-t.Context().Done(); return nil }) == nil {
+			t.Error("no error")
+		}
+	})
 }
