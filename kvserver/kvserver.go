@@ -186,7 +186,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		s.rpc = frontedServer{s.front, s.grpc}
 	}
 	web := httpapi.Config{
-		Replica: s.replica, Confirm: s.replica.Confirm, Store: store, History: s.replica, Learner: s.learner, Condition: s.condition,
+		Replica: s.replica, Confirm: s.replica.CheckHealth, Store: store, History: s.replica, Learner: s.learner, Condition: s.condition,
 		Version:  store.Membership().Version,
 		Timeout:  s.config.requestTimeout(),
 		Gatherer: s.metrics.registry, Health: s.metrics.health, Logger: s.config.Logger,

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"muster/kvserver/hint"
 )
@@ -80,5 +82,24 @@ func TestWatchReportsTheFirstFault(t *testing.T) {
 		if watch.Failed() != test.counts || (len(reported) == 1) != test.counts {
 			t.Errorf("%v: failed %v, reported %v", test.err, watch.Failed(), reported)
 		}
+	}
+}
+
+func TestReadInProgressCounts(t *testing.T) {
+	var watch *Watch
+	var stalled time.Duration
+	watch = NewWatch(errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt {
+			stalled = watch.Stalled(time.Now().Add(time.Minute))
+		}
+		return nil
+	})), nil)
+	file, err := watch.Open("watch.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if _, err := file.ReadAt(make([]byte, 1), 0); err != nil || stalled < time.Minute {
+		t.Errorf("a minute into a read the disk has stalled for %v: %v", stalled, err)
 	}
 }

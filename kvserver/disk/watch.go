@@ -14,7 +14,7 @@ import (
 
 // Watch is a file system that stops at the first failed write: it reports the error,
 // and later writes never return. Pebble would repeat a failed write forever. Watch
-// also measures how long the current writes have been running.
+// also measures how long the current writes and reads have been running.
 type Watch struct {
 	vfs.FS
 	onFail func(error)
@@ -33,7 +33,7 @@ func NewWatch(files vfs.FS, onFail func(error)) *Watch {
 // Failed tells whether a write has failed.
 func (w *Watch) Failed() bool { return w.failed.Load() }
 
-// Stalled returns how long the oldest write under way has been running, 0 when
+// Stalled returns how long the oldest write or read under way has been running, 0 when
 // there is none.
 func (w *Watch) Stalled(now time.Time) time.Duration {
 	w.mu.Lock()
@@ -48,6 +48,7 @@ func (w *Watch) Stalled(now time.Time) time.Duration {
 // write makes a write to the file at path. Every error counts: what the file
 // has then is unknown.
 func (w *Watch) write(path string, act func() error) error {
+	w.pass()
 	err := w.timed(act)
 	if err != nil {
 		w.fail(path, err)
@@ -58,6 +59,7 @@ func (w *Watch) write(path string, act func() error) error {
 // name changes a name in a directory. Callers expect some errors, such as that
 // a file does not exist; those of the disk count.
 func (w *Watch) name(path string, act func() error) error {
+	w.pass()
 	err := w.timed(act)
 	if IsFault(err) {
 		w.fail(path, err)
@@ -66,7 +68,6 @@ func (w *Watch) name(path string, act func() error) error {
 }
 
 func (w *Watch) timed(act func() error) error {
-	w.pass()
 	w.mu.Lock()
 	w.last++
 	id := w.last
@@ -100,6 +101,14 @@ func (w *Watch) fail(path string, err error) {
 // Create implements vfs.FS.
 func (w *Watch) Create(name string, category vfs.DiskWriteCategory) (file vfs.File, err error) {
 	return w.open(name, func() (vfs.File, error) { return w.FS.Create(name, category) })
+}
+
+// Open implements vfs.FS.
+func (w *Watch) Open(name string, opts ...vfs.OpenOption) (file vfs.File, err error) {
+	if err := w.timed(func() error { file, err = w.FS.Open(name, opts...); return err }); err != nil {
+		return nil, err
+	}
+	return &watchedFile{file, w, name}, nil
 }
 
 // OpenReadWrite implements vfs.FS.
@@ -148,6 +157,11 @@ type watchedFile struct {
 	vfs.File
 	watch *Watch
 	name  string
+}
+
+func (f *watchedFile) ReadAt(p []byte, offset int64) (n int, err error) {
+	err = f.watch.timed(func() error { n, err = f.File.ReadAt(p, offset); return err })
+	return n, err
 }
 
 func (f *watchedFile) Write(p []byte) (n int, err error) {

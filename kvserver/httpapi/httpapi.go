@@ -40,7 +40,7 @@ type Store interface {
 type Config struct {
 	Replica Replica
 	Store   Store
-	// Confirm replaces Replica.Linearize in the checks, unless it is nil; see replica.Replica.Confirm.
+	// Confirm replaces Replica.Linearize in the checks, unless it is nil; see replica.Replica.CheckHealth.
 	Confirm func(context.Context) error
 	// History answers /history on the metrics port; nil if nothing does.
 	History History

@@ -40,6 +40,7 @@ type Replica struct {
 	SlowReads         prometheus.Counter
 	FailedReads       prometheus.Counter
 	HeartbeatFailures prometheus.Counter
+	Handovers         *prometheus.CounterVec // by reason
 
 	// SnapshotInstalls are under way; SnapshotSeconds is how long it took to
 	// receive one.
@@ -72,6 +73,9 @@ type Peers struct {
 	SnapshotSendSeconds   *prometheus.HistogramVec
 	SnapshotsReceived     *prometheus.CounterVec
 	SnapshotReceiveFailed *prometheus.CounterVec
+
+	SnapshotsBeingReceived *prometheus.GaugeVec
+	SnapshotReceiveSeconds *prometheus.HistogramVec
 
 	observer atomic.Pointer[ProbeObserver]
 }
@@ -139,6 +143,7 @@ func NewReplica(registry prometheus.Registerer) *Replica {
 		SlowReads:         f.counter("etcd_server_slow_read_indexes_total", "Number of linearizable reads that waited long for the read index from the leader."),
 		FailedReads:       f.counter("etcd_server_read_indexes_failed_total", "Number of linearizable reads that got no read index from the leader."),
 		HeartbeatFailures: f.counter("etcd_server_heartbeat_send_failures_total", "Number of heartbeats that this member as the leader did not send because its disk did not respond."),
+		Handovers:         f.counters("muster_leader_handovers_total", "Number of times this member handed leadership to a faster one.", "reason"),
 		SnapshotInstalls:  f.gauge("etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot from the leader is being installed."),
 		SnapshotSeconds:   f.histogram("etcd_snap_db_save_total_duration_seconds", "Duration of receiving a snapshot from the leader.", long()),
 		Peers: Peers{
@@ -154,6 +159,9 @@ func NewReplica(registry prometheus.Registerer) *Replica {
 			SnapshotSendSeconds:   f.histograms("etcd_network_snapshot_send_total_duration_seconds", "Duration of sending a snapshot to another member.", long(), "To"),
 			SnapshotsReceived:     f.counters("etcd_network_snapshot_receive_success", "Number of snapshots received from another member.", "From"),
 			SnapshotReceiveFailed: f.counters("etcd_network_snapshot_receive_failures", "Number of snapshots from another member that could not be received.", "From"),
+
+			SnapshotsBeingReceived: f.gauges("etcd_network_snapshot_receive_inflights_total", "Number of snapshots currently being received from another member.", "From"),
+			SnapshotReceiveSeconds: f.histograms("etcd_network_snapshot_receive_total_duration_seconds", "Duration of receiving a snapshot from another member.", long(), "From"),
 		},
 	}
 }

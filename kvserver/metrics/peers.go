@@ -3,8 +3,6 @@ package metrics
 import (
 	"strconv"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // ID is a member's id as etcd writes it.
@@ -61,9 +59,13 @@ func (p *Peers) Probed(from, to uint64, took time.Duration, err error, before bo
 
 // Forget removes what was counted about a member that is one no more.
 func (p *Peers) Forget(from, to uint64) {
-	for _, each := range []*prometheus.MetricVec{p.Sent.MetricVec, p.SendFailures.MetricVec, p.RoundTrip.MetricVec, p.SnapshotsBeingSent.MetricVec} {
+	for _, each := range []interface{ DeleteLabelValues(...string) bool }{
+		p.Sent, p.Received, p.SendFailures, p.RoundTrip,
+		p.SnapshotsSent, p.SnapshotsFailed, p.SnapshotsBeingSent, p.SnapshotSendSeconds,
+		p.SnapshotsReceived, p.SnapshotReceiveFailed, p.SnapshotsBeingReceived, p.SnapshotReceiveSeconds,
+	} {
 		each.DeleteLabelValues(ID(to))
 	}
-	p.Received.DeleteLabelValues(ID(to))
 	p.Active.DeleteLabelValues(ID(from), ID(to))
+	p.Disconnected.DeleteLabelValues(ID(from), ID(to))
 }

@@ -51,7 +51,11 @@ func (c *reconfigurer) check(ctx context.Context, change *Change) (raft.Server, 
 	}
 	switch change.Action {
 	case AddMember:
-		return c.checkAdd(ctx, change, members)
+		server, err := c.checkAdd(ctx, change, members)
+		if !change.Learner && quorumStays(servers) {
+			server.Suffrage = raft.Voter
+		}
+		return server, err
 	case RemoveMember:
 		if err := c.checkRemove(ctx, change.Member, members); err != nil {
 			return raft.Server{}, err
@@ -91,6 +95,18 @@ func (c *reconfigurer) check(ctx context.Context, change *Change) (raft.Server, 
 	}
 	server.Address = at.Encode()
 	return server, nil
+}
+
+// quorumStays reports whether one more voter needs no larger quorum. It can then vote before it has
+// caught up: only a leader could promote it later, and its vote may be needed to elect one.
+func quorumStays(servers []raft.Server) bool {
+	voters := 0
+	for _, server := range servers {
+		if server.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	return raftconfig.Quorum(voters+1) == raftconfig.Quorum(voters)
 }
 
 func (c *reconfigurer) checkAdd(ctx context.Context, change *Change, members []machine.Member) (raft.Server, error) {

@@ -71,10 +71,10 @@ func (p peerSpeed) wait() time.Duration {
 
 // slowestNeeded returns the slowest of the other voters that a write has to wait for: the leader,
 // and the fastest quorum.
-func slowestNeeded(others []peerSpeed, leader uint64) (slowest peerSpeed, ok bool) {
+func slowestNeeded(others peerSpeeds, leader uint64) (slowest peerSpeed, ok bool) {
 	byWait := func(a, b peerSpeed) int { return cmp.Compare(a.wait(), b.wait()) }
-	for i, peer := range slices.SortedFunc(slices.Values(others), byWait) {
-		if i+1 < raftconfig.Quorum(len(others)+1) || peer.member == leader {
+	for i, peer := range slices.SortedFunc(slices.Values(others.peers), byWait) {
+		if i+1 < others.quorum || peer.member == leader {
 			slowest, ok = peer, true
 		}
 	}

@@ -230,7 +230,8 @@ func (e *elector) report() peerState {
 		return peerState{}
 	}
 	state := instance.State()
-	own := peerState{member: e.Member(), canStand: (state == raft.Follower || state == raft.Candidate) && !e.stalled()}
+	own := logState(instance)
+	own.member, own.canStand = e.Member(), (state == raft.Follower || state == raft.Candidate) && !e.stalled()
 	switch {
 	case state == raft.Leader && !e.stalled():
 		own.view = peerpb.SuccessionResponse_LED
@@ -239,6 +240,11 @@ func (e *elector) report() peerState {
 	case e.detector.HasLeader(e.follows(), e.config.ElectionTimeout):
 		own.view = peerpb.SuccessionResponse_LED
 	}
+	return own
+}
+
+// logState returns the end of the log, without reading the disk.
+func logState(instance *raft.Raft) (own peerState) {
 	stats := instance.Stats()
 	number := func(name string) uint64 {
 		n, _ := strconv.ParseUint(stats[name], 10, 64) // always a number
@@ -302,11 +308,13 @@ func (e *elector) startElection(ctx context.Context) {
 	e.announceElection(ctx)
 	e.logger.Info("starting an election: a quorum of members has no leader", "term", e.currentRaft().CurrentTerm()+1)
 	answered := make(chan raft.RPCResponse, 1)
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(raftconfig.ServerID(e.Member())), Addr: []byte(raftconfig.ServerID(e.Member())),
-	}}
 	select {
-	case e.transport.Inbox() <- raft.RPC{Command: request, RespChan: answered}:
+	case e.transport.Inbox() <- raft.RPC{Command: timeoutNow(e.Member()), RespChan: answered}:
 	case <-ctx.Done():
 	}
+}
+
+func timeoutNow(sender uint64) *raft.TimeoutNowRequest {
+	id := []byte(raftconfig.ServerID(sender))
+	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id}}
 }

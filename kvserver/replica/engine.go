@@ -61,13 +61,28 @@ func (e *engine) stopRaft() error {
 	return stopped.Error()
 }
 
+// voteTimeout is how long a candidate waits for votes from fast disks.
+func (e *engine) voteTimeout() time.Duration { return e.config.ElectionTimeout * 3 / 2 }
+
+// await is future.Error with a limit: raft leaves some futures unanswered when it stops.
+func await(ctx context.Context, future raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- future.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 func (e *engine) raftConfig() *raft.Config {
 	config := raft.DefaultConfig()
 	config.LocalID = raftconfig.ServerID(e.Member())
 	// The elector starts elections after an election timeout. raft's own timers do so
 	// only where that is not possible.
 	config.HeartbeatTimeout = e.config.ElectionTimeout * 5 / 4
-	config.ElectionTimeout = e.config.ElectionTimeout * 3 / 2 // for the votes
+	config.ElectionTimeout = e.voteTimeout()
 	// How long a leader continues without an answer from a quorum. Nothing relies on
 	// it: a read asks the other members for their term.
 	config.LeaderLeaseTimeout = e.config.ElectionTimeout
@@ -104,7 +119,12 @@ func (e *engine) startRaft() error {
 		progress: e.progress, waiters: e.waiters, led: e.leadership.applied, installed: e.installed,
 		replace: e.askForReplacement, fail: e.fail, membersChanged: e.membersChanged, metrics: e.config.Metrics, slow: e.config.SlowApply, logger: e.logger,
 	}
-	instance, err := newRaft(e.raftConfig(), machineAdapter, e.log, e.snapshots, e.transport)
+	log := raftlog.Checked{Log: e.log, OnDamage: func(err error) {
+		if e.currentRaft() != nil { // the start has an error of its own
+			e.fail(err)
+		}
+	}}
+	instance, err := newRaft(e.raftConfig(), machineAdapter, log, e.snapshots, e.transport)
 	if err != nil {
 		return fmt.Errorf("start raft from %s: %w", e.config.Dir, err)
 	}
@@ -136,7 +156,7 @@ func (e *engine) candidate() []byte {
 const recentEntries = 8
 
 // newRaft returns an error where raft panics because it cannot read a log entry.
-func newRaft(config *raft.Config, machineAdapter raft.FSM, log *raftlog.Log, snapshots *snapshotstore.Store, transport raft.Transport) (instance *raft.Raft, err error) {
+func newRaft(config *raft.Config, machineAdapter raft.FSM, log raftlog.Checked, snapshots *snapshotstore.Store, transport raft.Transport) (instance *raft.Raft, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = hint.Add(report.Damaged.Wrap(fmt.Errorf("cannot read the raft log: %v", cause)), "remove this member from the cluster, move its data directory away and add it again")
@@ -165,12 +185,13 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 		instance.Apply(machine.EncodeBatch(e.Member(), [][]byte{mark.Encode()}), e.config.ElectionTimeout)
 	}
 	for {
-		_, id := instance.LeaderWithID()
-		leader, err := raftconfig.MemberID(id)
-		if id == "" || err != nil {
-			leader = 0
-		} else {
-			e.leadership.noteTerm(instance.CurrentTerm())
+		term, leader := e.view()
+		// raft does not see the messages of a new leader while it waits for the disk.
+		if later, sender := e.detector.LatestLeader(); later > term && e.stalled() {
+			term, leader = later, sender
+		}
+		if leader != 0 {
+			e.leadership.noteTerm(term)
 		}
 		if leader != e.leadership.current() {
 			e.leadership.set(leader)

@@ -56,7 +56,7 @@ func (l *leadership) noteTerm(term uint64) {
 	if l.term != 0 && term > l.term {
 		l.changes = append(l.changes[max(0, len(l.changes)+1-maxLeaderChanges):], time.Now())
 	}
-	l.term = term
+	l.term = max(l.term, term)
 }
 
 func (l *leadership) changesSince(since time.Time) []time.Time {

@@ -46,8 +46,15 @@ func (e *engine) holdsCommits() bool {
 
 // adapt changes a message of another member before raft sees it.
 func (e *engine) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
-	if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && e.holdsCommits() {
-		request.LeaderCommitIndex = min(request.LeaderCommitIndex, e.committed())
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		if e.holdsCommits() {
+			request.LeaderCommitIndex = min(request.LeaderCommitIndex, e.committed())
+		}
+	case *raft.RequestPreVoteRequest:
+		e.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
+	case *raft.RequestVoteRequest:
+		e.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
 	}
 	return redundant{e.log, e.snapshots}.adapt(rpc, closed)
 }

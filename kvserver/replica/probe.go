@@ -19,6 +19,7 @@ const probeInterval = 3 * time.Second
 type prober struct {
 	self    uint64
 	members func() []machine.Member
+	removed func() []uint64
 	peers   *peers
 	metrics *metrics.Peers
 	longest *atomic.Int64 // round trip of the last probes
@@ -51,10 +52,8 @@ func (p *prober) run(ctx context.Context) {
 		}
 		probes.Wait()
 		p.longest.Store(int64(longest))
-		for member := range answered {
-			if _, still := present[member]; !still && ctx.Err() == nil {
-				p.metrics.Forget(p.self, member)
-			}
+		for _, member := range p.removed() { // each time, because a late message creates its series again
+			p.metrics.Forget(p.self, member)
 		}
 		answered = present
 		if !tick(ctx, probeInterval) {

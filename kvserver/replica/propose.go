@@ -235,7 +235,7 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	}
 	began := time.Now()
 	future := p.raft().Apply(payload, 0)
-	err := future.Error()
+	err := await(ctx, future)
 	switch {
 	case err == nil:
 		p.pacer.committed(len(batch), time.Since(began))

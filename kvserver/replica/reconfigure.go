@@ -228,17 +228,11 @@ func (c *reconfigurer) propose(ctx context.Context, change Change, server raft.S
 	default:
 		future = instance.AddNonvoter(server.ID, server.Address, version, c.patience)
 	}
-	done := make(chan error, 1)
-	go func() { done <- future.Error() }()
-	var err error
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		return 0, timeoutOf(ctx)
-	}
-	switch {
+	switch err := await(ctx, future); {
 	case err == nil:
 		return future.Index(), nil
+	case ctx.Err() != nil:
+		return 0, timeoutOf(ctx)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return 0, errNotLeader
 	case errors.Is(err, raft.ErrEnqueueTimeout), strings.HasPrefix(err.Error(), "configuration changed since"):

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -121,7 +120,7 @@ func (s *peerService) Term(_ context.Context, request *peerpb.TermRequest) (*pee
 		ShortOfSpace: s.replica.space.short.Load(),
 	}
 	if request.GetWithSpeed() {
-		response.Delay = int64(s.replica.survey.delay(time.Now()))
+		s.replica.survey.answer(response)
 	}
 	return response, nil
 }

@@ -157,7 +157,7 @@ func (r *Replica) open() error {
 	r.transport = transport.New(transport.Config{
 		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger), Events: r.logger,
 		Detector: r.detector, Stopped: r.ctx.Done(), Election: r.config.ElectionTimeout, Patience: r.config.ElectionTimeout / 8,
-		Stalled: r.stalled, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view, Committed: r.committed,
+		Stalled: r.survey.givesWay, Entry: r.log.GetLog, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view, Committed: r.committed,
 		Screen: r.history.screen, Adapt: r.adapt, Compressed: r.config.CompressLog,
 	})
 	r.peers = newPeers(r.port)
@@ -272,14 +272,14 @@ func (r *Replica) wire() {
 func (r *Replica) launch() {
 	prober := &prober{
 		self: r.Member(), members: r.machine.Members, peers: r.peers, metrics: &r.config.Metrics.Peers,
-		longest: &r.proposer.pacer.roundTrip,
+		removed: r.machine.Membership().Removed, longest: &r.proposer.pacer.roundTrip,
 	}
 	upkeep := &upkeep{r.engine}
 	announcer := &announcer{r}
 	for _, task := range []func(context.Context){
 		r.proposer.run, r.reader.run, r.commitReceiver.run, r.members.promoteVoters, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
 		upkeep.keepSnapshots, upkeep.removeHistory, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
-		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run,
+		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run, (&handover{Replica: r}).run,
 	} {
 		r.do(task)
 	}

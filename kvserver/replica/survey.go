@@ -11,24 +11,11 @@ import (
 	"muster/kvserver/replica/peerpb"
 )
 
-const (
-	// The present speed of a member is the median of its latest speedSamples within speedWindow.
-	speedSamples = 5
-	speedWindow  = 10 * time.Second
-)
-
 // survey asks the other voters how fast they are, four times in an election timeout.
 type survey struct {
 	*engine
-	latest  atomic.Pointer[[]peerSpeed]
+	latest  atomic.Pointer[peerSpeeds]
 	commits timing.Trail
-}
-
-// peerSpeed is the result of one question.
-type peerSpeed struct {
-	*peerpb.TermResponse // nil without an answer
-	member               uint64
-	roundTrip            time.Duration
 }
 
 func (s *survey) interval() time.Duration { return s.config.ElectionTimeout / 4 }
@@ -38,24 +25,26 @@ func (s *survey) run(ctx context.Context) {
 		s.commits.Reach(s.committed(), time.Now())
 		speeds := s.askAll(ctx)
 		s.latest.Store(&speeds)
+		s.allowForSyncs(speeds.quorumSync(atWorst(&s.log.Writes, time.Now())))
 	}
 }
 
-func (s *survey) askAll(ctx context.Context) (speeds []peerSpeed) {
+func (s *survey) askAll(ctx context.Context) (speeds peerSpeeds) {
 	voters, err := s.voters()
 	if err != nil {
-		return nil
+		return speeds
 	}
+	speeds.quorum = raftconfig.Quorum(len(voters))
 	for member := range voters {
 		if member != s.Member() {
-			speeds = append(speeds, peerSpeed{member: member})
+			speeds.peers = append(speeds.peers, peerSpeed{member: member})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*s.interval())
 	defer cancel()
 	var asking sync.WaitGroup
-	for i, peer := range speeds {
-		asking.Go(func() { speeds[i] = s.ask(ctx, peer.member, voters[peer.member]) })
+	for i, peer := range speeds.peers {
+		asking.Go(func() { speeds.peers[i] = s.ask(ctx, peer.member, voters[peer.member]) })
 	}
 	asking.Wait()
 	return speeds
@@ -67,23 +56,46 @@ func (s *survey) ask(ctx context.Context, member uint64, at raftconfig.Address) 
 	if err != nil {
 		return peerSpeed{member: member}
 	}
-	answer, _ := client.Term(ctx, &peerpb.TermRequest{WithSpeed: true}) // nil says it
+	answer, _ := client.Term(ctx, &peerpb.TermRequest{WithSpeed: true}) // nil after an error
 	return peerSpeed{answer, member, time.Since(began)}
 }
 
-func (s *survey) speeds() []peerSpeed {
+// answer adds the speed of this member.
+func (s *survey) answer(response *peerpb.TermResponse) {
+	now := time.Now()
+	response.Sync = int64(atWorst(&s.log.Writes, now))
+	response.Delay = max(1, response.GetSync(), int64(atWorst(&s.progress.applies, now)))
+}
+
+func (s *survey) speeds() peerSpeeds {
 	if latest := s.latest.Load(); latest != nil {
 		return *latest
 	}
-	return nil
+	return peerSpeeds{}
 }
 
-// delay returns how long this member takes for one step of a write. It is never 0.
-func (s *survey) delay(now time.Time) time.Duration {
-	return max(1, present(&s.log.Writes, now), present(&s.progress.applies, now))
+// givesWay reports whether this member must be silent as the leader. If the disks of the others are
+// about as slow, an election would only add to the wait.
+func (s *survey) givesWay() bool {
+	return s.stalled() && s.diskPending(time.Now()) > 2*s.speeds().quorumSync()
 }
 
-func present(operations *timing.Operations, now time.Time) time.Duration {
-	median, _ := operations.Median(speedSamples, now.Add(-speedWindow))
-	return max(median, operations.Pending(now))
+// electionSyncs is how many syncs an election takes in turn: two of the candidate, and four of a voter.
+const electionSyncs = 6
+
+// allowForSyncs gives elections on slow disks the time to end before the next one begins.
+func (s *survey) allowForSyncs(each time.Duration) {
+	timeout := s.config.ElectionTimeout
+	extra := (electionSyncs * min(each, 2*timeout)).Truncate(timeout / 2)
+	if before := s.detector.ExtendElections(extra); before == extra {
+		return
+	}
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
+	instance := s.currentRaft()
+	settings := instance.ReloadableConfig()
+	settings.ElectionTimeout = s.voteTimeout() + extra
+	if err := instance.ReloadConfig(settings); err != nil {
+		s.logger.Warn("cannot adjust the time for an election", "error", err)
+	}
 }

@@ -57,16 +57,13 @@ func (c *reconfigurer) transfer(ctx context.Context, to uint64) {
 	if _, answers := c.positionOf(ctx, server); !answers {
 		return
 	}
-	future := c.raft().LeadershipTransferToServer(server.ID, server.Address)
-	done := make(chan error, 1)
-	go func() { done <- future.Error() }()
-	select {
-	case err := <-done:
-		if err != nil {
-			c.logger.Info("leadership transfer failed", "to", ID(to), "error", err)
-		}
-	case <-ctx.Done():
+	if err := c.transferTo(ctx, server); err != nil && ctx.Err() == nil {
+		c.logger.Info("leadership transfer failed", "to", ID(to), "error", err)
 	}
+}
+
+func (c *reconfigurer) transferTo(ctx context.Context, server raft.Server) error {
+	return await(ctx, c.raft().LeadershipTransferToServer(server.ID, server.Address))
 }
 
 // stopTransferTimeout bounds how long a leader that stops waits for the new leader.
@@ -82,15 +79,10 @@ func (c *reconfigurer) transferBeforeStop(ctx context.Context) {
 		c.logger.Info("stopping without a leadership transfer: no other voter answers")
 		return
 	}
-	done := make(chan error, 1)
-	go func() { done <- c.raft().LeadershipTransferToServer(successor.ID, successor.Address).Error() }()
-	select {
-	case err := <-done:
-		if err != nil {
-			c.logger.Info("leadership transfer before the stop failed", "error", err)
-		}
-	case <-time.After(min(stopTransferTimeout, c.patience)):
-		c.logger.Info("leadership transfer before the stop timed out")
+	ctx, cancel = context.WithTimeout(ctx, min(stopTransferTimeout, c.patience))
+	defer cancel()
+	if err := c.transferTo(ctx, successor); err != nil {
+		c.logger.Info("leadership transfer before the stop failed", "error", err)
 	}
 }
 
@@ -98,7 +90,7 @@ func (c *reconfigurer) transferBeforeStop(ctx context.Context) {
 // that worked.
 func (c *reconfigurer) transferToSuccessor(ctx context.Context) bool {
 	successor, found := c.successor(ctx)
-	return found && c.raft().LeadershipTransferToServer(successor.ID, successor.Address).Error() == nil
+	return found && c.transferTo(ctx, successor) == nil
 }
 
 // successor returns the voter with the longest log among those that answer, shortly

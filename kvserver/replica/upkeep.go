@@ -65,7 +65,7 @@ func (u *upkeep) takeSnapshot(entries, grown uint64) error {
 	if err := u.keepTrailing(instance, trailing(u.config.TrailingEntries, entries, grown)); err != nil {
 		return fmt.Errorf("set the number of retained raft log entries: %w", err)
 	}
-	if err := instance.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	if err := await(u.ctx, instance.Snapshot()); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
 	}
 	return nil
@@ -133,10 +133,10 @@ func (u *upkeep) watchDisk(ctx context.Context) {
 		stalled, now := u.stalled(), time.Now()
 		longest := u.diskPending(now)
 		if stalled && stalledBefore && !reported {
-			u.logger.Error("the disk does not respond; this member gives up leadership", "for", longest)
+			u.logger.Error("the disk does not respond", "for", longest)
 		}
 		if min(longest, longestBefore) > u.config.WriteTimeout {
-			u.fail(hint.Add(fmt.Errorf("a write to the disk has not ended for %v", longest.Round(time.Second)), "check the disk of %s, then start the member again", u.config.Dir))
+			u.fail(hint.Add(fmt.Errorf("a read or a write to the disk has not ended for %v", longest.Round(time.Second)), "check the disk of %s, then start the member again", u.config.Dir))
 			return
 		}
 		reported, stalledBefore, longestBefore = stalled && stalledBefore, stalled, longest

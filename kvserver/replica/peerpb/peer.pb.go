@@ -471,7 +471,7 @@ func (x *ReadIndexResponse) GetNotLeader() bool {
 
 type TermRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Asks for the delay, too.
+	// Asks for the fields from delay on, too.
 	WithSpeed     bool `protobuf:"varint,1,opt,name=with_speed,json=withSpeed,proto3" json:"with_speed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -525,7 +525,9 @@ type TermResponse struct {
 	ShortOfSpace bool `protobuf:"varint,4,opt,name=short_of_space,json=shortOfSpace,proto3" json:"short_of_space,omitempty"`
 	// How long the member takes for one step of a write, in nanoseconds. 0 when
 	// it does not tell.
-	Delay         int64 `protobuf:"varint,5,opt,name=delay,proto3" json:"delay,omitempty"`
+	Delay int64 `protobuf:"varint,5,opt,name=delay,proto3" json:"delay,omitempty"`
+	// The same for a sync of its log.
+	Sync          int64 `protobuf:"varint,6,opt,name=sync,proto3" json:"sync,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -591,6 +593,13 @@ func (x *TermResponse) GetShortOfSpace() bool {
 func (x *TermResponse) GetDelay() int64 {
 	if x != nil {
 		return x.Delay
+	}
+	return 0
+}
+
+func (x *TermResponse) GetSync() int64 {
+	if x != nil {
+		return x.Sync
 	}
 	return 0
 }
@@ -1070,13 +1079,14 @@ const file_peer_proto_rawDesc = "" +
 	"not_leader\x18\x02 \x01(\bR\tnotLeader\",\n" +
 	"\vTermRequest\x12\x1d\n" +
 	"\n" +
-	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\x90\x01\n" +
+	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\xa4\x01\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\x04R\x06logged\x12$\n" +
 	"\x0eshort_of_space\x18\x04 \x01(\bR\fshortOfSpace\x12\x14\n" +
-	"\x05delay\x18\x05 \x01(\x03R\x05delay\"C\n" +
+	"\x05delay\x18\x05 \x01(\x03R\x05delay\x12\x12\n" +
+	"\x04sync\x18\x06 \x01(\x03R\x04sync\"C\n" +
 	"\x11SuccessionRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x04R\x06origin\x12\x16\n" +
 	"\x06stands\x18\x02 \x01(\bR\x06stands\"\xd8\x01\n" +

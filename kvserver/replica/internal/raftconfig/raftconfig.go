@@ -23,7 +23,7 @@ const (
 // spaces.
 //
 // A member that was added as a voter and has not caught up yet has the role voter,
-// but is a Nonvoter for raft, so that it does not count for the quorum.
+// but is a Nonvoter for raft if it would enlarge the quorum.
 type Address struct {
 	Learner  bool
 	PeerURLs []string

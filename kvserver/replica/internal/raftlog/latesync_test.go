@@ -13,9 +13,14 @@ import (
 	"muster/kvserver/test/support/wait"
 )
 
+// fastList leaves only the segments on the slow disk.
+type fastList struct{ Files }
+
+func (fastList) SegmentList() List { return &boltList{} }
+
 func openLateLog(t *testing.T, disk *testlog.SlowDisk, failed func(error)) *Log {
 	t.Helper()
-	log, err := Open(t.TempDir(), disk, hclog.NewNullLogger(), failed)
+	log, err := Open(t.TempDir(), fastList{disk}, hclog.NewNullLogger(), failed)
 	if err != nil {
 		t.Fatal(err)
 	}

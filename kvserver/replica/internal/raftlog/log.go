@@ -16,6 +16,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 
+	"muster/kvserver/disk"
 	"muster/kvserver/hint"
 	"muster/kvserver/replica/internal/compressed"
 	"muster/kvserver/replica/internal/timing"
@@ -35,6 +36,7 @@ var errLogFailed = errors.New("an earlier write to the raft log failed, and the 
 // write under way has been running.
 type Log struct {
 	entries
+	dir        string
 	list       List
 	ballot     ballot
 	failed     atomic.Bool
@@ -44,6 +46,7 @@ type Log struct {
 	OnWrite func(bytes int, took time.Duration)
 	// Writes last until their entries are synced.
 	Writes  timing.Operations
+	reads   timing.Operations
 	written atomic.Uint64
 	late    lateSync
 	Backlog Backlog
@@ -65,7 +68,7 @@ func Open(dir string, files Files, logger hclog.Logger, onFail func(error)) (*Lo
 
 // Reopen is Open for a log that is known to have had the entry with index had.
 func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail func(error)) (*Log, error) {
-	l := &Log{onFail: onFail, ballot: ballot{synced: map[string][]byte{}}, closeFiles: func() {}}
+	l := &Log{dir: dir, onFail: onFail, ballot: ballot{synced: map[string][]byte{}}, closeFiles: func() {}}
 	if files == nil {
 		own := newReleasingFiles()
 		files, l.closeFiles = own, sync.OnceFunc(own.close)
@@ -138,6 +141,9 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	if last = l.deletable(first, last); last < first {
 		return nil
 	}
+	if newest, err := l.LastIndex(); err == nil && last >= newest {
+		defer l.trimSealed()
+	}
 	if err := l.entries.DeleteRange(first, last); err != nil {
 		return l.fail(fmt.Errorf("delete raft log entries %d to %d: %w", first, last, err))
 	}
@@ -158,8 +164,10 @@ func (l *Log) Failed() bool { return l.failed.Load() }
 // synced; see lateSync. raft must not be running.
 func (l *Log) AllowLateSync(allowed func() bool) { l.late.allowed = allowed }
 
-// Stalled returns how long the write under way has been running, 0 when none is.
-func (l *Log) Stalled(now time.Time) time.Duration { return l.Writes.Pending(now) }
+// Stalled returns how long the oldest write or read has been running, 0 when none is.
+func (l *Log) Stalled(now time.Time) time.Duration {
+	return max(l.Writes.Pending(now), l.reads.Pending(now))
+}
 
 // BytesWritten counts payload bytes, before compression, since the log was opened.
 func (l *Log) BytesWritten() uint64 { return l.written.Load() }
@@ -262,6 +270,9 @@ func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
 	} else if index < first {
 		return raft.ErrLogNotFound
 	}
+	began := time.Now()
+	l.reads.Begin(began)
+	defer l.reads.Drop(began)
 	if err := l.entries.GetLog(index, log); err != nil {
 		return err
 	}
@@ -270,5 +281,22 @@ func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
 	}
 	log.Extensions = nil
 	log.Data, err = compressed.Plain(log)
+	return err
+}
+
+// Checked is the log for raft, which would repeat a failed read for ever while a follower waits for the entry.
+type Checked struct {
+	*Log
+	OnDamage func(error)
+}
+
+// GetLog implements raft.LogStore.
+func (c Checked) GetLog(index uint64, log *raft.Log) (err error) {
+	for range 2 { // the first read can meet the deletion of its segment
+		if err = c.Log.GetLog(index, log); err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
+			return err
+		}
+	}
+	c.OnDamage(disk.Damaged(c.dir, err))
 	return err
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/kvserver/replica/internal/raftconfig"
 )
 
 // FailureDetector decides whether the cluster has a leader, from the messages and
@@ -23,6 +25,10 @@ type FailureDetector struct {
 	disconnectedAt time.Time
 	// failed is the leader whose process has ended; 0 once a leader sent a message.
 	failed uint64
+	// extra is added to the time that an election may take.
+	extra time.Duration
+	// sender has sent entries or a heartbeat in senderTerm, the highest term so far.
+	sender, senderTerm uint64
 }
 
 // electionRounds is how many election timeouts an election may take before
@@ -41,6 +47,10 @@ func (d *FailureDetector) observe(command any, term uint64) {
 	switch message := command.(type) {
 	case *raft.AppendEntriesRequest:
 		d.leaderMessageLocked(message.Term >= term)
+		if message.Term > d.senderTerm {
+			d.sender, _ = raftconfig.MemberID(raft.ServerID(message.ID)) // 0 is unknown
+			d.senderTerm = message.Term
+		}
 	case *raft.InstallSnapshotRequest:
 		d.leaderMessageLocked(message.Term >= term)
 	case *raft.RequestVoteRequest:
@@ -121,11 +131,26 @@ func (d *FailureDetector) WakeUp() {
 	}
 }
 
+// ExtendElections sets how much longer than usual an election may take, and returns the previous value.
+func (d *FailureDetector) ExtendElections(extra time.Duration) (before time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	before, d.extra = d.extra, extra
+	return before
+}
+
+// LatestLeader returns the leader of the highest term that has sent this member a message.
+func (d *FailureDetector) LatestLeader() (term, leader uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.senderTerm, d.sender
+}
+
 // Electing reports whether an election is in progress.
 func (d *FailureDetector) Electing(timeout time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.electionAt) < electionRounds*timeout
+	return time.Since(d.electionAt) < electionRounds*timeout+d.extra
 }
 
 // HasLeader reports whether there is a leader or an election is in progress.
@@ -134,7 +159,7 @@ func (d *FailureDetector) HasLeader(leader uint64, timeout time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case time.Since(d.electionAt) < electionRounds*timeout:
+	case time.Since(d.electionAt) < electionRounds*timeout+d.extra:
 		return true
 	case leader == 0, leader == d.failed:
 		return false

@@ -103,6 +103,9 @@ func (t *Transport) superviseArrival(a *arrival, request *raft.InstallSnapshotRe
 	from := metrics.ID(member)
 	log := t.Events.With("from", from, "index", request.LastLogIndex, "bytes", request.Size)
 	log.Info("receiving a snapshot")
+	receiving := t.Metrics.Peers.SnapshotsBeingReceived.WithLabelValues(from)
+	receiving.Inc()
+	defer receiving.Dec()
 	meter := progress.New(t.Events.With("from", from), "receiving a snapshot", request.Size)
 	ticker := time.NewTicker(arrivalCheck)
 	defer ticker.Stop()
@@ -113,6 +116,7 @@ func (t *Transport) superviseArrival(a *arrival, request *raft.InstallSnapshotRe
 		case answer := <-answers:
 			if response, ok := answer.Response.(*raft.InstallSnapshotResponse); ok && response.Success {
 				t.Metrics.Peers.SnapshotsReceived.WithLabelValues(from).Inc()
+				t.Metrics.Peers.SnapshotReceiveSeconds.WithLabelValues(from).Observe(time.Since(began).Seconds())
 				log.Info("received a snapshot", "took", time.Since(began))
 			} else {
 				t.Metrics.Peers.SnapshotReceiveFailed.WithLabelValues(from).Inc()

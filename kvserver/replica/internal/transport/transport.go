@@ -93,6 +93,8 @@ type Config struct {
 	View func() (term, leader uint64)
 	// Committed returns this member's commit index.
 	Committed func() uint64
+	// Entry reads the local log.
+	Entry func(index uint64, entry *raft.Log) error
 	// Screen returns an error for a message that raft must not get.
 	Screen func(command any) error
 	// Adapt returns what raft gets for a message of another member. Shut closes closed.
@@ -259,6 +261,7 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 		}
 		return errStalled
 	}
+	t.extend(args, maxAppendBytes)
 	bound(args, maxAppendBytes)
 	// raft chooses the connection later, and the member may run another release by then.
 	if err := compressed.Expand(args.Entries); err != nil {
@@ -335,6 +338,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		if t.Stalled() {
 			return errStalled
 		}
+		t.extend(args, maxPipelinedBytes)
 		return t.holdRemoval(id, args)
 	}
 	release := func(answered raft.AppendFuture) error {

@@ -3,6 +3,7 @@ package testlog
 import (
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft-wal/types"
 )
@@ -23,9 +24,17 @@ type List = interface {
 // SlowDisk delays the syncs of the log's files between Hold and Release.
 type SlowDisk struct {
 	Files
-	mu   sync.Mutex
-	gate chan struct{} // nil while syncs pass
-	err  error
+	mu    sync.Mutex
+	gate  chan struct{} // nil while syncs pass
+	err   error
+	delay time.Duration
+}
+
+// Delay lets each sync take longer, until Release.
+func (d *SlowDisk) Delay(delay time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.delay = delay
 }
 
 // Hold blocks all syncs until Release.
@@ -42,13 +51,14 @@ func (d *SlowDisk) Release(err error) {
 	if d.err = err; d.gate != nil {
 		close(d.gate)
 	}
-	d.gate = nil
+	d.gate, d.delay = nil, 0
 }
 
 func (d *SlowDisk) pass() error {
 	d.mu.Lock()
-	gate := d.gate
+	gate, delay := d.gate, d.delay
 	d.mu.Unlock()
+	<-time.After(delay)
 	if gate != nil {
 		<-gate
 	}
@@ -67,6 +77,19 @@ func (d *SlowDisk) Create(dir, name string, size uint64) (types.WritableFile, er
 func (d *SlowDisk) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := d.Files.OpenWriter(dir, name)
 	return &slowFile{file, d}, err
+}
+
+// SegmentList implements Files.
+func (d *SlowDisk) SegmentList() List { return slowList{d.Files.SegmentList(), d} }
+
+type slowList struct {
+	List
+	disk *SlowDisk
+}
+
+// SetTogether waits for the two syncs of bbolt.
+func (l slowList) SetTogether(values map[string][]byte) error {
+	return errors.Join(l.disk.pass(), l.disk.pass(), l.List.SetTogether(values))
 }
 
 type slowFile struct {
