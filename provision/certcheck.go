@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 
+	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/internal/certcheck"
 	"muster/provision/inventory"
@@ -15,12 +16,23 @@ const (
 	PlaceServed      = certcheck.PlaceServed
 )
 
-type (
-	// FoundCertificate is one certificate in one place.
-	FoundCertificate = certcheck.FoundCertificate
-	// CertificateCheck is every certificate of a cluster, wherever it is. Its JSON form is stable.
-	CertificateCheck = certcheck.CertificateCheck
-)
+// FoundCertificate is one certificate in one place.
+type FoundCertificate certcheck.FoundCertificate
+
+// CertificateCheck is every certificate of a cluster, wherever it is. Its JSON
+// form is stable.
+type CertificateCheck struct {
+	Cluster string    `json:"cluster"`
+	Phase   pki.Phase `json:"phase"` // of a replacement of the CA
+	// CAKey is "in clear", "encrypted", "missing" or "external".
+	CAKey        string             `json:"caKey"`
+	Certificates []FoundCertificate `json:"certificates"`
+	// Problems are those that belong to no certificate, such as hosts that
+	// cannot be reached.
+	Problems []string `json:"problems,omitempty"`
+	// OK says that nothing needs a person.
+	OK bool `json:"ok"`
+}
 
 // CheckCertificates judges every certificate on the workstation, on the hosts
 // and in the handshakes of the members. It changes nothing and takes no lock.
@@ -36,5 +48,13 @@ func CheckCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 	if err != nil {
 		return nil, err
 	}
-	return certcheck.Run(ctx, r, in, reach(ctx, r.Run))
+	found, err := certcheck.Run(ctx, r, in, reach(ctx, r.Run))
+	if err != nil {
+		return nil, err
+	}
+	c := &CertificateCheck{Cluster: cluster.Name, Phase: in.Phase, CAKey: found.CAKey, Problems: found.Problems, OK: found.OK}
+	for _, one := range found.Certificates {
+		c.Certificates = append(c.Certificates, FoundCertificate(one))
+	}
+	return c, nil
 }

@@ -57,7 +57,7 @@ func send(ctx context.Context, address string, data []byte, limit time.Duration)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer conn.Close() //nolint:errcheck // the result is known by then
 	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
 		return err
 	}

@@ -146,8 +146,8 @@ func accept(l net.Listener) {
 			return
 		}
 		go func() {
-			defer conn.Close()
 			_, _ = io.Copy(io.Discard, conn) // the sender judges
+			_ = conn.Close()
 		}()
 	}
 }

@@ -42,25 +42,18 @@ type FoundCertificate struct {
 	DaysLeft int `json:"daysLeft"`
 }
 
-// CertificateCheck is every certificate of a cluster, wherever it is. Its JSON
-// form is stable.
-type CertificateCheck struct {
-	Cluster string    `json:"cluster"`
-	Phase   pki.Phase `json:"phase"` // of a replacement of the CA
-	// CAKey is "in clear", "encrypted", "missing" or "external".
-	CAKey        string             `json:"caKey"`
-	Certificates []FoundCertificate `json:"certificates"`
-	// Problems are those that belong to no certificate, such as hosts that
-	// cannot be reached.
-	Problems []string `json:"problems,omitempty"`
-	// OK says that nothing needs a person.
-	OK bool `json:"ok"`
+// Result has the fields of provision.CertificateCheck.
+type Result struct {
+	CAKey        string
+	Certificates []FoundCertificate
+	Problems     []string
+	OK           bool
 }
 
 // Run checks all certificates. unreachable says, in the order of the hosts, why one is not connected.
-func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable []error) (*CertificateCheck, error) {
+func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable []error) (*Result, error) {
 	cluster := r.Cluster
-	c := &CertificateCheck{Cluster: cluster.Name, Phase: in.Phase, CAKey: in.CAKey}
+	c := &Result{CAKey: in.CAKey}
 	if cluster.PKI.External {
 		c.CAKey = "external"
 	}
@@ -100,7 +93,7 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 	return c, nil
 }
 
-func (c *CertificateCheck) workstation(in *pki.Inspection) {
+func (c *Result) workstation(in *pki.Inspection) {
 	for _, one := range in.Certificates {
 		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
 	}

@@ -12,17 +12,16 @@ import (
 	"muster/provision/desired"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/mesh"
 	"muster/provision/shellword"
 )
 
 // Status is what muster status has found.
 type Status struct {
-	Observation diagnosis.Observation
-	Findings    diagnosis.Findings
-	Versions    []Version
-	// RenewalRun is when this workstation last renewed certificates, and RenewalAdvice how to schedule that.
-	RenewalRun    time.Time
+	evidence.Result
+	Versions []Version
+	// RenewalAdvice says how to schedule the renewal of certificates.
 	RenewalAdvice string
 }
 
@@ -52,7 +51,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	if err := d.examine(ctx); err != nil {
 		return nil, err
 	}
-	if status.Observation.Workstation.PKIError == "" {
+	if status.Workstation.PKIError == "" {
 		in, err := r.PKI.Inspect(desired.Certificates(r.Cluster))
 		if err != nil {
 			return nil, err
@@ -60,6 +59,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 		d.certificates(in)
 		d.fromAPIServers(ctx, in)
 	}
+	d.rememberedEvents()
 	d.probeStore(ctx)
 	d.kubeadmConfiguration(ctx)
 	d.renewal()
@@ -96,7 +96,7 @@ func (d *doctor) findError(code diagnosis.Code, where, what string, err error) {
 
 func (d *doctor) listHosts() {
 	for i, h := range d.run.Hosts {
-		check := HostCheck{Name: h.Name, Reached: d.status.Observation.Hosts[i].Unreachable == ""}
+		check := HostCheck{Name: h.Name, Reached: d.status.Hosts[i].Unreachable == ""}
 		if check.Reached {
 			f := h.Facts
 			check.Machine, check.Systemd, check.ClockOffset, check.Free = f.Machine, f.Systemd, f.ClockOffset, f.Free["data"]

@@ -28,9 +28,12 @@ type Event struct {
 	Text string `json:"text"`
 }
 
-const eventWindow = 24 * time.Hour
+const (
+	eventWindow = 24 * time.Hour
+	election    = "election"
+)
 
-// lastDay lists the events of a host.
+// lastDay lists the events in the log of a host.
 func (d *doctor) lastDay(ctx context.Context, h *engine.Host) {
 	if !h.Facts.Unit.Loaded {
 		return
@@ -44,6 +47,26 @@ func (d *doctor) lastDay(ctx context.Context, h *engine.Host) {
 		d.warn(diagnosis.NotChecked, h.Name, "the log has too many events; those before "+entries[0].Time.Format(time.RFC3339)+" are not listed", fix)
 	}
 	d.addEvents(h.Name, slices.Concat(restarts(entries), elections(entries), d.slowEvents(slowPeriods(entries))))
+}
+
+// sameElection is how far the times may differ at which members note one election.
+const sameElection = 5 * time.Second
+
+// rememberedEvents adds what the members know since their start. That is newer than their logs, and
+// does not depend on the settings of the log or on SSH.
+func (d *doctor) rememberedEvents() {
+	for _, h := range d.status.Evidence.Hosts {
+		events := d.slowEvents(h.Condition.Value.SlowPeriods)
+		d.report.Events = slices.DeleteFunc(d.report.Events, func(logged Event) bool {
+			return logged.Host == h.Name && slices.ContainsFunc(events, func(e Event) bool { return e.Kind == logged.Kind && e.Time.Equal(logged.Time) })
+		})
+		for _, at := range h.Condition.Value.LeaderChanges {
+			if !slices.ContainsFunc(d.report.Events, func(e Event) bool { return e.Kind == election && e.Time.Sub(at).Abs() < sameElection }) {
+				events = append(events, Event{Time: at, Kind: election, Text: "saw the leader change"})
+			}
+		}
+		d.addEvents(h.Name, events)
+	}
 }
 
 func (d *doctor) addEvents(host string, events []Event) {
@@ -85,7 +108,7 @@ func elections(entries []journal.Entry) (events []Event) {
 	for _, e := range entries {
 		a := attributes(e.Message)
 		if _, term, ofEtcd := strings.Cut(a["msg"], logEtcdLeader+" "); ofEtcd || a["msg"] == logLeader {
-			events = append(events, Event{Time: e.Time, Kind: "election", Text: "became the leader in term " + cmp.Or(term, a["term"])})
+			events = append(events, Event{Time: e.Time, Kind: election, Text: "became the leader in term " + cmp.Or(term, a["term"])})
 		}
 	}
 	return events
@@ -120,14 +143,14 @@ func (d *doctor) slowEvents(periods []report.SlowPeriod) []Event {
 			length = fmt.Sprint("lasted ", round(p.End.Sub(p.Begin)))
 		}
 		text := fmt.Sprintf("cause: %s; %s; slow requests: %d, up to %v", cause, length, p.Requests, round(p.Longest))
-		byBegin[p.Begin.Unix()] = Event{Time: p.Begin, Kind: "slow", Text: text}
+		byBegin[p.Begin.UnixNano()] = Event{Time: p.Begin, Kind: "slow", Text: text}
 	}
 	return slices.Collect(maps.Values(byBegin))
 }
 
 // hostOf returns the name of a member, or its ID if no host has it.
 func (d *doctor) hostOf(member string) string {
-	for _, h := range d.status.Observation.Hosts {
+	for _, h := range d.status.Hosts {
 		if h.MemberID == member {
 			return h.Name
 		}

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/report"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/journal"
 )
 
@@ -27,7 +29,8 @@ level=INFO msg="ready to serve client requests"
 {"msg":"a1 became leader at term 4"}
 {"msg":"stopping","error":"the store is damaged"}
 error: the store is damaged (reason=damaged)
-musterd.service: Main process exited, code=exited, status=1/FAILURE`
+musterd.service: Main process exited, code=exited, status=1/FAILURE
+{"msg":"slow period began","begin":"1970-01-01T00:00:14Z","cause":"no leader","requests":1,"longest":"1s"}`
 	const want = `0 start no stop is logged before it
 1 election became the leader in term 12000000
 2 slow cause: peer b; lasted 1s; slow requests: 7, up to 900ms
@@ -36,6 +39,8 @@ musterd.service: Main process exited, code=exited, status=1/FAILURE`
 8 restart served again after 1s; stopped on request
 10 election became the leader in term 4
 11 stop error: the store is damaged (reason=damaged)
+14 slow cause: no leader; no end is recorded; slow requests: 9, up to 1s
+30 election saw the leader change
 `
 	var entries []journal.Entry
 	filter := regexp.MustCompile(logFilter)
@@ -45,8 +50,15 @@ musterd.service: Main process exited, code=exited, status=1/FAILURE`
 		}
 		entries = append(entries, journal.Entry{Time: time.Unix(int64(i), 0), Message: line})
 	}
-	d := &doctor{status: Status{Observation: diagnosis.Observation{Hosts: []diagnosis.Host{{MemberID: "b2", Name: "b"}}}}}
+	d := &doctor{}
+	d.status.Hosts = []diagnosis.Host{{MemberID: "b2", Name: "b"}}
+	d.status.Evidence.Hosts = []evidence.OfHost{{Name: "a"}}
+	d.status.Evidence.Hosts[0].Condition.Value = report.Condition{
+		LeaderChanges: []time.Time{time.Unix(11, 0), time.Unix(30, 0)},
+		SlowPeriods:   []report.SlowPeriod{{Begin: time.Unix(14, 0), Cause: report.SlowNoLeader, Requests: 9, Longest: time.Second}},
+	}
 	d.addEvents("a", slices.Concat(restarts(entries), elections(entries), d.slowEvents(slowPeriods(entries))))
+	d.rememberedEvents()
 	var got strings.Builder
 	for _, e := range d.report.Events {
 		fmt.Fprintln(&got, e.Time.Unix(), e.Kind, e.Text)

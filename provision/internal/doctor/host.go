@@ -116,9 +116,6 @@ func (d *doctor) installed(h *engine.Host) {
 	case !f.Unit.Enabled:
 		d.find(diagnosis.InstallationDiffers, h.Name, unit.Name+" does not start at boot", apply)
 	}
-	if f.Unit.Active == "active" && f.Unit.Restarts > 0 && !unit.IsPod() { // the kubelet's count goes on for ever
-		d.find(diagnosis.MemberRestarted, h.Name, fmt.Sprintf("the member exited, and systemd has restarted it %d times", f.Unit.Restarts), "run muster logs "+h.Name+" --since 1d to see why it exited")
-	}
 	if f.RestartPending && !f.Unit.NeedsReload {
 		d.find(diagnosis.InstallationDiffers, h.Name, "the member still runs with the previous program or configuration", "run muster apply to restart it")
 	}

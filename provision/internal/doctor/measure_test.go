@@ -34,13 +34,13 @@ func TestTimeoutsAreProposed(t *testing.T) {
 }
 
 // network returns a doctor that has measured the hosts a, b and c.
-func network(trip func(route string) probe.Trip, syncs ...time.Duration) *doctor {
+func network(trip func(route string) probe.Trip, syncs ...int) *doctor {
 	d := &doctor{report: Report{Timeouts: Timeouts{Heartbeat: 100, Election: 1000}}}
 	for _, route := range []string{"ab", "ac", "ba", "bc", "ca", "cb"} {
 		d.report.Pairs = append(d.report.Pairs, PairCheck{From: route[:1], To: route[1:], Trip: trip(route)})
 	}
 	for i, took := range syncs {
-		h := HostCheck{Name: "abc"[i : i+1], Sync: probe.Sync{P99: took * time.Millisecond, Hangs: took == 0}}
+		h := HostCheck{Name: "abc"[i : i+1], Sync: probe.Sync{P99: time.Duration(took) * time.Millisecond, Hangs: took == 0}}
 		d.report.Hosts = append(d.report.Hosts, h)
 		d.disk(h.Name, "/data", h.Sync)
 	}
@@ -50,14 +50,14 @@ func network(trip func(route string) probe.Trip, syncs ...time.Duration) *doctor
 func TestTheSickHostIsBlamed(t *testing.T) {
 	for name, test := range map[string]struct {
 		slow, lossy string
-		syncs       []time.Duration
+		syncs       []int
 		want        string
 		election    int
 	}{
-		"healthy":            {syncs: []time.Duration{1, 2, 9}, election: 1000},
-		"one slow disk":      {syncs: []time.Duration{2, 1080, 3}, want: "b slow-disk", election: 1000},
-		"a disk hangs":       {syncs: []time.Duration{2, 2, 0}, want: "c disk-hangs", election: 1000},
-		"all disks slow":     {syncs: []time.Duration{120, 150, 130}, want: "a slow-disk, b slow-disk, c slow-disk, cluster short-timeouts", election: 1600},
+		"healthy":            {syncs: []int{1, 2, 9}, election: 1000},
+		"one slow disk":      {syncs: []int{2, 1080, 3}, want: "b slow-disk", election: 1000},
+		"a disk hangs":       {syncs: []int{2, 2, 0}, want: "c disk-hangs", election: 1000},
+		"all disks slow":     {syncs: []int{120, 150, 130}, want: "a slow-disk, b slow-disk, c slow-disk, cluster short-timeouts", election: 1600},
 		"one slow host":      {slow: "ac ca bc cb", want: "c slow-network", election: 1000},
 		"three sites":        {slow: "ab ba ac ca bc cb", want: "cluster short-timeouts", election: 3000},
 		"loss to one host":   {lossy: "ab cb", want: "b packets-lost", election: 1000},

@@ -16,7 +16,7 @@ const renewalDays = 8
 // also finds a schedule that fails.
 func (d *doctor) renewal() {
 	installed := slices.ContainsFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })
-	if installed && time.Since(d.status.RenewalRun) > renewalDays*24*time.Hour {
+	if installed && d.status.Evidence.Ledger.Err() == nil && time.Since(d.status.Ledger.RenewalRun) > renewalDays*24*time.Hour {
 		d.warn(diagnosis.NoRenewal, "cluster", fmt.Sprintf("nothing on this workstation renews the certificates: neither muster certs renew nor muster heal has succeeded here in the last %d days", renewalDays), d.status.RenewalAdvice)
 	}
 }
