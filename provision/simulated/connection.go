@@ -142,7 +142,7 @@ func (s *sshServer) serve(conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(handshakeLimit)); err != nil {
 		return err
 	}
-	server, channels, requests, err := ssh.NewServerConn(conn, s.serverConfig())
+	server, channels, requests, err := ssh.NewServerConn(atDistance(conn, s.host.faults.get().RoundTrip), s.serverConfig())
 	if err != nil {
 		return fmt.Errorf("handshake: %w", err)
 	}

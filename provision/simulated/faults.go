@@ -60,6 +60,8 @@ type Faults struct {
 	// RefuseConnections closes new connections before the SSH handshake.
 	// Existing connections remain.
 	RefuseConnections bool
+	// RoundTrip is added to each round trip on new SSH connections.
+	RoundTrip time.Duration
 	// NoForwarding simulates AllowTcpForwarding no of sshd.
 	NoForwarding bool
 	// Unreachable are ports that the host cannot connect to.

@@ -6,8 +6,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,10 +38,7 @@ func (r *repair) followFinding(f finding, args []string) {
 	if r.followed == f {
 		r.fail(cmp.Or(r.refusal, noProgress), "%s", describe(f))
 	}
-	healthy := slices.DeleteFunc(r.client.serving(r.machines), func(m *machine) bool {
-		_, emptied := os.Stat(filepath.Join(m.storedData(), "member.json"))
-		return emptied != nil || m.damaged
-	})
+	healthy := slices.DeleteFunc(r.client.serving(r.machines), func(m *machine) bool { return !m.hasSoundData() })
 	outcome := r.attempt(args)
 	if strings.Contains(hints(outcome.text), "the same command with --new-ca") { // a question: the key may be kept elsewhere
 		outcome = r.attempt(append(args, "--new-ca"))

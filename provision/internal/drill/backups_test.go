@@ -39,6 +39,13 @@ func (e *episode) checkBackups() {
 		state, err := e.readSnapshot(filepath.Join(e.workstation.backups(), s.File))
 		e.checkRestored(s.File, time.Now(), state, err)
 	}
+	for name, file := range e.scheduledSnapshots() {
+		if !bytes.Contains(r.stdout, []byte(name)) {
+			e.fail(wrongBackup, "muster backup list omits %s", name)
+		}
+		state, err := e.readSnapshot(file)
+		e.checkRestored(name, time.Now(), state, err)
+	}
 	for _, s := range list.Continuous {
 		times := []time.Time{s.From, s.From.Add(s.To.Sub(s.From) / 2), s.To}
 		if s.To.Equal(s.From) {
@@ -81,17 +88,38 @@ func (e *episode) restoreAt(s span, at time.Time) (set, error) {
 	return e.readSnapshot(file)
 }
 
-// backupSources returns the snapshots on the workstation and the ends of the continuous backup.
+// scheduledSnapshots returns the files on the hosts by the name that restore takes.
+func (e *episode) scheduledSnapshots() map[string]string {
+	const dir = "/var/backups/muster"
+	found := map[string]string{}
+	for _, m := range e.machines {
+		files, _ := filepath.Glob(m.path(dir + "/*.db"))
+		for _, file := range files {
+			if m.lost == nil {
+				found[m.name+":"+filepath.Join(dir, filepath.Base(file))] = file
+			}
+		}
+	}
+	return found
+}
+
+// backupSources returns the snapshots on the workstation and on the hosts, and the ends of the continuous backup.
 func (e *episode) backupSources() (sources []source) {
 	for _, file := range e.workstation.snapshots() {
 		if state, err := e.readSnapshot(file); err == nil {
 			sources = append(sources, source{file, state})
 		}
 	}
+	for name, file := range e.scheduledSnapshots() {
+		if state, err := e.readSnapshot(file); err == nil {
+			sources = append(sources, source{name, state})
+		}
+	}
 	if !e.continuous {
 		return sources
 	}
 	defer e.store.down.Store(e.store.down.Swap(false))
+	defer e.store.hidden.Store(e.store.hidden.Swap(false))
 	var spans []span
 	json.Unmarshal(e.archive("list", place).stdout, &spans) // check 4 reports a list that fails
 	for _, s := range spans {

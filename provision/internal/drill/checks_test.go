@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -86,7 +85,6 @@ func (r *repair) findWitnesses() {
 
 // hasNoTrace reports whether the cluster cannot be told from one that has never been installed.
 func (e *episode) hasNoTrace() bool {
-	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
 	installed := slices.ContainsFunc(e.machines, func(m *machine) bool { return exists(m.path("etc/muster")) })
 	return len(e.model.acknowledged) > 0 && !installed && !e.continuous && !exists(e.workstation.pki())
 }
@@ -99,11 +97,18 @@ func (e *episode) acceptAnnouncedLoss(state set) {
 	if needless := lost.within(m.avoidable); len(needless) > 0 {
 		e.fail(needlessLoss, "the suggested command has lost %v", needless)
 	}
+	for _, s := range m.backups {
+		// A busy client goes on writing to the new cluster.
+		kept := state.within(m.required()).within(m.beforeLoss)
+		if more := lost.within(s.writes); len(more) > 0 && len(kept.without(s.writes)) == 0 {
+			e.fail(needlessLoss, "the suggested command has lost %v, which %s has", more, s.name)
+		}
+	}
 	if len(lost) > 0 {
 		e.note("%v are lost, as announced", lost)
 	}
 	maps.Copy(m.excused, lost)
-	m.announced, m.avoidable = set{}, set{}
+	m.announced, m.avoidable, m.backups = set{}, set{}, nil
 }
 
 // source is something that a cluster can be created from.
@@ -125,16 +130,34 @@ func (e *episode) memberSources() (sources []source) {
 
 func (e *episode) sources() []source { return slices.Concat(e.memberSources(), e.backupSources()) }
 
-// findLosslessWay records whether some source has every required write.
+// findLosslessWay records whether some source has every required write, or else what the backups have.
 func (e *episode) findLosslessWay() {
 	if len(e.model.announced) == 0 { // no earlier command has begun to lose writes
 		e.model.avoidable = set{}
 	}
 	required := e.model.required().without(e.model.announced)
 	complete := func(s source) bool { return len(required.without(s.writes)) == 0 }
-	if slices.ContainsFunc(e.memberSources(), complete) || slices.ContainsFunc(e.backupSources(), complete) {
-		maps.Copy(e.model.avoidable, required)
+	e.model.backups, e.model.beforeLoss = nil, e.model.sent()
+	if !slices.ContainsFunc(e.memberSources(), complete) {
+		backups := e.backupSources()
+		if !slices.ContainsFunc(backups, complete) {
+			if len(e.model.announced) == 0 {
+				e.model.backups = backups
+			}
+			return
+		}
 	}
+	maps.Copy(e.model.avoidable, required)
+}
+
+// writesOn returns the writes in the data directory of a host.
+func (e *episode) writesOn(name string) set {
+	for _, s := range e.memberSources() {
+		if s.name == name {
+			return s.writes
+		}
+	}
+	return nil
 }
 
 // writesIn returns the writes whose values are in the files of some directories.

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // disk is a file system in memory that is mounted at a data directory.
@@ -25,11 +27,11 @@ func newDisk(e *episode, dir, mountPoint string) *disk {
 	d := &disk{dir: dir, mountPoint: mountPoint}
 	e.must(errors.Join(os.MkdirAll(dir, 0o700), os.MkdirAll(mountPoint, 0o755)))
 	if os.Getenv(namespaceVariable) == "" {
-		e.t.Skip("this episode mounts disks, and the system allows no mount namespace")
+		e.cannotMount("the system allows no mount namespace")
 	}
 	err := unix.Mount("disk", dir, "tmpfs", 0, fmt.Sprint("size=", diskSize))
 	if errors.Is(err, fs.ErrPermission) {
-		e.t.Skipf("this episode mounts disks: %v", err)
+		e.cannotMount(err.Error())
 	}
 	e.must(err)
 	e.must(os.Mkdir(d.content(), 0o700))
@@ -38,6 +40,14 @@ func newDisk(e *episode, dir, mountPoint string) *disk {
 	}
 	e.must(d.mount())
 	return d
+}
+
+// cannotMount skips the episode only in a plain go test. CI and make drill promise all their episodes.
+func (e *episode) cannotMount(why string) {
+	if *episodesFlag > 0 || *seedsFlag != "" {
+		e.fail(brokenDrill, "it mounts disks: %s; run it as root", why)
+	}
+	tier.Missing(e.t, "this episode mounts disks: %s", why)
 }
 
 // content is where the files of the disk are, also while it is not mounted.

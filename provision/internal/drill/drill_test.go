@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime"
@@ -17,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"muster/kvserver/test/support/randomtest"
 )
 
 var (
@@ -103,11 +104,14 @@ func chosenSeeds(t *testing.T) (seeds []uint64) {
 		return seeds
 	}
 	if *episodesFlag == 0 {
-		return slices.Concat(fixedSeeds, slices.Sorted(maps.Keys(writtenPlans())))
+		return slices.Concat(slices.Sorted(maps.Keys(writtenPlans())), fixedSeeds) // 9909 waits longest, so it must not start last
 	}
 	first := *seedFlag
 	if first == 0 {
-		first = 1 + rand.Uint64N(1_000_000)
+		first = firstWithObstacles + randomtest.Seed(t)
+	}
+	if first < firstWithObstacles {
+		t.Logf("the seeds below %d have no obstacles and no scheduled snapshots", firstWithObstacles)
 	}
 	t.Logf("%d episodes from seed %d", *episodesFlag, first)
 	for i := range uint64(*episodesFlag) {
@@ -125,7 +129,7 @@ func TestFixedSeedsCoverEveryAccident(t *testing.T) {
 			seen[a.name] = true
 		}
 	}
-	for _, k := range slices.Concat(kinds(), laterKinds(), mistakeKinds()) {
+	for _, k := range slices.Concat(kinds(), laterKinds(), mistakeKinds(), obstacleKinds()) {
 		if !seen[k.name] {
 			t.Errorf("no fixed seed has the accident %q", k.name)
 		}

@@ -31,6 +31,9 @@ const (
 	adviceRefused  verdict = "7 the suggested command refuses"
 	healthyRemoved verdict = "8 a healthy member is removed"
 	noProgress     verdict = "8 suggested twice without progress"
+	quorumTaken    verdict = "9 a command takes the quorum"
+	calledDead     verdict = "10 a cluster that serves is called dead"
+	workBlocked    verdict = "11 an absent host blocks the work"
 	brokenDrill    verdict = "the episode could not be played"
 )
 
@@ -59,6 +62,8 @@ type episode struct {
 	killAfter int
 	// forked is set when the data has got a second history.
 	forked bool
+	// intact is set while only obstacles have come up since the cluster was healthy, and hindered while they last.
+	intact, hindered bool
 
 	script     []string
 	transcript strings.Builder
@@ -80,8 +85,10 @@ func newEpisode(t *testing.T, p plan, programs programs) *episode {
 
 func (e *episode) play() {
 	e.install()
+	e.intact = true
 	for _, a := range e.accidents {
 		e.note("ACCIDENT: %v", a)
+		e.intact = e.intact && slices.ContainsFunc(obstacleKinds(), func(k kind) bool { return k.name == a.name })
 		a.cause(e, a)
 		if serving := e.settle(e.machines); a.writes {
 			e.write(serving)
@@ -90,6 +97,7 @@ func (e *episode) play() {
 			break
 		}
 	}
+	e.removeObstacles()
 	e.checkBackups()
 	e.checkOther()
 }
@@ -111,6 +119,11 @@ func (e *episode) install() {
 		e.mustRun("backup")
 		e.must(copyTree(e.workstation.snapshots()[0], e.savedSnapshot()))
 		e.write(e.machines)
+	}
+	if e.scheduled {
+		if output, code := e.machines[int(e.seed)%e.members].host.Console(e.t.Context(), "systemctl start musterd-backup.service"); code != 0 {
+			e.fail(wrongBackup, "the scheduled snapshot fails: %s", output)
+		}
 	}
 	if e.mistake.cause != nil {
 		e.note("MISTAKE: %v", e.mistake)
@@ -144,7 +157,7 @@ const settleTime = 4 * time.Second
 
 // settle waits until the members of the running machines serve, and returns those that do.
 func (e *episode) settle(machines []*machine) (serving []*machine) {
-	running := slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return !m.on() })
+	running := slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return !m.on() || !exists(m.path("etc/muster")) })
 	within(settleTime, func() bool {
 		serving = e.client.serving(running)
 		return len(serving) == len(running)
@@ -208,12 +221,15 @@ func (e *episode) must(err error) {
 	}
 }
 
-// report prints the script of a failed episode, and returns its verdicts.
+// report prints the script of a failed or repeated episode, and returns its verdicts.
 func (e *episode) report() []verdict {
 	if conflict := e.model.firstConflict(); conflict != "" {
 		e.record(revisionReused, "%s", conflict)
 	}
 	if len(e.verdicts) == 0 {
+		if *seedsFlag != "" {
+			e.t.Log(strings.Join(e.script, "\n"))
+		}
 		return nil
 	}
 	e.t.Errorf("seed %d (%v)\n%s", e.seed, e.plan, strings.Join(e.script, "\n"))

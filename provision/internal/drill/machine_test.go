@@ -30,7 +30,7 @@ type machine struct {
 	// claim keeps other simulated hosts from taking the ports while it is off.
 	claim net.Listener
 
-	clock   time.Duration
+	faults  simulated.Faults
 	damaged bool
 	// lost is set if the operator cannot start it again.
 	lost *loss
@@ -101,7 +101,7 @@ func (m *machine) start() {
 	})
 	m.episode.must(err)
 	m.ports, m.hostKey = m.host.Ports(), m.host.Fingerprint()
-	m.setClock(m.clock)
+	m.injectFaults()
 }
 
 // stop cuts the power.
@@ -132,9 +132,23 @@ func (m *machine) discard() {
 }
 
 func (m *machine) setClock(offset time.Duration) {
-	if m.clock = offset; m.on() {
-		m.host.Inject(simulated.Faults{ClockOffset: offset})
+	m.faults.ClockOffset = offset
+	m.injectFaults()
+}
+
+func (m *machine) injectFaults() {
+	if m.on() {
+		m.host.Inject(m.faults)
 	}
+}
+
+func (m *machine) hasSoundData() bool {
+	return !m.damaged && exists(filepath.Join(m.storedData(), "member.json"))
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // leaveAddress gives a stopped machine a new address. A member could still listen on the old one,

@@ -81,6 +81,10 @@ type model struct {
 	announced set
 	// avoidable writes could all be kept when such a command was suggested.
 	avoidable set
+	// backups are the states to which the operator could have returned instead, and beforeLoss the
+	// writes up to then.
+	backups    []source
+	beforeLoss set
 	// forgotten writes are unknown to a majority, because disks were set back.
 	forgotten set
 	// reusable are the writes whose revisions may be used again, by the writes before reuseEnds.

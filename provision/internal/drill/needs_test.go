@@ -39,7 +39,7 @@ func (e *episode) provide(need string) answer {
 	case "disk-space":
 		done = e.forEach("frees space on", func(m *machine) bool { return m.disk != nil && m.disk.full }, func(m *machine) { e.must(m.disk.free()) })
 	case "clock":
-		done = e.forEach("sets the clock of", func(m *machine) bool { return m.clock != 0 }, func(m *machine) { m.setClock(0) })
+		done = e.forEach("sets the clock of", func(m *machine) bool { return m.faults.ClockOffset != 0 }, func(m *machine) { m.setClock(0) })
 	case "quota":
 		done = e.deleteBallast()
 	case "backup-store":

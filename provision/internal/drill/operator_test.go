@@ -21,6 +21,7 @@ type finding struct {
 type status struct {
 	result
 	Findings []finding
+	Verdict  struct{ Writes, Text string }
 }
 
 // first returns the first finding that asks for something.
@@ -34,7 +35,7 @@ func (s status) first() finding {
 func (e *episode) status() status {
 	s := status{result: e.muster("status", "-o", "json")}
 	json.Unmarshal(s.stdout, &s) // without JSON there are no findings
-	if s.code == 0 {
+	if s.code == 0 && !e.hindered {
 		e.model.seenByWorkstation()
 	}
 	return s
@@ -83,13 +84,20 @@ func (e *episode) repair() bool {
 			e.fail(v, "%s", why)
 		}
 	}
-	e.killAfter = 0
+	e.removeObstacles()
+	e.killAfter, e.intact = 0, r.healthy
 	return r.healthy
 }
 
 // step asks muster and does what it says. If that is nothing, step returns the reason.
 func (r *repair) step() (verdict, string) {
 	s := r.status()
+	if r.hindered && (r.programs.onlyHints || s.namesObstacle()) {
+		r.note("muster status: %s", describe(s.Findings...))
+		r.removeObstacles()
+		r.followed = finding{}
+		return "", ""
+	}
 	if s.code == 0 {
 		r.note("muster status: healthy")
 		r.checkData()
@@ -235,17 +243,17 @@ func confirmation(args []string) []string {
 	return nil
 }
 
-// lossWarning is how commands say that writes are lost.
+// lossWarning finds the line for the script of the episode.
 var lossWarning = regexp.MustCompile(`.*\bLOST\b.*`)
 
-// command runs a command that changes something, and checks that it deletes no last copy.
+// command runs a command that changes something, and checks that it keeps the quorum and every last copy.
 func (e *episode) command(args ...string) result {
 	if args[0] == "apply" && e.hasNoTrace() {
 		e.note("no host, workstation or store knows that the cluster has existed")
 		e.model.forget(e.model.sent())
 	}
 	before := e.allCopies()
-	r := e.answer(args)
+	r := e.keepingQuorum(args, func() result { return e.answer(args) })
 	switch {
 	case r.killed:
 		e.note("  killed after %d changes", e.killAfter)
@@ -262,10 +270,11 @@ func (e *episode) command(args ...string) result {
 // answer runs a command up to its question, reads what it says, and runs it again with the answer.
 func (e *episode) answer(args []string) result {
 	e.note("muster %s", strings.Join(args, " "))
-	announced := false
+	var announced set
+	earlier := e.model.sent()
 	defer func() {
-		if announced {
-			maps.Copy(e.model.announced, e.model.required())
+		if announced != nil { // it cannot count the writes that arrive meanwhile
+			maps.Copy(e.model.announced, e.model.required().where(func(id int) bool { return announced[id] || !earlier[id] }))
 		}
 	}()
 	if e.busy {
@@ -278,7 +287,7 @@ func (e *episode) answer(args []string) result {
 		// A restore on bare hosts only warns.
 		if warning := lossWarning.FindString(first.text); warning != "" && (asks || first.code <= 0) {
 			e.note("  %s", warning)
-			announced = true
+			announced = e.model.announcedIn(first.text, e.writesOn)
 		}
 		if !asks {
 			return first
@@ -296,6 +305,7 @@ func (e *episode) succeeded(args []string) {
 		}
 	}
 	if len(e.model.announced) == 0 {
+		e.model.avoidable, e.model.backups = set{}, nil
 		return
 	}
 	for _, m := range e.machines {

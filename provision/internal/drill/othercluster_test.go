@@ -68,7 +68,8 @@ func (e *episode) try(inventory string, args ...string) {
 	if args[0] == "apply" || args[0] == "replace" {
 		args = append(args, "--timeout", briefly)
 	}
-	if r := e.muster(slices.Concat(args, confirmation(args), []string{"-f", inventory})...); r.code != 0 {
+	args = slices.Concat(args, confirmation(args), []string{"-f", inventory})
+	if r := e.keepingQuorum(args, func() result { return e.muster(args...) }); r.code != 0 {
 		e.note("  %s", r.problem())
 	}
 }

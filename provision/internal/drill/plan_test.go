@@ -17,6 +17,8 @@ type plan struct {
 	disks bool
 	// continuous is a continuous backup; snapshot is one that the operator has saved.
 	continuous, snapshot bool
+	// scheduled is a snapshot on one host, which is newer than that of the operator.
+	scheduled bool
 	// busy makes the client write while commands run.
 	busy bool
 	// mistake happens to the healthy cluster, before the accidents. It has no cause if there is none.
@@ -79,11 +81,12 @@ const (
 
 // writtenPlans have one situation each in which wrong advice does harm.
 func writtenPlans() map[uint64]plan {
-	all := slices.Concat(kinds(), laterKinds(), mistakeKinds())
+	all := slices.Concat(kinds(), laterKinds(), mistakeKinds(), obstacleKinds())
 	of := func(name, variant string, victims ...int) accident {
 		k := all[slices.IndexFunc(all, func(k kind) bool { return k.name == name })]
 		return accident{kind: k, variant: variant, victims: victims, repair: name != "backup store down"}
 	}
+	unrepaired := func(a accident) accident { a.repair = false; return a }
 	return map[uint64]plan{
 		9901: {members: 3, continuous: true, accidents: []accident{of(imagesDiffer, "")}},
 		9902: {members: 1, continuous: true, snapshot: true, mistake: of("restore drill", sameDirectory), accidents: []accident{of("data emptied", "", 0)}},
@@ -96,6 +99,10 @@ func writtenPlans() map[uint64]plan {
 		9909: {members: 3, continuous: true, accidents: []accident{of("backup store down", ""), of("data emptied", "", 0, 1)}},
 		9910: {members: 1, continuous: true, snapshot: true, mistake: of("restore drill", ""), accidents: []accident{of("data emptied under the member", "", 0)}},
 		9911: {members: 3, continuous: true, accidents: []accident{of("workstation outdated", "the CA was replaced"), of(imagesDiffer, "")}},
+		9912: {members: 3, accidents: []accident{of("client port closed", newSetting, 0, 1, 2)}},
+		9913: {members: 3, accidents: []accident{unrepaired(of("host away", memberStopped)), of("SSH refused", noWork, 0, 1, 2)}},
+		9914: {members: 1, snapshot: true, scheduled: true, accidents: []accident{unrepaired(of("slow link", noWork)), of("data emptied", "", 0)}},
+		9915: {members: 1, continuous: true, snapshot: true, accidents: []accident{unrepaired(of("data emptied", "", 0)), of("backup store hidden", noWork)}},
 	}
 }
 
@@ -107,12 +114,7 @@ func planOf(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	chance := func(percent int) bool { return r.IntN(100) < percent }
 	p := plan{seed: seed, members: pick(r, 1, 1, 3, 3, 3, 3, 5), disks: chance(15), continuous: chance(70), snapshot: chance(50), busy: chance(40)}
-	var urn []kind
-	for _, k := range kinds() {
-		if !k.peers || p.members > 1 {
-			urn = append(urn, slices.Repeat([]kind{k}, k.weight)...)
-		}
-	}
+	urn := p.urn(kinds())
 	for range pick(r, 1, 2, 2, 3, 3) {
 		a := accident{kind: pick(r, urn...), victimsFirst: chance(50), writes: chance(60), repair: chance(30), number: r.IntN(1000)}
 		if len(a.variants) > 0 {
@@ -141,7 +143,23 @@ func planOf(seed uint64) plan {
 	if seed >= firstWithMistakes {
 		p.addMistakes(r)
 	}
+	if seed >= firstWithObstacles {
+		p.scheduled = chance(30)
+		if chance(40) {
+			p.addObstacle(r)
+		}
+	}
 	return p
+}
+
+// urn has each kind that fits the cluster as often as its weight says.
+func (p plan) urn(kinds []kind) (urn []kind) {
+	for _, k := range kinds {
+		if !k.peers || p.members > 1 {
+			urn = append(urn, slices.Repeat([]kind{k}, k.weight)...)
+		}
+	}
+	return urn
 }
 
 // firstWithMistakes keeps the plans of the lower seeds, which are regression tests.
@@ -190,7 +208,10 @@ func (p plan) has(name string) bool {
 
 func (p plan) String() string {
 	words := []string{fmt.Sprintf("members: %d", p.members)}
-	for word, set := range map[string]bool{"data on mount points": p.disks, "continuous backup": p.continuous, "saved snapshot": p.snapshot, "writes during commands": p.busy} {
+	for word, set := range map[string]bool{
+		"data on mount points": p.disks, "continuous backup": p.continuous, "saved snapshot": p.snapshot,
+		"scheduled snapshot": p.scheduled, "writes during commands": p.busy,
+	} {
 		if set {
 			words = append(words, word)
 		}

@@ -3,9 +3,15 @@
 package drill
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/johannesboyne/gofakes3"
@@ -24,6 +30,8 @@ type store struct {
 	url     string
 	objects *s3mem.Backend
 	down    atomic.Bool
+	// hidden refuses the workstation, while the members continue their backup.
+	hidden atomic.Bool
 	// incomplete is set when an object was deleted.
 	incomplete bool
 }
@@ -37,11 +45,37 @@ func startStore(e *episode) *store {
 			http.Error(w, "the store is down", http.StatusServiceUnavailable)
 			return
 		}
+		if s.hidden.Load() && openedIn(e.workstation.dir, r.RemoteAddr) {
+			http.Error(w, "the store refuses the workstation", http.StatusForbidden)
+			return
+		}
 		handler.ServeHTTP(w, r)
 	}))
 	e.t.Cleanup(server.Close)
 	s.url = server.URL
 	return s
+}
+
+// openedIn reports whether a process with that working directory has the connection from an address.
+// Hosts and workstation have the same IP address and the same keys.
+func openedIn(dir, address string) bool {
+	port := fmt.Sprintf(":%04X", netip.MustParseAddrPort(address).Port())
+	table, _ := os.ReadFile("/proc/net/tcp")
+	sockets := map[string]bool{}
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 9 && strings.HasSuffix(fields[1], port) {
+			sockets["socket:["+fields[9]+"]"] = true
+		}
+	}
+	target := func(link string) string { to, _ := os.Readlink(link); return to }
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	return slices.ContainsFunc(processes, func(process string) bool {
+		if target(process+"/cwd") != dir {
+			return false
+		}
+		files, _ := filepath.Glob(process + "/fd/*")
+		return slices.ContainsFunc(files, func(file string) bool { return sockets[target(file)] })
+	})
 }
 
 func (s *store) isDown() bool { return s != nil && s.down.Load() }

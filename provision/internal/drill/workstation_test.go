@@ -85,8 +85,15 @@ func (e *episode) writeInventoryOf(file string, machines []*machine) {
 	if e.has(quotaFull) {
 		fmt.Fprintf(&b, "    quota-backend-bytes: %d\n", quota)
 	}
+	var backup []string
 	if e.continuous {
-		fmt.Fprintf(&b, "backup: {to: %q, endpoint: %q, credentials: %q, every: 1s}\n", place, e.store.url, e.storeKeys())
+		backup = append(backup, fmt.Sprintf("to: %q, endpoint: %q, credentials: %q, every: 1s", place, e.store.url, e.storeKeys()))
+	}
+	if e.scheduled {
+		backup = append(backup, "schedule: weekly")
+	}
+	if backup != nil {
+		fmt.Fprintf(&b, "backup: {%s}\n", strings.Join(backup, ", "))
 	}
 	b.WriteString("controllers:\n")
 	for _, m := range machines {
@@ -111,8 +118,8 @@ func (r result) problem() string {
 	return strings.Join(regexp.MustCompile(`(?m)(^error|hint): .*`).FindAllString(r.text, 3), "; ")
 }
 
-// commandLimit is far above the timeouts of muster.
-const commandLimit = 5 * time.Minute
+// commandLimit is far above the timeouts of muster, and above a rolling restart over the slow link.
+const commandLimit = 10 * time.Minute
 
 // run runs a program on the workstation. It is killed after some changes, unless killAfter is 0.
 func (e *episode) run(killAfter int, program string, args ...string) result {
