@@ -320,7 +320,7 @@ $(ROOTFS)/minimal:
 	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
 
 .cache/kubernetes-%:
-	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge kubernetes-server=$*
+	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge kubernetes-server=$* kubernetes-client=$*
 
 .cache/released-%:
 	rm -rf $@.source && mkdir -p $@.source
