@@ -172,9 +172,9 @@ func (d *document) checkServer(field string, s Server) {
 	}
 	if f := join(field, "binary"); d.given(f) {
 		if fault := regularFileFault(s.Binary); fault != "" {
-			d.problem(f, fmt.Sprintf("%s %s", printable(s.Binary), fault), "write the path of a server program for Linux")
+			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server program for Linux")
 		} else if fault := programFault(s.Binary); d.checkFiles && fault != "" {
-			d.problem(f, fmt.Sprintf("%s %s", printable(s.Binary), fault), "write the path of a server program for Linux on amd64 or arm64")
+			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server program for Linux on amd64 or arm64")
 		}
 	}
 }

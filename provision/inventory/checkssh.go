@@ -102,7 +102,7 @@ func (d *document) checkIdentityFile(field, path string) {
 	if d.withoutSSH {
 		return
 	}
-	name := printable(path)
+	name := printablePath(path)
 	if fault := regularFileFault(path); fault != "" {
 		d.problem(field, name+" "+fault, "write the path of a private key")
 		return

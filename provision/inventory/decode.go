@@ -307,8 +307,12 @@ func kindName(n *yaml.Node) string {
 
 // printable returns s fit for a one-line message: short, and without
 // characters that would move the cursor.
-func printable(s string) string {
-	const longest = 60
+func printable(s string) string { return printableUpTo(s, 60) }
+
+// printablePath leaves room for the directory of the inventory before the name of a file.
+func printablePath(path string) string { return printableUpTo(path, 200) }
+
+func printableUpTo(s string, longest int) string {
 	s = strings.Map(func(r rune) rune {
 		if strconv.IsPrint(r) {
 			return r
