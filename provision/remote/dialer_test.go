@@ -20,6 +20,8 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 	"golang.org/x/crypto/ssh/knownhosts"
+
+	"muster/provision/internal/testenv"
 )
 
 func testContext(t *testing.T) context.Context {
@@ -126,7 +128,7 @@ func TestRevokedHostKeys(t *testing.T) {
 			w.write("revoked", string(ssh.MarshalAuthorizedKey(revoked.PublicKey())))
 			if binary {
 				list := filepath.Join(w.sshDir, "revoked")
-				if out, err := exec.Command("ssh-keygen", "-k", "-f", list+".krl", list).CombinedOutput(); err != nil {
+				if out, err := exec.Command(testenv.Need(t, "ssh-keygen"), "-k", "-f", list+".krl", list).CombinedOutput(); err != nil {
 					t.Fatalf("%v: %s", err, out)
 				}
 				if err := os.Rename(list+".krl", list); err != nil {

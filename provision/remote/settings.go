@@ -265,7 +265,8 @@ func (c clientConfig) read(t Target, defaultUser string) settings {
 	s := settings{}
 	for _, keyword := range []string{
 		"AddressFamily", "BindAddress", "CertificateFile", "GlobalKnownHostsFile", "HostKeyAlias", "HostKeyAlgorithms", "HostName",
-		"IdentitiesOnly", "IdentityAgent", "IdentityFile", "Port", "ProxyCommand", "ProxyJump", "StrictHostKeyChecking", "User", "UserKnownHostsFile",
+		"IdentitiesOnly", "IdentityAgent", "IdentityFile", "Port", "ProxyCommand", "ProxyJump", "RevokedHostKeys", "StrictHostKeyChecking",
+		"User", "UserKnownHostsFile",
 	} {
 		for _, config := range c.parsed() {
 			if values, err := config.GetAll(t.Address, keyword); err == nil {

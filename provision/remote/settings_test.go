@@ -12,6 +12,7 @@ import (
 // ssh logs in as the local user if none is configured. muster has another default, but
 // uses the local user if the configuration names it.
 func TestConfiguredUser(t *testing.T) {
+	testenv.Need(t, "ssh") // for Match
 	w := newWorkstation(t)
 	local := w.dialer().config.localUser
 	for _, test := range []struct{ config, user, want, port string }{
