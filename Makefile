@@ -128,7 +128,7 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet
 	shellcheck -x -P examples/lab $(SCRIPTS)
 
 setup: ## install what the tests need
-	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ssh:openssh-client \
+	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ps:procps ssh:openssh-client \
 	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client \
 	  iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
 	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/provision/desired"
+	"muster/provision/internal/testenv"
 )
 
 // The functions share a shell with the scripts that call them: whatever such a
@@ -42,6 +43,7 @@ func hosts(dir string) map[string]desired.Host {
 // TestPodInAShell runs the kubelet's functions in the shell of this machine,
 // with a systemctl that only writes down what it is asked for.
 func TestPodInAShell(t *testing.T) {
+	testenv.Need(t, "ps")
 	dir := t.TempDir()
 	host := hosts(dir)["kubelet"]
 	systemctl := "#!/bin/sh\necho \"$*\" >>" + filepath.Join(dir, "asked") + "\n"
