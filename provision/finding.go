@@ -51,6 +51,9 @@ func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
 	if begun || bare(s) { // otherwise the first apply was interrupted
 		found = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0})
 	}
+	if err := found.Evidence.Ledger.Err(); err != nil && begun {
+		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were set back")
+	}
 	s.Findings = found.Findings
 	return found
 }
@@ -60,7 +63,9 @@ func advised(s *converge.State, step func(context.Context) error) func(context.C
 	return func(ctx context.Context) error {
 		err := step(ctx)
 		// The fix for a host that is left out does not end a refusal.
-		f, found := slices.DeleteFunc(slices.Clone(s.Findings), func(f diagnosis.Finding) bool { return slices.Contains(engine.Names(s.Absent), f.Where) }).First()
+		f, found := slices.DeleteFunc(slices.Clone(s.Findings), func(f diagnosis.Finding) bool {
+			return f.Code == diagnosis.HostUnreachable && len(s.Replaces) == 0
+		}).First()
 		running := f.Next.Verb == diagnosis.Apply && len(s.Replaces) == 0 || f.Next.Verb == diagnosis.Verb(s.Operation)
 		if err == nil || !found || running || bare(s) || f.Needs == diagnosis.Inspection || errors.Is(err, pki.ErrOutdated) {
 			return err

@@ -2,12 +2,14 @@ package provision
 
 import (
 	"context"
+	"errors"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/plan"
+	"muster/provision/preflight"
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
@@ -28,7 +30,13 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			return checkReleases(ctx, s, o)
 		}),
 		engine.Together("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
-		engine.Together("plan", s.MakePlan),
+		engine.Together("plan", func(ctx context.Context) error {
+			err := s.MakePlan(ctx)
+			if errors.As(err, new(*preflight.Error)) { // only the unfit hosts need changes
+				return engine.Errors{{Step: "preflight", Err: advised(s, func(context.Context) error { return err })(ctx)}}
+			}
+			return err
+		}),
 	}
 }
 

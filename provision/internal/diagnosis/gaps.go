@@ -111,13 +111,15 @@ func (d *diagnosis) gaps() {
 		if d.told(g) {
 			continue
 		}
-		at := slices.IndexFunc(added, func(f Finding) bool { return f.Where == g.Where })
+		// No other reading would show the problem that one of these can hide.
+		warning := g.Topic != Ledger && g.Topic != FormerMember && g.Topic != SnapshotTimer
+		at := slices.IndexFunc(added, func(f Finding) bool { return f.Where == g.Where && f.Warning == warning })
 		if at >= 0 {
 			added[at].What += "; " + g.cause()
 			continue
 		}
 		added = append(added, Finding{
-			Where: g.Where, Code: NotRead, Warning: true, Needs: Inspection, Next: status, What: g.cause(),
+			Where: g.Where, Code: NotRead, Warning: warning, Needs: Inspection, Next: status, What: g.cause(),
 			Remedy: cmp.Or(g.Hint, "correct the cause, and "+status.run()+" again"),
 		})
 	}

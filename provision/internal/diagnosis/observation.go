@@ -111,6 +111,8 @@ type Host struct {
 	// Unit is what people call the unit or the pod, UnitState its state in words, and Start the
 	// shell command that starts it, if there is one.
 	Unit, UnitState, Start string
+	// Properties is that state as systemctl shows it.
+	Properties string
 	// Started reports that the unit is not stopped, and Running that the member has a process.
 	Installed, Started, Running bool
 	// OtherEtcd reports that an etcd of another installer has the place of the member.

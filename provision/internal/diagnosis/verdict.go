@@ -34,7 +34,7 @@ func (h Host) unknown() bool {
 // works reports whether the member is known to help with the quorum.
 func (h Host) works() bool {
 	m := h.Member
-	return (m.Serves || m.Unknown && m.Heard) && m.Pending < hangingDisk
+	return (m.Serves || m.Unknown && m.Heard && m.Lag < longLag) && m.Pending < hangingDisk
 }
 
 // tally has the names of the voters, by what is known of them.

@@ -47,6 +47,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	}
 
 	to.Unit, to.UnitState = unit.Title(), f.Unit.Active
+	to.Properties = fmt.Sprintf("ActiveState=%s SubState=%s", f.Unit.Active, f.Unit.Sub)
 	to.Installed, to.Started, to.Running = f.Unit.Loaded, f.Unit.Running(), f.Unit.Running() && len(f.Unit.MainPIDs) > 0
 	switch {
 	case !f.Unit.Loaded:

@@ -102,7 +102,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 		Hash: h.Hash.Value, HashError: h.Hash.Error,
 	}
 	if facts := h.Facts.Value; m.Problem != "" && facts.Unit != "" {
-		m.Problem += fmt.Sprintf(" (%s is %s)", facts.Unit, facts.UnitState)
+		m.Problem += fmt.Sprintf(" (%s: %s)", facts.Unit, facts.Properties)
 	}
 	if h.History.State == Failed {
 		m.HistoryError = h.History.Error

@@ -102,7 +102,7 @@ func ask[T any](ctx context.Context, r route, config *tls.Config, at string, do 
 func (r route) rejects(ctx context.Context, config *tls.Config, at string) error {
 	_, err := r.get(ctx, config, at+"/version")
 	var alert *net.OpError
-	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &alert) && alert.Op == "remote error" {
+	if errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &alert) && alert.Op == "remote error" {
 		return fmt.Errorf("no TLS connection to the member is possible: %w", errors.Unwrap(err))
 	}
 	return nil
