@@ -72,6 +72,9 @@ func TestWhatCannotBeReadIsNotDead(t *testing.T) {
 		ports = append(ports, h.Ports().Client, h.Ports().Metrics)
 	}
 	l.injectAll(simulated.Faults{Unreachable: ports})
+	if s := l.mustJudge("yes", "some checks were not possible", "ok", "ok", "ok"); s.Healthy {
+		t.Error("the keys were not compared, and the cluster counts as healthy")
+	}
 	l.load(otherFlag)
 	l.mustFail("could stop the cluster")
 	if changed := l.events.texts(engine.Changed); len(changed) > 0 {

@@ -70,8 +70,11 @@ func (r *Rotation) awaitProof(ctx context.Context, h *engine.Host, prove proof, 
 	tick := time.NewTicker(service.Poll)
 	defer tick.Stop()
 	var staleSince time.Time
+	var err error
 	for {
-		err := prove(ctx, h)
+		if latest := prove(ctx, h); latest == nil || err == nil || ctx.Err() == nil { // a try that was cut off has no cause
+			err = latest
+		}
 		var stale *staleError
 		switch {
 		case err == nil:

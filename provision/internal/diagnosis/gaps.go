@@ -13,6 +13,7 @@ type Topic string
 const (
 	HostState       Topic = "the state of the host"
 	MemberState     Topic = "the status of the member"
+	OwnRoute        Topic = "the client port from the member's own host"
 	Readiness       Topic = "the readiness of the member"
 	MemberHistory   Topic = "the history of the member"
 	MemberMetrics   Topic = "the metrics of the member"
@@ -91,6 +92,10 @@ func (d *diagnosis) told(g Gap) bool {
 		return about(HostUnreachable)
 	case Certificates:
 		return d.has(PKIMissing, NotInstalled)
+	case MemberHistory, MemberMetrics, MemberCondition: // they have one port
+		if about(NotCompared) && d.named(g.Where).Member.HistoryError != "" {
+			return true
+		}
 	case KeyHash:
 		return about(NotCompared)
 	case MemberState:
@@ -112,7 +117,7 @@ func (d *diagnosis) gaps() {
 			continue
 		}
 		// No other reading would show the problem that one of these can hide.
-		warning := g.Topic != Ledger && g.Topic != FormerMember && g.Topic != SnapshotTimer
+		warning := !slices.Contains([]Topic{Ledger, FormerMember, SnapshotTimer, OwnRoute}, g.Topic)
 		at := slices.IndexFunc(added, func(f Finding) bool { return f.Where == g.Where && f.Warning == warning })
 		if at >= 0 {
 			added[at].What += "; " + g.cause()

@@ -5,6 +5,8 @@ package drill
 import (
 	"encoding/json"
 	"maps"
+	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,7 +35,11 @@ func (s status) first() finding {
 }
 
 func (e *episode) status() status {
-	s := status{result: e.muster("status", "-o", "json")}
+	args := []string{"status", "-o", "json"}
+	if *evidenceFlag != "" {
+		args = append(args, "--log-file", filepath.Join(*evidenceFlag, path.Base(e.t.Name())+".log"))
+	}
+	s := status{result: e.muster(args...)}
 	json.Unmarshal(s.stdout, &s) // without JSON there are no findings
 	if s.code == 0 && !e.hindered {
 		e.model.seenByWorkstation()

@@ -49,8 +49,10 @@ type OfHost struct {
 	// Clone is the client URL at which the member of this host runs on another machine.
 	Clone Reading[string] `json:",omitzero"`
 	// Member is absent if no process listens. Untrusted reports that a certificate is why it is not present.
-	Member    Reading[Answer]           `json:",omitzero"`
-	Untrusted bool                      `json:",omitzero"`
+	Member    Reading[Answer] `json:",omitzero"`
+	Untrusted bool            `json:",omitzero"`
+	// OwnRoute has failed if the member answers only on another route than through its host.
+	OwnRoute  Reading[bool]             `json:",omitzero"`
 	Metrics   Reading[Metrics]          `json:",omitzero"`
 	Ready     Reading[bool]             `json:",omitzero"`
 	History   Reading[report.History]   `json:",omitzero"`

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/report"
+	"muster/provision/hint"
 	"muster/provision/internal/ledger"
 	"muster/provision/member"
 )
@@ -66,6 +68,10 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *OfHost) {
 	case err != nil:
 		if to.Member = readingOf(Answer{}, err); !refused || isBound(h.Facts, at) { // a firewall can refuse, too
 			c.askElsewhere(ctx, h, to)
+		}
+		if to.Member.State == Present {
+			fix := cmp.Or(hint.Of(err), "let the host connect to "+at+"; operations and the comparison of the keys need that")
+			to.OwnRoute = Reading[bool]{State: Failed, Error: err.Error(), Hint: fix}
 		}
 	case c.client == nil || facts.Distrusts || facts.CA != "" && !slices.Contains(c.Certificates.Value.CAs, facts.CA):
 		to.Member, to.Untrusted = Reading[Answer]{Error: "the certificates of the workstation cannot be used to ask it"}, true

@@ -42,6 +42,7 @@ func (r *Result) listGaps() {
 		gap(r, h.Name, diagnosis.HostState, h.Facts)
 		gap(r, h.Name, diagnosis.FormerAddress, h.Clone)
 		gap(r, h.Name, diagnosis.MemberState, h.Member)
+		gap(r, h.Name, diagnosis.OwnRoute, h.OwnRoute)
 		// The metrics port of a member that is known to be down, or not to answer, is no further news.
 		if h.Member.State == Present || h.Untrusted || r.Hosts[i].Member.Serves {
 			gap(r, h.Name, diagnosis.MemberMetrics, h.Metrics)
