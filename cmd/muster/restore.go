@@ -70,8 +70,9 @@ inventory before the restore.
 Revisions: clients, such as a kube-apiserver and its watchers, may have seen
 revisions that are not in the snapshot. Therefore the new cluster starts 1000000000
 above the highest revision that members, hosts, backups or this workstation know of,
-and its history starts there. Clients then read everything again; you do not have to
-restart them. The margin is enough for 1500 writes per second for a week. With
+and its history starts there. Clients then read everything again. Restart every
+kube-controller-manager all the same, or Services keep their old endpoints.
+The margin is enough for 1500 writes per second for a week. With
 --bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
 the revisions after the snapshot are used again for other writes.
 
@@ -180,16 +181,14 @@ func newRestoreResult(r *provision.RestoreReport) restoreResult {
 
 // printAftermath prints what is left for the operator to do after a restore or a recovery.
 func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport, several bool) {
-	text := movesText(r.Moves)
+	text := "if Kubernetes uses this cluster, restart every kube-controller-manager, or Services keep their old endpoints\n" + movesText(r.Moves)
 	if r.NewCA {
 		text += "the CA is new: every client needs new certificate files from " + restore.ClientFilesFrom(cluster) + "\n"
 	}
 	if r.Before != "" {
 		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))
 	}
-	if text != "" {
-		fmt.Fprint(w, "\n"+text)
-	}
+	fmt.Fprint(w, "\n"+text)
 }
 
 func movesText(m restore.Moves) string {
