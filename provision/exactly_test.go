@@ -195,7 +195,7 @@ func TestApplyMakesExactlyThePlannedChanges(t *testing.T) {
 }
 
 // applyAsPlanned applies the current plan and compares what was done with it. It returns false when
-// the hosts were refused.
+// a host was refused or left out.
 func (l *lab) applyAsPlanned() bool {
 	t := l.t
 	t.Helper()
@@ -204,7 +204,7 @@ func (l *lab) applyAsPlanned() bool {
 		before[i] = l.tree(h)
 	}
 	p, err := Plan(l.context(), l.cluster, l.opts)
-	if err == nil {
+	if p != nil {
 		l.opts.Approved = p.Fingerprint()
 		defer func() { l.opts.Approved = "" }()
 	}
@@ -215,7 +215,7 @@ func (l *lab) applyAsPlanned() bool {
 		made[i] = changed(before[i], l.tree(h))
 	}
 	switch {
-	case err != nil:
+	case p == nil:
 		if applied == nil {
 			t.Errorf("apply succeeds after the plan was refused: %v", err)
 		}
@@ -231,6 +231,17 @@ func (l *lab) applyAsPlanned() bool {
 		}
 		l.opts.Approved = ""
 		return !t.Failed() && l.applyAsPlanned()
+	case err != nil: // a host is left out
+		if !errors.As(applied, new(*converge.IncompleteError)) {
+			t.Fatalf("apply ends with %v after %v", applied, err)
+		}
+		for i, h := range l.hosts {
+			l.mustListExactly(p, h, made[i])
+		}
+		if changes := l.events.texts(engine.Changed); len(changes) != p.Len() {
+			t.Errorf("%d changes were planned, and these made: %q", p.Len(), changes)
+		}
+		return false
 	case applied != nil:
 		l.fatal(applied)
 	}

@@ -122,6 +122,18 @@ func TestWorkGoesOnWhileAHostIsAway(t *testing.T) {
 		t.Errorf("only one host had to catch up: %q", restarted)
 	}
 	l.mustChangeNothing()
+
+	l.lose(2)
+	l.load("")
+	l.events.reset()
+	if _, err := Replace(l.context(), l.cluster, l.opts, "controller-2"); err != nil {
+		l.fatal(err)
+	}
+	changed := l.events.texts(engine.Changed)
+	voting := slices.IndexFunc(changed, func(text string) bool { return strings.Contains(text, "promoted") })
+	if voting < 0 || len(restarts(changed[voting:])) != 2 {
+		t.Errorf("the two other members must be restarted when the third one votes: %q", changed)
+	}
 }
 
 func TestAnOldInventoryRemovesNoSilentMember(t *testing.T) {

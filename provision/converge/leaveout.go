@@ -98,10 +98,12 @@ func (s *State) WithoutUnfit(checks ...preflight.Check) *preflight.Error {
 	if err != nil { // the preflight reports it
 		return nil
 	}
+	s.checkFindings(found)
 	var unfit engine.Errors
 	for _, p := range found.Problems {
 		if !slices.Contains(hostsOf(unfit), p.Host) {
-			unfit = append(unfit, &engine.Error{Step: "preflight", Host: p.Host, Err: hint.Add(errors.New(p.Text), p.Hint)})
+			lost, _ := s.Findings.Lost(p.Host)
+			unfit = append(unfit, &engine.Error{Step: "preflight", Host: p.Host, Err: hint.Add(errors.New(p.Text), cmp.Or(lost.Remedy, p.Hint))})
 		}
 	}
 	whole := slices.ContainsFunc(s.Findings, func(f diagnosis.Finding) bool { return f.Blocks || f.Rebuilds || f.Code == diagnosis.Interrupted })
@@ -114,6 +116,17 @@ func (s *State) WithoutUnfit(checks ...preflight.Check) *preflight.Error {
 	return found
 }
 
+// checkFindings finds a member that no new file and no restart can help, unless another check has.
+func (s *State) checkFindings(found *preflight.Error) {
+	for _, f := range s.Findings.With(diagnosis.MemberEmptied, diagnosis.MemberDamaged, diagnosis.MemberForeign, diagnosis.DiskUnmounted, diagnosis.DiskHangs) {
+		known := slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
+		present := slices.Contains(engine.Names(s.Hosts), f.Where) && !slices.Contains(s.Replaces, f.Where)
+		if present && !known && !s.Seen.Of(f.Where).Member.Value.Led() {
+			found.Add(f.Where, f.What, f.Remedy)
+		}
+	}
+}
+
 // SurveyFit is Survey that leaves out a minority of unfit hosts. While a host is left out, no new
 // member joins: it would raise the quorum.
 func (s *State) SurveyFit(ctx context.Context) error {
@@ -121,9 +134,12 @@ func (s *State) SurveyFit(ctx context.Context) error {
 		return err
 	}
 	before := len(s.Hosts)
-	s.unfit = cmp.Or(s.WithoutUnfit(
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkData),
-	), s.unfit)
+	// A problem with the certificates concerns all hosts, and has its own command.
+	if _, all := s.Findings.With(diagnosis.CertificatesExpired, diagnosis.CAKeyMissing).First(); !all {
+		s.unfit = cmp.Or(s.WithoutUnfit(
+			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkData),
+		), s.unfit)
+	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Joins && s.Members.KeepOthers }) {
 		s.leaveOut(&engine.Error{Step: "plan", Host: h.Name, Err: errors.New("no member is added while a host is left out")})
 	}

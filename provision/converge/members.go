@@ -39,8 +39,17 @@ func (s *State) checkPruned(members plan.Members) error {
 	return s.allow(*dead)
 }
 
-// ChangeMembers makes the changes of the members that the plan lists.
-func (s *State) ChangeMembers(ctx context.Context) error { return s.changer().Complete(ctx) }
+// ChangeMembers makes the changes of the members that the plan lists, and then the restarts that Roll
+// has left until a new member votes.
+func (s *State) ChangeMembers(ctx context.Context) error {
+	if err := s.changer().Complete(ctx); err != nil || !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Role == engine.Rolls }) {
+		return err
+	}
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role.New() }) { // it has joined in an earlier run
+		h.Role = engine.Stays
+	}
+	return s.Roll(ctx)
+}
 
 // announceMoved changes the peer URLs of members that do not serve at their old addresses. They
 // cannot become ready at the new ones until the leader connects to them there.

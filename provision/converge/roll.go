@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 
 	"muster/provision/engine"
 	"muster/provision/install"
@@ -59,7 +61,7 @@ func (s *State) Roll(ctx context.Context) error {
 		return err
 	}
 	due := s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls })
-	if len(due) == 0 {
+	if len(due) == 0 || s.joinsFirst(due) {
 		return nil
 	}
 	c, err := s.Members.Converse()
@@ -80,6 +82,18 @@ func (s *State) Roll(ctx context.Context) error {
 		h.Role = engine.Stays
 	}
 	return nil
+}
+
+// joinsFirst reports whether the restarts wait for a third member: each restart of one of two voters
+// stops the cluster. A new member cannot join members that have other CAs, addresses or programs.
+func (s *State) joinsFirst(due []*engine.Host) bool {
+	const fragile = 2
+	staying := s.Only(func(h *engine.Host) bool { return !h.Role.New() })
+	return len(staying) == fragile && len(s.Hosts) > fragile && !slices.ContainsFunc(due, func(h *engine.Host) bool {
+		return h.Serving.PeerURL != h.Want.Member.PeerURL || slices.ContainsFunc(h.Planned, func(c plan.Change) bool {
+			return c.Kind == plan.Program || c.Kind == plan.Image || path.Base(c.Name) == "ca.crt"
+		})
+	})
 }
 
 // restartUnhealthy restarts members that were not healthy and have everything installed: those
