@@ -31,9 +31,9 @@ func (d *diagnosis) damage() {
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
 		inOrder(d.certificates, d.closedPorts, d.missingImages, d.stopped, d.strangers, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting)
-		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quotaAlmostFull, d.settings)
+		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quotaAlmostFull)
 	}
-	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.newDataDirs, d.relatives, d.behindHosts)
+	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.settings, d.newDataDirs, d.relatives, d.behindHosts)
 }
 
 func inOrder(checks ...func()) {

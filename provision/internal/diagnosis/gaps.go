@@ -128,5 +128,11 @@ func (d *diagnosis) gaps() {
 			Remedy: cmp.Or(g.Hint, "correct the cause, and "+status.run()+" again"),
 		})
 	}
-	d.found = append(d.found, added...)
+	for _, f := range added {
+		at := len(d.found)
+		for !f.Warning && at > 0 && d.found[at-1].Warning { // a problem comes before the closing warnings
+			at--
+		}
+		d.found = slices.Insert(d.found, at, f)
+	}
 }

@@ -43,8 +43,8 @@ func (r *Result) listGaps() {
 		gap(r, h.Name, diagnosis.FormerAddress, h.Clone)
 		gap(r, h.Name, diagnosis.MemberState, h.Member)
 		gap(r, h.Name, diagnosis.OwnRoute, h.OwnRoute)
-		// The metrics port of a member that is known to be down, or not to answer, is no further news.
-		if h.Member.State == Present || h.Untrusted || r.Hosts[i].Member.Serves {
+		// The metrics port of a member that is known to be down is no further news.
+		if m := r.Hosts[i].Member; h.Member.State != Absent || m.Serves || m.Unknown {
 			gap(r, h.Name, diagnosis.MemberMetrics, h.Metrics)
 			gap(r, h.Name, diagnosis.MemberHistory, h.History)
 			gap(r, h.Name, diagnosis.MemberCondition, h.Condition)
