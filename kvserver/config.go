@@ -113,6 +113,9 @@ type Config struct {
 	// AutoDisarmNoSpace lets kube-apiserver compact under the alarm NOSPACE, and disarms
 	// the alarm when there is space again. Members may differ in it.
 	AutoDisarmNoSpace bool
+	// A member that is much slower than a quorum of the others gives up leadership with
+	// HandOverWhenSlow, and sends clients to their other endpoints with RedirectWhenSlow.
+	HandOverWhenSlow, RedirectWhenSlow bool
 	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
 	// Earlier releases refuse the data directory until the member has started without it.
 	CompressRaftLog bool

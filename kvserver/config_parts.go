@@ -66,7 +66,7 @@ func (c *Config) replica(connections *tlsfiles.Connections) (replica.Config, err
 	}
 	config := replica.Config{
 		Dir: c.DataDir, Cluster: cluster, Self: self, ClientURLs: c.AdvertiseClientURLs,
-		ElectionTimeout: c.ElectionTimeout, HastenElection: c.InitialElectionTickAdvance,
+		ElectionTimeout: c.ElectionTimeout, HastenElection: c.InitialElectionTickAdvance, HandOverWhenSlow: c.HandOverWhenSlow,
 		ForceNewCluster: c.ForceNewCluster, StrictReconfig: c.StrictReconfigCheck, MaxLearners: c.MaxLearners,
 		SnapshotEntries: c.SnapshotCount, SnapshotBytes: snapshotBytes, TrailingEntries: c.SnapshotCatchUpEntries,
 		BacklogBytes: c.Archive.backlogBytes(),

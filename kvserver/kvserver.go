@@ -170,7 +170,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
-		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
+		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.redirectWhenSlow(ctx),
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}
 	s.grpc, frequent = etcdapi.NewServer(ctx, api)

@@ -36,6 +36,8 @@ func newOptions() *options {
 func parse(args, environment []string) (*options, error) {
 	o := newOptions()
 	o.config.AutoDisarmNoSpace = slices.Contains(environment, autoDisarmDefault)
+	o.config.HandOverWhenSlow = slices.Contains(environment, handOverDefault)
+	o.config.RedirectWhenSlow = slices.Contains(environment, redirectDefault)
 	flags := o.flags()
 	if err := flags.Parse(args); err != nil {
 		return nil, o.explain(err, flags)

@@ -313,3 +313,12 @@ func TestDefaultOfAutoDisarm(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultsForSlowMembers(t *testing.T) {
+	for _, variable := range []string{handOverDefault, redirectDefault} {
+		o, err := parse(nil, []string{variable})
+		if err != nil || o.config.HandOverWhenSlow != (variable == handOverDefault) || o.config.RedirectWhenSlow != (variable == redirectDefault) {
+			t.Errorf("%s does not turn only its flag on: %v", variable, err)
+		}
+	}
+}

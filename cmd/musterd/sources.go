@@ -19,10 +19,14 @@ import (
 
 const variablePrefix = "ETCD_"
 
-// autoDisarmDefault in the environment turns the default of --auto-disarm-nospace on. muster sets it
+// Each of these in the environment turns the default of its flag on. muster sets them
 // in its unit and its image: etcd and earlier releases would refuse the flag, and an ETCD_ variable
 // would conflict with the flag in an inventory.
-const autoDisarmDefault = "MUSTERD_AUTO_DISARM_NOSPACE=true"
+const (
+	autoDisarmDefault = "MUSTERD_AUTO_DISARM_NOSPACE=true"
+	handOverDefault   = "MUSTERD_HAND_OVER_WHEN_SLOW=true"
+	redirectDefault   = "MUSTERD_REDIRECT_WHEN_SLOW=true"
+)
 
 // fileNamed returns the configuration file, which a flag or the environment
 // may name.

@@ -19,7 +19,9 @@ const maxRenewals = 1024
 // LeaseKeepAlive implements etcdserverpb.LeaseServer. A lease that does not
 // exist is answered with TTL 0, and the stream goes on.
 func (s *leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	ctx, cancel := context.WithCancelCause(stream.Context())
+	ctx, done := s.redirector.Stream(stream.Context(), nil) // the client pauses before it opens another one
+	defer done()
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	waiting := make(chan int64, maxRenewals)
 	go func() { // Recv returns when the call does

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"muster/kvserver/internal/redirect"
 	"muster/kvserver/lease"
 )
 
@@ -27,8 +28,9 @@ type Confirmer interface {
 type leaseService struct {
 	pb.UnimplementedLeaseServer
 	*api
-	keeper   LeaseKeeper
-	renewals Confirmer // may be nil
+	keeper     LeaseKeeper
+	renewals   Confirmer            // may be nil
+	redirector *redirect.Redirector // may be nil
 }
 
 var _ pb.LeaseServer = (*leaseService)(nil)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -23,6 +24,7 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/redirect"
 	"muster/kvserver/internal/runaway"
 	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/machine"
@@ -139,6 +141,8 @@ type Config struct {
 	Growth *runaway.Guard
 	// SlowPeriods receives the slow requests.
 	SlowPeriods *slowperiod.Recorder
+	// Redirector sends clients to other members while this one is slow.
+	Redirector *redirect.Redirector
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -170,6 +174,9 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	learner := learnerRule{isLearner: func() bool { return c.Store.Membership().IsLearner(c.Replica.Member()) }}
 	leaders := newLeaderRule(a.hasLeader, limits, c.Replica.Ready())
 	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, periods: c.SlowPeriods, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
+	if c.Redirector != nil {
+		unary = slices.Insert(unary, 0, c.Redirector.Unary)
+	}
 	if c.Responses != nil {
 		unary = append(unary, budgetResponses(c.Responses))
 	}
@@ -191,7 +198,8 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	pb.RegisterWatchServer(server, watches)
 	pb.RegisterLeaseServer(server, leases)
 	pb.RegisterAuthServer(server, &authService{api: a})
-	registerConcurrency(ctx, server, kv, leases, &watchService{api: a, watches: c.Watches})
+	leases.redirector, watches.redirector = c.Redirector, c.Redirector
+	registerConcurrency(ctx, server, kv, &leaseService{api: a, keeper: c.Leases, renewals: c.Renewals}, &watchService{api: a, watches: c.Watches})
 	healthpb.RegisterHealthServer(server, newHealth(ctx, c.Replica.Ready()))
 	c.Metrics.Know(server)
 	frequent = Frequent{rpcserver.Methods{}, rpcserver.Streams{}, func(ctx context.Context) context.Context {

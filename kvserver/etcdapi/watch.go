@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/redirect"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/rpcserver"
 	"muster/kvserver/token"
@@ -24,7 +25,8 @@ type watchService struct {
 	*api
 	watches *watch.Registry
 	// responses is nil for clients in this process, which cannot receive encoded events.
-	responses *budget.Budget
+	responses  *budget.Budget
+	redirector *redirect.Redirector // may be nil
 }
 
 var _ pb.WatchServer = (*watchService)(nil)
@@ -39,6 +41,8 @@ func (s *watchService) Watch(client pb.Watch_WatchServer) error {
 	}
 	stream := s.watches.NewStream()
 	defer stream.Close()
+	ctx, done := s.redirector.Stream(ctx, stream.Resumable)
+	defer done()
 	ended := make(chan error, 3)
 	go func() {
 		if err := s.receive(ctx, client, stream); !errors.Is(err, io.EOF) {

@@ -41,6 +41,7 @@ type Replica struct {
 	FailedReads       prometheus.Counter
 	HeartbeatFailures prometheus.Counter
 	Handovers         *prometheus.CounterVec // by reason
+	Slow              *prometheus.GaugeVec   // by reason
 
 	// SnapshotInstalls are under way; SnapshotSeconds is how long it took to
 	// receive one.
@@ -144,6 +145,7 @@ func NewReplica(registry prometheus.Registerer) *Replica {
 		FailedReads:       f.counter("etcd_server_read_indexes_failed_total", "Number of linearizable reads that got no read index from the leader."),
 		HeartbeatFailures: f.counter("etcd_server_heartbeat_send_failures_total", "Number of heartbeats that this member as the leader did not send because its disk did not respond."),
 		Handovers:         f.counters("muster_leader_handovers_total", "Number of times this member handed leadership to a faster one.", "reason"),
+		Slow:              f.gauges("muster_slow_member", "1 while this member is much slower than a quorum of the others.", "reason"),
 		SnapshotInstalls:  f.gauge("etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot from the leader is being installed."),
 		SnapshotSeconds:   f.histogram("etcd_snap_db_save_total_duration_seconds", "Duration of receiving a snapshot from the leader.", long()),
 		Peers: Peers{

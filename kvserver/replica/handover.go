@@ -12,22 +12,59 @@ import (
 // handover moves leadership away from a member that holds the cluster up.
 type handover struct {
 	*Replica
+	// The next transfer is at least pause after the last one. The pause grows, because the work of a
+	// leader can itself be what makes a member slow.
+	last  time.Time
+	pause time.Duration
 }
+
+const (
+	firstHandoverPause   = 10 // election timeouts
+	longestHandoverPause = time.Hour
+)
 
 func (h *handover) run(ctx context.Context) {
 	for tick(ctx, h.untilNextCheck()) {
-		if h.leadership.current() == h.Member() && h.stalled() {
+		switch v := h.survey.verdict(); {
+		case h.leadership.current() != h.Member():
+		case h.waitsForDisk():
 			h.abdicate(ctx)
+		case h.config.HandOverWhenSlow && v.slow && v.faster.tells() && time.Since(h.last) > h.pause:
+			h.transfer(ctx, v)
 		}
 	}
 }
 
-// untilNextCheck ends when the pending write would count as stalled.
+// patienceLeft returns how much longer the pending write of the log may take.
+func (h *handover) patienceLeft() time.Duration {
+	patience := h.config.ElectionTimeout
+	if h.config.HandOverWhenSlow {
+		patience = patience * 3 / 4
+	}
+	return patience - h.log.Stalled(time.Now())
+}
+
+func (h *handover) waitsForDisk() bool { return h.patienceLeft() <= 0 || h.stalled() }
+
 func (h *handover) untilNextCheck() time.Duration {
-	if left := h.config.ElectionTimeout - h.log.Stalled(time.Now()); left > 0 {
+	if left := h.patienceLeft(); left > 0 {
 		return min(left, h.survey.interval())
 	}
 	return h.survey.interval()
+}
+
+func (h *handover) transfer(ctx context.Context, v verdict) {
+	at, err := h.locate(v.faster.member)
+	if err != nil {
+		return
+	}
+	if time.Since(h.last) > 2*longestHandoverPause {
+		h.pause = 0
+	}
+	h.last, h.pause = time.Now(), min(max(2*h.pause, firstHandoverPause*h.config.ElectionTimeout), longestHandoverPause)
+	ctx, cancel := context.WithTimeout(ctx, 2*h.voteTimeout())
+	defer cancel()
+	h.announce(v.faster, v.own, h.members.transferTo(ctx, raft.Server{ID: raftconfig.ServerID(v.faster.member), Address: at.Encode()}))
 }
 
 // abdicate tells a follower to start an election, if a quorum has faster disks. raft's own transfer
@@ -41,7 +78,7 @@ func (h *handover) abdicate(ctx context.Context) {
 		return p.GetTerm() == term && time.Duration(p.GetSync()) < pending/muchSlower
 	})
 	at, err := h.locate(successor.member)
-	if !ok || err != nil || !h.stalled() {
+	if !ok || err != nil || !h.waitsForDisk() {
 		return
 	}
 	err = h.transport.TimeoutNow(raftconfig.ServerID(successor.member), at.Encode(), timeoutNow(h.Member()), &raft.TimeoutNowResponse{})

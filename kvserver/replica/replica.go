@@ -102,6 +102,8 @@ type Config struct {
 	// HastenElection lets a member that has just started take part in an election at
 	// once, instead of after an election timeout.
 	HastenElection bool
+	// HandOverWhenSlow lets a leader that is Slow transfer its leadership.
+	HandOverWhenSlow bool
 	// SnapshotEntries and SnapshotBytes are how much the log grows before a snapshot
 	// is taken and the log is truncated.
 	SnapshotEntries, SnapshotBytes uint64

@@ -14,20 +14,33 @@ const (
 	speedWindow  = 10 * time.Second
 	// muchSlower is the factor from which a member is slower than another one.
 	muchSlower = 4
+	// wakeUps is about how often a write waits for a processor on one member.
+	wakeUps = 4
 )
 
 // slowReason is a label of metrics.
 type slowReason string
 
 const (
-	slowDisk  slowReason = "disk"
-	slowApply slowReason = "apply"
+	slowDisk      slowReason = "disk"
+	slowApply     slowReason = "apply"
+	slowBehind    slowReason = "behind"
+	slowProcessor slowReason = "processor"
 )
 
 // bottleneck is the slowest step of a write on this member.
 type bottleneck struct {
 	reason slowReason
 	delay  time.Duration
+}
+
+// sustained is the estimate by which a member judges itself: single slow operations do not count.
+func sustained(operations *timing.Operations, now time.Time) time.Duration {
+	median, samples := operations.Median(speedSamples, now.Add(-speedWindow))
+	if samples <= speedSamples/2 {
+		median = 0
+	}
+	return max(median, operations.Pending(now))
 }
 
 // atWorst is the estimate that a member gives the others: one slow operation shows at once.

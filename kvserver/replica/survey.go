@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,19 +16,66 @@ import (
 // survey asks the other voters how fast they are, four times in an election timeout.
 type survey struct {
 	*engine
-	latest  atomic.Pointer[peerSpeeds]
-	commits timing.Trail
+	latest atomic.Pointer[peerSpeeds]
+	judged atomic.Pointer[verdict]
+	// commits are those of this member, and applied is the highest applied index of the others.
+	commits, applied timing.Trail
+	starvation       timing.Starvation
 }
 
 func (s *survey) interval() time.Duration { return s.config.ElectionTimeout / 4 }
 
 func (s *survey) run(ctx context.Context) {
-	for tick(ctx, s.interval()) {
+	for s.starvation.Sleep(ctx, s.interval()) {
 		s.commits.Reach(s.committed(), time.Now())
 		speeds := s.askAll(ctx)
 		s.latest.Store(&speeds)
 		s.allowForSyncs(speeds.quorumSync(atWorst(&s.log.Writes, time.Now())))
+		s.judge(speeds)
+		for _, peer := range speeds.peers {
+			s.applied.Reach(peer.GetApplied(), time.Now())
+		}
 	}
+}
+
+func (s *survey) bottleneck(estimate func(*timing.Operations, time.Time) time.Duration) bottleneck {
+	now := time.Now()
+	own := slices.MaxFunc([]bottleneck{
+		{slowDisk, estimate(&s.log.Writes, now)},
+		{slowApply, estimate(&s.progress.applies, now)},
+		{slowProcessor, wakeUps * estimate(&s.starvation.Operations, now)},
+	}, func(a, b bottleneck) int { return cmp.Compare(a.delay, b.delay) })
+	applied, _ := s.machine.Applied()
+	behind := s.applied.Behind(applied, now)
+	if behind > muchSlower*own.delay { // otherwise it is only the consequence
+		own.reason = slowBehind
+	}
+	own.delay = max(own.delay, behind)
+	return own
+}
+
+func (s *survey) judge(others peerSpeeds) {
+	before := s.verdict()
+	now := before.next(s.bottleneck(sustained), others, s.config.ElectionTimeout)
+	s.judged.Store(&now)
+	// The survey must go on while the log is on a disk that hangs.
+	switch {
+	case now.slow && !before.slow:
+		s.config.Metrics.Slow.WithLabelValues(string(now.own.reason)).Set(1)
+		s.tasks.Go(func() {
+			s.logger.Warn("this member is much slower than the others", "reason", now.own.reason, "delay", now.own.delay, "delay-there", time.Duration(now.faster.GetDelay()))
+		})
+	case before.slow && !now.slow:
+		s.config.Metrics.Slow.Reset()
+		s.tasks.Go(func() { s.logger.Info("this member is no longer much slower than a quorum of the others") })
+	}
+}
+
+func (s *survey) verdict() verdict {
+	if judged := s.judged.Load(); judged != nil {
+		return *judged
+	}
+	return verdict{}
 }
 
 func (s *survey) askAll(ctx context.Context) (speeds peerSpeeds) {
@@ -64,7 +113,8 @@ func (s *survey) ask(ctx context.Context, member uint64, at raftconfig.Address) 
 func (s *survey) answer(response *peerpb.TermResponse) {
 	now := time.Now()
 	response.Sync = int64(atWorst(&s.log.Writes, now))
-	response.Delay = max(1, response.GetSync(), int64(atWorst(&s.progress.applies, now)))
+	response.Delay = max(1, int64(s.bottleneck(atWorst).delay))
+	response.Suspect = s.verdict().score > 0
 }
 
 func (s *survey) speeds() peerSpeeds {

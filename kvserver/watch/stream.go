@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -150,7 +151,7 @@ func (s *Stream) Create(ctx context.Context, request Request) error {
 	w := &watcher{Request: request, stream: s, topic: s.registry.join(selectorOf(request))}
 	s.watchers[w.ID] = w
 	s.say(Response{WatchID: w.ID, Revision: current, Created: true})
-	w.next = w.Start
+	w.next, w.resume = w.Start, cmp.Or(w.Start, current)
 	switch {
 	case w.Start == 0:
 		w.next = current + 1
@@ -236,6 +237,9 @@ func (s *Stream) RequestProgress(ctx context.Context) error {
 				return
 			}
 		}
+		for _, w := range s.watchers {
+			w.resume = rev + 1
+		}
 		if len(s.watchers) > 0 {
 			s.say(Response{WatchID: noID, Revision: rev})
 		}
@@ -249,6 +253,7 @@ func (s *Stream) NotifyProgress(ctx context.Context) error {
 		for id, w := range s.watchers {
 			if w.Progress && !w.active && s.isCurrent(w, rev) {
 				s.say(Response{WatchID: id, Revision: rev})
+				w.resume = rev + 1
 			}
 			w.active = false
 		}
@@ -345,6 +350,19 @@ func (s *Stream) take() (responses []Response, due []*watcher, err error) {
 		})
 	}
 	return responses, due, nil
+}
+
+// Resumable reports whether the history still has what the watchers need to continue on another stream.
+func (s *Stream) Resumable() bool {
+	compacted := s.registry.machine.CompactedRevision()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.watchers {
+		if !w.gone && w.resume < compacted {
+			return false
+		}
+	}
+	return true
 }
 
 // Close ends the watchers and Next.

@@ -129,8 +129,10 @@ func build(p Programs) (v1.Image, error) {
 			// Where kubeadm's pod has its certificates: "etcdctl get /" in the pod
 			// needs no flags.
 			"MUSTERCTL_CERTIFICATES=/etc/kubernetes/pki/etcd",
-			// The default of --auto-disarm-nospace. It is not in the manifest, which kubeadm writes again.
+			// The defaults of flags. They are not in the manifest, which kubeadm writes again.
 			"MUSTERD_AUTO_DISARM_NOSPACE=true",
+			"MUSTERD_HAND_OVER_WHEN_SLOW=true",
+			"MUSTERD_REDIRECT_WHEN_SLOW=true",
 		},
 		Cmd: []string{"/usr/local/bin/etcd"},
 	}

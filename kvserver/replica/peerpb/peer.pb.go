@@ -527,7 +527,9 @@ type TermResponse struct {
 	// it does not tell.
 	Delay int64 `protobuf:"varint,5,opt,name=delay,proto3" json:"delay,omitempty"`
 	// The same for a sync of its log.
-	Sync          int64 `protobuf:"varint,6,opt,name=sync,proto3" json:"sync,omitempty"`
+	Sync int64 `protobuf:"varint,6,opt,name=sync,proto3" json:"sync,omitempty"`
+	// True when the member has found itself much slower than the others.
+	Suspect       bool `protobuf:"varint,7,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -602,6 +604,13 @@ func (x *TermResponse) GetSync() int64 {
 		return x.Sync
 	}
 	return 0
+}
+
+func (x *TermResponse) GetSuspect() bool {
+	if x != nil {
+		return x.Suspect
+	}
+	return false
 }
 
 type SuccessionRequest struct {
@@ -1079,14 +1088,15 @@ const file_peer_proto_rawDesc = "" +
 	"not_leader\x18\x02 \x01(\bR\tnotLeader\",\n" +
 	"\vTermRequest\x12\x1d\n" +
 	"\n" +
-	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\xa4\x01\n" +
+	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\xbe\x01\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\x04R\x06logged\x12$\n" +
 	"\x0eshort_of_space\x18\x04 \x01(\bR\fshortOfSpace\x12\x14\n" +
 	"\x05delay\x18\x05 \x01(\x03R\x05delay\x12\x12\n" +
-	"\x04sync\x18\x06 \x01(\x03R\x04sync\"C\n" +
+	"\x04sync\x18\x06 \x01(\x03R\x04sync\x12\x18\n" +
+	"\asuspect\x18\a \x01(\bR\asuspect\"C\n" +
 	"\x11SuccessionRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x04R\x06origin\x12\x16\n" +
 	"\x06stands\x18\x02 \x01(\bR\x06stands\"\xd8\x01\n" +

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"muster/kvserver/replica/peerpb"
+)
+
+func TestVerdict(t *testing.T) {
+	delays := map[rune]time.Duration{'f': time.Millisecond, 'm': 30 * time.Millisecond, 's': 100 * time.Millisecond, 'h': time.Minute, '?': 0}
+	for name, c := range map[string]struct {
+		rounds, others string
+		want           bool
+	}{
+		"slow":                  {"ssssss", "ff", true},
+		"hanging":               {"hh", "ff", true},
+		"short delays":          {"sssfffsssfffh", "ff", false},
+		"slower, but fast":      {"mmmmmmmm", "ff", false},
+		"all are slow":          {"ssssssss", "mm", false},
+		"needed for the quorum": {"hhhh", "fh", false},
+		"an earlier release":    {"hhhh", "f?", false},
+		"two members":           {"hhhh", "f", false},
+		"one good moment":       {"ssssssff", "ff", true},
+		"recovered":             {"ssssssffffff", "ff", false},
+	} {
+		others := peerSpeeds{quorum: 2}
+		for _, each := range c.others {
+			others.peers = append(others.peers, peerSpeed{TermResponse: &peerpb.TermResponse{Delay: int64(delays[each])}})
+		}
+		var v verdict
+		for _, each := range c.rounds {
+			v = v.next(bottleneck{slowDisk, delays[each]}, others, time.Second)
+		}
+		if v.slow != c.want {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}
+
+// Each member takes all others for fast, and acts on answers that have become old.
+func TestMajorityIsNeverSlow(t *testing.T) {
+	random, most := rand.New(rand.NewPCG(1, 1)), 0
+	for range 500 {
+		var verdicts [5]verdict
+		var heard [5][]peerSpeed
+		for range 200 {
+			i := random.IntN(5)
+			if n := len(heard[i]); n < 4 {
+				heard[i] = append(heard[i], peerSpeed{TermResponse: &peerpb.TermResponse{Delay: 1, Suspect: verdicts[(i+1+n)%5].score > 0}})
+				continue
+			}
+			verdicts[i], heard[i] = verdicts[i].next(bottleneck{slowDisk, time.Minute}, peerSpeeds{heard[i], 3}, time.Second), nil
+			slow := 0
+			for _, v := range verdicts {
+				if v.slow {
+					slow++
+				}
+			}
+			most = max(most, slow)
+		}
+	}
+	if most != 2 {
+		t.Errorf("up to %d of 5 members were slow at once", most)
+	}
+}
+
+func TestSlowLeaderHandsOverAndRecovers(t *testing.T) {
+	t.Parallel()
+	c, disks := startOnSlowDisks(t, func(config *Config) { config.HandOverWhenSlow, config.ElectionTimeout = true, time.Second })
+	old := c.leader()
+	disks[old].Delay(400 * time.Millisecond)
+	c.writeUntil(old, "another leader", func() bool { return c.members[old].Slow() && c.leader() != old })
+	disks[old].Release(nil)
+	c.writeUntil(old, "the recovery", func() bool { return !c.members[old].Slow() })
+}
