@@ -128,6 +128,7 @@ func (r *Registry) run() {
 			return
 		}
 		for revisions := range slices.Chunk(r.feed.take(), wakeAfter) {
+			beforeDispatch()
 			for i := range revisions {
 				r.dispatch(revisions[i], offered)
 				revisions[i] = revision{} // it no longer counts in the feed

@@ -49,7 +49,7 @@ func main() {
 	flag.IntVar(&o.episode, "episode", 0, "number of the first episode")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
 	flag.StringVar(&o.other, "other-musterd", "", "binaries of earlier releases, the oldest last, separated by commas; the members of every second cluster change between the releases")
-	flag.StringVar(&o.tags, "tags", "", "build tags for musterd")
+	flag.StringVar(&o.tags, "tags", "lagging_dispatcher", "build tags for musterd")
 	flag.StringVar(&o.dir, "dir", "", "directory for the data, and for logs and data of failed episodes (default a temporary directory)")
 	flag.IntVar(&o.failures, "failures", 3, "stop after this many failed episodes")
 	flag.StringVar(&o.only, "faults", "", "run only these kinds of faults, separated by commas")
@@ -116,7 +116,7 @@ func (o *options) kinds() ([]faults.Kind, error) {
 		fmt.Printf("skipped power losses and disk faults, which need FUSE and permission to mount: %v\n", err)
 	} else {
 		o.disks = true
-		kinds = append(kinds, faults.Storage()...)
+		kinds = slices.Concat(kinds, faults.Storage(), faults.LastingStorage())
 	}
 	if err := clock.Probe(); err != nil {
 		fmt.Printf("skipped clock steps: %v\n", err)

@@ -13,7 +13,7 @@ func (s *stage) kindsOf(episode int) (_ []faults.Kind, mixed bool) {
 	without := func(excluded []faults.Kind) []faults.Kind {
 		return slices.DeleteFunc(slices.Clone(s.kinds), func(kind faults.Kind) bool { return hasKind(excluded, kind.Name) })
 	}
-	ofOne, ofSeveral := without(faults.Releases()), without(faults.Lasting())
+	ofOne, ofSeveral := without(faults.Releases()), without(slices.Concat(faults.Lasting(), faults.LastingStorage()))
 	if s.options.other != "" && len(ofSeveral) > 0 && (episode/clusterAge%2 == 1 || len(ofOne) == 0) {
 		return ofSeveral, true
 	}

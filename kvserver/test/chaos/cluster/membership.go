@@ -69,6 +69,15 @@ func (c *Cluster) list(ctx context.Context, m *Member) error {
 // Replace gives a member whose data is lost a new place in the cluster, as an
 // operator does. It does not run before, and runs afterwards.
 func (c *Cluster) Replace(ctx context.Context, m *Member) error {
+	err := c.AddAgain(ctx, m)
+	if err == nil {
+		m.Start()
+	}
+	return err
+}
+
+// AddAgain is Replace without the start.
+func (c *Cluster) AddAgain(ctx context.Context, m *Member) error {
 	if err := c.unlist(ctx, m); err != nil {
 		return fmt.Errorf("remove %s: %w", m.Name, err)
 	}
@@ -81,12 +90,20 @@ func (c *Cluster) Replace(ctx context.Context, m *Member) error {
 	m.mu.Lock()
 	m.joins, m.initial, m.refused = true, joined(c.Members()), false
 	m.mu.Unlock()
-	m.Start()
 	return nil
 }
 
 // Grow adds a member and starts it.
 func (c *Cluster) Grow(ctx context.Context) (*Member, error) {
+	m, err := c.Add(ctx)
+	if err == nil {
+		m.Start()
+	}
+	return m, err
+}
+
+// Add is Grow without the start.
+func (c *Cluster) Add(ctx context.Context) (*Member, error) {
 	m, err := c.newMember()
 	if err != nil {
 		return nil, err
@@ -96,7 +113,6 @@ func (c *Cluster) Grow(ctx context.Context) (*Member, error) {
 		return nil, errors.Join(fmt.Errorf("add %s: %w", m.Name, err), m.retire())
 	}
 	go m.supervise()
-	m.Start()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.members = append(c.members, m)

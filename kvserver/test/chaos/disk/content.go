@@ -4,7 +4,6 @@ import (
 	"os"
 	"sync"
 	"syscall"
-	"time"
 )
 
 // content is what a file holds and what it held when it was last synced.
@@ -144,9 +143,7 @@ func (c *content) sync() error {
 	c.mu.Unlock()
 	names := c.disk.journalled()
 	trouble := c.disk.trouble.Load()
-	if trouble.SyncDelay > 0 {
-		<-time.After(trouble.SyncDelay)
-	}
+	trouble.delay(trouble.SyncDelay)
 	err := syscall.Fdatasync(int(c.file.Fd()))
 	c.mu.Lock()
 	if c.disk.dead.Load() {

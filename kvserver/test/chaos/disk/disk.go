@@ -27,8 +27,19 @@ type Trouble struct {
 	Full bool
 	// SyncError and WriteError are returned by every sync and write, unless 0.
 	SyncError, WriteError syscall.Errno
-	// SyncDelay is how much longer a sync takes.
-	SyncDelay time.Duration
+	// SyncDelay and ReadDelay are how much longer a sync and a read take, unless the trouble ends before.
+	SyncDelay, ReadDelay time.Duration
+
+	over chan struct{}
+}
+
+func (t *Trouble) delay(d time.Duration) {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-t.over:
+		}
+	}
 }
 
 // Disk is one such directory. It is safe for concurrent use.
@@ -37,6 +48,7 @@ type Disk struct {
 	backing string // what it shows
 	removed string // what was removed and may have to come back
 	server  *fuse.Server
+	top     *fs.Inode
 	trouble atomic.Pointer[Trouble]
 	dead    atomic.Bool // the power is cut
 
@@ -94,7 +106,7 @@ func (d *Disk) mount() error {
 	if err != nil {
 		return fmt.Errorf("mount a disk of FUSE at %s: %w", d.path, err)
 	}
-	d.server = server
+	d.server, d.top = server, top.EmbeddedInode()
 	return nil
 }
 
@@ -119,10 +131,25 @@ func (d *Disk) unmount() error {
 
 // Trouble makes the disk a bad one, or a good one again.
 func (d *Disk) Trouble(t Trouble) {
+	if t.over = make(chan struct{}); t.ReadDelay > 0 {
+		dropCache(d.top)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if before := d.trouble.Swap(&t); before != nil && before.refuses() {
+	before := d.trouble.Swap(&t)
+	if before == nil {
+		return
+	}
+	if close(before.over); before.refuses() {
 		d.refused = time.Now()
+	}
+}
+
+// dropCache makes the kernel read the files below a directory again.
+func dropCache(dir *fs.Inode) {
+	for _, child := range dir.Children() {
+		_ = child.NotifyContent(0, 0) // the kernel may have forgotten the file
+		dropCache(child)
 	}
 }
 

@@ -245,3 +245,24 @@ func TestRemovalOfAnotherLink(t *testing.T) {
 		})
 	}
 }
+
+func TestReadHangsUntilTheTroubleEnds(t *testing.T) {
+	d, path := newDisk(t)
+	file, ended := filepath.Join(path, "a"), make(chan error, 1)
+	write(t, file, "text", 0, true)
+	read := func() error { _, err := os.ReadFile(file); return err }
+	if err := read(); err != nil { // fills the cache
+		t.Fatal(err)
+	}
+	d.Trouble(disk.Trouble{ReadDelay: time.Hour})
+	go func() { ended <- read() }()
+	select {
+	case err := <-ended:
+		t.Fatalf("the read has ended: %v", err)
+	case <-time.After(100 * time.Millisecond):
+	}
+	d.Trouble(disk.Trouble{})
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}

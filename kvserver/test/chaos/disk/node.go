@@ -27,6 +27,7 @@ func (n *node) at(name string) string {
 
 // handle is an open file.
 type handle struct {
+	disk    *Disk
 	file    *os.File
 	content *content // nil when it is open for reading only
 }
@@ -40,10 +41,10 @@ func (d *Disk) handle(path string, flags uint32, mode os.FileMode) (*handle, err
 	}
 	file, err := os.OpenFile(path, wanted, mode)
 	if err != nil || !writable {
-		return &handle{file: file}, err
+		return &handle{disk: d, file: file}, err
 	}
 	content, err := d.open(file)
-	return &handle{file, content}, err
+	return &handle{d, file, content}, err
 }
 
 // Open implements fs.NodeOpener.
@@ -237,6 +238,8 @@ func (d *directory) Fsyncdir(context.Context, uint32) syscall.Errno { return d.d
 
 // Read implements fs.FileReader.
 func (h *handle) Read(_ context.Context, buffer []byte, offset int64) (fuse.ReadResult, syscall.Errno) {
+	trouble := h.disk.trouble.Load()
+	trouble.delay(trouble.ReadDelay)
 	return fuse.ReadResultFd(h.file.Fd(), offset, len(buffer)), 0
 }
 

@@ -42,8 +42,8 @@ func Process() []Kind {
 		{Name: "kill leader", Weight: 6, Longest: 600 * time.Millisecond, run: killLeader},
 		{Name: "kill member", Weight: 6, Longest: 600 * time.Millisecond, run: killMember},
 		{Name: "kill all", Weight: 2, Longest: 100 * time.Millisecond, run: killAll, Alone: true},
-		{Name: "stop leader", Weight: 7, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: pauseLeader},
-		{Name: "stop member", Weight: 2, Shortest: 300 * time.Millisecond, Longest: 1500 * time.Millisecond, run: pauseMember},
+		{Name: "stop leader", Weight: 9, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: pauseLeader},
+		{Name: "stop member", Weight: 3, Shortest: 300 * time.Millisecond, Longest: 1500 * time.Millisecond, run: pauseMember},
 	}
 }
 

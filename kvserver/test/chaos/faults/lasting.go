@@ -22,6 +22,8 @@ func Lasting() []Kind {
 		{Name: "during snapshot", Weight: 2, Takes: 4 * time.Second, run: lasting(liveness.LongTTL, duringSnapshot), Alone: true},
 		{Name: "during election", Weight: 1, Takes: 2 * time.Second, run: lasting(liveness.LongTTL, duringElection), Alone: true},
 		{Name: "during membership", Weight: 1, Takes: 3 * time.Second, run: lasting(liveness.LongTTL, duringMembershipChange), Alone: true},
+		{Name: "after member add", Weight: 1, Takes: 2 * time.Second, run: lasting(liveness.LongTTL, afterMemberAdd), Alone: true},
+		{Name: "missed promotion", Weight: 1, Takes: 3 * time.Second, run: lasting(liveness.LongTTL, missedPromotion), Alone: true},
 	}
 }
 

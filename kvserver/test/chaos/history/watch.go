@@ -54,6 +54,9 @@ func (w *Watch) Deliver(at time.Duration, events []*mvccpb.Event) {
 
 // Progress adds that everything up to revision has been delivered.
 func (w *Watch) Progress(revision int64) {
+	if n := len(w.events); n > 0 && revision < w.Next()-1 {
+		w.complain(w.events[n-1].at, "a progress notification is older than an earlier event")
+	}
 	w.progress = append(w.progress, revision)
 	w.after = append(w.after, len(w.events))
 }

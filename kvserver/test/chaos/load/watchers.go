@@ -82,8 +82,7 @@ func (l *Load) follow(m *cluster.Member, w *history.Watch, stay time.Duration) i
 	}
 	watchdog := time.AfterFunc(silence, cancel)
 	go func() {
-		for ctx.Err() == nil {
-			pause(ctx, progressInterval)
+		for ; ctx.Err() == nil; pause(ctx, progressInterval) { // the first request meets the scan of the history
 			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
 		}
 	}()

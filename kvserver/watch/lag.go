@@ -1,0 +1,5 @@
+//go:build !lagging_dispatcher
+
+package watch
+
+func beforeDispatch() {}
