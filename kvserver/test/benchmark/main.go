@@ -37,6 +37,7 @@ type options struct {
 	single               int
 	workDir              string
 	musterd, only        string
+	sick                 string
 	chart                string
 	kills, pods          int
 	phase, syncDelay     time.Duration
@@ -50,7 +51,7 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also lists, size, large-deletion, and faults, which need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also lists, size, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -61,6 +62,7 @@ func main() {
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
 	flag.StringVar(&o.only, "only", "", "measure only etcd or only musterd")
 	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader")
+	flag.StringVar(&o.sick, "sick", "", "measure only the faults of the part sick that have this text in their name")
 	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its two phases")
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
@@ -124,6 +126,7 @@ func run(ctx context.Context, o options) error {
 	rewritten := step{"rewritten keys", with(3, measureRewrites)}
 	steps := map[string][]step{
 		"faults":         {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, o.kills, results) }}},
+		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
 		"rewrites":       {rewritten, rewritten},
 		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
 		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},

@@ -59,6 +59,8 @@ type Load struct {
 	resources []*resource
 	writes    atomic.Int64
 	updates   atomic.Int64 // the writes that are watched
+	// onUpdate, unless nil, is called with the stamp of each acknowledged update.
+	onUpdate func(sent time.Time)
 
 	eventsMu sync.Mutex
 	events   int
@@ -171,20 +173,29 @@ func (l *Load) update(ctx context.Context, r *resource, i int) (err error) {
 	default:
 		copy(value[rand.N(len(value)-changedBytes):], AppendValue(nil, changedBytes))
 	}
-	stamp(value, time.Now())
+	sent := time.Now()
+	stamp(value, sent)
 	l.updates.Add(1)
 	o.revision, err = l.write(ctx, r.key(i), value, o.revision, clientv3.NoLease)
+	if err == nil && l.onUpdate != nil {
+		l.onUpdate(sent)
+	}
 	return err
 }
+
+var errConflict = errors.New("the key does not have the revision of its last write")
 
 func (l *Load) write(ctx context.Context, key string, value []byte, revision int64, lease clientv3.LeaseID) (int64, error) {
 	answer, err := l.client().Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).
 		Then(clientv3.OpPut(key, string(value), clientv3.WithLease(lease))).Else(clientv3.OpGet(key)).Commit()
 	if err != nil {
-		return 0, err
+		return revision, err
 	}
 	if !answer.Succeeded {
-		return 0, fmt.Errorf("%s does not have the revision %d of its last write", key, revision)
+		for _, found := range answer.Responses[0].GetResponseRange().GetKvs() {
+			revision = found.ModRevision
+		}
+		return revision, fmt.Errorf("%s: %w", key, errConflict)
 	}
 	l.writes.Add(1)
 	return answer.Header.Revision, nil
