@@ -9,10 +9,13 @@ const (
 	// A client with one endpoint repeats a request after 25 ms. One that does so at once has more
 	// endpoints, and has met this one again by chance.
 	earliestReturn = 5 * time.Millisecond
-	latestReturn   = 2 * time.Second
+	latestReturn   = time.Second
 	// evidence is the number of attempts from which a connection is judged.
-	evidence = 3
-	// A connection is judged again after a time, because its other endpoints can fail or return.
+	evidence = 6
+	// maxRefusals is how often one request is refused if the client has other endpoints. Concurrent
+	// requests share the client's turn of endpoints, so each attempt can come here again.
+	maxRefusals = 12
+	// A connection without refusals is judged again after a time, because its endpoints can change.
 	judgedFor, staysFor = time.Minute, 10 * time.Minute
 	// maxAwaited bounds the memory for a connection. Further requests are served.
 	maxAwaited = 4096
@@ -23,6 +26,7 @@ type attempt struct {
 	stream       bool
 	content      uint64
 	at, deadline time.Time
+	refusals     int // of the earlier attempts
 }
 
 // repeats tells a repetition from a new request with the same content by its deadline, which has not
@@ -40,34 +44,38 @@ func (a attempt) repeats(earlier attempt) bool {
 
 // connection is what has become of the refusals on one connection.
 type connection struct {
-	since          time.Time
+	since          time.Time // the last refusal
 	awaited        []attempt
 	returned, gone int
 }
 
 // stays reports whether the client seems to have no other endpoint.
 func (c *connection) stays() bool {
-	return c.returned >= evidence && c.returned > 2*(c.gone+len(c.awaited))
+	return c.returned >= evidence && c.returned > 4*(c.gone+len(c.awaited))
 }
 
-func (c *connection) hasOthers() bool { return c.gone >= evidence && c.gone > c.returned }
+func (c *connection) hasOthers() bool { return c.gone >= evidence/2 && !c.stays() }
 
-// returns reports whether the attempt repeats a refused one, and counts that.
-func (c *connection) returns(a attempt) bool {
+// arrive returns how often the attempt has been refused before, and counts its return.
+func (c *connection) arrive(a attempt) (refusals int) {
 	i := slices.IndexFunc(c.awaited, a.repeats)
-	if i >= 0 {
-		c.awaited = slices.Delete(c.awaited, i, i+1)
-		c.returned++
+	if i < 0 {
+		return 0
 	}
-	return i >= 0
+	refusals = c.awaited[i].refusals + 1
+	c.awaited = slices.Delete(c.awaited, i, i+1)
+	if c.returned++; refusals == maxRefusals { // the other endpoints have failed
+		c.returned, c.gone = 0, 0
+	}
+	return refusals
 }
 
 // refuse reports whether the attempt is to be refused, and then awaits its return.
 func (c *connection) refuse(a attempt) bool {
-	if c.stays() || len(c.awaited) >= maxAwaited {
+	if c.stays() || len(c.awaited) >= maxAwaited || a.refusals > 0 && !c.hasOthers() {
 		return false
 	}
-	c.awaited = append(c.awaited, a)
+	c.awaited, c.since = append(c.awaited, a), a.at
 	return true
 }
 
@@ -78,5 +86,5 @@ func (c *connection) expire(now time.Time) bool {
 		c.gone++
 	}
 	age := now.Sub(c.since)
-	return age > staysFor || age > judgedFor && !c.stays()
+	return len(c.awaited) == 0 && (age > staysFor || age > judgedFor && !c.stays())
 }

@@ -2,8 +2,8 @@
 //
 // The member cannot see whether a client has any, and closing its port would leave some clients with
 // nothing. It therefore refuses single requests, with an error after which etcd's Go client tries its
-// next endpoint, and observes whether they return. A request that returns is served, and a connection
-// whose requests mostly return is left alone.
+// next endpoint, and observes whether they return. A request that returns is served unless others have
+// stayed away, and a connection whose requests mostly return is left alone.
 package redirect
 
 import (
@@ -96,7 +96,8 @@ func (r *Redirector) refuses(ctx context.Context, request any) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.connectionLocked(from)
-	return !c.returns(next) && !hurried && c.refuse(next)
+	next.refusals = c.arrive(next)
+	return !hurried && c.refuse(next)
 }
 
 func (r *Redirector) connectionLocked(from string) *connection {
@@ -120,7 +121,7 @@ func (r *Redirector) Stream(ctx context.Context, free func() bool) (_ context.Co
 	defer r.mu.Unlock()
 	r.streams[s] = struct{}{}
 	if c := r.connections[from]; c != nil {
-		c.returns(attempt{stream: true})
+		c.arrive(attempt{stream: true})
 	}
 	return ctx, func() {
 		end(nil)

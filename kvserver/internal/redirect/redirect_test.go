@@ -53,3 +53,14 @@ func TestWhoIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestReturnsByChanceAreRefusedUpToALimit(t *testing.T) {
+	c, a := connection{gone: 100}, attempt{at: time.Now()}
+	for c.refuse(a) && a.refusals < 100 {
+		a.at = a.at.Add(25 * time.Millisecond)
+		a.refusals = c.arrive(a)
+	}
+	if a.refusals != maxRefusals || c.hasOthers() {
+		t.Errorf("served after %d refusals: %+v", a.refusals, c)
+	}
+}
