@@ -55,7 +55,9 @@ func (r *Replica) ExplainDelay(began time.Time) (cause report.SlowCause, peer st
 	case applying:
 		return report.SlowLargeRequest, ""
 	}
-	if needed, ok := slowestNeeded(r.survey.speeds(), r.leadership.current()); ok && needed.wait() >= max(slowStep, half/4) {
+	// A member that lacks processor time measures long round trips, too.
+	least := max(slowStep, half/4, 2*r.survey.bottleneck(atWorst).delay)
+	if needed, ok := slowestNeeded(r.survey.speeds(), r.leadership.current()); ok && needed.wait() >= least {
 		return report.SlowPeer, metrics.ID(needed.member)
 	}
 	return report.SlowUnknown, ""
