@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -34,23 +35,31 @@ var _ pb.WatchServer = (*watchService)(nil)
 // Watch implements etcdserverpb.WatchServer. A client that has no more to ask
 // may close its side and goes on to receive.
 func (s *watchService) Watch(client pb.Watch_WatchServer) error {
-	ctx := client.Context()
+	var opened atomic.Pointer[watch.Stream]
+	ctx, done := s.redirector.Stream(client.Context(), func() bool {
+		stream := opened.Load()
+		return stream == nil || stream.Resumable()
+	})
+	defer done()
 	// A member that has just started would show its past as the present.
 	if err := s.awaitRead(ctx, true); err != nil {
 		return watchError(ctx, err)
 	}
-	stream := s.watches.NewStream()
-	defer stream.Close()
-	ctx, done := s.redirector.Stream(ctx, stream.Resumable)
-	defer done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	ended := make(chan error, 3)
-	go func() {
-		if err := s.receive(ctx, client, stream); !errors.Is(err, io.EOF) {
-			ended <- err
-		}
+	go func() { // opening and closing can wait for a write to the store, and the client must be able to leave
+		stream := s.watches.NewStream()
+		defer stream.Close()
+		opened.Store(stream)
+		go func() {
+			if err := s.receive(ctx, client, stream); !errors.Is(err, io.EOF) {
+				ended <- err
+			}
+		}()
+		go func() { ended <- s.send(ctx, client, stream) }()
+		ended <- s.notify(ctx, stream)
 	}()
-	go func() { ended <- s.send(ctx, client, stream) }()
-	go func() { ended <- s.notify(ctx, stream) }()
 	// Nobody is waited for: Recv and Send return when the call does.
 	select {
 	case err := <-ended:

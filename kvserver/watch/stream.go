@@ -143,7 +143,9 @@ func (s *Stream) Create(ctx context.Context, request Request) error {
 		s.refuse(reason)
 		return nil
 	}
+	s.mu.Unlock() // for Resumable: the first watcher can wait for a write to the store
 	current, err := s.registry.enter()
+	s.mu.Lock()
 	if err != nil {
 		return err
 	}
@@ -353,9 +355,12 @@ func (s *Stream) take() (responses []Response, due []*watcher, err error) {
 }
 
 // Resumable reports whether the history still has what the watchers need to continue on another stream.
+// It never waits, and is false while the stream is busy.
 func (s *Stream) Resumable() bool {
 	compacted := s.registry.machine.CompactedRevision()
-	s.mu.Lock()
+	if !s.mu.TryLock() {
+		return false
+	}
 	defer s.mu.Unlock()
 	for _, w := range s.watchers {
 		if !w.gone && w.resume < compacted {
