@@ -13,6 +13,7 @@ import (
 	"muster/pki"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/preflight"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -48,8 +49,12 @@ func incomplete(ctx context.Context, s *converge.State) error {
 	if err == nil {
 		return nil
 	}
-	return diagnose(ctx, s.Run, s.Do(ctx, engine.Together("complete", func(context.Context) error {
-		return engine.Errors{{Step: "complete", Err: engine.Local(err)}}
+	const step = "final check"
+	if diagnosis.Verb(s.Operation) != diagnosis.Plan {
+		s.Report(engine.Note, step, "", "the cluster serves: verified "+strings.Join(engine.Names(s.Hosts), ", "))
+	}
+	return diagnose(ctx, s.Run, s.Do(ctx, engine.Together(step, func(context.Context) error {
+		return engine.Errors{{Step: step, Err: engine.Local(err)}}
 	})))
 }
 

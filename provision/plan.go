@@ -6,6 +6,7 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -55,6 +56,9 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.Look)...)
 	if err := s.Do(ctx, append(steps, planSteps(o, s)...)...); err != nil {
 		return nil, diagnose(ctx, s.Run, err)
+	}
+	if f, sick := s.Findings.With(diagnosis.MemberFailing, diagnosis.NotRead).First(); sick {
+		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
 	}
 	return s.Plan, incomplete(ctx, s)
 }

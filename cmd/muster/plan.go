@@ -69,7 +69,11 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 	}
 	err = a.print.Document(planJSON{p, p.Fingerprint()}, func(w io.Writer) {
 		_ = p.WriteText(w, a.colorsOn(a.out))
-		fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
+		summary := p.Summary()
+		if failed != nil {
+			summary += " now; the plan is incomplete"
+		}
+		fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, summary)
 		if !p.Empty() {
 			same := inventoryFlags(cluster, len(a.selected) > 0) + flags.planFlags()
 			fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())

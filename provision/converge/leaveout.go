@@ -194,8 +194,14 @@ func (s *State) planOmissions() (notes []plan.Change) {
 			s.postpone(l.Name, errors.New("the inventory lacks this member, and no member is removed while a host is left out"))
 		}
 	}
-	for _, name := range hostsOf(slices.Concat(s.leftOut, s.postponed)) {
-		notes = append(notes, plan.Change{Action: plan.Note, Kind: plan.Member, Name: name, Details: []string{"left out; a later apply makes its changes"}})
+	note := func(name, text string) {
+		notes = append(notes, plan.Change{Action: plan.Note, Kind: plan.Member, Name: name, Details: []string{text}})
+	}
+	for _, e := range s.leftOut { // without the error, which would give each plan another fingerprint
+		note(e.Host, "left out; a later apply makes its changes")
+	}
+	for _, e := range s.postponed {
+		note(e.Host, "postponed: "+e.Err.Error())
 	}
 	for _, f := range s.Findings.With(diagnosis.SettingsDiffer) {
 		switch {

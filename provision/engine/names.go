@@ -6,7 +6,6 @@ var attempts = map[string]string{
 	"account":                 "create the user account",
 	"authority":               "import the CA",
 	"await":                   "wait for the old members",
-	"complete":                "reach every host",
 	"data":                    "delete the data",
 	"deliver":                 "install certificates for the kube-apiservers",
 	"delivered files":         "remove the certificates of the kube-apiservers",

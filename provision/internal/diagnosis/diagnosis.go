@@ -31,7 +31,7 @@ func (d *diagnosis) damage() {
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
 		inOrder(d.certificates, d.closedPorts, d.missingImages, d.stopped, d.strangers, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting)
-		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quotaAlmostFull)
+		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quorumFirst, d.quotaAlmostFull)
 	}
 	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.settings, d.newDataDirs, d.relatives, d.behindHosts)
 }
@@ -138,7 +138,11 @@ func (d *diagnosis) unreachable() {
 		case h.UnreachableHint != "":
 			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory"
 		}
-		d.add(Finding{Where: h.Name, Code: HostUnreachable, What: h.Unreachable, Remedy: remedy, Needs: Machine, Next: status})
+		what := h.Unreachable
+		if h.Member.Silent > 0 {
+			what += "; the leader has no contact with its member either"
+		}
+		d.add(Finding{Where: h.Name, Code: HostUnreachable, What: what, Remedy: remedy, Needs: Machine, Next: status})
 	}
 }
 
@@ -242,6 +246,13 @@ func (d *diagnosis) stopped() {
 	}
 }
 
+// quorumFirst puts the start of members before an unreachable host, if that alone ends an outage.
+func (d *diagnosis) quorumFirst() {
+	if starts := d.found.With(MemberStopped); len(d.serving()) == 0 && len(starts)+len(d.found.With(HostUnreachable)) == len(d.found) {
+		d.found = append(starts, d.found.With(HostUnreachable)...)
+	}
+}
+
 // applyRefuses reports whether another command has to come before apply.
 func (d *diagnosis) applyRefuses() bool {
 	return d.Workstation.NeedsKey || len(d.only(d.needsReplacement)) > 0
@@ -278,10 +289,14 @@ func (d *diagnosis) failing() {
 		case h.works():
 			what = "the member votes, but cannot be asked at its client port: " + m.Problem
 		case m.Silent > 0:
-			what += fmt.Sprintf("; the leader has had no contact with it for %v", m.Silent.Round(time.Second))
+			what += fmt.Sprintf("; the leader has had no contact with it for at least %v", m.Silent.Round(time.Second))
 		}
 		next := Command{Logs, h.Name}
-		d.add(Finding{Where: h.Name, Code: code, What: what, Remedy: next.run(), Needs: Inspection, Next: next})
+		fix := next.run()
+		if m := h.Member; exited == "" && m.Unknown && m.Silent > 0 && h.Start != "" && h.data.state == intact {
+			fix += "; if the process hangs, " + onHost(h, "systemctl restart "+h.Unit).run()
+		}
+		d.add(Finding{Where: h.Name, Code: code, What: what, Remedy: fix, Needs: Inspection, Next: next})
 	}
 }
 

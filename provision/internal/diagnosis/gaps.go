@@ -93,7 +93,8 @@ func (d *diagnosis) told(g Gap) bool {
 	case Certificates:
 		return d.has(PKIMissing, NotInstalled)
 	case MemberHistory, MemberMetrics, MemberCondition: // they have one port
-		if about(NotCompared) && d.named(g.Where).Member.HistoryError != "" {
+		withMetrics := slices.ContainsFunc(d.Gaps, func(other Gap) bool { return other.Where == g.Where && other.Topic == MemberMetrics })
+		if withMetrics && g.Topic != MemberMetrics || about(NotCompared) && d.named(g.Where).Member.HistoryError != "" {
 			return true
 		}
 	case KeyHash:

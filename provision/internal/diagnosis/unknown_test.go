@@ -41,6 +41,7 @@ func TestEverydayIncidents(t *testing.T) {
 		"one member":           {after(1), "prod serves with 1 of 1 members; one failure stops it", Healthy, ""},
 		"stopped":              {after(3, on("c", stops)), two, Failing, "c member-stopped: apply"},
 		"two stopped":          {after(3, on("a", waits), on("bc", stops)), down, Failing, "b member-stopped: apply; c member-stopped: apply"},
+		"away and stopped":     {after(3, on("a", vanishes), on("b", waits), on("c", stops)), down, Failing, "c member-stopped: apply; a host-unreachable: status (machine)"},
 		"silent":               {after(3, on("c", silent)), two + "; c could not be asked; some checks were not possible", HealthUnknown, "c not-read: logs c (inspection)"},
 		"silent, but it votes": {after(3, on("c", silent), on("c", is(Condition{Heard: true}))), all, HealthUnknown, "c member-failing: logs c (inspection)"},
 		"lost to the leader":   {after(3, on("c", vanishes), on("c", is(Condition{Silent: time.Minute}))), two, Failing, "c host-unreachable: status (machine)"},
