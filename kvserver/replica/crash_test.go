@@ -83,8 +83,8 @@ func (f recordedFiles) SyncDir(dir string) error {
 	return opened.Sync()
 }
 
-func (f recordedFiles) SegmentList() raftlog.List {
-	return &recordedList{List: raftlog.OSFiles().SegmentList(), recorder: f.Recorder}
+func (f recordedFiles) SegmentList() types.MetaStore {
+	return &recordedList{List: raftlog.OSFiles().SegmentList().(raftlog.List), recorder: f.Recorder}
 }
 
 // recordedList has every transaction of the database recorded before the next.

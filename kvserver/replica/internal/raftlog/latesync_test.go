@@ -16,7 +16,7 @@ import (
 // fastList leaves only the segments on the slow disk.
 type fastList struct{ Files }
 
-func (fastList) SegmentList() List { return &boltList{} }
+func (fastList) SegmentList() types.MetaStore { return &boltList{} }
 
 func openLateLog(t *testing.T, disk *testlog.SlowDisk, failed func(error)) *Log {
 	t.Helper()

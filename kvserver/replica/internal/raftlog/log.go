@@ -73,7 +73,7 @@ func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail fun
 		own := newReleasingFiles()
 		files, l.closeFiles = own, sync.OnceFunc(own.close)
 	}
-	l.list = files.SegmentList()
+	l.list = files.SegmentList().(List)
 	w, err := wal.Open(dir, wal.WithLogger(logger), wal.WithSegmentSize(segmentBytes()),
 		wal.WithSegmentFiler(segment.NewFiler(dir, lateFS{files, &l.late, l.fail})),
 		wal.WithMetaStore(segmentList{l.list, files, &l.late, l.fail, had}))

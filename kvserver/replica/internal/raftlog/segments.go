@@ -23,7 +23,8 @@ type Files interface {
 	types.VFS
 	// SyncDir makes sure that the files in dir are found after a power loss.
 	SyncDir(dir string) error
-	SegmentList() List
+	// SegmentList returns a List.
+	SegmentList() types.MetaStore
 }
 
 // OSFiles returns the files of the operating system.
@@ -33,7 +34,7 @@ type diskFiles struct{ *fs.FS }
 
 func (diskFiles) SyncDir(dir string) error { return disk.SyncDir(vfs.Default, dir) }
 
-func (diskFiles) SegmentList() List { return &boltList{} }
+func (diskFiles) SegmentList() types.MetaStore { return &boltList{} }
 
 // segmentList is raft-wal's list of the files of the log. It repairs what a
 // stop has left, and never says of a file that it is complete before it is

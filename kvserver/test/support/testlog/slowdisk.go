@@ -12,7 +12,7 @@ import (
 type Files interface {
 	types.VFS
 	SyncDir(dir string) error
-	SegmentList() List
+	SegmentList() types.MetaStore
 }
 
 // List has the segments, the term and the vote.
@@ -80,7 +80,7 @@ func (d *SlowDisk) OpenWriter(dir, name string) (types.WritableFile, error) {
 }
 
 // SegmentList implements Files.
-func (d *SlowDisk) SegmentList() List { return slowList{d.Files.SegmentList(), d} }
+func (d *SlowDisk) SegmentList() types.MetaStore { return slowList{d.Files.SegmentList().(List), d} }
 
 type slowList struct {
 	List
