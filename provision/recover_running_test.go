@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -130,12 +132,24 @@ func TestRecoverFromAFollowerThatLags(t *testing.T) {
 	if err != nil || pid <= 0 {
 		t.Fatalf("process %d: %v", pid, err)
 	}
+	var blocked atomic.Bool
 	const lag = 8 * time.Second
+	resume := sync.OnceFunc(func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
+	l.opts.Reporter = reporterFunc(func(e engine.Event) {
+		if e.Step == "stop" && e.Kind == engine.Started {
+			time.AfterFunc(lag, resume)
+		}
+		if e.Kind == engine.Changed && strings.HasPrefix(e.Text, "blocked writes") {
+			blocked.Store(true)
+		}
+		if e.Kind == engine.Changed && strings.HasPrefix(e.Text, "stopped ") && !blocked.Load() {
+			t.Errorf("%s was stopped before the chosen member had all writes", e.Host)
+		}
+	})
 	l.mustRecover(RecoverOptions{From: "controller-2", Confirm: func(recovery.Find) (bool, error) {
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 			return false, err
 		}
-		defer time.AfterFunc(lag, func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
 		for range 20 { // more than the leader sends without an answer
 			l.put(0, "k", "v")
 		}

@@ -71,11 +71,12 @@ func TestDecisionNamesEveryLoss(t *testing.T) {
 		o.Workstation.Lineage = place("the ledger of this workstation")
 		o.Workstation.Revision = o.Workstation.Lineage.Tip().Revision
 
-		for _, from := range []string{"", "a"} {
-			d := Rebuild(o, Request{From: from})
+		wanted := report.End("c1", place("")) // the source of a requested snapshot has no name
+		for _, want := range []Request{{}, {From: "a"}, {Snapshot: &wanted}} {
+			d := Rebuild(o, want)
 			for name, other := range truth {
 				named := slices.ContainsFunc(d.Losses, func(s Source) bool { return s.Name == name })
-				if lost := truth[d.Source.Name].lacks(other); lost != named || lost && d.Complete {
+				if lost := truth[d.Source.Name].lacks(other); name != "" && (lost != named || lost && d.Complete) {
 					t.Fatalf("seed %d: %s lacks writes of %s: %v, but the losses are %v, complete %v", seed, d.Source, name, lost, d.Losses, d.Complete)
 				}
 			}

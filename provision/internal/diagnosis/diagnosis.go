@@ -27,7 +27,7 @@ func Of(o Observation) Findings {
 
 // damage examines the cluster that the inventory describes.
 func (d *diagnosis) damage() {
-	inOrder(d.clocks, d.unreachable, d.workstation, d.unmounted, d.fullDisks, d.hangingDisks, d.interrupted, d.leftBehind)
+	inOrder(d.clocks, d.unreachable, d.closedRoutes, d.workstation, d.unmounted, d.fullDisks, d.hangingDisks, d.interrupted, d.leftBehind)
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
 		inOrder(d.certificates, d.closedPorts, d.missingImages, d.stopped, d.strangers, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting)

@@ -59,6 +59,10 @@ func (d *diagnosis) named(name string) host {
 	return host{}
 }
 
+func (d *diagnosis) hasGap(where string, topic Topic) bool {
+	return slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Where == where && g.Topic == topic })
+}
+
 // hidesWrites reports whether a gap can hide a running cluster, or a source with more writes.
 func (d *diagnosis) hidesWrites(g Gap) bool {
 	switch m := d.named(g.Where).Member; g.Topic {
@@ -70,6 +74,15 @@ func (d *diagnosis) hidesWrites(g Gap) bool {
 		return true
 	}
 	return false
+}
+
+// closedRoutes comes before the repairs, which all talk to a member through its own host.
+func (d *diagnosis) closedRoutes() {
+	for _, g := range d.Gaps {
+		if g.Topic == OwnRoute {
+			d.add(Finding{Where: g.Where, Code: NotRead, Needs: Inspection, Next: status, What: g.cause(), Remedy: g.Hint})
+		}
+	}
 }
 
 // holdBack leaves it to a person to rebuild the cluster while a gap may hide a better way.
@@ -90,17 +103,18 @@ func (d *diagnosis) told(g Gap) bool {
 	switch g.Topic {
 	case HostState:
 		return about(HostUnreachable)
+	case OwnRoute:
+		return about(NotRead)
 	case Certificates:
 		return d.has(PKIMissing, NotInstalled)
 	case MemberHistory, MemberMetrics, MemberCondition: // they have one port
-		withMetrics := slices.ContainsFunc(d.Gaps, func(other Gap) bool { return other.Where == g.Where && other.Topic == MemberMetrics })
-		if withMetrics && g.Topic != MemberMetrics || about(NotCompared) && d.named(g.Where).Member.HistoryError != "" {
+		if d.hasGap(g.Where, MemberMetrics) && g.Topic != MemberMetrics || about(NotCompared) && d.named(g.Where).Member.HistoryError != "" {
 			return true
 		}
 	case KeyHash:
 		return about(NotCompared)
 	case MemberState:
-		return about(HostUnreachable, MemberFailing, NotRead)
+		return about(HostUnreachable, MemberFailing, NotRead) && !d.hasGap(g.Where, OwnRoute)
 	}
 	return rebuilds && !d.Undecided && d.isDoubt(g)
 }
@@ -118,7 +132,7 @@ func (d *diagnosis) gaps() {
 			continue
 		}
 		// No other reading would show the problem that one of these can hide.
-		warning := !slices.Contains([]Topic{Ledger, FormerMember, SnapshotTimer, OwnRoute}, g.Topic)
+		warning := !slices.Contains([]Topic{Ledger, FormerMember, SnapshotTimer}, g.Topic)
 		at := slices.IndexFunc(added, func(f Finding) bool { return f.Where == g.Where && f.Warning == warning })
 		if at >= 0 {
 			added[at].What += "; " + g.cause()

@@ -37,11 +37,13 @@ func TestEverydayIncidents(t *testing.T) {
 		health   Health // of the last host
 		findings string
 	}{
-		"healthy":              {after(3), all, Healthy, ""},
-		"one member":           {after(1), "prod serves with 1 of 1 members; one failure stops it", Healthy, ""},
-		"stopped":              {after(3, on("c", stops)), two, Failing, "c member-stopped: apply"},
-		"two stopped":          {after(3, on("a", waits), on("bc", stops)), down, Failing, "b member-stopped: apply; c member-stopped: apply"},
-		"away and stopped":     {after(3, on("a", vanishes), on("b", waits), on("c", stops)), down, Failing, "c member-stopped: apply; a host-unreachable: status (machine)"},
+		"healthy":          {after(3), all, Healthy, ""},
+		"one member":       {after(1), "prod serves with 1 of 1 members; one failure stops it", Healthy, ""},
+		"stopped":          {after(3, on("c", stops)), two, Failing, "c member-stopped: apply"},
+		"two stopped":      {after(3, on("a", waits), on("bc", stops)), down, Failing, "b member-stopped: apply; c member-stopped: apply"},
+		"away and stopped": {after(3, on("a", vanishes), on("b", waits), on("c", stops)), down, Failing, "c member-stopped: apply; a host-unreachable: status (machine)"},
+		"emptied, and a closed route": {after(3, on("c", empties), unread("a", OwnRoute)), two + "; some checks were not possible", Failing,
+			"a not-read: status (inspection); c member-emptied: replace c"},
 		"silent":               {after(3, on("c", silent)), two + "; c could not be asked; some checks were not possible", HealthUnknown, "c not-read: logs c (inspection)"},
 		"silent, but it votes": {after(3, on("c", silent), on("c", is(Condition{Heard: true}))), all, HealthUnknown, "c member-failing: logs c (inspection)"},
 		"lost to the leader":   {after(3, on("c", vanishes), on("c", is(Condition{Silent: time.Minute}))), two, Failing, "c host-unreachable: status (machine)"},
