@@ -59,7 +59,7 @@ func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[stri
 			call, cancel := context.WithTimeout(ctx, c.callLimit())
 			defer cancel()
 			if !IsListening(call, h, h.Serving.ClientURL) {
-				errs[i] = engine.OnHost(h.Name, fmt.Errorf("%s: no process listens on %s", h.Name, h.Serving.ClientURL))
+				errs[i] = engine.OnHost(h.Name, fmt.Errorf("%s: no connection to %s is possible from this host", h.Name, h.Serving.ClientURL))
 				return
 			}
 			client, err := c.ClientOf(h)

@@ -51,7 +51,7 @@ type OfHost struct {
 	// Member is absent if no process listens. Untrusted reports that a certificate is why it is not present.
 	Member    Reading[Answer] `json:",omitzero"`
 	Untrusted bool            `json:",omitzero"`
-	// OwnRoute has failed if the member answers only on another route than through its host.
+	// OwnRoute has failed if the member listens, and its own host cannot connect to it.
 	OwnRoute  Reading[bool]             `json:",omitzero"`
 	Metrics   Reading[Metrics]          `json:",omitzero"`
 	Ready     Reading[bool]             `json:",omitzero"`

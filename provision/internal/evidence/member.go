@@ -69,7 +69,7 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *OfHost) {
 		if to.Member = readingOf(Answer{}, err); !refused || isBound(h.Facts, at) { // a firewall can refuse, too
 			c.askElsewhere(ctx, h, to)
 		}
-		if to.Member.State == Present {
+		if to.Member.State == Present || errors.Is(err, errNoConnection) && isBound(h.Facts, at) {
 			fix := cmp.Or(hint.Of(err), "let the host connect to "+at+"; operations and the comparison of the keys need that")
 			to.OwnRoute = Reading[bool]{State: Failed, Error: err.Error(), Hint: fix}
 		}
