@@ -27,14 +27,14 @@ type Status struct {
 	Leader    string         `json:"leader"`
 	Healthy   bool           `json:"healthy"`
 	Members   []MemberStatus `json:"members"`
+	// Verdict is missing in the result of an operation.
+	Verdict *Verdict `json:"verdict,omitempty"`
 	// Findings are the causes and their fixes, in the order in which to act on them.
 	Findings []Finding `json:"findings"`
 	// Problem says why the cluster as a whole is not healthy.
 	Problem string `json:"problem,omitempty"`
 	// Backups is missing if the inventory has no backup.
 	Backups *BackupStatus `json:"backups,omitempty"`
-	// Verdict is missing in the result of an operation.
-	Verdict *Verdict `json:"verdict,omitempty"`
 }
 
 // Verdict says whether clients can write now, and how many more members may fail.
