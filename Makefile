@@ -122,6 +122,7 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet -tags clients,grpcnotrace ./...
 	$(LINT) run ./...
+	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
 	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
 	examples/lab/require shellcheck:shellcheck

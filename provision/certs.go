@@ -23,7 +23,9 @@ func renewalSteps(r *rotation.Rotation) []engine.Step {
 		if err := leaveOutLost(ctx, r.State); err != nil {
 			return err
 		}
-		r.LeaveOutUnfit()
+		if err := r.LeaveOutUnfit(); err != nil {
+			return err
+		}
 		return r.CheckMembers(ctx)
 	}))
 }

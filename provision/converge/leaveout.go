@@ -92,11 +92,11 @@ func (s *State) WithoutFailed(ctx context.Context, failed engine.Errors) error {
 }
 
 // WithoutUnfit leaves out the hosts that fail some checks, if they are a minority of an installed
-// cluster. It returns their problems, or nil if no host was left out.
-func (s *State) WithoutUnfit(checks ...preflight.Check) *preflight.Error {
+// cluster.
+func (s *State) WithoutUnfit(checks ...preflight.Check) error {
 	found, err := s.examiner().Examine(s.Hosts, checks...)
-	if err != nil { // the preflight reports it
-		return nil
+	if err != nil {
+		return err
 	}
 	s.checkFindings(found)
 	var unfit engine.Errors
@@ -113,7 +113,8 @@ func (s *State) WithoutUnfit(checks ...preflight.Check) *preflight.Error {
 	for _, e := range unfit {
 		s.leaveOut(e)
 	}
-	return found
+	s.unfit = found
+	return nil
 }
 
 // checkFindings finds a member that no new file and no restart can help, unless another check has.
@@ -136,9 +137,12 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	before := len(s.Hosts)
 	// A problem with the certificates concerns all hosts, and has its own command.
 	if _, all := s.Findings.With(diagnosis.CertificatesExpired, diagnosis.CAKeyMissing).First(); !all {
-		s.unfit = cmp.Or(s.WithoutUnfit(
+		err := s.WithoutUnfit(
 			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkData),
-		), s.unfit)
+		)
+		if err != nil {
+			return err
+		}
 	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Joins && s.Members.KeepOthers }) {
 		s.leaveOut(&engine.Error{Step: "plan", Host: h.Name, Err: errors.New("no member is added while a host is left out")})

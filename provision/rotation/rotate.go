@@ -49,8 +49,8 @@ func (r *Rotation) CheckMembers(context.Context) error {
 }
 
 // LeaveOutUnfit goes on without a minority of hosts whose members cannot take new certificates now.
-func (r *Rotation) LeaveOutUnfit() {
-	_ = r.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember)) // Incomplete has the problems
+func (r *Rotation) LeaveOutUnfit() error {
+	return r.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
 }
 
 func checkMember(e *preflight.Exam) error {
