@@ -12,6 +12,7 @@ import (
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/plan"
 	"muster/provision/preflight"
 )
 
@@ -46,7 +47,9 @@ func findingsOf(all diagnosis.Findings) []Finding {
 func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
 	found := &evidence.Result{}
 	begun := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		return h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
+		// A member that has joined proves a cluster, even if its run ended before it recorded the IDs.
+		bootstrap, _ := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
 	if begun || bare(s) { // otherwise the first apply was interrupted
 		found = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0})

@@ -32,7 +32,7 @@ var (
 )
 
 // fixedSeeds run in every go test.
-var fixedSeeds = []uint64{6, 11, 45, 48, 74, 84, 93, 99, 159, 183, 265, 1340, 1748, 1769, 2142, 2175, 6912, 700103, 800090, 800188, 900232, 1400039}
+var fixedSeeds = []uint64{3100185, 6, 11, 45, 48, 74, 84, 93, 99, 159, 183, 265, 1340, 1748, 1769, 2142, 2175, 6912, 700103, 800090, 800188, 900232, 1400039}
 
 // namespaceVariable is set for the process that has its own mount namespace.
 const namespaceVariable = "MUSTER_DRILL_NAMESPACE"
