@@ -92,7 +92,12 @@ func (r *Rotation) RollCertificates(ctx context.Context) error {
 			return engine.OnHost(h.Name, err)
 		}
 	}
-	if err := r.Members.RestartTogether(ctx, unhealthy); err != nil {
+	if err := r.Members.RestartTogether(ctx, unhealthy); errors.As(err, new(*diagnosis.Refusal)) {
+		// The new files alone may have given the members a quorum. They then need no restart.
+		if still, _ := r.splitByHealth(ctx); len(still) > 0 {
+			return err
+		}
+	} else if err != nil {
 		return err
 	}
 	if err := r.awaitLoaded(ctx, unhealthy, r.servesItsLeaves); err != nil {
