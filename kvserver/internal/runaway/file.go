@@ -44,7 +44,7 @@ func (g *Guard) decode(content []byte) error {
 	if s.Format != format {
 		return fmt.Errorf("the file has format %d, and this musterd reads format %d", s.Format, format)
 	}
-	if s.Quota != g.quota { // the operator has decided anew how much may grow
+	if s.Quota != g.quota { // a changed quota ends all limits
 		return nil
 	}
 	g.revision, g.counted = s.Revision, s.Revision
