@@ -175,6 +175,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	}
 	s.grpc, frequent = etcdapi.NewServer(ctx, api)
 	s.registerState(clientTLS)
+	s.serve("check of certificates", func() error { return s.warnOfExpiry(ctx) })
 	s.rpc = s.grpc
 	if s.config.ClientFront == frontOwn {
 		s.front = rpcserver.New(rpcserver.Config{
