@@ -12,6 +12,7 @@ type Backup struct {
 	Args      []Argument
 	Directory string // absolute path; the one place the service can write to
 	Schedule  string // OnCalendar=, systemd.time(7)
+	Simple    bool   // the type of the service is not oneshot
 }
 
 // RenderService returns the text of the service.

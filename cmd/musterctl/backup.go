@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ func ownCommand(argv []string, name string) ([]string, bool) {
 // newBackupCommand saves what "muster backup" saves, on a host itself. The unit
 // musterd-backup.service runs it.
 func newBackupCommand(out io.Writer) *cobra.Command {
-	var endpoint, ca, cert, key, recipient string
+	var endpoint, ca, cert, key, recipient, dataDir string
 	var origin snapshot.Origin
 	var keep int
 	cmd := &cobra.Command{
@@ -43,7 +44,15 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 				return errors.New("--cluster and --endpoint are required")
 			}
 			place := snapshot.Place{Dir: args[0], Keep: keep, Recipient: recipient}
-			return saveBackup(cmd.Context(), out, endpoint, pemFiles{ca, cert, key}, place, origin)
+			ctx, stop := context.WithCancelCause(cmd.Context())
+			defer stop(nil)
+			if dataDir != "" {
+				place.Progress = room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, out}.watch(stop)
+			}
+			if err := saveBackup(ctx, out, endpoint, pemFiles{ca, cert, key}, place, origin); err != nil {
+				return cmp.Or(context.Cause(ctx), err)
+			}
+			return nil
 		},
 	}
 	f := cmd.Flags()
@@ -54,6 +63,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&cert, "cert", "", "path to the client certificate")
 	f.StringVar(&key, "key", "", "path to the private key of the client certificate")
 	f.StringVar(&recipient, "recipient", "", "age public key that encrypts the snapshot")
+	f.StringVar(&dataDir, "data-dir", "", "data directory of the member; with it, old snapshots are deleted to keep space free")
 	f.IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
 	return cmd
 }

@@ -1,6 +1,7 @@
 package desired
 
 import (
+	"cmp"
 	"path"
 	"strconv"
 
@@ -14,6 +15,9 @@ type Backup struct {
 	Files     []File // the service, then the timer
 }
 
+// oneshotRestarts is the first version of systemd that restarts a service of the type oneshot.
+const oneshotRestarts = 244
+
 func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup, error) {
 	b := cluster.Backup
 	if b == nil {
@@ -22,6 +26,7 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 	in := func(file string) string { return path.Join(at.pki, file) }
 	units := templates.Backup{
 		Cluster: cluster.Name, Program: path.Join(at.programs(h).Dir, at.client), Unit: at.unit, Service: at.paths.BackupService, Directory: b.Directory, Schedule: b.Schedule,
+		Simple: cmp.Or(at.system.OldSystemd, SystemdComplete) < oneshotRestarts,
 		Args: []templates.Argument{
 			{Flag: "cluster", Value: cluster.Name},
 			{Flag: "member", Value: h.Name},
@@ -29,6 +34,7 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 			{Flag: "cacert", Value: in("ca.crt")},
 			{Flag: "cert", Value: in(healthcheck + ".crt")},
 			{Flag: "key", Value: in(healthcheck + ".key")},
+			{Flag: "data-dir", Value: h.Server.DataDir},
 			{Flag: "keep", Value: strconv.Itoa(b.Keep)},
 		},
 	}

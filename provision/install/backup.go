@@ -47,6 +47,7 @@ shift
 if [ -e "/etc/systemd/system/$timer" ]; then
 	systemctl stop "$timer"
 	systemctl disable "$timer"
+	systemctl stop "${timer%.timer}.service" || true # it may wait for its next attempt
 fi
 rm -f -- "$@"
 systemctl daemon-reload`,
