@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/archive"
 	"muster/provision/inventory"
@@ -29,6 +30,7 @@ func newBackupHistoryCommand(a *app) *cobra.Command {
 		Long: `history lists the changes of one key in the continuous backup, without their values.
 If the key was deleted, it prints the command that restores the state before, also of
 the objects that were deleted with it, as with a namespace or a CustomResourceDefinition.
+If the key was edited, it prints the command that takes the last edit back.
 An object of Kubernetes is "deleting" while it has a deletionTimestamp.
 
 It replays the whole backup. --since begins at the last snapshot before a time.`,
@@ -78,7 +80,15 @@ func (a *app) keyChanges(ctx context.Context, source backups.Source, key, etcdPr
 			fmt.Fprintln(w, "note: the values are encrypted, so the start of a deletion is inferred from the order of the changes, once the key is gone")
 		}
 		if changes.BeforeDeletion != nil {
-			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, a.undeleteArgs(source, changes)))
+			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, a.restoreArgs(source, changes, *changes.BeforeDeletion, changes.Restore.Flags())))
+		}
+		if changes.BeforeEdit != nil {
+			flags := append(partial.Selection{Keys: []string{key}, EtcdPrefix: etcdPrefix}.Flags(), "--overwrite")
+			what := "edit"
+			if changes.Inferred {
+				what = "write, which may be that of a controller"
+			}
+			fmt.Fprintf(w, "\nto take back the last %s:\n  %s\n", what, a.commandLine(cluster, a.restoreArgs(source, changes, *changes.BeforeEdit, flags)))
 		}
 	})
 }
@@ -99,16 +109,16 @@ func printChanges(w io.Writer, span archive.KeyChanges) {
 	_ = table.Flush()
 }
 
-// undeleteArgs returns the arguments of muster that restore what a deletion has deleted.
-func (a *app) undeleteArgs(source backups.Source, h *backups.KeyChanges) []string {
+// restoreArgs returns the arguments of muster that restore a selection from a state of the backup.
+func (a *app) restoreArgs(source backups.Source, h *backups.KeyChanges, at backups.Moment, selection []string) []string {
 	args := []string{"restore"}
 	if source.File != "" {
 		args = append(args, source.File)
 	}
-	args = append(args, "--at", h.BeforeDeletion.Time.Local().Format(time.RFC3339Nano))
-	args = append(args, h.Restore.Flags()...)
-	if source.History != "" || slices.ContainsFunc(h.Spans, func(s archive.KeyChanges) bool { return s.History != h.BeforeDeletion.History }) {
-		args = append(args, "--history", h.BeforeDeletion.History)
+	args = append(args, "--at", at.Time.Local().Format(time.RFC3339Nano))
+	args = append(args, selection...)
+	if source.History != "" || slices.ContainsFunc(h.Spans, func(s archive.KeyChanges) bool { return s.History != at.History }) {
+		args = append(args, "--history", at.History)
 	}
 	if source.Identity != "" {
 		args = append(args, "--identity", a.pipes.reusable(source.Identity))

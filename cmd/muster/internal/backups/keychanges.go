@@ -31,6 +31,8 @@ type KeyChanges struct {
 	DeletedWith string `json:"deletedWith,omitempty"`
 	// Inferred reports that values are encrypted, so that BeforeDeletion follows from the order of the changes.
 	Inferred bool `json:"inferred,omitempty"`
+	// BeforeEdit is the state before the last change of what was declared; nil if the key is gone, or has none.
+	BeforeEdit *Moment `json:"beforeEdit,omitempty"`
 	// Restore selects what the deletion has deleted.
 	Restore partial.Selection `json:"-"`
 }
@@ -81,6 +83,15 @@ func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Mome
 			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME; muster backup diff --keys FROM TO lists keys")
 	}
 	all := deletions(h.Spans)
+	if h.BeforeEdit != nil {
+		layout, err := layoutAt(*h.BeforeEdit)
+		if err != nil {
+			return nil, err
+		}
+		if partial.IsRecord(kubeobject.ParseKey(layout, key).Resource) {
+			h.BeforeEdit = nil
+		}
+	}
 	if len(all) == 0 {
 		return h, nil
 	}
@@ -104,7 +115,7 @@ func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Mome
 // changes marks the changes with a deletionTimestamp, and drops the values.
 func (read changeReader) changes(key, related string) (*KeyChanges, error) {
 	spans, err := read(key, related)
-	h := &KeyChanges{Key: key, Spans: spans}
+	h := &KeyChanges{Key: key, Spans: spans, BeforeEdit: beforeEdit(spans)}
 	for s, span := range spans {
 		if span.Changes == nil {
 			spans[s].Changes = []archive.Change{}

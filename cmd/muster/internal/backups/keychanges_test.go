@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -56,6 +57,24 @@ func TestStartOfAnEncryptedDeletion(t *testing.T) {
 		want := stepTime(script, len(strings.Fields(c.before))).Add(-time.Millisecond)
 		if flags := strings.Join(h.Restore.Flags(), " "); !h.BeforeDeletion.Time.Equal(want) || flags != expand(c.flags) {
 			t.Errorf("%+v: %s, off by %v", c, flags, h.BeforeDeletion.Time.Sub(want))
+		}
+	}
+}
+
+func TestStateBeforeAnEdit(t *testing.T) {
+	// Each word has the spec and the status of a value, or is a deletion.
+	for script, edit := range map[string]int{"a1": 0, "a1 a2": 0, "a1 b1": 1, "a1 b1 b2 c2 c3 c4": 3, "a1 b1 -": 0} {
+		var changes []archive.Change
+		for i, word := range strings.Fields(script) {
+			c := archive.Change{Time: time.Unix(int64(i), 0), Kind: archive.Deleted}
+			if word != "-" {
+				c.Kind, c.Value = archive.Changed, fmt.Appendf(nil, `{"metadata":{"uid":"u"},"spec":%q,"status":%q}`, word[:1], word[1:])
+			}
+			changes = append(changes, c)
+		}
+		got := beforeEdit([]archive.KeyChanges{{Changes: changes}})
+		if (got != nil) != (edit > 0) || got != nil && !got.Time.Equal(changes[edit].Time.Add(-time.Millisecond)) {
+			t.Errorf("%s: got %v, want the state before change %d", script, got, edit)
 		}
 	}
 }

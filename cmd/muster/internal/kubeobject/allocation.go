@@ -8,8 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // Allocation is a RangeAllocation: the bitmap of the node ports or cluster IPs that are in use.
@@ -83,15 +81,4 @@ func (a *Allocation) Value() []byte {
 	fields["data"] = a.Data
 	value, _ := json.Marshal(fields)
 	return value
-}
-
-// with returns the message with another content of a field.
-func (m message) with(number protowire.Number, content []byte) (changed message) {
-	for n, _, length := protowire.ConsumeField(m); length > 0; n, _, length = protowire.ConsumeField(m) {
-		if n != number {
-			changed = append(changed, m[:length]...)
-		}
-		m = m[length:]
-	}
-	return protowire.AppendBytes(protowire.AppendTag(changed, number, protowire.BytesType), content)
 }

@@ -1,16 +1,30 @@
 package kubeobject
 
-import "github.com/fxamacker/cbor/v2"
+import (
+	"reflect"
+	"slices"
+
+	"github.com/fxamacker/cbor/v2"
+)
 
 // unmarshalCBOR accepts the byte strings in which Kubernetes stores text and the names of fields.
 func unmarshalCBOR(value []byte, into any) error {
 	mode, err := cbor.DecOptions{
 		ByteStringToString: cbor.ByteStringToStringAllowed, FieldNameByteString: cbor.FieldNameByteStringAllowed, MaxNestedLevels: 10_000,
+		DefaultMapType: reflect.TypeFor[map[string]any](), DefaultByteStringType: reflect.TypeFor[string](),
 	}.DecMode()
 	if err != nil {
 		return err
 	}
 	return mode.Unmarshal(value, into)
+}
+
+func marshalCBOR(value any) ([]byte, error) {
+	mode, err := cbor.EncOptions{Sort: cbor.SortBytewiseLexical, String: cbor.StringToByteString}.EncMode()
+	if err != nil {
+		return nil, err
+	}
+	return mode.Marshal(value)
 }
 
 // parseDocument reads JSON or CBOR.
@@ -29,9 +43,14 @@ func parseDocument(value []byte, unmarshal func([]byte, any) error) Object {
 	meta := stored.Metadata
 	o := Object{UID: meta.UID, Owners: meta.OwnerReferences, Deleting: meta.DeletionTimestamp != "", APIVersion: stored.APIVersion}
 	var builtIn struct {
-		Type string
+		Type   string
+		Status struct {
+			Phase      string
+			Conditions []condition
+		}
 		Spec struct {
-			ClusterIP, VolumeName, PersistentVolumeReclaimPolicy, Group string
+			ClusterIP, VolumeName, PersistentVolumeReclaimPolicy, Group, RestartPolicy string
+			Selector                                                                   map[string]any
 
 			ClusterIPs                           []string
 			HealthCheckNodePort, Replicas        uint64
@@ -50,7 +69,11 @@ func parseDocument(value []byte, unmarshal func([]byte, any) error) Object {
 		for _, port := range spec.Ports {
 			ports = append(ports, port.NodePort)
 		}
-		o.Addresses = addresses(spec.ClusterIP, spec.ClusterIPs, ports)
+		o.Addresses, o.Selects = addresses(spec.ClusterIP, spec.ClusterIPs, ports), len(spec.Selector) > 0
+	case "batch/v1 Job":
+		o.Unfinished = !slices.ContainsFunc(builtIn.Status.Conditions, condition.endsJob)
+	case "v1 Pod":
+		o.Unfinished = podUnfinished(spec.RestartPolicy, builtIn.Status.Phase)
 	case "v1 PersistentVolumeClaim":
 		o.Volume = spec.VolumeName
 	case "v1 PersistentVolume":

@@ -6,6 +6,7 @@ package kubeobject
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,10 @@ type Object struct {
 	// DeletesClaims reports that a StatefulSet deletes the claims of Pods beyond its Replicas.
 	Replicas      uint64
 	DeletesClaims bool
+	// Selects reports a Service with a selector.
+	Selects bool
+	// Unfinished reports a Job, or a Pod that runs to an end, which has neither succeeded nor failed.
+	Unfinished bool
 	// APIVersion is set for JSON and CBOR. Versions are those that a CustomResourceDefinition has.
 	APIVersion string
 	Versions   []string
@@ -96,6 +101,16 @@ func account(secretType string, annotations map[string]string) Reference {
 	return Reference{Name: annotations["kubernetes.io/service-account.name"], UID: annotations["kubernetes.io/service-account.uid"]}
 }
 
+type condition struct{ Type, Status string }
+
+func (c condition) endsJob() bool {
+	return c.Status == "True" && (c.Type == "Complete" || c.Type == "Failed")
+}
+
+func podUnfinished(restartPolicy, phase string) bool {
+	return (restartPolicy == "Never" || restartPolicy == "OnFailure") && phase != "Succeeded" && phase != "Failed"
+}
+
 // parseProtobuf reads a runtime.Unknown, which has the type and the object.
 func parseProtobuf(envelope message) Object {
 	const (
@@ -114,7 +129,16 @@ func parseProtobuf(envelope message) Object {
 	}
 	switch string(of.field(apiVersion)) + " " + string(of.field(kind)) {
 	case "v1 Service":
-		o.Addresses = serviceAddresses(object.field(spec))
+		const selector = 2
+		o.Addresses, o.Selects = serviceAddresses(object.field(spec)), len(object.field(spec).fields(selector)) > 0
+	case "batch/v1 Job":
+		const conditions, conditionType, holds = 1, 1, 2
+		o.Unfinished = !slices.ContainsFunc(object.field(statusField).fields(conditions), func(c message) bool {
+			return condition{string(c.field(conditionType)), string(c.field(holds))}.endsJob()
+		})
+	case "v1 Pod":
+		const restartPolicy, phase = 3, 1
+		o.Unfinished = podUnfinished(string(object.field(spec).field(restartPolicy)), string(object.field(statusField).field(phase)))
 	case "v1 PersistentVolumeClaim":
 		o.Volume = string(object.field(spec).field(volumeName))
 	case "v1 PersistentVolume":
@@ -196,4 +220,22 @@ func (m message) field(number protowire.Number) message {
 		return all[len(all)-1]
 	}
 	return nil
+}
+
+// with returns a copy of the message in which the fields with a number are replaced.
+func (m message) with(number protowire.Number, contents ...message) (changed message) {
+	for len(m) > 0 {
+		n, _, length := protowire.ConsumeField(m)
+		if length < 0 {
+			break
+		}
+		if n != number {
+			changed = append(changed, m[:length]...)
+		}
+		m = m[length:]
+	}
+	for _, content := range contents {
+		changed = protowire.AppendBytes(protowire.AppendTag(changed, number, protowire.BytesType), content)
+	}
+	return append(changed, m...)
 }

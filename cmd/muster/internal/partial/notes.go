@@ -54,7 +54,17 @@ func (p *Plan) noteOn(v *version) {
 			p.note("the cluster lacks " + needed + ", which restored objects need; it is in the backup: add it with --key")
 		}
 	}
+	if v.mayRunAgain() {
+		p.note("Jobs and Pods that were unfinished in the backup run again, also if they have finished since")
+	}
+	if v.oldStatus && (v.key.Resource == "cronjobs" || v.key.IsCustom()) {
+		p.note("an encrypted or converted object gets its old status too, so its controller may repeat finished work")
+	}
 	switch v.key.Resource {
+	case "cronjobs":
+		if p.present[v.key.Sibling(v.key.Resource, v.key.Name)] == nil {
+			p.note("a CronJob that is created again makes up for its last schedule since the backup")
+		}
 	case kubeobject.Claims, kubeobject.Volumes:
 		p.note("the data of volumes is not restored; a volume with the reclaim policy Delete was deleted with its claim")
 	case kubeobject.Services:

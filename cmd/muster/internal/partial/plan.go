@@ -21,7 +21,7 @@ type Plan struct {
 	LeftOut []LeftOut `json:"leftOut"`
 	// Unverified are the writes that may harm the cluster.
 	Unverified []LeftOut `json:"unverified,omitempty"`
-	// Equal keys have the value of the backup already. Leased keys are not restored.
+	// Equal keys have the value of the backup already, except for a status. Leased keys are not restored.
 	Equal  int `json:"equal"`
 	Leased int `json:"leased"`
 	// Notes say what the restore cannot bring back.
@@ -70,7 +70,7 @@ func NewPlan(ctx context.Context, source *Source, store *Store) (p *Plan, err er
 		}
 		p.compare(key)
 	}
-	for _, check := range []func(context.Context, *Store) error{p.checkObjects, p.checkEncryption, p.checkAddresses} {
+	for _, check := range []func(context.Context, *Store) error{p.checkHelm, p.checkObjects, p.checkEncryption, p.checkAddresses} {
 		if err := check(ctx, store); err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func (p *Plan) compare(key string) {
 	switch old, now := p.source.selected[key], p.present[key]; {
 	case old.leased, now != nil && now.leased:
 		p.Leased++
-	case now != nil && bytes.Equal(old.value, now.value):
+	case now != nil && (bytes.Equal(old.value, now.value) || old.isObject() && kubeobject.SameDeclaration(old.value, now.value)):
 		p.Equal++
 	case old.Deleting:
 		p.leaveOut(key, "its deletion had begun before the backup")
@@ -106,7 +106,7 @@ func (p *Plan) compare(key string) {
 		if reason := p.againstReset(old, now); reason != "" {
 			p.leaveOut(key, reason)
 		} else if p.source.Overwrite {
-			p.wanted[key] = old
+			p.wanted[key] = redeclared(old, now)
 		} else {
 			p.Changed = append(p.Changed, key)
 		}

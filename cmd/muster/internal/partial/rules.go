@@ -51,8 +51,10 @@ func (p *Plan) againstReset(old, now *version) string {
 	case !now.isObject():
 	case resource == kubeobject.Claims, resource == kubeobject.Volumes, resource == "volumeattachments":
 		return "an earlier state could release, detach or delete the volume"
-	case resource == "pods", resource == "leases", resource == "ipaddresses":
+	case IsRecord(resource):
 		return "it records what runs now"
+	case p.derivedFrom(old) != "":
+		return "a controller derives it from " + p.derivedFrom(old)
 	case old.DeletesClaims && old.Replicas < now.Replicas:
 		return "it has fewer replicas in the backup, and would delete the claims of the others"
 	case !old.encrypted() && slices.ContainsFunc(now.Versions, func(v string) bool { return !slices.Contains(old.Versions, v) }):
@@ -92,7 +94,7 @@ func (p *Plan) leaveOutDependents() {
 		before = len(p.wanted)
 		for _, key := range p.wanted.keys() {
 			v := p.wanted[key]
-			if reason := cmp.Or(p.againstContainers(v), p.againstOrphan(v), p.againstReferences(v), p.againstDouble(key)); reason != "" {
+			if reason := cmp.Or(p.againstContainers(v), p.againstOrphan(v), p.againstReferences(v), p.againstDouble(key), p.againstSecondRun(key)); reason != "" {
 				p.leaveOut(key, reason)
 			}
 		}

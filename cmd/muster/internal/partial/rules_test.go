@@ -63,10 +63,24 @@ func TestRules(t *testing.T) {
 	scaled := func(replicas string) string {
 		return typed("apps/v1 StatefulSet", "s", `"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"},"replicas":`+replicas)
 	}
+	const web, slice, endpoints, job, helm = "services/specs/n/w", "endpointslices/n/w-1", "services/endpoints/n/w", "jobs/n/j", "secrets/n/sh.helm.release.v1.r.v"
+	with := func(value, field string) string { return "{" + field + "," + value[1:] }
+	running := typed("batch/v1 Job", "j", "")
+	complete := with(running, `"status":{"conditions":[{"type":"Complete","status":"True"}]}`)
 	c := start(t, nil)
 	for want, states := range map[string][]keys{ // the backup, and the changes after it
-		"another object, which uses persistentvolumes/new": {{pvc: claim("1", "old")}, {pvc: claim("2", "new")}},
-		"could release": {{pvc: claim("1", "")}, {pvc: claim("1", "v")}},
+		"another object, which uses persistentvolumes/new":    {{pvc: claim("1", "old")}, {pvc: claim("2", "new")}},
+		slice + ": a controller derives it":                   {{web: object("w"), slice: object("e", "w")}, {slice: with(object("e", "w"), `"a":1`)}},
+		"reset " + slice:                                      {{slice: object("e")}, {slice: with(object("e"), `"a":1`)}},
+		endpoints + ": a controller derives it":               {{web: typed("v1 Service", "w", `"selector":{"a":"b"}`), endpoints: object("e")}, {endpoints: with(object("e"), `"a":1`)}},
+		"reset " + endpoints:                                  {{web: typed("v1 Service", "w", ""), endpoints: object("e")}, {endpoints: with(object("e"), `"a":1`)}},
+		"the cluster has every selected key":                  {{job: running}, {job: complete}},
+		job + ": it may have finished":                        {{"namespaces/n": object("n"), job: running}, {job: ""}},
+		"create " + job:                                       {{"namespaces/n": object("n"), job: complete}, {job: ""}},
+		helm + "1: Helm has changed":                          {{helm + "1": sealed("1", "deployed")}, {helm + "1": sealed("1", "superseded"), helm + "2": sealed("1", "deployed")}},
+		helm + "2: Helm has changed":                          {{helm + "2": object("2")}, {helm + "2": "", helm + "12": object("12")}},
+		"create " + helm + "2":                                {{helm + "1": object("1"), helm + "2": object("2")}, {helm + "2": ""}},
+		"could release":                                       {{pvc: claim("1", "")}, {pvc: claim("1", "v")}},
 		"another UID, so Kubernetes would delete it":          {{pvc: claim("1", "v"), pv: volume("1")}, {pvc: claim("2", "new"), pv: ""}},
 		"now belongs to another claim":                        {{pvc: claim("1", "v"), pv: volume("1")}, {pvc: "", pv: volume("2")}},
 		"create " + pvc + ", create " + pv:                    {{pvc: claim("1", "v"), pv: volume("1")}, {pvc: "", pv: ""}},

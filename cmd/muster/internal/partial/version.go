@@ -17,6 +17,8 @@ type version struct {
 	value             []byte
 	created, revision int64
 	leased            bool
+	// oldStatus reports a reset that cannot keep the present status.
+	oldStatus bool
 	// owners are the keys of the owners; empty for an owner that was not found.
 	owners []string
 }

@@ -53,6 +53,7 @@ func (a *application) deploy(t *testing.T) {
 	}
 	create("configmaps", `{metadata: {name: settings}, data: {state: old}}`)
 	create("configmaps", `{metadata: {name: owned, ownerReferences: [%s]}}`, owner)
+	create("secrets", helmRecord, 1)
 	create("serviceaccounts", `{metadata: {name: robot}}`)
 	create("secrets", `{metadata: {name: a-token, annotations: {kubernetes.io/service-account.name: robot}}, type: kubernetes.io/service-account-token}`)
 	for i := range []int{1, 2, 3, 5, 8, 300}[random.IntN(6)] {
@@ -61,14 +62,14 @@ func (a *application) deploy(t *testing.T) {
 	claim := func() string {
 		return `{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}, storageClassName: ` + either("delete", "retain") + `}}`
 	}
-	pods := func(name string) string {
-		return fmt.Sprintf(`selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: %[1]s}}, spec: {containers: [{name: c, image: none}]}}`, name)
+	pods := func(name, spec string) string {
+		return fmt.Sprintf(`selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: %[1]s}}, spec: {%s}}`, name, spec)
 	}
 	replicas := 1 + random.IntN(3)
 	create(claims, "%s", claim())
-	create("deployments", `{metadata: {name: web, ownerReferences: [%s]}, spec: {replicas: %d, %s}}`, either("", "", owner), replicas, pods("web"))
+	create("deployments", `{metadata: {name: web, ownerReferences: [%s]}, spec: {replicas: %d, %s}}`, either("", "", owner), replicas, pods("web", runningPod))
 	create("statefulsets", `{metadata: {name: db}, spec: {%s, volumeClaimTemplates: [%s], podManagementPolicy: Parallel,
-  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: %s}}}`, pods("db"), claim(), either("Retain", "Delete"))
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: %s}}}`, pods("db", "containers: [{name: c, image: none}]"), claim(), either("Retain", "Delete"))
 	create("jobs", `{metadata: {name: once}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: none}]}}}}`)
 	create("services", `{metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}`)
 	create("services", "%s", a.nodePortService("public"))
@@ -76,6 +77,27 @@ func (a *application) deploy(t *testing.T) {
 		all := a.list(t, path(a.namespace, claims))
 		return len(all) == 2 && all[0].Status.Phase == "Bound" && all[1].Status.Phase == "Bound" && len(a.list(t, path(a.namespace, "pods"))) == replicas+2
 	})
+	a.awaitRollout(t)
+}
+
+const helmRecord = `{metadata: {name: sh.helm.release.v1.web.v%d, labels: {owner: helm, name: web, status: deployed}}}`
+
+// upgrade rolls out other Pods as Helm does, and lets the Job finish. Objects that were not restored are missing.
+func (a *application) upgrade(t *testing.T) {
+	a.request(http.MethodPatch, path(a.namespace, "deployments")+"/web", `{"spec":{"template":{"metadata":{"labels":{"version":"bad"}}}}}`)
+	a.request(http.MethodPatch, path(a.namespace, "secrets")+"/sh.helm.release.v1.web.v1", `{"metadata":{"labels":{"status":"superseded"}}}`)
+	a.create(t, path(a.namespace, "secrets"), helmRecord, 2)
+	for _, pod := range a.list(t, path(a.namespace, "pods")+"?labelSelector=job-name") {
+		a.must(t, http.MethodPatch, path(a.namespace, "pods")+"/"+pod.Metadata.Name+"/status", `{"status":{"phase":"Succeeded"}}`)
+	}
+	eventually(t, "the end of the Job", func() bool {
+		return strings.Contains(string(a.must(t, http.MethodGet, path(a.namespace, "jobs")+"/once", "")), `"Complete"`)
+	})
+	a.awaitRollout(t)
+}
+
+func (a *application) awaitRollout(t *testing.T) {
+	eventually(t, "the rollout", func() bool { return a.request.RolledOut(a.namespace) == nil })
 }
 
 func (a *application) nodePortService(name string) string {

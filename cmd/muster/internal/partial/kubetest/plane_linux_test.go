@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -19,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/test/support/kubeworks"
 	"muster/kvserver/test/support/loopback"
 )
 
@@ -28,12 +28,13 @@ type setup struct {
 	cbor, rotated           bool
 }
 
-// plane is a control plane without nodes, whose store is on a simulated host.
+// plane is a control plane without a kubelet, whose store is on a simulated host.
 type plane struct {
 	setup
 	t                  *testing.T
 	dir, address, etcd string
-	client             *http.Client
+	request            kubeworks.Server
+	checker            kubeworks.Checker
 	stop               []func()
 }
 
@@ -56,7 +57,8 @@ func eventually(t *testing.T, what string, holds func() bool) {
 
 func startPlane(t *testing.T, s setup) *plane {
 	p := &plane{setup: s, t: t, dir: t.TempDir(), address: loopback.Address(t)}
-	p.client = &http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 32}}
+	client := &http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 32}}
+	p.request, p.checker = kubeworks.NewServer(client, p.address, "test"), kubeworks.Checker{Pod: runningPod, Patience: 2 * time.Minute}
 	p.start(filepath.Join(*programs, "muster"), syscall.SIGINT, "practice --hosts 1 --dir "+filepath.Join(p.dir, "hosts"))
 	var inventory []byte
 	eventually(t, "the simulated host", func() bool {
@@ -76,6 +78,8 @@ func startPlane(t *testing.T, s setup) *plane {
 		p.create(t, "/apis/storage.k8s.io/v1/storageclasses", `{metadata: {name: %s}, provisioner: kubernetes.io/host-path, reclaimPolicy: %s}`, strings.ToLower(policy), policy)
 	}
 	p.create(t, "/api/v1/namespaces/default/secrets", `{metadata: {name: bystander}}`)
+	p.create(t, "/api/v1/nodes", `{metadata: {name: node}}`)
+	go p.playKubelet()
 	return p
 }
 
@@ -123,7 +127,7 @@ func (p *plane) restart(keys ...string) {
 func (p *plane) startControllers() {
 	p.stop = append(p.stop, p.start(filepath.Join(*kubernetes, "kube-controller-manager"), syscall.SIGKILL,
 		`--kubeconfig kubeconfig --leader-elect=false --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 -v 2 --flex-volume-plugin-dir flex
-		--enable-hostpath-provisioner --root-ca-file serving/apiserver.crt --service-account-private-key-file `+clientKey))
+		--controllers *,-nodelifecycle --enable-hostpath-provisioner --root-ca-file serving/apiserver.crt --service-account-private-key-file `+clientKey))
 	p.settle()
 }
 
@@ -170,20 +174,30 @@ func (p *plane) muster(t *testing.T, args string) string {
 	return stdout
 }
 
-func (p *plane) request(method, path, body string) ([]byte, error) {
-	r, _ := http.NewRequest(method, "https://"+p.address+path, strings.NewReader(body))
-	r.Header.Set("Authorization", "Bearer test")
-	r.Header.Set("Content-Type", map[string]string{http.MethodPost: "application/yaml", http.MethodPatch: "application/merge-patch+json"}[method])
-	response, err := p.client.Do(r)
-	if err != nil {
-		return nil, err
+// runningPod has the fields of a Pod that playKubelet makes ready.
+const runningPod = "nodeName: node, terminationGracePeriodSeconds: 0, containers: [{name: c, image: none}]"
+
+// playKubelet reports the Pods of the node as ready. It repeats what fails.
+func (p *plane) playKubelet() {
+	for n := 1; p.t.Context().Err() == nil; <-time.After(500 * time.Millisecond) {
+		var pending struct{ Items []object }
+		text, _ := p.request(http.MethodGet, "/api/v1/pods?fieldSelector=spec.nodeName%3Dnode,status.phase%3DPending", "")
+		json.Unmarshal(text, &pending)
+		for _, pod := range pending.Items {
+			n++
+			p.request(http.MethodPatch, path(pod.Metadata.Namespace, "pods")+"/"+pod.Metadata.Name+"/status",
+				fmt.Sprintf(`{"status":{"phase":"Running","podIP":"10.1.%d.%d","conditions":[{"type":"Ready","status":"True"}]}}`, n/256, n%256))
+		}
 	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if response.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s %s: %s: %.400s", method, path, response.Status, text)
-	}
-	return text, err
+}
+
+// works waits for the controllers, and checks that Kubernetes works.
+func (p *plane) works() {
+	p.t.Helper()
+	p.settle()
+	check(p.t, p.checker.Check([]kubeworks.Server{p.request}, func(below string) ([]string, error) {
+		return strings.Fields(p.muster(p.t, "ctl -- get --prefix --keys-only --command-timeout 1m --dial-timeout 1m "+p.prefix+below)), nil
+	}))
 }
 
 func (p *plane) exists(path string) bool {

@@ -80,13 +80,15 @@ func runEpisodes(t *testing.T, p *plane, seeds []uint64) {
 	}
 	all("aftermath", (*episode).aftermath)
 	all("restore", (*episode).restore)
-	p.settle()
+	p.works()
 	all("restored", (*episode).checkRestored)
+	all("upgrade", (*episode).mayUpgrade)
+	check(t, p.checker.Finished(p.request))
 	all("overwrite", (*episode).overwrite)
-	p.settle()
+	p.works()
 	all("overwritten", (*episode).checkHarmless)
 	all("undo", (*episode).undo)
-	p.settle()
+	p.works()
 	all("undone", (*episode).checkUndone)
 	if !t.Failed() && !strings.Contains(p.muster(t, "top --interval 1s -o json"), `"kube-system"`) {
 		t.Error("top does not find the namespaces")
@@ -100,8 +102,8 @@ type episode struct {
 	transcript string
 
 	// deleted is the key that the operator asks backup history for.
-	deleted, command string
-	redeployed       bool
+	deleted, command     string
+	redeployed, upgraded bool
 	// original are the objects before the accident, before those before the first restore, and
 	// working those that must survive the last one.
 	original, before, working objects
@@ -164,6 +166,12 @@ func (e *episode) restore(t *testing.T) {
 
 func (e *episode) settings() string { return path(e.namespace, "configmaps") + "/settings" }
 
+func (e *episode) mayUpgrade(t *testing.T) {
+	if e.upgraded = e.seed%3 != 2; e.upgraded {
+		e.upgrade(t)
+	}
+}
+
 func (e *episode) overwrite(t *testing.T) {
 	e.must(t, http.MethodPatch, e.settings(), `{"data":{"state":"new"}}`)
 	if e.random.IntN(2) == 0 {
@@ -172,12 +180,18 @@ func (e *episode) overwrite(t *testing.T) {
 	}
 	e.remember(t)
 	e.paste(t, e.command+" --overwrite --namespace "+e.namespace)
+	e.awaitRollout(t)
+	same := e.working["deployments/web"].Metadata.UID == e.original["deployments/web"].Metadata.UID
+	if bad := e.list(t, path(e.namespace, "pods")+"?labelSelector=version"); same && e.encrypted != "*.*" && len(bad) > 0 {
+		t.Errorf("%d Pods of the bad rollout remain", len(bad))
+	}
 }
 
 func (e *episode) undo(t *testing.T) {
 	first, second := e.runs[0], e.runs[1]
 	if second.wayBack != "" {
 		e.paste(t, second.wayBack)
+		e.awaitRollout(t)
 	}
 	if !strings.Contains(string(e.must(t, http.MethodGet, e.settings(), "")), `"state":"new"`) {
 		t.Error("the way back has not brought back the value")
@@ -270,7 +284,7 @@ func (e *episode) checkHarmless(t *testing.T) {
 		t.Errorf("objects lack their controller: %v", orphans)
 	}
 	for name, o := range e.working {
-		if now[name].Metadata.UID != o.Metadata.UID {
+		if rolled := e.upgraded && strings.HasPrefix(name, "pods/web-"); !rolled && now[name].Metadata.UID != o.Metadata.UID {
 			t.Errorf("%s was deleted or replaced", name)
 		}
 	}
