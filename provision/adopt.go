@@ -119,6 +119,9 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		}
 	}
 	if err == nil {
+		err = a.Do(ctx, controlPlaneSteps(s, s.ControlPlane().LoadCA)...)
+	}
+	if err == nil {
 		err = a.Do(ctx, engine.Together("kubeadm", a.UpdateKubeadm))
 	}
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/checkup"
+	"muster/provision/internal/controlplane"
+	"muster/provision/internal/doctor"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
@@ -60,7 +62,8 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("move data", s.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	return slices.Concat(steps, deliver, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
+	restart := controlPlaneSteps(s, func(ctx context.Context) error { return s.ControlPlane().RestartPlanned(ctx, s.Plan.Changes) })
+	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
 }
 
 // connectStep connects to the hosts, and leaves out a minority that cannot be reached.
@@ -92,6 +95,14 @@ func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
 	}
 }
 
+// controlPlaneSteps has no step if the inventory knows no control plane.
+func controlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
+	if len(controlplane.Machines(s.Run)) == 0 {
+		return nil
+	}
+	return []engine.Step{engine.Together(controlplane.Step, do)}
+}
+
 // Report is the outcome of an Apply that succeeded.
 type Report struct {
 	// Changes is how many changes were made; 0 when the cluster was as the
@@ -99,6 +110,8 @@ type Report struct {
 	Changes int
 	Elapsed time.Duration
 	Status  Status
+	// Open is what a cluster that this run has created still needs before it is left alone.
+	Open []Finding
 }
 
 // Apply makes the hosts what the inventory says and verifies the cluster they
@@ -160,6 +173,12 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, 0, err
 	}
 	s.Replaces = replaces
+	creates, show := false, o.Show
+	o.Show = func(p *plan.Plan) { // before the first change
+		if creates = len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
+			show(p)
+		}
+	}
 	defer finish(s, o)
 	if err := s.Do(ctx, applySteps(o, s)...); err != nil {
 		if errors.Is(err, engine.ErrDeclined) {
@@ -176,7 +195,11 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	if err := incomplete(ctx, s); err != nil {
 		return nil, s.Changes(), err
 	}
-	return &Report{Status: verified(ctx, s)}, s.Changes(), nil
+	report = &Report{Status: verified(ctx, s)}
+	if creates {
+		report.Open = findingsOf(doctor.OpenPoints(cluster, report.Status.Members[0].CertificateExpires, RenewalAdvice(cluster)))
+	}
+	return report, s.Changes(), nil
 }
 
 // finish runs the hooks after an operation and closes its connections. The operation is over:

@@ -6,6 +6,7 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
@@ -28,7 +29,11 @@ func backupSteps(s *converge.State) []engine.Step {
 		}
 		err := backupstore.Verify(ctx, s)
 		switch {
-		case err == nil || ctx.Err() != nil:
+		case ctx.Err() != nil:
+		case err == nil:
+			if apart := backupstore.CheckShared(ctx, s, s.Hosts); apart != nil {
+				s.Report(engine.Warning, name, "", apart.Error()+"; "+hint.Of(apart))
+			}
 		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
 			s.Report(engine.Warning, name, "", err.Error())
 			return nil

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -98,5 +99,23 @@ func TestBackupTimer(t *testing.T) {
 	l.mustReset(ResetOptions{})
 	if exists(t, l.hosts[0].Path("/etc/systemd/system/musterd-backup.service")) {
 		t.Error("reset has left the units")
+	}
+}
+
+func TestFirstApplyNamesWhatIsOpen(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.load("backup: {to: /var/lib/store}\nignoreWarnings: [no-alerts, no-renewal]\n")
+	if open := l.mustApply().Open; len(open) != 1 || open[0].Code != "ca-key-copy" {
+		t.Errorf("open: %+v", open)
+	}
+	if warned := strings.Join(l.events.texts(engine.Warning), "\n"); !strings.Contains(warned, "the hosts do not share /var/lib/store") {
+		t.Errorf("warnings: %s", warned)
+	}
+	if open := l.mustApply().Open; len(open) > 0 {
+		t.Errorf("open after the second run: %+v", open)
+	}
+	if warned := fmt.Sprint(l.doctor().Warnings); !strings.Contains(warned, "backup-not-shared") || strings.Contains(warned, "no-renewal") {
+		t.Errorf("warnings of doctor: %s", warned)
 	}
 }

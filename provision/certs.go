@@ -140,6 +140,9 @@ func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 		if err == nil && r.Incomplete() == nil {
 			noteRenewalRun(cluster, o)
 		}
+		if err == nil {
+			err = warnOfCA(r.State)
+		}
 		return err
 	})
 }
@@ -194,7 +197,6 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 		if err := r.Do(ctx, append(openSteps(r), engine.Together("new CA", r.StartRotation))...); err != nil {
 			return err
 		}
-		_, deliver := apiServerSteps(r.State)
 		healthy := []engine.Step{engine.Together("ready", r.Members.AwaitReady), engine.Together("verify", r.Verify)}
 		if !r.HasExpired() {
 			if err := r.Do(ctx, healthy...); err != nil {
@@ -219,7 +221,7 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 				if !r.HasExpired() || phase.phase != pki.Trusting {
 					steps = append(steps, healthy...)
 				}
-				if err := r.Do(ctx, append(steps, deliver...)...); err != nil {
+				if err := r.Do(ctx, append(steps, clientSteps(r, phase.phase)...)...); err != nil {
 					return err
 				}
 			}
@@ -229,6 +231,16 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 		}
 		return r.Do(ctx, engine.Together("archive the old CA", r.EndRotation))
 	})
+}
+
+// clientSteps give the kube-apiservers the files of a phase. With expired certificates, none can become
+// ready before all of its stores have new ones.
+func clientSteps(r *rotation.Rotation, phase pki.Phase) []engine.Step {
+	_, deliver := apiServerSteps(r.State)
+	if r.HasExpired() && (phase == pki.Trusting || phase == pki.Issuing && len(r.Cluster.Siblings()) > 0) {
+		return deliver
+	}
+	return append(deliver, controlPlaneSteps(r.State, r.ControlPlane().LoadCA)...)
 }
 
 // certificates runs an operation on certificates.

@@ -2,8 +2,13 @@ package provision
 
 import (
 	"path/filepath"
+	"strings"
 	"time"
 
+	"muster/pki"
+	"muster/provision/converge"
+	"muster/provision/desired"
+	"muster/provision/engine"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
@@ -24,4 +29,18 @@ func RenewalAdvice(cluster *inventory.Cluster) string {
 		how += ", with the key of a recipient in MUSTER_CA_IDENTITY"
 	}
 	return how + ": " + shellword.Join("muster", "certs", "renew", "-f", file, "--cluster", cluster.Name)
+}
+
+// warnOfCA tells a scheduled renewal what it cannot repair: no certificate outlasts its CA.
+func warnOfCA(s *converge.State) error {
+	in, err := s.PKI.Inspect(desired.Certificates(s.Cluster))
+	if err != nil {
+		return err
+	}
+	for _, c := range in.Certificates {
+		if c.Role == pki.CA && len(c.Problems) > 0 {
+			s.Report(engine.Warning, "certificates", "", c.Path+": "+strings.Join(c.Problems, "; "))
+		}
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/checkup"
+	"muster/provision/internal/controlplane"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -42,7 +43,7 @@ type RestoreOptions struct {
 
 // restoreSteps returns what Restore does, in order. Everything that can fail for a
 // known reason comes before the members stop.
-func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (bool, error)) []engine.Step {
+func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (bool, error), restarts *ControlPlane) []engine.Step {
 	steps := []engine.Step{
 		engine.EachHost("connect", connectAll),
 		engine.Together("lock", s.Lock),
@@ -80,6 +81,11 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
 		engine.Together("deliver", deliverIfPossible(s.State)),
+		// A component that fails must not leave the restore unfinished.
+		engine.Together(controlplane.Step, func(ctx context.Context) error {
+			*restarts = ControlPlane(s.ControlPlane().DropCaches(ctx))
+			return ctx.Err()
+		}),
 	}
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
@@ -111,7 +117,11 @@ type RestoreReport struct {
 	// NewCA says that the CA was created, so that every client needs new files.
 	NewCA bool
 	restore.Moves
+	ControlPlane ControlPlane
 }
+
+// ControlPlane says which components of Kubernetes were restarted, and what is left to do.
+type ControlPlane controlplane.Outcome
 
 // InterruptedRestore returns the restore or recovery that the hosts are in, or nil. Unless request
 // is empty, it must be the Source.Request of that restore. Restore resumes it when it gets its
@@ -155,7 +165,8 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	defer finish(s.State, o)
 	defer tidy(ctx, s.State, s.TidyTools)
 	useClient(s.State)
-	if err := s.Do(ctx, restoreSteps(s, o, how.Confirm)...); err != nil {
+	var restarts ControlPlane
+	if err := s.Do(ctx, restoreSteps(s, o, how.Confirm, &restarts)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
@@ -165,7 +176,7 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	encryptWorkingCopy(ctx, s.State, how.File)
 	return &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),
-		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(),
+		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
 	}, nil
 }
 

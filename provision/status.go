@@ -97,7 +97,7 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	defer finish(s, o)
-	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
+	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
 	// A host that does not answer may be installed.
 	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.With(diagnosis.HostUnreachable, diagnosis.DataLost, diagnosis.MajorityLost, diagnosis.OtherCluster)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {

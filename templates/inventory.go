@@ -16,6 +16,11 @@ type Inventory struct {
 	// LargeQuota sets a quota of 8 GiB, and limitGrowth. The default of the server stays that of etcd, so that an
 	// upgrade changes no existing cluster.
 	LargeQuota bool
+	// Snapshots schedules snapshots on the hosts. BackupTo is the place of a continuous backup, or empty.
+	Snapshots  bool
+	BackupTo   string
+	Topology   string // empty for the default
+	APIServers []Controller
 }
 
 // Controller is one host of a starter inventory.

@@ -40,6 +40,7 @@ var activities = map[string]string{
 
 	"look at kube-apiservers": "reading the kube-apiserver hosts",
 	"deliver":                 "copying certificates to clients",
+	"control plane":           "waiting for the control plane",
 	"kubeadm":                 "checking kubeadm's configuration",
 	"reach":                   "verifying kube-apiserver access",
 

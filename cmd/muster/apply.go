@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/desired"
@@ -120,11 +122,36 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(newApplyResult(report.Changes, report.Elapsed, report.Status), func(w io.Writer) {
+	return a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		printMembers(w, report.Status)
 		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
+		if len(report.Open) > 0 {
+			fmt.Fprint(w, "\n"+openText(report.Open))
+		}
 	})
+}
+
+// appliedResult is the last line of the JSON output of apply and replace.
+type appliedResult struct {
+	applyResult
+	Open []provision.Finding `json:"open,omitempty"`
+}
+
+func newAppliedResult(advice paste.Completer, r *provision.Report) appliedResult {
+	completeFindings(advice, r.Open)
+	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open}
+}
+
+func openText(open []provision.Finding) string {
+	var b strings.Builder
+	for i, f := range open {
+		if i == 0 {
+			b.WriteString("still open (ignoreWarnings in the inventory turns a point off):\n")
+		}
+		fmt.Fprintf(&b, "  %s: %s; %s\n", f.Code, f.What, f.Remedy)
+	}
+	return b.String()
 }
 
 // errDeclined is returned when the operator does not confirm.
@@ -159,7 +186,7 @@ func (a *app) confirmPlan(ctx context.Context, p *plan.Plan) (bool, error) {
 	return a.askYes(ctx, fmt.Sprintf("cluster %s: %s. Continue? [y/N] ", p.Cluster, p.Summary()))
 }
 
-// applyResult is the last line of apply's JSON output.
+// applyResult has the fields of every result in JSON output.
 type applyResult struct {
 	Time    time.Time        `json:"time"`
 	Kind    string           `json:"kind"`

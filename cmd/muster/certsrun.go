@@ -187,9 +187,10 @@ Other clients, such as a kube-apiserver, need new files between the phases:
 
 rotate-ca asks for confirmation at both points. Use --yes to skip this, or --until
 to end after a phase. Hosts that the inventory lists under kubernetes.apiservers,
-and the controllers of a stacked cluster, get the files from muster. Restart every
-kube-apiserver after "trust": it reads ca.crt only when it starts. It reads the
-other files when it connects.
+and the controllers of a stacked cluster, get the files from muster. A kube-apiserver
+reads ca.crt only when it starts, so muster restarts those after "trust" and after
+"drop", one at a time. Restart all others yourself after "trust". rotate-ca stops
+before a phase that would lock out a kube-apiserver on any machine of the inventory.
 
 Clusters in one file that share a pki.dir go through each phase together.
 
@@ -273,9 +274,8 @@ func (c certs) showRotation(ctx context.Context, o provision.Options, clusters [
 	return reports[len(reports)-1].Phase, nil
 }
 
-// afterPhase describes the manual steps before the next phase.
-func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
-	cluster := clusters[0]
+// controlPlaneNames lists the machines on which the inventory expects a kube-apiserver.
+func controlPlaneNames(cluster *inventory.Cluster) string {
 	var names []string
 	if cluster.Topology == inventory.Stacked {
 		names = hostNames(cluster)
@@ -285,12 +285,17 @@ func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 			names = append(names, a.Name)
 		}
 	}
-	delivered := strings.Join(names, ", ")
+	return strings.Join(names, ", ")
+}
+
+// afterPhase describes the manual steps before the next phase.
+func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
+	cluster, delivered := clusters[0], controlPlaneNames(clusters[0])
 	switch {
 	case phase == pki.Trusting && delivered != "":
-		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: restart every kube-apiserver, which reads ca.crt only when it starts, and copy %s/ca.crt to all other clients;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
+		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
 	case phase == pki.Trusting:
-		return fmt.Sprintf("every member trusts both CAs.\nnext: copy %s/ca.crt, which contains both, to all other clients (muster certs export --for kube-apiserver DIR);\nthen run muster certs rotate-ca to continue", cluster.PKI.Dir)
+		return fmt.Sprintf("every member trusts both CAs.\nnext: copy %s/ca.crt, which contains both, to all other clients (muster certs export --for kube-apiserver DIR);\nrestart every kube-apiserver, which reads it only when it starts;\nthen run muster certs rotate-ca to continue", cluster.PKI.Dir)
 	case phase == pki.Issuing && delivered != "":
 		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients; then run muster certs rotate-ca to drop the old CA", delivered)
 	case phase == pki.Issuing:

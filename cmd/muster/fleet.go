@@ -278,8 +278,9 @@ func (f *fleet) printVerified(c *inventory.Cluster, report *provision.Report) {
 	f.printing.Lock()
 	defer f.printing.Unlock()
 	f.ended++
-	_ = f.print.Line(newApplyResult(report.Changes, report.Elapsed, report.Status),
-		output.Textf("cluster %s is verified: %s in %v (%d of %d)\n", c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters)))
+	result := newAppliedResult(f.completer(true, c), report)
+	_ = f.print.Line(result,
+		output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s", c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), openText(result.Open)))
 }
 
 func (f *fleet) printFailure(c *inventory.Cluster, err error) {

@@ -12,15 +12,16 @@ import (
 )
 
 func newInitCommand(a *app) *cobra.Command {
-	var cluster, identityFile string
+	var starter inventories.Starter
 	cmd := &cobra.Command{
 		Use:   "init [user@]address[:port]...",
 		Short: "write a starter inventory",
 		Long: `init writes an inventory of the given hosts to the file given with --file, or to
 standard output with "--file -". It never overwrites a file and contacts no host.
 Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
-8 GiB for the data.`,
+8 GiB for the data, and a daily snapshot on every host.`,
 		Example: `  muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
+  muster init --topology stacked --backup-to s3://backups/prod root@10.240.0.10
   muster init -f lab.yaml --cluster lab admin@[2001:db8::10]:2222`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -28,15 +29,21 @@ Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
 			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error { return a.init(cluster, identityFile, args) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			starter.Hosts = args
+			return a.init(starter)
+		},
 	}
-	cmd.Flags().StringVar(&cluster, "cluster", "prod", "name of the cluster")
-	cmd.Flags().StringVar(&identityFile, "identity-file", "", "SSH private key file")
+	cmd.Flags().StringVar(&starter.Name, "cluster", "prod", "name of the cluster")
+	cmd.Flags().StringVar(&starter.IdentityFile, "identity-file", "", "SSH private key file")
+	cmd.Flags().StringVar(&starter.Topology, "topology", "", "external (systemd runs the members; the default) or stacked (static pods on the control plane)")
+	cmd.Flags().StringSliceVar(&starter.APIServers, "apiserver", nil, "machine that runs a kube-apiserver, written as a host; can be repeated")
+	cmd.Flags().StringVar(&starter.BackupTo, "backup-to", "", "place of the continuous backup: s3://BUCKET/PREFIX, or a directory that all hosts share")
 	return cmd
 }
 
-func (a *app) init(cluster, identityFile string, args []string) error {
-	text, err := inventories.Starter(cluster, identityFile, args)
+func (a *app) init(starter inventories.Starter) error {
+	text, err := starter.Render()
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ on a cluster that has a quorum, except for such a choice, or for members that st
 after their files were deleted. If no host has data, restore the last backup with
 muster restore.
 
+recover restarts the Kubernetes control plane as restore does.
+
 The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -72,7 +75,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 	}
 	r := a.lineReporter(a.err)
 	how.Confirm = func(find recovery.Find) (bool, error) {
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, output.Textf("%s", findText(find))); err != nil {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, output.Textf("%s%s", findText(find), restartsText(cluster))); err != nil {
 			return false, err
 		}
 		return a.askName(ctx, find.Cluster, lose != "")
@@ -84,11 +87,12 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(newRestoreResult(report), func(w io.Writer) {
+	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"), count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
 	})
+	return cmp.Or(err, controlPlaneError(report))
 }
 
 func findText(f recovery.Find) string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -67,11 +69,14 @@ argument. It resumes with the same state.
 To change the cluster from etcd to musterd or back, change server.binary in the
 inventory before the restore.
 
+Kubernetes: restore restarts the kube-apiservers, controller managers and schedulers
+on the controllers of a stacked cluster, and on the machines in kubernetes.apiservers.
+Restart other controller managers yourself, or Services keep their old endpoints.
+
 Revisions: clients, such as a kube-apiserver and its watchers, may have seen
 revisions that are not in the snapshot. Therefore the new cluster starts 1000000000
 above the highest revision that members, hosts, backups or this workstation know of,
-and its history starts there. Clients then read everything again. Restart every
-kube-controller-manager all the same, or Services keep their old endpoints.
+and its history starts there. Clients then read everything again.
 The margin is enough for 1500 writes per second for a week. With
 --bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
 the revisions after the snapshot are used again for other writes.
@@ -143,7 +148,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	printLastWrite(a.err, source, state)
 	r := a.lineReporter(a.err)
 	how.Confirm = func(loss restore.Loss) (bool, error) {
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s", lossText(loss))); err != nil {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s%s", lossText(loss), restartsText(cluster))); err != nil {
 			return false, err
 		}
 		return a.askName(ctx, loss.Cluster, lose != "")
@@ -155,7 +160,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(newRestoreResult(report), func(w io.Writer) {
+	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		if report.Revision != report.Snapshot.Revision {
 			fmt.Fprintf(w, "new writes continue at revision %d\n", report.Revision)
@@ -164,6 +169,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
 	})
+	return cmp.Or(err, controlPlaneError(report))
 }
 
 // restoreResult is the last line of the JSON output of restore and recover.
@@ -173,15 +179,22 @@ type restoreResult struct {
 	Before   string `json:"before,omitempty"`
 	NewCA    bool   `json:"newCA,omitempty"`
 	restore.Moves
+	ControlPlane provision.ControlPlane `json:"controlPlane"`
 }
 
 func newRestoreResult(r *provision.RestoreReport) restoreResult {
-	return restoreResult{applyResult: newApplyResult(r.Changes, r.Elapsed, r.Status), Revision: r.Revision, Before: r.Before, NewCA: r.NewCA, Moves: r.Moves}
+	return restoreResult{applyResult: newApplyResult(r.Changes, r.Elapsed, r.Status), Revision: r.Revision, Before: r.Before, NewCA: r.NewCA, Moves: r.Moves, ControlPlane: r.ControlPlane}
 }
 
 // printAftermath prints what is left for the operator to do after a restore or a recovery.
 func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport, several bool) {
-	text := "if Kubernetes uses this cluster, restart every kube-controller-manager, or Services keep their old endpoints\n" + movesText(r.Moves)
+	text := movesText(r.Moves)
+	if left := r.ControlPlane.Left; len(left) > 0 {
+		text = strings.Join(left, "\n") + "\n" + text
+	}
+	if ready := r.ControlPlane.Ready; len(ready) > 0 {
+		text = "restarted and ready: " + strings.Join(ready, ", ") + "\n" + text
+	}
 	if r.NewCA {
 		text += "the CA is new: every client needs new certificate files from " + restore.ClientFilesFrom(cluster) + "\n"
 	}
@@ -189,6 +202,21 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))
 	}
 	fmt.Fprint(w, "\n"+text)
+}
+
+// restartsText lists the restarts of the control plane before the confirmation.
+func restartsText(cluster *inventory.Cluster) string {
+	if machines := controlPlaneNames(cluster); machines != "" {
+		return "afterwards muster restarts the kube-apiserver, kube-controller-manager and kube-scheduler of this cluster, one at a time, on " + machines + "\n"
+	}
+	return ""
+}
+
+func controlPlaneError(r *provision.RestoreReport) error {
+	if !r.ControlPlane.Failed {
+		return nil
+	}
+	return hint.Add(errors.New("the data is restored, but Kubernetes does not work yet"), "do not restore again; repair and restart the components that the result names")
 }
 
 func movesText(m restore.Moves) string {

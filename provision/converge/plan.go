@@ -50,6 +50,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		a.Planned = append([]plan.Change{}, apiserver.Plan(a)...)
 		p.Changes = append(p.Changes, a.Planned...)
 	}
+	p.Changes = append(p.Changes, s.planControlPlane(ctx, p.Changes)...)
 	s.markShared(p)
 	moves, err := s.planMoves()
 	if err != nil {

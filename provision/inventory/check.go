@@ -37,6 +37,7 @@ func (d *document) check(c *Cluster) {
 	}
 	d.checkBackup(c)
 	d.checkHooks(c.Hooks)
+	d.checkIgnored(c.IgnoreWarnings)
 	if c.Practice {
 		d.allowLoopback = true
 		d.checkSimulated(c.Hosts)

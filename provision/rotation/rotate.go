@@ -248,6 +248,11 @@ func (r *Rotation) installBundle(ctx context.Context) error {
 
 // SwitchCA lets the new CA sign and renews every leaf.
 func (r *Rotation) SwitchCA(ctx context.Context) error {
+	if r.CA.Phase == pki.Trusting && !r.HasExpired() {
+		if err := r.ControlPlane().RequireTrust(ctx, r.CA.NewCA); err != nil {
+			return err
+		}
+	}
 	if err := r.PKI.SwitchCA(ctx); err != nil {
 		return engine.Local(err)
 	}
@@ -280,6 +285,11 @@ func (r *Rotation) ProveNewLeaves(ctx context.Context) error {
 // DropOldCA takes the old CA out of the bundle everywhere, and proves that no
 // member admits its clients any more.
 func (r *Rotation) DropOldCA(ctx context.Context) error {
+	if r.CA.Phase == pki.Issuing {
+		if err := r.ControlPlane().RequireCertificates(ctx, r.CA.NewCA); err != nil {
+			return err
+		}
+	}
 	if err := r.PKI.DropOldCA(ctx); err != nil {
 		return engine.Local(err)
 	}

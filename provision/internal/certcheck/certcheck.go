@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,10 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/controlplane"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/subject"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
 )
@@ -81,6 +86,7 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 		c.Certificates = append(c.Certificates, f.certificates...)
 		c.Problems = append(c.Problems, f.problems...)
 	}
+	c.runningAPIServers(ctx, r)
 	c.OK = len(c.Problems) == 0
 	now := time.Now()
 	for i := range c.Certificates {
@@ -91,6 +97,24 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 		c.OK = c.OK && len(f.Problems) == 0
 	}
 	return c, nil
+}
+
+// runningAPIServers adds what the delivered files do not show: a process can use other files, or earlier ones.
+func (c *Result) runningAPIServers(ctx context.Context, r *converge.State) {
+	r.FindCopy()
+	seen := diagnosis.Observation{Now: time.Now(), Workstation: diagnosis.Workstation{PKIDir: r.Cluster.PKI.Dir, CanSign: c.CAKey != "missing", ExternalCA: r.Cluster.PKI.External}}
+	machines := controlplane.Machines(r.Run)
+	reached := slices.DeleteFunc(subject.Callers(r.Run), func(c evidence.Caller) bool {
+		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
+	})
+	for _, read := range evidence.ReadCallers(ctx, r.ControlPlane().Owner, reached) {
+		if seen.APIServers = append(seen.APIServers, read.APIServers.Value...); read.APIServers.Err() != nil {
+			c.Problems = append(c.Problems, read.APIServers.Error)
+		}
+	}
+	for _, f := range diagnosis.OfAPIServerCertificates(seen) {
+		c.Problems = append(c.Problems, f.Where+": "+f.What+"; "+f.Remedy)
+	}
 }
 
 func (c *Result) workstation(in *pki.Inspection) {

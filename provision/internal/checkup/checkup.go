@@ -38,6 +38,8 @@ type Options struct {
 	Tools *copies.Reader
 	// Undecided never reads them.
 	Undecided bool
+	// APIServers also reads the kube-apiservers.
+	APIServers bool
 }
 
 // Run observes the hosts of an operation, including those that it leaves out, and sets s.Seen.
@@ -62,6 +64,9 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 		if err != nil {
 			cluster.Hosts[i].Remote, cluster.Hosts[i].Err = nil, err
 		}
+	}
+	if o.APIServers {
+		cluster.Callers = subject.Callers(s.Run)
 	}
 	own := &copies.Reader{Unlocked: true}
 	defer own.TidyAll(ctx, s.Run)

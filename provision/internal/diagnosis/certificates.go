@@ -3,7 +3,12 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"muster/kvserver/report"
 )
 
 // workstation checks that the pki directory is the one of the cluster.
@@ -63,15 +68,75 @@ func (d *diagnosis) certificates() {
 	}
 	// The certs commands need running members.
 	d.stopped()
+	d.add(d.signed(f))
+}
+
+// signed completes a finding whose command has to sign certificates.
+func (d *diagnosis) signed(f Finding) Finding {
 	f.Remedy = f.Next.run()
-	switch {
+	switch w := d.Workstation; {
+	case w.ExternalCA && f.Next.Verb == RotateCA:
+		f.Needs, f.Next = PKI, Command{RequestCerts, "--all"}
+		f.Remedy = fmt.Sprintf("add your new CA to %s/ca.crt, have it sign the requests of %s, and %s", w.PKIDir, f.Next, apply.run())
 	case w.ExternalCA:
 		f.Needs, f.Remedy = PKI, f.Remedy+", and have your CA sign the requests that it writes"
-	case !w.CanSign:
+	case !w.CanSign && f.Next.Verb != RotateCA:
 		f.Next = Command{Verb: RotateCA}
 		f.Remedy = fmt.Sprintf("the CA key is not in %s: put it there and run muster certs renew, or run %s to create a new CA", w.PKIDir, f.Next)
 	}
-	d.add(f)
+	return f
+}
+
+// Certificate is the validity of the certificate in a file. It is zero if there is none.
+type Certificate struct {
+	File       string
+	Begin, End time.Time
+}
+
+func (d *diagnosis) endsSoon(c Certificate) bool {
+	return !c.Begin.IsZero() && !d.expired(c.End) && report.ExpiresSoon(c.Begin, c.End, d.Now)
+}
+
+func (d *diagnosis) until(end time.Time) string {
+	return fmt.Sprintf("on %s, in %s", end.Format(time.DateOnly), strings.TrimSpace(humanize.RelTime(d.Now, end, "", "")))
+}
+
+// expiring warns before the end of the CA, or else of the certificates, which cannot outlast it.
+func (d *diagnosis) expiring() {
+	if d.has(PKIMissing, PKIOutdated, CertificatesExpired) {
+		return
+	}
+	f := Finding{Where: Cluster, Code: CertificatesExpire, Warning: true, Next: Command{Verb: RenewCerts}}
+	if ca := d.Workstation.Signer; d.endsSoon(ca) {
+		f.What, f.Next = "the CA expires "+d.until(ca.End)+", and all certificates with it", Command{Verb: RotateCA}
+		d.add(d.signed(f))
+		return
+	}
+	hosts := d.only(func(h host) bool {
+		return d.endsSoon(Certificate{Begin: h.CertificatesBegin, End: h.CertificatesExpire})
+	})
+	if len(hosts) > 0 {
+		first := slices.MinFunc(hosts, func(a, b host) int { return a.CertificatesExpire.Compare(b.CertificatesExpire) })
+		f.What = fmt.Sprintf("the certificates on %s expire %s", names(hosts, ", "), d.until(first.CertificatesExpire))
+		d.add(d.signed(f))
+	}
+	for _, a := range d.APIServers {
+		if d.endsSoon(a.Client) && (len(hosts) == 0 || !a.Delivered) {
+			f.Where, f.What = a.Machine, fmt.Sprintf("the kube-apiserver's certificate %s expires %s", a.Client.File, d.until(a.Client.End))
+			d.add(d.newFiles(a, f))
+		}
+	}
+}
+
+// keyAway names no command: the key may be in a safe place.
+func (d *diagnosis) keyAway() {
+	if w := d.Workstation; len(w.CAs) > 0 && !w.CanSign && !w.ExternalCA && !w.KeyElsewhere && !d.has(CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire) {
+		d.add(Finding{
+			Where: Cluster, Code: CAKeyMissing, Warning: true,
+			What:   "the CA key is not in " + w.PKIDir + ", so no certificate can be renewed, and no host can be added",
+			Remedy: "put the key there; if it is lost, run muster certs rotate-ca; if you keep it elsewhere, add ca-key-missing to ignoreWarnings in the inventory",
+		})
+	}
 }
 
 // missingKey comes before the first command that would have to sign a certificate.

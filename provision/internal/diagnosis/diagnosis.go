@@ -31,9 +31,9 @@ func (d *diagnosis) damage() {
 	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
 	if !d.has(Interrupted) && !d.needsRebuild() {
 		inOrder(d.certificates, d.closedPorts, d.missingImages, d.stopped, d.strangers, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting)
-		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quorumFirst, d.quotaAlmostFull)
+		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quorumFirst, d.apiServers, d.quotaAlmostFull)
 	}
-	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.settings, d.newDataDirs, d.relatives, d.behindHosts)
+	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.settings, d.newDataDirs, d.relatives, d.expiring, d.keyAway, d.behindHosts)
 }
 
 func inOrder(checks ...func()) {

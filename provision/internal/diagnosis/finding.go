@@ -69,6 +69,10 @@ const (
 	MemberRestarted     Code = "member-restarted"
 	FrequentElections   Code = "frequent-elections"
 	SettingsDiffer      Code = "settings-differ"
+	CertificatesExpire  Code = "certificates-expire"
+	APIServerLockedOut  Code = "apiserver-locked-out"
+	APIServerOutdated   Code = "apiserver-outdated"
+	APIServerNotReady   Code = "apiserver-not-ready"
 )
 
 // The kinds of findings that only doctor looks for.
@@ -77,6 +81,10 @@ const (
 	HostLocked          Code = "host-locked"
 	InstallationDiffers Code = "installation-differs"
 	NoRenewal           Code = "no-renewal"
+	NoRemoteBackup      Code = "no-remote-backup"
+	BackupNotShared     Code = "backup-not-shared"
+	CAKeyCopy           Code = "ca-key-copy"
+	NoAlerts            Code = "no-alerts"
 	NoGrowthLimit       Code = "no-growth-limit"
 	OldInstaller        Code = "old-installer"
 	SnapshotMissing     Code = "snapshot-missing"

@@ -33,6 +33,7 @@ const (
 	Store           Topic = "the continuous backup"
 	OtherMember     Topic = "a member that the inventory lacks"
 	FormerMember    Topic = "a member of a replaced cluster"
+	KubeAPIServer   Topic = "the state of the kube-apiserver"
 	FormerMachines  Topic = "the former machines of the cluster"
 )
 
@@ -101,7 +102,7 @@ func (d *diagnosis) told(g Gap) bool {
 	about := func(codes ...Code) bool { _, found := d.found.With(codes...).About(g.Where); return found }
 	_, rebuilds := d.found.Rebuild()
 	switch g.Topic {
-	case HostState:
+	case HostState, KubeAPIServer:
 		return about(HostUnreachable)
 	case OwnRoute:
 		return about(NotRead)

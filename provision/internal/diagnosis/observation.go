@@ -13,6 +13,7 @@ type Observation struct {
 	Now         time.Time
 	Hosts       []Host
 	Workstation Workstation
+	APIServers  []APIServer
 	// Voters are the voting members. Listed reports that a member has named them; otherwise they
 	// are the best guess.
 	Voters []Voter
@@ -80,6 +81,9 @@ type Workstation struct {
 	ClientExpires time.Time
 	// CanSign reports that the key of the CA is there. ExternalCA says that a person has to sign.
 	CanSign, ExternalCA bool
+	// Signer is the CA that signs. KeyElsewhere reports that the inventory expects its key to be missing.
+	Signer       Certificate
+	KeyElsewhere bool
 	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.
 	NeedsKey bool
 
@@ -99,7 +103,7 @@ type Workstation struct {
 
 // Host is one host of the inventory.
 type Host struct {
-	Name, DataDir, PeerURL string
+	Name, DataDir, PeerURL, ClientURL string
 	// Unreachable says why the host could not be examined, and UnreachableHint what to do. All
 	// other fields but Member are empty then.
 	Unreachable, UnreachableHint string
@@ -143,6 +147,8 @@ type Host struct {
 	// CertificatesExpire is when the first certificate of the host expires; CAExpires likewise
 	// for the last CA that it trusts.
 	CertificatesExpire, CAExpires time.Time
+	// CertificatesBegin is the start of that first certificate.
+	CertificatesBegin time.Time
 
 	// Distrusts reports that the host lacks the CA of the workstation's client certificate.
 	Distrusts bool

@@ -83,6 +83,9 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 		if len(t.unknown) > 0 {
 			v.Text += "; " + unasked
 		}
+		for _, f := range found.With(APIServerLockedOut) {
+			v.Text += "; THE KUBE-APISERVER ON " + f.Where + " CANNOT USE IT"
+		}
 		v.Text += d.unexamined()
 	case len(d.leaderless()) > 0:
 		v.Text = "NO QUORUM among the members that answer: writes through " + names(d.leaderless(), ", ") + " fail; " + unasked

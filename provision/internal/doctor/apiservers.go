@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -15,6 +16,9 @@ import (
 func (d *doctor) reachAPIServers(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, a := range d.run.APIServers {
+		if cmp.Or(a.Controller(), a).Remote == nil { // status has tried it, and has a finding
+			continue
+		}
 		wg.Go(func() {
 			if err := apiserver.Look(ctx, a); err != nil {
 				d.findError(diagnosis.HostUnreachable, a.Name, "", err)

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"path"
 	"strings"
 
@@ -11,7 +12,7 @@ import (
 
 // certificates applies the rules of muster certs check to the CA and to the files of the hosts.
 func (d *doctor) certificates(in *pki.Inspection) {
-	if len(d.status.Findings.With(diagnosis.PKIOutdated, diagnosis.CertificatesExpired)) > 0 {
+	if len(d.status.Findings.With(diagnosis.PKIOutdated, diagnosis.CertificatesExpired, diagnosis.CertificatesExpire)) > 0 {
 		return
 	}
 	report := func(where, file string, c pki.Certificate, fix string) {
@@ -21,7 +22,10 @@ func (d *doctor) certificates(in *pki.Inspection) {
 	}
 	for _, c := range in.Certificates {
 		if c.Role == pki.CA {
-			report(diagnosis.Cluster, c.Path, c, "run muster certs check")
+			for _, problem := range c.Problems {
+				what, fix, _ := strings.Cut(problem, "; ")
+				d.find(diagnosis.CertificateWrong, diagnosis.Cluster, c.Path+": "+what, cmp.Or(fix, "run muster certs check"))
+			}
 		}
 	}
 	for _, h := range d.run.Hosts {

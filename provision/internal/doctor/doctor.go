@@ -35,7 +35,14 @@ const readLimit = 20 * time.Second
 func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
 	// doctor is also for the time before the installation.
 	r.Findings = slices.DeleteFunc(slices.Clone(status.Findings), func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled || f.Code == diagnosis.IsCopy })
-	d := &doctor{run: r, status: status, report: Report{Findings: slices.Clone(r.Findings)}}
+	d := &doctor{run: r, status: status}
+	for _, f := range r.Findings {
+		if f.Code == diagnosis.CAKeyMissing && f.Warning { // a key that is kept offline is no problem
+			d.report.Warnings = append(d.report.Warnings, f)
+		} else {
+			d.report.Findings = append(d.report.Findings, f)
+		}
+	}
 	d.listHosts()
 	d.mixedVersions()
 	if _, wrong := r.Findings.With(diagnosis.OtherCluster).Blocking(); wrong { // every further fix would be for the wrong hosts
@@ -63,6 +70,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	d.probeStore(ctx)
 	d.kubeadmConfiguration(ctx)
 	d.renewal()
+	d.report.Warnings = append(d.report.Warnings, unlessIgnored(r.Cluster, remoteBackup(r.Cluster))...)
 	d.growthLimit()
 	d.judgeMeasurements()
 	return &d.report, ctx.Err()
@@ -84,6 +92,9 @@ func (d *doctor) find(code diagnosis.Code, where, what, remedy string) {
 }
 
 func (d *doctor) warn(code diagnosis.Code, where, what, remedy string) {
+	if d.run.Cluster.Ignores(string(code)) {
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.report.Warnings = append(d.report.Warnings, diagnosis.Finding{Code: code, Where: where, What: what, Remedy: remedy, Warning: true})

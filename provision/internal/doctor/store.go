@@ -2,8 +2,11 @@ package doctor
 
 import (
 	"context"
+	"strings"
 	"sync"
 
+	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
@@ -17,9 +20,13 @@ func (d *doctor) probeStore(ctx context.Context) {
 	tools := copies.Reader{Unlocked: true}
 	defer tools.TidyAll(ctx, d.run.Run)
 	var wg sync.WaitGroup
+	var writers []*engine.Host
 	for _, h := range d.run.Hosts {
 		// The test writes to the host, and would wait for a disk that hangs.
 		if m, ok := d.measured.Hosts[h.Name]; ok && !m.Sync.Hangs && h.Remote.Privilege().Problem == "" {
+			if h.Facts.Unit.Running() && strings.Contains(h.Facts.Files[h.Unit().Path].Text, d.run.Cluster.Backup.To) {
+				writers = append(writers, h)
+			}
 			wg.Go(func() {
 				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
 					d.findError(diagnosis.BackupBroken, h.Name, "", err)
@@ -28,4 +35,7 @@ func (d *doctor) probeStore(ctx context.Context) {
 		}
 	}
 	wg.Wait()
+	if err := backupstore.CheckShared(ctx, d.run, writers); err != nil {
+		d.warn(diagnosis.BackupNotShared, diagnosis.Cluster, err.Error(), hint.Of(err))
+	}
 }

@@ -18,6 +18,7 @@ type Evidence struct {
 	Now          time.Time
 	Setup        Setup
 	Hosts        []OfHost
+	Callers      []OfCaller                  `json:",omitzero"`
 	Certificates Reading[Certificates]       `json:",omitzero"`
 	Ledger       Reading[ledger.Entry]       `json:",omitzero"`
 	Snapshots    Reading[[]Snapshot]         `json:",omitzero"`
@@ -31,8 +32,8 @@ type Evidence struct {
 
 // Setup is what the inventory and the operation say.
 type Setup struct {
-	PKIDir     string
-	ExternalCA bool `json:",omitzero"`
+	PKIDir                   string
+	ExternalCA, KeyElsewhere bool `json:",omitzero"`
 	// BackupTo is empty without a continuous backup.
 	BackupTo    string        `json:",omitzero"`
 	BackupEvery time.Duration `json:",omitzero"`

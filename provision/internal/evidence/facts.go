@@ -73,8 +73,8 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 		case "ca.crt":
 			to.CAExpires = lastEnd([]byte(file.Text))
 		case "server.crt", "peer.crt", "healthcheck-client.crt":
-			if end := Expiry([]byte(file.Text)); !end.IsZero() && (to.CertificatesExpire.IsZero() || end.Before(to.CertificatesExpire)) {
-				to.CertificatesExpire = end
+			if cert := certificateIn(name, []byte(file.Text)); !cert.End.IsZero() && (to.CertificatesExpire.IsZero() || cert.End.Before(to.CertificatesExpire)) {
+				to.CertificatesBegin, to.CertificatesExpire = cert.Begin, cert.End
 			}
 		}
 	}

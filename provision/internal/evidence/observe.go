@@ -16,6 +16,9 @@ func (e Evidence) observe() *Result {
 	for _, h := range e.Hosts {
 		r.Hosts = append(r.Hosts, e.host(h))
 	}
+	for _, c := range e.Callers {
+		r.APIServers = append(r.APIServers, c.APIServers.Value...)
+	}
 	r.useWorkstation()
 	r.listMembers()
 	r.useBackup()
@@ -59,6 +62,9 @@ func (r *Result) listGaps() {
 		gap(r, h.Name, diagnosis.HostSnapshots, h.Scheduled)
 		gap(r, h.Name, diagnosis.DataDirectory, h.Data)
 	}
+	for _, c := range e.Callers {
+		gap(r, c.Name, diagnosis.KubeAPIServer, c.APIServers)
+	}
 	gap(r, diagnosis.Cluster, diagnosis.Certificates, e.Certificates)
 	gap(r, diagnosis.Cluster, diagnosis.Ledger, e.Ledger)
 	gap(r, diagnosis.Cluster, diagnosis.LocalSnapshots, e.Snapshots)
@@ -76,7 +82,7 @@ func (r *Result) listGaps() {
 
 func (e Evidence) host(of OfHost) diagnosis.Host {
 	h := of.Facts.Value
-	h.Name, h.DataDir, h.PeerURL, h.Member = of.Name, of.DataDir, of.PeerURL, e.member(of)
+	h.Name, h.DataDir, h.PeerURL, h.ClientURL, h.Member = of.Name, of.DataDir, of.PeerURL, of.ClientURL, e.member(of)
 	if of.Facts.State != Present {
 		h.Unreachable, h.UnreachableHint = of.Facts.Error, of.Facts.Hint
 		return h

@@ -11,6 +11,7 @@ import (
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kubeproc"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -20,6 +21,8 @@ import (
 type Subject struct {
 	Cluster *inventory.Cluster
 	Hosts   []Host
+	// Callers are read only for a command that reports on them.
+	Callers []Caller
 }
 
 // Host is what an operation knows of a host.
@@ -86,6 +89,10 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 	c := newReader(s)
 	c.o = o
 	c.readWorkstation(s)
+	callers := make(chan []OfCaller, 1)
+	go func() {
+		callers <- ReadCallers(ctx, kubeproc.Owner{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
+	}()
 	owner := s.owner(c.Ledger.Value)
 	c.each(func(h *Host, to *OfHost) { to.Facts = readingOf(c.factsOf(h, owner)) })
 	c.each(func(h *Host, to *OfHost) {
@@ -113,6 +120,7 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 	for _, h := range c.hosts {
 		serving = append(serving, h.Serving)
 	}
+	c.Callers = <-callers
 	return c.Result(), serving
 }
 

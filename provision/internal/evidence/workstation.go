@@ -22,6 +22,7 @@ import (
 type Certificates struct {
 	CAs                      []string
 	CAExpires, ClientExpires time.Time
+	Signer                   diagnosis.Certificate `json:",omitzero"`
 	CanSign, NeedsKey        bool
 	Outdated, OutdatedHint   string `json:",omitzero"`
 }
@@ -38,7 +39,8 @@ func ReadLedger(cluster *inventory.Cluster) Reading[ledger.Entry] {
 func (c *reader) readWorkstation(s Subject) {
 	c.Setup = Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
-		Spared: c.o.Spared, ForeignLedger: c.o.IsCopy && !ledger.IsSeparate(c.cluster),
+		KeyElsewhere: c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
+		Spared:       c.o.Spared, ForeignLedger: c.o.IsCopy && !ledger.IsSeparate(c.cluster),
 	}
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
@@ -71,6 +73,7 @@ func (c *reader) readCertificates() (w Certificates, err error) {
 	if w.CAExpires, w.ClientExpires = lastEnd(ca), Expiry(pair.Cert); c.Now.Before(w.ClientExpires) && c.Now.Before(w.CAExpires) {
 		c.client = client
 	}
+	w.Signer = certificateIn("ca.crt", ca)
 	if c.o.Outdated != nil {
 		w.Outdated, w.OutdatedHint = c.o.Outdated.Error(), hint.Of(c.o.Outdated)
 	}
@@ -92,7 +95,7 @@ func (r *Result) useWorkstation() {
 	r.Workstation = diagnosis.Workstation{
 		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
 		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
-		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint,
+		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere,
 	}
 	ours := slices.ContainsFunc(e.Hosts, func(h OfHost) bool { return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID })
 	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })
@@ -119,11 +122,13 @@ func endpoints(members []ledger.Member) (urls []string) {
 }
 
 // Expiry returns the end of the first certificate in a PEM text; zero if it cannot be read.
-func Expiry(text []byte) time.Time {
+func Expiry(text []byte) time.Time { return certificateIn("", text).End }
+
+func certificateIn(file string, text []byte) diagnosis.Certificate {
 	if cert := firstCertificate(text); cert != nil {
-		return cert.NotAfter
+		return diagnosis.Certificate{File: file, Begin: cert.NotBefore, End: cert.NotAfter}
 	}
-	return time.Time{}
+	return diagnosis.Certificate{}
 }
 
 func firstCertificate(text []byte) *x509.Certificate {

@@ -17,14 +17,29 @@ import (
 	"muster/templates"
 )
 
-// Starter returns an inventory of at least one host, each written as [user@]address[:port].
-func Starter(name, identityFile string, hosts []string) ([]byte, error) {
-	starter, err := parseHosts(name, identityFile, hosts)
+// Starter has the choices of muster init. Machines are written as [user@]address[:port].
+type Starter struct {
+	Name, IdentityFile, Topology, BackupTo string
+	Hosts, APIServers                      []string
+}
+
+// Render returns an inventory. It needs at least one host.
+func (s Starter) Render() ([]byte, error) {
+	starter, err := parseHosts(s.Name, s.IdentityFile, slices.Concat(s.Hosts, s.APIServers))
 	if err != nil {
 		return nil, err
 	}
+	if s.Topology == string(inventory.Stacked) && len(s.APIServers) > 0 {
+		return nil, usage.Error(errors.New("in the stacked topology every controller has a kube-apiserver"), "omit --apiserver")
+	}
+	starter.Controllers, starter.APIServers = starter.Controllers[:len(s.Hosts)], starter.Controllers[len(s.Hosts):]
+	for i, a := range starter.APIServers {
+		if slices.ContainsFunc(starter.Controllers, func(c templates.Controller) bool { return c.Address == a.Address && c.Port == a.Port }) {
+			starter.APIServers[i].User = "" // a controller has its login in its own entry
+		}
+	}
 	shareLogin(&starter)
-	starter.LargeQuota = true
+	starter.LargeQuota, starter.Snapshots, starter.BackupTo, starter.Topology = true, true, s.BackupTo, s.Topology
 	return render(starter)
 }
 

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/test/support/kubeworks"
 	"muster/provision/internal/testenv/realhost"
 )
 
@@ -42,11 +44,19 @@ type cluster struct {
 	nodes   []*realhost.Host
 	stacked bool
 	writer  *writer
+	// api is the client of the administrator.
+	api     *http.Client
+	checker kubeworks.Checker
 }
 
 func newCluster(t *testing.T, stacked bool) *cluster {
 	w := realhost.NewWorkstation(t, *programs+"/muster", *programs+"/musterd", *programs+"/musterctl")
 	c := &cluster{Workstation: w, t: t, stacked: stacked}
+	c.checker = kubeworks.Checker{
+		Pod: `nodeName: cp1, hostNetwork: true, automountServiceAccountToken: false, terminationGracePeriodSeconds: 0, tolerations: [{operator: Exists}],
+  containers: [{name: c, image: "localhost:1/pause:sandbox"}]`,
+		Patience: 4 * time.Minute,
+	}
 	overlay, err := filepath.Abs("../../testenv/realhost/testdata/node")
 	if err != nil {
 		t.Fatal(err)
@@ -136,8 +146,26 @@ func (c *cluster) contains(text string, wanted ...string) {
 	}
 }
 
-// serves waits for the nodes, and finds every acknowledged object through each of them.
+// serves checks that Kubernetes works, on a store that muster does not operate.
 func (c *cluster) serves(nodes ...*realhost.Host) {
+	c.t.Helper()
+	c.works(nodes, nil)
+}
+
+func (c *cluster) works(nodes []*realhost.Host, store kubeworks.Store) {
+	c.t.Helper()
+	var servers []kubeworks.Server
+	for _, n := range nodes {
+		servers = append(servers, kubeworks.NewServer(c.api, n.Address+":6443", ""))
+	}
+	if err := c.checker.Check(servers, store); err != nil {
+		c.t.Fatal(err)
+	}
+	c.hasWrites(nodes...)
+}
+
+// hasWrites waits for the nodes, and finds every acknowledged object through each of them.
+func (c *cluster) hasWrites(nodes ...*realhost.Host) {
 	c.t.Helper()
 	for _, n := range nodes {
 		own := kubectl + "--server https://" + n.Address + ":6443 "
@@ -155,9 +183,12 @@ func (c *cluster) serves(nodes ...*realhost.Host) {
 // settled is serves for a cluster of muster, which must be healthy and need no change.
 func (c *cluster) settled(nodes ...*realhost.Host) {
 	c.t.Helper()
-	c.serves(nodes...)
+	c.works(nodes, func(below string) ([]string, error) {
+		keys, err := c.Run("muster ctl -- get --prefix --keys-only 2>/dev/null /registry" + below)
+		return strings.Fields(keys), err
+	})
 	workstation := func(script string) (string, error) { return c.Run(script) }
-	c.await(workstation, "muster status")
+	c.await(workstation, "muster status >status; ! grep kube-apiserver status")
 	c.contains(c.await(workstation, `muster plan 2>&1 | tee plan || true; ! grep -q 'not checked' plan`), "nothing to do")
 }
 

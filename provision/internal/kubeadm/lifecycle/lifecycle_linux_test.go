@@ -29,13 +29,23 @@ func TestLifecycle(t *testing.T) {
 	for _, topology := range []string{"Stacked", "External"} {
 		t.Run(strings.ToLower(topology), func(t *testing.T) {
 			c := newCluster(t, topology == "Stacked")
-			c.Write("muster.yaml", c.block(guide, topology, "yaml"))
-			c.Write("kubeadm.yaml", c.kubeadmConfig(""))
-			c.follow(guide, "Create the control plane")
-			c.startWriter()
+			c.create(topology)
 			c.available("second node", func() { c.join(1) })
 			c.available("third node", func() { c.join(2) })
+			c.available("replacement of the CA", c.rotateCA)
+			c.restore()
+			c.recover()
 			c.operate()
+		})
+	}
+	// With one node, nothing hides the failure of a component.
+	for name, operation := range map[string]func(*cluster){"single-rotation": (*cluster).rotateCA, "single-restore": (*cluster).restore} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, false)
+			c.create("External")
+			c.nodes = c.nodes[:1]
+			c.settled(c.nodes...)
+			operation(c)
 		})
 	}
 	t.Run("adopted", func(t *testing.T) {
@@ -53,6 +63,13 @@ func TestLifecycle(t *testing.T) {
 		c.operate()
 		c.available("join after the adoption", func() { c.join(2) })
 	})
+}
+
+func (c *cluster) create(topology string) {
+	c.Write("muster.yaml", c.block(guide, topology, "yaml"))
+	c.Write("kubeadm.yaml", c.kubeadmConfig(""))
+	c.follow(guide, "Create the control plane")
+	c.startWriter()
 }
 
 func (c *cluster) operate() {
@@ -223,7 +240,7 @@ func (c *cluster) renew() {
 func (c *cluster) reboot() {
 	n := c.nodes[0]
 	n.PowerOff()
-	c.serves(c.nodes[1:]...)
+	c.hasWrites(c.nodes[1:]...)
 	c.Must(`rm -r "$1"/*`, n.Path("/var/lib/containerd"))
 	n.Boot()
 	importImages(n, "pause new")

@@ -77,11 +77,11 @@ func (c *cluster) startWriter() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.writer = &writer{}
+	c.writer, c.api = &writer{}, apiClient(admin)
+	nodes := c.nodes
 	go func() {
-		client := apiClient(admin)
 		for round := 0; c.t.Context().Err() == nil; round++ {
-			c.writer.write(client, c.nodes, round)
+			c.writer.write(c.api, nodes, round)
 			<-time.After(time.Second)
 		}
 	}()
@@ -108,6 +108,13 @@ func (w *writer) acknowledged() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.names)
+}
+
+// keepOnly forgets the writes that a restore has given up.
+func (w *writer) keepOnly(names []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.names = names
 }
 
 // takeOutage returns the most rounds that have failed in a row since the last call.

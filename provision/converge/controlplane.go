@@ -1,0 +1,25 @@
+package converge
+
+import (
+	"context"
+
+	"muster/provision/internal/controlplane"
+	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kubeproc"
+	"muster/provision/plan"
+)
+
+// ControlPlane returns the components of Kubernetes that depend on the cluster.
+func (s *State) ControlPlane() controlplane.Plane {
+	return controlplane.Plane{
+		Run: s.Run, Owner: kubeproc.Owner{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Patience: kubeadm.Patience(s.Members.Ready.Timeout),
+	}
+}
+
+// planControlPlane leaves restarts to an apply of the main cluster that reaches all machines.
+func (s *State) planControlPlane(ctx context.Context, changes []plan.Change) []plan.Change {
+	if len(s.Replaces) > 0 || len(s.leftOut) > 0 || len(s.Cluster.Resources()) > 0 {
+		return nil
+	}
+	return s.ControlPlane().PlanRestarts(ctx, changes)
+}

@@ -1,0 +1,88 @@
+// Package controlplane restarts the components of Kubernetes that an operation has made outdated, one
+// at a time, and keeps a replacement of the CA from locking out a kube-apiserver.
+package controlplane
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/provision/engine"
+	"muster/provision/internal/kubeproc"
+	"muster/provision/inventory"
+)
+
+// Step is the name of the steps that restart components.
+const Step = "control plane"
+
+// Plane is the control plane of the cluster of a run.
+type Plane struct {
+	Run   *engine.Run
+	Owner kubeproc.Owner
+	// Patience is how long a component may take to become ready.
+	Patience time.Duration
+}
+
+// Machines returns those on which the inventory expects a control plane. muster restarts nothing elsewhere.
+func Machines(r *engine.Run) (machines []*engine.Host) {
+	if r.Cluster.Topology == inventory.Stacked {
+		machines = slices.Clone(r.Hosts)
+	}
+	for _, a := range r.APIServers {
+		if h := cmp.Or(a.Controller(), a); !slices.Contains(machines, h) {
+			machines = append(machines, h)
+		}
+	}
+	return machines
+}
+
+// Connect connects to one of the Machines. The operation itself has tried the controllers.
+func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
+	switch {
+	case h.Remote != nil:
+		return nil
+	case slices.Contains(r.APIServers, h):
+		return engine.Connect(ctx, h)
+	}
+	return fmt.Errorf("%s cannot be reached", h.Name)
+}
+
+// component is a process on a machine.
+type component struct {
+	kubeproc.Process
+	host *engine.Host
+}
+
+func (c component) String() string { return "the " + c.Name + " on " + c.host.Name }
+
+func (p Plane) readOne(ctx context.Context, h *engine.Host) ([]kubeproc.Process, error) {
+	if err := Connect(ctx, p.Run, h); err != nil {
+		return nil, err
+	}
+	machine, err := kubeproc.Read(ctx, h.Remote)
+	if err != nil {
+		return nil, err
+	}
+	return p.Owner.Own(h.Name, machine.Processes)
+}
+
+// read returns the components of the machines that can be read, and engine.Errors for the others.
+func (p Plane) read(ctx context.Context, machines []*engine.Host) (servers, controllers []component, err error) {
+	found := make([][]kubeproc.Process, len(machines))
+	err = p.Run.On(machines, func(h *engine.Host) (err error) {
+		found[slices.Index(machines, h)], err = p.readOne(ctx, h)
+		return err
+	})
+	for i, h := range machines {
+		for _, process := range found[i] {
+			if process.Name == kubeproc.APIServer {
+				servers = append(servers, component{process, h})
+			} else {
+				controllers = append(controllers, component{process, h})
+			}
+		}
+	}
+	return servers, controllers, err
+}

@@ -1,0 +1,129 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// APIServer is a kube-apiserver that uses the cluster. If none runs on a machine, Client is the
+// certificate that it would start with.
+type APIServer struct {
+	Machine string
+	// Waits reports a static pod without a process.
+	Waits  bool
+	Client Certificate
+	CAFile string
+	// Delivered reports that it uses the files that muster manages, and Restartable that apply can restart it.
+	Delivered, Restartable bool
+	// Stale reports that CAFile has changed since its start, and Distrusts that the file has no CA of the cluster.
+	Stale, Distrusts bool
+	// Members are the names of those in its Flag, and Others the remaining addresses there.
+	Flag            string
+	Members, Others []string
+	// NoStore reports that its check of etcd fails. NotReady is any other failure of its health check.
+	Ready, NoStore bool
+	NotReady       string
+}
+
+// OfAPIServerCertificates returns the findings of Of about the certificates of kube-apiservers.
+func OfAPIServerCertificates(o Observation) Findings {
+	d := newDiagnosis(o)
+	for _, a := range o.APIServers {
+		if f, found := d.apiServerFiles(a); found {
+			d.add(f)
+		}
+	}
+	d.expiring()
+	return d.found
+}
+
+// apiServers blames a kube-apiserver only while the members have no problem that explains its failure.
+func (d *diagnosis) apiServers() {
+	if d.has(PKIMissing, PKIOutdated, CertificatesExpired) || len(d.serving()) == 0 {
+		return
+	}
+	_, explained := d.found.First()
+	for _, a := range d.APIServers {
+		f, found := d.apiServerFiles(a)
+		if !found && !explained {
+			f, found = d.apiServerEndpoints(a)
+		}
+		if !found && !explained {
+			f, found = apiServerHealth(a)
+		}
+		if found && a.NoStore && !explained {
+			f.Code, f.Warning = APIServerLockedOut, false
+		}
+		if found {
+			d.add(f)
+		}
+	}
+}
+
+func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
+	f := Finding{Where: a.Machine, Code: APIServerLockedOut, Next: Command{Verb: RenewCerts}}
+	switch {
+	case d.expired(a.Client.End):
+		f.What = fmt.Sprintf("the kube-apiserver's certificate %s expired on %s", a.Client.File, a.Client.End.Format(time.DateOnly))
+		return d.newFiles(a, f), true
+	case a.Distrusts && !a.Ready:
+		f.What, f.Next = "the kube-apiserver's "+a.CAFile+" lacks the CA of the members", apply
+		return d.newFiles(a, f), true
+	case !a.Stale:
+		return f, false
+	}
+	f.Code, f.Warning, f.What = APIServerOutdated, true, "the kube-apiserver started before "+a.CAFile+" changed, and still trusts the earlier CAs"
+	if f.Next, f.Remedy = apply, apply.run()+" to restart it"; !a.Restartable {
+		f.Needs, f.Next, f.Remedy = Inspection, status, "restart the kube-apiserver"
+	}
+	return f, true
+}
+
+// newFiles completes a finding about the certificate files of a kube-apiserver.
+func (d *diagnosis) newFiles(a APIServer, f Finding) Finding {
+	switch {
+	case !a.Delivered:
+		f.Needs, f.Next = PKI, status
+		f.Remedy = "give it the files of muster certs export --for kube-apiserver DIR, and restart it"
+	case f.Next == apply:
+		f.Remedy = apply.run()
+	default:
+		return d.signed(f)
+	}
+	return f
+}
+
+func (d *diagnosis) apiServerEndpoints(a APIServer) (Finding, bool) {
+	var urls, faults []string
+	for _, h := range d.hosts {
+		urls = append(urls, h.ClientURL)
+	}
+	balanced, local := len(a.Members) == 0 && !a.NoStore, slices.Equal(a.Members, []string{a.Machine}) && len(a.Others) == 0
+	if lacking := d.only(func(h host) bool { return !slices.Contains(a.Members, h.Name) }); len(lacking) > 0 {
+		faults = append(faults, "lacks "+names(lacking, ", "))
+	}
+	if len(a.Others) > 0 {
+		faults = append(faults, "has "+strings.Join(a.Others, ", ")+", which the inventory does not know")
+	}
+	return Finding{
+		Where: a.Machine, Code: APIServerOutdated, Warning: true, Needs: Inspection, Next: status,
+		What:   a.Flag + " of the kube-apiserver " + strings.Join(faults, ", and "),
+		Remedy: "enter " + strings.Join(urls, ",") + " in its unit or manifest, on one machine at a time",
+	}, len(faults) > 0 && !balanced && !local
+}
+
+func apiServerHealth(a APIServer) (Finding, bool) {
+	f := Finding{Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status, Remedy: "read its log on that machine"}
+	switch {
+	case a.NoStore:
+		f.What, f.Next = "the kube-apiserver reports that it cannot use the members", Command{Verb: Doctor}
+		f.Remedy += "; " + f.Next.String() + " tests the connections from there"
+	case a.Waits:
+		f.What = "the static pod of the kube-apiserver has no process"
+	case a.NotReady != "":
+		f.What = "it is not known whether the kube-apiserver can use the members: " + a.NotReady
+	}
+	return f, f.What != ""
+}

@@ -1,0 +1,53 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestCertificatesAndAPIServers(t *testing.T) {
+	left := func(days int) Certificate {
+		return Certificate{"a.crt", now.AddDate(0, 0, days-365), now.AddDate(0, 0, days)}
+	}
+	leaves := func(days int) accident {
+		return on("abc", func(h *Host) { h.CertificatesBegin, h.CertificatesExpire = left(days).Begin, left(days).End })
+	}
+	server := func(a APIServer) accident {
+		a.Machine = "a"
+		return func(o *Observation) { o.APIServers = []APIServer{a} }
+	}
+	noKey := func(o *Observation) { o.Workstation.CanSign = false }
+	for name, c := range map[string]struct {
+		want      string
+		accidents []accident
+	}{
+		"31 days":        {"", []accident{leaves(31)}},
+		"29 days":        {"warning certificates-expire: certs renew", []accident{leaves(29), server(APIServer{Client: left(29), Delivered: true})}},
+		"the CA":         {"warning certificates-expire: certs rotate-ca", []accident{leaves(9), func(o *Observation) { o.Workstation.Signer = left(9) }}},
+		"no key":         {"warning ca-key-missing: ", []accident{noKey}},
+		"key in a safe":  {"", []accident{noKey, func(o *Observation) { o.Workstation.KeyElsewhere = true }}},
+		"its own file":   {"warning certificates-expire: status", []accident{server(APIServer{Client: left(9)})}},
+		"expired client": {"problem apiserver-locked-out: certs renew", []accident{server(APIServer{Client: left(-1), Delivered: true})}},
+		"old CA file":    {"problem apiserver-locked-out: apply", []accident{server(APIServer{Distrusts: true, Delivered: true})}},
+		"stale":          {"warning apiserver-outdated: apply", []accident{server(APIServer{Stale: true, Restartable: true})}},
+		"stale and out":  {"problem apiserver-locked-out: apply", []accident{server(APIServer{Stale: true, Restartable: true, NoStore: true})}},
+		"former member":  {"warning apiserver-outdated: status", []accident{server(APIServer{Members: []string{"a", "b"}, Others: []string{"x:2379"}})}},
+		"all gone":       {"problem apiserver-locked-out: status", []accident{server(APIServer{Others: []string{"x:2379"}, NoStore: true})}},
+		"load balancer":  {"", []accident{server(APIServer{Others: []string{"x:2379"}, Ready: true})}},
+		"its own member": {"", []accident{server(APIServer{Members: []string{"a"}})}},
+		"no answer":      {"warning apiserver-not-ready: status", []accident{server(APIServer{NotReady: "timeout"})}},
+	} {
+		o := healthy(3)
+		for _, happen := range c.accidents {
+			happen(&o)
+		}
+		var got []string
+		for _, f := range Of(o) {
+			got = append(got, fmt.Sprintf("%s %s: %s", map[bool]string{true: "warning", false: "problem"}[f.Warning], f.Code, f.Next.Verb))
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

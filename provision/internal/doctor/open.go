@@ -1,0 +1,46 @@
+package doctor
+
+import (
+	"slices"
+	"time"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/inventory"
+)
+
+// OpenPoints returns what a new cluster needs before it is left alone.
+func OpenPoints(c *inventory.Cluster, expires time.Time, renewalAdvice string) diagnosis.Findings {
+	open := remoteBackup(c)
+	if !c.PKI.External {
+		fix := "copy that directory to a safe place"
+		if len(c.PKI.Recipients) > 0 {
+			fix = "commit and push that directory"
+		}
+		open = append(open, openPoint(diagnosis.CAKeyCopy, "no host has the CA key in "+c.PKI.Dir, fix))
+	}
+	return unlessIgnored(c, append(open,
+		openPoint(diagnosis.NoRenewal, "the certificates expire on "+expires.Format(time.DateOnly), renewalAdvice),
+		openPoint(diagnosis.NoAlerts, "no alert tells you of a failed member", "write the files for Prometheus: muster monitoring ./monitoring")))
+}
+
+func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
+	fix := "set backup.to in the inventory, and run muster apply"
+	if slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return h.Server.Binary != "" }) {
+		fix = "run muster backup every day on another machine"
+	}
+	switch {
+	case c.Backup == nil:
+		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "the inventory has no backup", fix)}
+	case c.Backup.To == "":
+		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "no backup is off the hosts: their snapshots are lost with them", fix)}
+	}
+	return nil
+}
+
+func openPoint(code diagnosis.Code, what, fix string) diagnosis.Finding {
+	return diagnosis.Finding{Where: diagnosis.Cluster, Code: code, Warning: true, What: what, Remedy: fix}
+}
+
+func unlessIgnored(c *inventory.Cluster, all diagnosis.Findings) diagnosis.Findings {
+	return slices.DeleteFunc(all, func(f diagnosis.Finding) bool { return c.Ignores(string(f.Code)) })
+}

@@ -1,0 +1,97 @@
+package evidence
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"muster/pki"
+	"muster/provision/desired"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kubeproc"
+	"muster/provision/remote"
+)
+
+// Caller is a machine on which the inventory expects a kube-apiserver.
+type Caller struct {
+	Name    string
+	Connect func(context.Context) (*remote.Host, error)
+}
+
+// OfCaller is the reading of such a machine.
+type OfCaller struct {
+	Name       string
+	APIServers Reading[[]diagnosis.APIServer] `json:",omitzero"`
+}
+
+// ReadCallers reads the kube-apiservers of a cluster.
+func ReadCallers(ctx context.Context, owner kubeproc.Owner, callers []Caller) []OfCaller {
+	read := make([]OfCaller, len(callers))
+	var all sync.WaitGroup
+	for i, c := range callers {
+		all.Go(func() { read[i] = OfCaller{c.Name, readingOf(c.read(ctx, owner))} })
+	}
+	all.Wait()
+	return read
+}
+
+func (c Caller) read(ctx context.Context, owner kubeproc.Owner) (servers []diagnosis.APIServer, err error) {
+	host, err := c.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if problem := host.Privilege().Problem; problem != "" {
+		return nil, absent("%s", problem)
+	}
+	machine, err := kubeproc.Read(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	own, err := owner.Own(c.Name, machine.Processes)
+	if err != nil {
+		return nil, err
+	}
+	waits := false
+	for _, p := range own {
+		switch {
+		case p.Name != kubeproc.APIServer:
+		case p.PID == "":
+			waits = true
+		default:
+			servers = append(servers, c.running(ctx, host, owner, p))
+		}
+	}
+	if len(servers) > 0 {
+		return servers, nil
+	}
+	next := diagnosis.APIServer{Machine: c.Name, Waits: waits, Delivered: true}
+	ours, err := owner.PKI.Ours([]byte(machine.Delivered.Text))
+	if ours && !owner.IsCopy {
+		next.Client = certificateIn(machine.Delivered.Path, []byte(machine.Delivered.Text))
+	}
+	return []diagnosis.APIServer{next}, err
+}
+
+func (c Caller) running(ctx context.Context, host *remote.Host, owner kubeproc.Owner, p kubeproc.Process) diagnosis.APIServer {
+	named, main := p.Endpoints(owner.Cluster, c.Name), len(owner.Cluster.Resources()) == 0
+	a := diagnosis.APIServer{
+		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(),
+		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
+		Members: named.Members, Others: named.Others, Flag: "--etcd-servers",
+	}
+	if !main {
+		a.Flag += "-overrides"
+	}
+	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {
+		a.Distrusts = len(pki.NameCAs(trusted, []byte(p.CA.Text))) == len(pki.NameCAs(trusted))
+	}
+	switch err := p.Ask(ctx, host); {
+	case err == nil:
+		a.Ready = true
+	case errors.Is(err, kubeproc.ErrNoStore) && main:
+		a.NoStore = true
+	case !errors.Is(err, kubeproc.ErrPrivate):
+		a.NotReady = err.Error()
+	}
+	return a
+}

@@ -1,0 +1,74 @@
+package kubeproc
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/provision/remote"
+)
+
+// askLimit is longer than a kube-apiserver waits for its store in a health check.
+const askLimit = 5 * time.Second
+
+var (
+	// ErrNoStore is returned if a kube-apiserver says that it cannot use its store.
+	ErrNoStore = errors.New("its check of etcd fails")
+	// ErrPrivate is returned if the process runs, and shows its health to no anonymous client.
+	ErrPrivate = errors.New("its health check is not open to muster")
+)
+
+var failedCheck = regexp.MustCompile(`\[-\](\S+)`)
+
+// Ask returns nil if the process is ready. The error of a kube-apiserver names the checks that fail.
+func (p Process) Ask(ctx context.Context, host *remote.Host) error {
+	port, route := map[string]string{APIServer: "6443", ControllerManager: "10257", Scheduler: "10259"}[p.Name], "/healthz"
+	if p.Name == APIServer {
+		route = "/readyz"
+	}
+	if port = cmp.Or(p.Flag("secure-port"), port); port == "0" {
+		return ErrPrivate
+	}
+	address := p.Flag("bind-address")
+	if address == "" || net.ParseIP(address).IsUnspecified() {
+		address = "127.0.0.1"
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+net.JoinHostPort(address, port)+route, nil)
+	if err != nil {
+		return err
+	}
+	config := &tls.Config{InsecureSkipVerify: true} // the connection stays on the machine, and has no credentials
+	client := &http.Client{Timeout: host.Limit(askLimit), Transport: &http.Transport{DialContext: host.DialContext, TLSClientConfig: config, DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		return nil
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return ErrPrivate
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
+	if err != nil {
+		return err
+	}
+	var failed []string
+	for _, match := range failedCheck.FindAllSubmatch(body, -1) {
+		failed = append(failed, string(match[1]))
+	}
+	if slices.ContainsFunc(failed, func(check string) bool { return strings.HasPrefix(check, "etcd") }) {
+		return ErrNoStore
+	}
+	return fmt.Errorf("%s returns %s %v", route, response.Status, failed)
+}

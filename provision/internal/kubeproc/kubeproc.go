@@ -1,0 +1,148 @@
+// Package kubeproc reads the processes of the Kubernetes control plane on a machine. It changes nothing.
+package kubeproc
+
+import (
+	"net"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/pki"
+	"muster/provision/inventory"
+)
+
+// The components of a control plane.
+const (
+	APIServer         = "kube-apiserver"
+	ControllerManager = "kube-controller-manager"
+	Scheduler         = "kube-scheduler"
+)
+
+// Process is a component that runs, or a static pod that waits for its next start.
+type Process struct {
+	Name string
+	// PID is empty for a waiting pod, of which nothing else is known.
+	PID     string
+	Started time.Time
+	// Pod reports that the kubelet starts it, and Unit names the systemd unit that does.
+	Pod  bool
+	Unit string
+	// CA and Client are the files with which a kube-apiserver connects to the members.
+	CA, Client File
+
+	args []string
+}
+
+// File has the certificates in a file, in PEM format.
+type File struct {
+	Path, Text string
+	Changed    time.Time
+}
+
+// values returns the values of a flag, which can be repeated or have commas.
+func (p Process) values(flag string) (all []string) {
+	for i, arg := range p.args {
+		name, value, joined := strings.Cut(arg, "=")
+		if !joined && i+1 < len(p.args) {
+			value = p.args[i+1]
+		}
+		if name == "--"+flag && value != "" {
+			all = append(all, strings.Split(value, ",")...)
+		}
+	}
+	return all
+}
+
+// Flag returns the last value of a flag; empty if it is not set.
+func (p Process) Flag(name string) string {
+	if all := p.values(name); len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return ""
+}
+
+// Stale reports that the CA file has changed since a kube-apiserver read it, which it does only at its start.
+func (p Process) Stale() bool { return p.CA.Changed.After(p.Started) }
+
+// Supervised reports whether muster can have the process started again.
+func (p Process) Supervised() bool { return p.Pod || p.Unit != "" }
+
+// Endpoints compares the stores in the flags of a kube-apiserver with the members of a cluster.
+type Endpoints struct {
+	// Members are the names of those that it uses, and Others the remaining addresses, as HOST:PORT.
+	Members, Others []string
+}
+
+// Endpoints needs the name of the machine in the inventory, to understand loopback addresses.
+func (p Process) Endpoints(cluster *inventory.Cluster, machine string) (e Endpoints) {
+	urls := p.values("etcd-servers")
+	if len(cluster.Resources()) > 0 {
+		urls = nil
+		for _, override := range p.values("etcd-servers-overrides") {
+			if resource, servers, _ := strings.Cut(override, "#"); slices.Contains(cluster.Resources(), strings.TrimPrefix(resource, "/")) {
+				urls = append(urls, strings.Split(servers, ";")...)
+			}
+		}
+	}
+	for _, text := range urls {
+		address := path.Base(text)
+		at := slices.IndexFunc(cluster.Hosts, func(h inventory.Host) bool { return isAddressOf(h, address, machine) })
+		if at < 0 {
+			e.Others = append(e.Others, address)
+		} else if name := cluster.Hosts[at].Name; !slices.Contains(e.Members, name) {
+			e.Members = append(e.Members, name)
+		}
+	}
+	return e
+}
+
+func isAddressOf(h inventory.Host, address, machine string) bool {
+	if address == path.Base(h.ClientURL()) {
+		return true
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || port != strconv.Itoa(h.Server.ClientPort) {
+		return false
+	}
+	if host == "localhost" || net.ParseIP(host).IsLoopback() {
+		return h.Name == machine
+	}
+	return host == h.Address || host == h.Name || strings.HasPrefix(host, h.Name+".")
+}
+
+// Owner tells the control plane of a cluster from others on the same machines.
+type Owner struct {
+	Cluster *inventory.Cluster
+	PKI     *pki.Store
+	// IsCopy reports a cluster that has the CA of its original, and may list the machines of that one.
+	IsCopy bool
+}
+
+// Own returns the processes of a machine that depend on the cluster.
+func (o Owner) Own(machine string, all []Process) (own []Process, err error) {
+	sharesCA := o.IsCopy || len(o.Cluster.Resources()) > 0
+	var controllers []Process
+	foreign := false
+	for _, p := range all {
+		if p.Name != APIServer {
+			controllers = append(controllers, p)
+			continue
+		}
+		// The addresses can be those of a load balancer, or of former members.
+		trusts, err := o.PKI.Ours([]byte(p.CA.Text))
+		if err != nil {
+			return nil, err
+		}
+		if len(p.Endpoints(o.Cluster, machine).Members) > 0 || !sharesCA && (trusts || p.PID == "") {
+			own = append(own, p)
+		} else {
+			foreign = true
+		}
+	}
+	if len(own) == 0 && (foreign || sharesCA) || slices.Equal(o.Cluster.Resources(), []string{"events"}) {
+		return own, nil
+	}
+	return append(own, controllers...), nil
+}
