@@ -32,12 +32,13 @@ const printFile = `print_file() {
 
 // listScript prints records that begin with a line "@KIND". A process in another network namespace
 // belongs to a nested cluster. The kernel cuts the name of a process at 15 characters.
+// With both versions of cgroups, the one that systemd does not use has only the root.
 const listScript = `print_file "$1" || exit
 for dir in /proc/[0-9]*; do
 	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
 	case $name in kube-apiserver | kube-controller | kube-scheduler) ;; *) continue ;; esac
 	[ "$(readlink "$dir/ns/net")" = "$(readlink /proc/self/ns/net)" ] || continue
-	group=$(grep -m 1 -E '^0::|:name=systemd:' "$dir/cgroup") main=
+	group=$(grep -m 1 -E '(^0:|:name=systemd):/.' "$dir/cgroup") main=
 	case $group in *.service) main=$(systemctl show -p MainPID "${group##*/}") ;; esac
 	printf '\n@process\n%s\n%s\n%s\n%s\n' "$(cat "$dir/stat")" "$(grep '^btime ' /proc/stat)" "$group" "$main"
 	cat "$dir/cmdline"
