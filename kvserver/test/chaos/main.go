@@ -108,7 +108,7 @@ func run(ctx context.Context, o options) error {
 // kinds are the faults that this machine and the options allow. It notes whether
 // members can have disks of their own.
 func (o *options) kinds() ([]faults.Kind, error) {
-	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members(), faults.Lasting())
+	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members(), faults.Lasting(), faults.Newcomers())
 	if o.other != "" {
 		kinds = append(kinds, faults.Releases()...)
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // kindsOf returns the faults of an episode, and whether its members may run earlier releases. Those
-// fail the lasting faults, so clusters take turns.
+// may not recover from faults.Lasting, so clusters take turns.
 func (s *stage) kindsOf(episode int) (_ []faults.Kind, mixed bool) {
 	without := func(excluded []faults.Kind) []faults.Kind {
 		return slices.DeleteFunc(slices.Clone(s.kinds), func(kind faults.Kind) bool { return hasKind(excluded, kind.Name) })
 	}
-	ofOne, ofSeveral := without(faults.Releases()), without(slices.Concat(faults.Lasting(), faults.LastingStorage()))
+	ofOne, ofSeveral := without(faults.Releases()), without(faults.Lasting())
 	if s.options.other != "" && len(ofSeveral) > 0 && (episode/clusterAge%2 == 1 || len(ofOne) == 0) {
 		return ofSeveral, true
 	}

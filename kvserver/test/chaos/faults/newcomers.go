@@ -3,9 +3,19 @@ package faults
 import (
 	"context"
 	"slices"
+	"time"
 
 	"muster/kvserver/test/chaos/cluster"
+	"muster/kvserver/test/chaos/liveness"
 )
+
+// Newcomers are the lasting faults in which the quorum needs a new member.
+func Newcomers() []Kind {
+	return []Kind{
+		{Name: "after member add", Weight: 1, Takes: 2 * time.Second, run: lasting(liveness.LongTTL, afterMemberAdd), Alone: true},
+		{Name: "missed promotion", Weight: 1, Takes: 3 * time.Second, run: lasting(liveness.LongTTL, missedPromotion), Alone: true},
+	}
+}
 
 // loseMinority kills as many members as the cluster can do without, but not the spared ones.
 func (t *trial) loseMinority(ctx context.Context, spared ...*cluster.Member) {

@@ -12,7 +12,7 @@ import (
 // A seed repeats its plans, each episode has its own, and half an hour has every
 // kind of fault.
 func TestPlan(t *testing.T) {
-	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members(), faults.Lasting(), faults.Storage(), faults.LastingStorage(), faults.Clock())
+	kinds := slices.Concat(faults.Process(), faults.Network(), faults.Members(), faults.Lasting(), faults.Newcomers(), faults.Storage(), faults.LastingStorage(), faults.Clock())
 	planned := map[string]int{}
 	var last []faults.Step
 	for episode := range uint64(120) {
