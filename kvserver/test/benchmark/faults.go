@@ -226,11 +226,15 @@ var reconnect = grpc.ConnectParams{
 }
 
 func connect(endpoints ...string) (*clientv3.Client, error) {
+	return connectWith(endpoints, grpc.WithConnectParams(reconnect))
+}
+
+func connectWith(endpoints []string, options ...grpc.DialOption) (*clientv3.Client, error) {
 	id, err := theIdentity()
 	if err != nil {
 		return nil, err
 	}
-	return clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: id.client, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithConnectParams(reconnect)}})
+	return clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: id.client, Logger: zap.NewNop(), DialOptions: options})
 }
 
 // awaitRead returns when a member has answered a linearizable read.

@@ -89,6 +89,9 @@ func run(ctx context.Context, o options) error {
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("create the working directory: %w", err)
+	}
 	tools, err := build(ctx, dir, o.musterd)
 	if err != nil {
 		return err

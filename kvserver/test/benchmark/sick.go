@@ -28,14 +28,16 @@ const (
 // sickness makes a member sick until ctx ends.
 type sickness func(ctx context.Context, m *member) error
 
+type dialer func(endpoints ...string) (*clientv3.Client, error)
+
 // sickSteps measures the requests of Kubernetes without a fault, and with each fault that has match in its name.
 func sickSteps(ctx context.Context, dir, match string, results table) (steps []step) {
-	add := func(name string, ofLeader bool, begin sickness) {
+	add := func(name string, ofLeader bool, begin sickness, dial dialer) {
 		steps = append(steps, step{name, func(k kind, _ func() error) error {
-			return measureSick(ctx, dir, k, name, ofLeader, begin, results)
+			return measureSick(ctx, dir, k, name, ofLeader, begin, dial, results)
 		}})
 	}
-	add("no sick member", false, func(context.Context, *member) error { return nil })
+	add("no sick member", false, func(context.Context, *member) error { return nil }, connect)
 	for _, who := range []string{"leader", "follower"} {
 		for _, each := range []struct {
 			name  string
@@ -48,14 +50,18 @@ func sickSteps(ctx context.Context, dir, match string, results table) (steps []s
 			{"a tenth of the processor time", starve},
 		} {
 			if name := who + " with " + each.name; strings.Contains(name, match) {
-				add(name, who == "leader", each.begin)
+				add(name, who == "leader", each.begin, connect)
 			}
+		}
+		// A starved musterd keeps a client away only as long as that waits for a new connection.
+		if name := who + " with a tenth of the processor time, default connect timeout"; strings.Contains(name, match) {
+			add(name, who == "leader", starve, func(endpoints ...string) (*clientv3.Client, error) { return connectWith(endpoints) })
 		}
 	}
 	return steps
 }
 
-func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader bool, begin sickness, results table) (err error) {
+func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader bool, begin sickness, dial dialer, results table) (err error) {
 	c, err := startCluster(ctx, dir, k, 3)
 	if err != nil {
 		return err
@@ -63,7 +69,7 @@ func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader 
 	defer func() { err = errors.Join(err, c.stop()) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	client, err := connect(c.endpoints()...)
+	client, err := dial(c.endpoints()...)
 	if err != nil {
 		return err
 	}
