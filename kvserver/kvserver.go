@@ -20,6 +20,7 @@ import (
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/redirect"
 	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/lease"
 	"muster/kvserver/metrics"
@@ -60,6 +61,7 @@ type Server struct {
 	slow    *slowperiod.Recorder
 	// backupProbe is nil without a continuous backup.
 	backupProbe http.Handler
+	redirector  *redirect.Redirector // nil if it is off
 	trackClient func(*tls.Conn)
 	failed      chan error
 	serving     sync.WaitGroup
@@ -166,11 +168,12 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	s.watches = watch.Start(store, watch.Options{})
 	responses := budget.New(s.config.responseBudget())
 	metrics.RegisterBudget(s.metrics.registry, responses)
+	s.redirector = s.redirectWhenSlow(ctx)
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
-		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.redirectWhenSlow(ctx),
+		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.redirector,
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}
 	s.grpc, frequent = etcdapi.NewServer(ctx, api)

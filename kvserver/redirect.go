@@ -17,7 +17,7 @@ func (s *Server) redirectWhenSlow(ctx context.Context) *redirect.Redirector {
 		Name: "muster_redirected_requests_total", Help: "Number of requests and streams that this member sent to other members because it was slow.",
 	})
 	s.metrics.registry.MustRegister(refused)
-	redirector := redirect.New(s.replica.Slow, refused.Inc)
+	redirector := redirect.New(s.replica, refused.Inc, s.config.Logger)
 	s.serve("redirection of clients", func() error { redirector.Run(ctx); return nil })
 	return redirector
 }

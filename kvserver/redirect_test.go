@@ -17,7 +17,7 @@ import (
 
 func TestClientsLeaveAStalledMemberIfTheyCan(t *testing.T) {
 	t.Parallel()
-	servers, endpoints := inprocess.StartCluster(t, 3, func(_ int, c *kvserver.Config) { c.RedirectWhenSlow = true })
+	servers, endpoints := inprocess.StartCluster(t, 3, func(_ int, c *kvserver.Config) { c.RedirectWhenSlow, c.ClientFront = true, "own" })
 	ctx, cancel := context.WithTimeout(t.Context(), 2*wait.Patience)
 	defer cancel()
 	must := func(_ any, err error) {
@@ -57,7 +57,7 @@ func TestClientsLeaveAStalledMemberIfTheyCan(t *testing.T) {
 	must(sick.Machine().Leases().Observe(func([]machine.LeaseChange) { <-resumed }))
 	healthy := connect(endpoints[(i+1)%3])
 	must(healthy.Grant(ctx, 600))
-	wait.Eventually(t, "a slow member", sick.Slow)
+	wait.Eventually(t, "a slow member", sick.SlowAlone)
 	for n := range writes {
 		must(all.Put(ctx, "k", string(rune('a'+n))))
 		must(only.Get(ctx, "k", clientv3.WithSerializable()))

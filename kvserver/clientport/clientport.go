@@ -34,6 +34,8 @@ const (
 type Config struct {
 	// TLS is nil for connections without TLS. It negotiates one of Protocols.
 	TLS *tls.Config
+	// Admit, unless nil, is called with each new connection, which gets no answer until it returns.
+	Admit func(from net.Addr)
 	// Secured, unless nil, is called with each connection after its TLS handshake.
 	Secured func(*tls.Conn)
 	// Plain also serves clients without TLS if TLS is set.
@@ -226,6 +228,9 @@ func (l *openingListener) open(raw net.Conn) {
 	l.opening[raw] = struct{}{}
 	l.mu.Unlock()
 
+	if l.config.Admit != nil {
+		l.config.Admit(raw.RemoteAddr())
+	}
 	conn := raw
 	deadline := time.Now().Add(l.config.OpenTimeout)
 	_ = conn.SetDeadline(deadline)

@@ -207,6 +207,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	}}
 	unary = append(c.Metrics.Unary(), unary...)
 	frequent.Methods.Add(&pb.KV_ServiceDesc, kv, unary, "Put", "DeleteRange", "Txn")
+	frequent.Methods.Add(&pb.Lease_ServiceDesc, leases, unary, "LeaseGrant") // for the Redirector, which ends its wait
 	rpcserver.Handle(frequent.Methods, pb.KV_Range_FullMethodName, unary, kv.encodedRange)
 	streams = append(c.Metrics.Streams(), streams...)
 	frequent.Streams.Add(&pb.Watch_ServiceDesc, watches, streams, "Watch")

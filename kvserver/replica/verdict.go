@@ -1,6 +1,9 @@
 package replica
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// A member is slow from a score of slowScore until the score is 0 again. Each round of the survey
@@ -43,3 +46,15 @@ func (v verdict) next(own bottleneck, others peerSpeeds, electionTimeout time.Du
 // Slow reports whether this member has been much slower than a quorum of the others for some time.
 // That is never true for a majority.
 func (r *Replica) Slow() bool { return r.survey.verdict().slow }
+
+// SlowAlone is Slow, if this member votes and all other voters have answered that they are not slow.
+// That is true for at most one member.
+func (r *Replica) SlowAlone() bool {
+	others := r.survey.speeds()
+	return r.Slow() && others.votes && !slices.ContainsFunc(others.peers, func(p peerSpeed) bool { return p.TermResponse == nil || p.GetSuspect() })
+}
+
+// Starved reports whether this member waits long for a processor.
+func (r *Replica) Starved() bool {
+	return wakeUps*atWorst(&r.survey.starvation.Operations, time.Now()) >= slowStep
+}

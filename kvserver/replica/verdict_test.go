@@ -51,7 +51,7 @@ func TestMajorityIsNeverSlow(t *testing.T) {
 				heard[i] = append(heard[i], peerSpeed{TermResponse: &peerpb.TermResponse{Delay: 1, Suspect: verdicts[(i+1+n)%5].score > 0}})
 				continue
 			}
-			verdicts[i], heard[i] = verdicts[i].next(bottleneck{slowDisk, time.Minute}, peerSpeeds{heard[i], 3}, time.Second), nil
+			verdicts[i], heard[i] = verdicts[i].next(bottleneck{slowDisk, time.Minute}, peerSpeeds{peers: heard[i], quorum: 3}, time.Second), nil
 			slow := 0
 			for _, v := range verdicts {
 				if v.slow {

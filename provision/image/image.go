@@ -132,6 +132,7 @@ func build(p Programs) (v1.Image, error) {
 			// The defaults of flags. They are not in the manifest, which kubeadm writes again.
 			"MUSTERD_AUTO_DISARM_NOSPACE=true",
 			"MUSTERD_HAND_OVER_WHEN_SLOW=true",
+			"MUSTERD_REDIRECT_WHEN_SLOW=true",
 		},
 		Cmd: []string{"/usr/local/bin/etcd"},
 	}

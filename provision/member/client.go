@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
+	"muster/kvserver/report"
 	"muster/pki"
 )
 
@@ -48,6 +49,7 @@ func Connect(clientURL string, config *tls.Config, dial Dial) (*clientv3.Client,
 		// once; the caller decides.
 		MaxUnaryRetries: 1,
 		DialOptions: []grpc.DialOption{
+			grpc.WithUserAgent(report.OneEndpointAgent),
 			// A member that restarts is back within a second or so.
 			grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.5, Jitter: 0.2, MaxDelay: time.Second},

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// A client with one endpoint repeats a request after 25 ms. One that does so at once has more
+	// A client with one endpoint repeats a request 25 ms after an error. One that does so at once has more
 	// endpoints, and has met this one again by chance.
 	earliestReturn = 5 * time.Millisecond
 	latestReturn   = time.Second
@@ -26,7 +26,8 @@ type attempt struct {
 	stream       bool
 	content      uint64
 	at, deadline time.Time
-	refusals     int // of the earlier attempts
+	probed       bool // refused without an error
+	refusals     int  // of the earlier attempts
 }
 
 // repeats tells a repetition from a new request with the same content by its deadline, which has not
@@ -39,7 +40,7 @@ func (a attempt) repeats(earlier attempt) bool {
 		return false
 	}
 	pause := a.at.Sub(earlier.at)
-	return pause >= earliestReturn && a.deadline.Sub(earlier.deadline).Abs() < pause*3/4
+	return (earlier.probed || pause >= earliestReturn) && a.deadline.Sub(earlier.deadline).Abs() <= pause*3/4
 }
 
 // connection is what has become of the refusals on one connection.
@@ -47,11 +48,15 @@ type connection struct {
 	since          time.Time // the last refusal
 	awaited        []attempt
 	returned, gone int
+	// probes are the latest ones, up to evidence.
+	probes []*probe
+	// leaving is set from the last check before a dismissal.
+	leaving bool
 }
 
 // stays reports whether the client seems to have no other endpoint.
 func (c *connection) stays() bool {
-	return c.returned >= evidence && c.returned > 4*(c.gone+len(c.awaited))
+	return c.returned >= evidence && c.returned > 10*(c.gone+len(c.awaited))
 }
 
 func (c *connection) hasOthers() bool { return c.gone >= evidence/2 && !c.stays() }
@@ -60,6 +65,8 @@ func (c *connection) hasOthers() bool { return c.gone >= evidence/2 && !c.stays(
 func (c *connection) arrive(a attempt) (refusals int) {
 	i := slices.IndexFunc(c.awaited, a.repeats)
 	if i < 0 {
+		// A delay on its way makes a repetition look like a new request, so the probe shows nothing.
+		c.awaited = slices.DeleteFunc(c.awaited, func(earlier attempt) bool { return earlier.probed && earlier.content == a.content })
 		return 0
 	}
 	refusals = c.awaited[i].refusals + 1
