@@ -55,6 +55,7 @@ type peerSpeed struct {
 	*peerpb.TermResponse // nil without an answer
 	member               uint64
 	roundTrip            time.Duration
+	late                 bool // no answer in time, but no refused connection either
 }
 
 // tells is false for a silent member, and for releases before 0.5.0.

@@ -107,7 +107,7 @@ func (s *survey) ask(ctx context.Context, member uint64, at raftconfig.Address) 
 		return peerSpeed{member: member}
 	}
 	answer, _ := client.Term(ctx, &peerpb.TermRequest{WithSpeed: true}) // nil after an error
-	return peerSpeed{answer, member, time.Since(began)}
+	return peerSpeed{answer, member, time.Since(began), answer == nil && time.Since(began) > s.interval()}
 }
 
 // answer adds the speed of this member.

@@ -28,6 +28,10 @@ type verdict struct {
 
 func (v verdict) next(own bottleneck, others peerSpeeds, electionTimeout time.Duration) verdict {
 	if _, ok := others.bestOfQuorum(func(p peerSpeed) bool { return !p.GetSuspect() }); !ok {
+		// A starved member misses answers by its own fault.
+		if v.score > stallScore && slices.ContainsFunc(others.peers, func(p peerSpeed) bool { return p.late }) {
+			return verdict{score: v.score - stallScore, slow: v.slow, own: v.own}
+		}
 		return verdict{}
 	}
 	faster, ok := others.bestOfQuorum(func(p peerSpeed) bool {
@@ -47,11 +51,12 @@ func (v verdict) next(own bottleneck, others peerSpeeds, electionTimeout time.Du
 // That is never true for a majority.
 func (r *Replica) Slow() bool { return r.survey.verdict().slow }
 
-// SlowAlone is Slow, if this member votes and all other voters have answered that they are not slow.
+// SlowAlone is Slow, if this member votes and no other voter can be slow.
 // That is true for at most one member.
 func (r *Replica) SlowAlone() bool {
 	others := r.survey.speeds()
-	return r.Slow() && others.votes && !slices.ContainsFunc(others.peers, func(p peerSpeed) bool { return p.TermResponse == nil || p.GetSuspect() })
+	doubtful := func(p peerSpeed) bool { return p.TermResponse == nil || p.GetSuspect() }
+	return r.Slow() && others.votes && (len(others.peers) == others.quorum || !slices.ContainsFunc(others.peers, doubtful))
 }
 
 // Starved reports whether this member waits long for a processor.

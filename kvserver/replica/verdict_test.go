@@ -75,3 +75,17 @@ func TestSlowLeaderHandsOverAndRecovers(t *testing.T) {
 	disks[old].Release(nil)
 	c.writeUntil(old, "the recovery", func() bool { return !c.members[old].Slow() })
 }
+
+func TestLateAnswersEndAVerdictOnlyIfTheyLast(t *testing.T) {
+	own, late := bottleneck{slowProcessor, time.Second}, peerSpeeds{quorum: 2, peers: []peerSpeed{{late: true}, {late: true}}}
+	rounds := 0
+	for v := (verdict{score: highestScore, slow: true}); v.slow && rounds < 100; rounds++ {
+		v = v.next(own, late, time.Second)
+	}
+	if rounds != 7 {
+		t.Errorf("slow for %d rounds", rounds)
+	}
+	if (verdict{score: slowScore - 1}).next(own, late, time.Second).slow {
+		t.Error("a member has become slow without answers")
+	}
+}
