@@ -91,6 +91,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 	}
 	shared, own := found.Shared(flags)
 	f.Inventory.Server.Binary, f.Inventory.Server.Flags = server, shared
+	f.Inventory.CompressLog = server == ""
 	for i := range f.Inventory.Hosts {
 		h := &f.Inventory.Hosts[i]
 		if name := a.Old(hosts.Hosts[i].Name).Name(); memberName.MatchString(name) && named[name] == 1 {

@@ -13,6 +13,7 @@ type Inventory struct {
 	Port         int    // of every host; 0 for ssh's own choice
 	IdentityFile string // of every host; may be empty
 	Controllers  []Controller
+	CompressLog  bool
 	// LargeQuota sets a quota of 8 GiB, and limitGrowth. The default of the server stays that of etcd, so that an
 	// upgrade changes no existing cluster.
 	LargeQuota bool

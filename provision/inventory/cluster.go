@@ -88,6 +88,9 @@ type Cluster struct {
 	// resource that is filling it. It has no effect with server.binary.
 	// Defaults to false.
 	LimitGrowth *bool `yaml:"limitGrowth,omitempty" json:"limitGrowth,omitempty"`
+	// CompressLog compresses the raft log, which saves disk writes. It has no
+	// effect with server.binary. Defaults to false.
+	CompressLog bool `yaml:"compressLog,omitempty" json:"compressLog,omitempty"`
 	// PKI says where the certificates are stored and how they are created.
 	PKI PKI `yaml:"pki,omitempty" json:"pki,omitzero"`
 	// Backup makes every host save snapshots of the cluster.

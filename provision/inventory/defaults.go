@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/netip"
 	"strings"
+
+	"muster/provision/serverflag"
 )
 
 // fillDefaults completes the cluster. It changes nothing that was given,
@@ -46,7 +48,8 @@ func (d *document) fillDefaults(c *Cluster) {
 		h.SSH.inherit(c.SSH)
 		h.Server.inherit(c.Server)
 		h.Server.fillQuota(c.Quota)
-		h.Server.fillGrowthLimit(c.LimitGrowth)
+		h.Server.fillSwitch(serverflag.LimitGrowth, c.LimitGrowth != nil && *c.LimitGrowth)
+		h.Server.fillSwitch("compress-raft-log", c.CompressLog)
 	}
 	d.fillKubernetes(c)
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
-
-	"muster/provision/serverflag"
 )
 
 const (
@@ -30,10 +28,10 @@ func (s *Server) fillQuota(quota string) {
 	}
 }
 
-// fillGrowthLimit leaves out another program, which would not start with an unknown flag.
-func (s *Server) fillGrowthLimit(on *bool) {
-	if on != nil && *on && s.Binary == "" {
-		s.fillFlag(serverflag.LimitGrowth, "true")
+// fillSwitch turns a flag of musterd on. Another program would not start with an unknown flag.
+func (s *Server) fillSwitch(name string, on bool) {
+	if on && s.Binary == "" {
+		s.fillFlag(name, "true")
 	}
 }
 

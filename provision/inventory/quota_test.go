@@ -47,19 +47,23 @@ func TestOverriddenQuotaHasWarning(t *testing.T) {
 	}
 }
 
-func TestLimitGrowth(t *testing.T) {
+func TestLimitGrowth(t *testing.T) { testSwitch(t, "limitGrowth", "limit-growth") }
+func TestCompressLog(t *testing.T) { testSwitch(t, "compressLog", "compress-raft-log") }
+
+func testSwitch(t *testing.T, key, flag string) {
+	t.Helper()
 	for text, want := range map[string]string{
-		"":                   "",
-		"limitGrowth: false": "",
-		"limitGrowth: true":  "true",
-		"limitGrowth: true\nserver: {binary: /bin/sh}":              "",
-		"limitGrowth: true\nserver: {flags: {limit-growth: false}}": "false",
+		"":              "",
+		key + ": false": "",
+		key + ": true":  "true",
+		key + ": true\nserver: {binary: /bin/sh}":              "",
+		key + ": true\nserver: {flags: {" + flag + ": false}}": "false",
 	} {
 		c, _, err := Load("muster.yaml", strings.NewReader("cluster: c\ncontrollers: [10.0.0.1]\n"+text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.Hosts[0].Server.Flags["limit-growth"]; got != want {
+		if got := c.Hosts[0].Server.Flags[flag]; got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -39,6 +39,7 @@ func (s Starter) Render() ([]byte, error) {
 		}
 	}
 	shareLogin(&starter)
+	starter.CompressLog = true
 	starter.LargeQuota, starter.Snapshots, starter.BackupTo, starter.Topology = true, true, s.BackupTo, s.Topology
 	return render(starter)
 }
