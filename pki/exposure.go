@@ -5,6 +5,8 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"slices"
+
+	"muster/provision/pemfile"
 )
 
 // formerRecipient is a removed person, whose copy of the directory works while one of the CAs of
@@ -77,7 +79,7 @@ func (s *Store) Exposure(spec Spec) Exposure {
 			e.Readers = append(e.Readers, r.name)
 		}
 	}
-	next := firstCertificate(rotation.NewCA)
+	next := pemfile.Leaf(rotation.NewCA)
 	for _, f := range d.former(nil) {
 		if !wanted.has(Recipient{Key: f.Key}) {
 			e.Former = append(e.Former, printable(f.Name))

@@ -3,7 +3,6 @@ package pki
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"muster/provision/pemfile"
 )
 
 // Certificate is one certificate as a person wants to see it.
@@ -175,13 +176,8 @@ func (in *Inspection) judgeCert(want leaf, text []byte) Certificate {
 		c.Problems = []string{reasonMissing}
 		return c
 	}
-	block, rest := pem.Decode(text)
-	if block == nil {
-		c.Problems = []string{"not a certificate"}
-		return c
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
+	cert, rest := pemfile.First(text)
+	if cert == nil {
 		c.Problems = []string{"not a certificate"}
 		return c
 	}

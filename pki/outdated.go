@@ -3,12 +3,13 @@ package pki
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"muster/provision/pemfile"
 )
 
 // ErrOutdated is wrapped when the hosts have certificates from a later state of the directory.
@@ -92,20 +93,11 @@ const kubeadmSerialBits = 64
 // renews reports whether a certificate was issued in place of ours, by another copy of the
 // directory. One that has expired is never installed again, and must not prevent its renewal.
 func renews(spec Spec, theirs, ours []byte, now time.Time) bool {
-	installed, kept := firstCertificate(theirs), firstCertificate(ours)
+	installed, kept := pemfile.Leaf(theirs), pemfile.Leaf(ours)
 	if installed == nil || kept == nil || now.After(kept.NotAfter) {
 		return false
 	}
 	sameCA := bytes.Equal(installed.RawIssuer, kept.RawIssuer) && bytes.Equal(installed.AuthorityKeyId, kept.AuthorityKeyId)
 	likeOurs := installed.SerialNumber.BitLen() > kubeadmSerialBits && spec.Algorithm.of(installed.PublicKey)
 	return sameCA && installed.NotBefore.After(kept.NotBefore) && (likeOurs || !spec.RenewedOnHosts)
-}
-
-func firstCertificate(text []byte) *x509.Certificate {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil
-	}
-	cert, _ := x509.ParseCertificate(block.Bytes) // nil then
-	return cert
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/cloudflare/cfssl/helpers"
+
+	"muster/provision/pemfile"
 )
 
 // Files that exist while one CA replaces another. What phase a rotation is in
@@ -222,7 +224,7 @@ func (s *Store) DropOldCA(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := d.archiveUnused(bundle, append(d.cas(retiredCert), firstCertificate(now.NewCA))); err != nil {
+		if err := d.archiveUnused(bundle, append(d.cas(retiredCert), pemfile.Leaf(now.NewCA))); err != nil {
 			return err
 		}
 		return d.write(caCert, now.NewCA, publicMode)
@@ -353,8 +355,7 @@ func (d directory) rotation() (Rotation, error) {
 }
 
 func holds(certs []*x509.Certificate, text []byte) bool {
-	block, _ := pem.Decode(text)
-	return block != nil && slices.ContainsFunc(certs, func(c *x509.Certificate) bool { return bytes.Equal(c.Raw, block.Bytes) })
+	return slices.ContainsFunc(certs, pemfile.Leaf(text).Equal)
 }
 
 // without returns a bundle without one of its certificates.

@@ -1,10 +1,10 @@
 package pki
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"path/filepath"
 	"time"
+
+	"muster/provision/pemfile"
 )
 
 // Succeeds says whether a certificate that somebody else has made with the
@@ -16,12 +16,8 @@ func (b Bundle) Succeeds(spec Spec, host, name string, theirs []byte, now time.T
 	if err != nil {
 		return false
 	}
-	block, rest := pem.Decode(theirs)
-	if block == nil {
-		return false
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
+	cert, rest := pemfile.First(theirs)
+	if cert == nil {
 		return false
 	}
 	signing := authority{cert: authorities[0], trusted: authorities[:1]}

@@ -2,10 +2,10 @@ package pki
 
 import (
 	"crypto/sha256"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
+
+	"muster/provision/pemfile"
 )
 
 // NameCAs names the certificates of a bundle in PEM that are in none of the other bundles. A name
@@ -15,11 +15,7 @@ func NameCAs(bundle []byte, except ...[]byte) []string {
 	for _, other := range except {
 		known = append(known, NameCAs(other)...)
 	}
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		ca, err := x509.ParseCertificate(block.Bytes)
-		if err != nil { // a server skips it, too
-			continue
-		}
+	for _, ca := range pemfile.Certificates(bundle) {
 		if name := fmt.Sprintf("%q (SHA-256 %x)", ca.Subject, sha256.Sum256(ca.Raw)); !slices.Contains(known, name) {
 			names, known = append(names, name), append(known, name)
 		}

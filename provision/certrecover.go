@@ -15,6 +15,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/inventory"
+	"muster/provision/pemfile"
 	"muster/provision/rotation"
 )
 
@@ -91,7 +92,7 @@ func trustedCAs(hosts []*engine.Host, files []map[string][]byte) (byAll, bySome 
 	const leaveOut = "run only this command with a copy of the inventory that lacks that host, then delete the copy"
 	var all []*x509.Certificate
 	for i, h := range hosts {
-		bundle := certificatesIn(files[i]["ca.crt"])
+		bundle := pemfile.Certificates(files[i]["ca.crt"])
 		if len(bundle) == 0 && len(files[i]["ca.crt"]) > 0 {
 			return nil, nil, hint.Add(fmt.Errorf("the ca.crt of %s is damaged", h.Name), "replace it with the ca.crt of another host or of a client, or "+leaveOut)
 		}
@@ -105,7 +106,7 @@ func trustedCAs(hosts []*engine.Host, files []map[string][]byte) (byAll, bySome 
 		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw})
 		user := slices.IndexFunc(files, func(on map[string][]byte) bool { return hasLeafOf(on, ca) })
 		lacking := slices.IndexFunc(files, func(on map[string][]byte) bool {
-			return len(on["ca.crt"]) > 0 && !slices.ContainsFunc(certificatesIn(on["ca.crt"]), ca.Equal)
+			return len(on["ca.crt"]) > 0 && !slices.ContainsFunc(pemfile.Certificates(on["ca.crt"]), ca.Equal)
 		})
 		switch {
 		case lacking < 0:
@@ -122,19 +123,9 @@ func trustedCAs(hosts []*engine.Host, files []map[string][]byte) (byAll, bySome 
 
 func hasLeafOf(files map[string][]byte, ca *x509.Certificate) bool {
 	return slices.ContainsFunc([]string{"server.crt", "peer.crt", "healthcheck-client.crt"}, func(name string) bool {
-		chain := certificatesIn(files[name])
+		chain := pemfile.Certificates(files[name])
 		return len(chain) > 0 && chain[0].CheckSignatureFrom(ca) == nil
 	})
-}
-
-// certificatesIn skips all other parts of a PEM text.
-func certificatesIn(text []byte) (found []*x509.Certificate) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			found = append(found, cert)
-		}
-	}
-	return found
 }
 
 // deliveredClient is the pair of a kube-apiserver's client that a host has, or a

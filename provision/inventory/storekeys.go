@@ -3,7 +3,6 @@ package inventory
 import (
 	"bytes"
 	"cmp"
-	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"maps"
@@ -12,6 +11,8 @@ import (
 	"strings"
 
 	"gopkg.in/ini.v1"
+
+	"muster/provision/pemfile"
 )
 
 const credentialsShape = "write the file as ~/.aws/credentials: [default], aws_access_key_id = ..., aws_secret_access_key = ..."
@@ -108,10 +109,8 @@ func (d *document) readStoreCA(b *Backup, field string) {
 		return
 	}
 	text = bytes.TrimPrefix(decoded(text), []byte("\uFEFF"))
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err == nil {
-			b.roots += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes}))
-		}
+	for _, cert := range pemfile.Certificates(text) {
+		b.roots += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
 	}
 	if b.roots == "" {
 		d.problem(field, b.CA+" has no certificate", fix)

@@ -3,11 +3,12 @@ package plan
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"muster/provision/pemfile"
 )
 
 // certificateDetails names the fields in which two PEM certificates differ.
@@ -44,17 +45,7 @@ func certificateDetails(have, want string) []string {
 	return details
 }
 
-func parse(text string) *x509.Certificate {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil
-	}
-	return cert
-}
+func parse(text string) *x509.Certificate { return pemfile.Leaf([]byte(text)) }
 
 func describe(c *x509.Certificate) string {
 	text := c.Subject.CommonName

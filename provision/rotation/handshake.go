@@ -3,7 +3,6 @@ package rotation
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"path"
@@ -14,6 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/member"
 	"muster/provision/membership"
+	"muster/provision/pemfile"
 )
 
 // Served is what one endpoint of a member shows.
@@ -136,11 +136,10 @@ func expired(pair pki.Pair) bool {
 }
 
 func parseCertificate(text []byte) (*x509.Certificate, error) {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil, errors.New("not PEM")
+	if cert := pemfile.Leaf(text); cert != nil {
+		return cert, nil
 	}
-	return x509.ParseCertificate(block.Bytes)
+	return nil, errors.New("not a certificate")
 }
 
 // ReadCertificates reads the certificates and keys that the host has of those

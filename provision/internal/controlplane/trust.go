@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cloudflare/cfssl/helpers"
-
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/kubeproc"
+	"muster/provision/pemfile"
 	"muster/provision/plan"
 )
 
@@ -115,10 +114,6 @@ func (p Plane) RequireCertificates(ctx context.Context, ca []byte) error {
 }
 
 func signs(ca, chain []byte) bool {
-	signer, err := helpers.ParseCertificatePEM(ca)
-	if err != nil {
-		return false
-	}
-	certs, err := helpers.ParseCertificatesPEM(chain)
-	return err == nil && len(certs) > 0 && certs[0].CheckSignatureFrom(signer) == nil
+	signer, cert := pemfile.Leaf(ca), pemfile.Leaf(chain)
+	return signer != nil && cert != nil && cert.CheckSignatureFrom(signer) == nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
+	"muster/provision/pemfile"
 )
 
 // Outsider is a member that no host of the inventory has.
@@ -135,7 +136,7 @@ func (c *reader) droppedOnPurpose(known ledger.Entry, name, clientURL string) bo
 	if err != nil {
 		return false
 	}
-	cert := firstCertificate(text)
+	cert := pemfile.Leaf(text)
 	info, missing := os.Stat(file)
 	u, invalid := url.Parse(clientURL)
 	return cert != nil && missing == nil && invalid == nil && cert.VerifyHostname(u.Hostname()) == nil && !saved.Add(checkout).Before(info.ModTime())

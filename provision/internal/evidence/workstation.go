@@ -2,8 +2,6 @@ package evidence
 
 import (
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"path"
 	"slices"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/observed"
+	"muster/provision/pemfile"
 )
 
 // Certificates describes the certificate directory, as in diagnosis.Workstation.
@@ -125,28 +124,16 @@ func endpoints(members []ledger.Member) (urls []string) {
 func Expiry(text []byte) time.Time { return certificateIn("", text).End }
 
 func certificateIn(file string, text []byte) diagnosis.Certificate {
-	if cert := firstCertificate(text); cert != nil {
+	if cert := pemfile.Leaf(text); cert != nil {
 		return diagnosis.Certificate{File: file, Begin: cert.NotBefore, End: cert.NotAfter}
 	}
 	return diagnosis.Certificate{}
 }
 
-func firstCertificate(text []byte) *x509.Certificate {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil
-	}
-	return cert
-}
-
 // lastEnd returns when the last certificate of a bundle expires.
 func lastEnd(bundle []byte) (last time.Time) {
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && cert.NotAfter.After(last) {
+	for _, cert := range pemfile.Certificates(bundle) {
+		if cert.NotAfter.After(last) {
 			last = cert.NotAfter
 		}
 	}
@@ -164,8 +151,8 @@ func (c *reader) distrusts(h *Host) bool {
 }
 
 func signs(bundle []byte, client *tls.Config) bool {
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		if ca, err := x509.ParseCertificate(block.Bytes); err == nil && client.Certificates[0].Leaf.CheckSignatureFrom(ca) == nil {
+	for _, ca := range pemfile.Certificates(bundle) {
+		if client.Certificates[0].Leaf.CheckSignatureFrom(ca) == nil {
 			return true
 		}
 	}
