@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"muster/provision/durable"
 )
 
 const (
@@ -51,7 +53,7 @@ func (d directory) open() error {
 	if err := d.keepKeysOutOfGit(hasCA); err != nil {
 		return fmt.Errorf("keep the certificate directory out of git: %w", err)
 	}
-	return syncDir(filepath.Dir(d.root))
+	return durable.SyncDir(filepath.Dir(d.root))
 }
 
 // readFile returns the bytes of a file. A private key that others can read is
@@ -93,7 +95,7 @@ func (d directory) writeFile(name string, content []byte, mode fs.FileMode) erro
 	if err := d.checkpoint(name + " renamed"); err != nil {
 		return err
 	}
-	if err := syncDir(filepath.Dir(path)); err != nil {
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return d.checkpoint(name + " kept")
@@ -108,7 +110,7 @@ func (d directory) removeFile(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := syncDir(filepath.Dir(d.path(name))); err != nil {
+	if err := durable.SyncDir(filepath.Dir(d.path(name))); err != nil {
 		return err
 	}
 	return d.checkpoint(name + " removed")
@@ -118,7 +120,7 @@ func (d directory) renameFile(from, to string) error {
 	if err := os.Rename(d.path(from), d.path(to)); err != nil {
 		return err
 	}
-	if err := syncDir(filepath.Dir(d.path(to))); err != nil {
+	if err := durable.SyncDir(filepath.Dir(d.path(to))); err != nil {
 		return err
 	}
 	return d.checkpoint(to + " named")
@@ -138,7 +140,7 @@ func (d directory) makeParents(dir string) error {
 	if err := os.Mkdir(d.path(dir), dirMode); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(d.path(dir)))
+	return durable.SyncDir(filepath.Dir(d.path(dir)))
 }
 
 func writeSynced(path string, content []byte, mode fs.FileMode) error {
@@ -152,14 +154,6 @@ func writeSynced(path string, content []byte, mode fs.FileMode) error {
 	}
 	_, err = f.Write(content)
 	return errors.Join(err, f.Sync(), f.Close())
-}
-
-func syncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 func temporaryName(base string) string { return "." + base + ".tmp" }

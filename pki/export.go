@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"github.com/cloudflare/cfssl/helpers"
+
+	"muster/provision/durable"
 )
 
 // File is one file of an export.
@@ -70,7 +72,7 @@ func (s *Store) Export(dir string, files []File) (changed []string, err error) {
 		}
 		changed = append(changed, f.Name)
 	}
-	return changed, syncDir(dir)
+	return changed, durable.SyncDir(dir)
 }
 
 // checkReplaced refuses to replace a CA that was never this cluster's.

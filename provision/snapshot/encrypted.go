@@ -12,6 +12,7 @@ import (
 	"filippo.io/age"
 
 	"muster/pki/userkey"
+	"muster/provision/durable"
 	"muster/provision/hint"
 	"muster/provision/scratch"
 	"muster/provision/shellword"
@@ -54,7 +55,7 @@ func encrypt(ctx context.Context, from, to, recipient string) (size int64, err e
 	if err != nil {
 		return 0, errors.Join(fmt.Errorf("encrypt the snapshot: %w", err), os.RemoveAll(part))
 	}
-	return size, syncDir(filepath.Dir(to))
+	return size, durable.SyncDir(filepath.Dir(to))
 }
 
 func writeFile(path string, content io.Reader) (int64, error) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"muster/provision/durable"
 	"muster/provision/hint"
 )
 
@@ -98,5 +99,5 @@ func (m *Manifest) write() error {
 	if err := os.Rename(part, path); err != nil {
 		return fmt.Errorf("write the manifest of the snapshot: %w", err)
 	}
-	return syncDir(filepath.Dir(path))
+	return durable.SyncDir(filepath.Dir(path))
 }

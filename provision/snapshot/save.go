@@ -245,14 +245,3 @@ func (c *counter) Write(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-func syncDir(path string) error {
-	f, err := os.Open(path)
-	if err == nil {
-		err = errors.Join(f.Sync(), f.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("write the directory %s to disk: %w", path, err)
-	}
-	return nil
-}

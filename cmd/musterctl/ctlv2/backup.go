@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"muster/kvserver/hint"
+	"muster/provision/durable"
 )
 
 func (s *session) backupCommand() cli.Command {
@@ -129,7 +130,7 @@ func copyTree(from, to string, skip func(at string) bool) error {
 	})
 	for _, dir := range dirs {
 		if err == nil {
-			err = syncDir(dir)
+			err = durable.SyncDir(dir)
 		}
 	}
 	return err
@@ -150,12 +151,4 @@ func copyFile(from, to string) (err error) {
 		return err
 	}
 	return out.Sync()
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
