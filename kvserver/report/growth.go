@@ -2,7 +2,6 @@ package report
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 )
@@ -22,8 +21,6 @@ func (l GrowthLimit) String() string {
 	return fmt.Sprintf("the growth of %s is refused because of its %s", l.Resource, l.Cause)
 }
 
-var growthSeries = regexp.MustCompile(`(?m)^` + GrowthLimited + `\{cause="([a-z ]+)",resource="(.*)"\} 1$`)
-
 // GrowthLimits finds the limits in the body of /metrics. Their texts can be printed on a terminal.
 func GrowthLimits(metrics []byte) (limits []GrowthLimit) {
 	printable := func(r rune) rune {
@@ -32,8 +29,10 @@ func GrowthLimits(metrics []byte) (limits []GrowthLimit) {
 		}
 		return r
 	}
-	for _, found := range growthSeries.FindAllSubmatch(metrics, -1) {
-		limits = append(limits, GrowthLimit{Resource: strings.Map(printable, string(found[2])), Cause: string(found[1])})
+	for _, s := range Series(metrics, GrowthLimited) {
+		if s.Value == 1 {
+			limits = append(limits, GrowthLimit{Resource: strings.Map(printable, string(s.Metric["resource"])), Cause: strings.Map(printable, string(s.Metric["cause"]))})
+		}
 	}
 	return limits
 }

@@ -15,8 +15,8 @@ const stamp = "muster release <0.5.0>"
 const BuildInfo = "muster_build_info"
 
 var (
-	stampPattern     = regexp.MustCompile(`muster release <(\d[\w.+-]*)>`)
-	buildInfoPattern = regexp.MustCompile(BuildInfo + `\{(?:[^}]*,)?version="([\w.+-]+)"`)
+	stampPattern   = regexp.MustCompile(`muster release <(\d[\w.+-]*)>`)
+	versionPattern = regexp.MustCompile(`^[\w.+-]+$`)
 )
 
 // Release returns the version of muster, musterd and musterctl.
@@ -38,8 +38,10 @@ func ReleaseOfProgram(program []byte) string {
 
 // ReleaseOfMetrics returns the release of the musterd that has served the metrics; empty for etcd.
 func ReleaseOfMetrics(metrics []byte) string {
-	if m := buildInfoPattern.FindSubmatch(metrics); m != nil {
-		return string(m[1])
+	for _, s := range Series(metrics, BuildInfo) {
+		if version := string(s.Metric["version"]); versionPattern.MatchString(version) {
+			return version
+		}
 	}
 	return unstampedRelease(metrics)
 }

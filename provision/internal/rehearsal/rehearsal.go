@@ -14,8 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"muster/kvserver/report"
 	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/member"
@@ -142,9 +141,8 @@ func (s Server) get(ctx context.Context, path string) []byte {
 func (s Server) Memory(ctx context.Context) (int64, error) {
 	metrics := s.get(ctx, "/metrics")
 	for _, name := range []string{"process_resident_memory_bytes", "go_memstats_sys_bytes"} {
-		if found := regexp.MustCompile(`\n` + name + ` (\S+)`).FindSubmatch(metrics); found != nil {
-			size, err := strconv.ParseFloat(string(found[1]), 64)
-			return int64(size), err
+		if series := report.Series(metrics, name); len(series) > 0 {
+			return int64(series[0].Value), nil
 		}
 	}
 	return 0, errors.New("musterd does not report its memory")
