@@ -315,7 +315,7 @@ func newCertsExportCommand(c certs) *cobra.Command {
 		Long: `export writes the CA certificate, a client certificate and its key to a
 directory, or as a tar archive to standard output:
 
-    muster certs export --for kube-apiserver DIR   # ca.crt, apiserver-etcd-client.crt and .key
+    muster certs export --for kube-apiserver DIR   # with kubeadm's file names
     muster certs export --client backup - | ssh host tar -x -C /etc/backup/pki
 
 --client creates a certificate for another client, with NAME as its common name.

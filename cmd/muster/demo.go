@@ -104,7 +104,10 @@ func (d *demo) install(ctx context.Context, hosts *simulated.Cluster) (*inventor
 		return nil, err
 	}
 	d.say("$ muster apply -f %s", shellword.Quote(hosts.Inventory))
-	r := d.newReporter(hostNames(cluster))
+	var r reporter = &stepReporter{quietReporter: quietReporter{plainReporter{out: d.err}}}
+	if d.live() {
+		r = d.newReporter(hostNames(cluster))
+	}
 	opts := d.options(ctx, operationFlags{binaryDir: d.binaryDir}, r)
 	// Ignore the operator's own ssh configuration and agent.
 	opts.SSH.SSHDir, opts.SSH.ConfigFiles, opts.SSH.AgentSocket = filepath.Dir(hosts.Inventory), []string{}, "none"

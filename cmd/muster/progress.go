@@ -123,6 +123,21 @@ func (r *quietReporter) Report(e engine.Event) {
 	}
 }
 
+// stepReporter is a quietReporter with one line for each step that changes something or waits.
+type stepReporter struct {
+	quietReporter
+	shown sync.Map
+}
+
+func (r *stepReporter) Report(e engine.Event) {
+	if e.Kind == engine.Changed || e.Kind == engine.Started && silent(e.Step) {
+		if _, shown := r.shown.LoadOrStore(e.Step, true); !shown {
+			r.plainReporter.Report(engine.Event{Kind: engine.Note, Text: activity(e.Step)})
+		}
+	}
+	r.quietReporter.Report(e)
+}
+
 // noteReporter reports only the notes about the whole cluster.
 type noteReporter struct{ plainReporter }
 

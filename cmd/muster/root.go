@@ -88,7 +88,7 @@ member is healthy.
     muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
     muster apply
 
-exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes to make`,
+exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 		Version:                    thisBuild().String(),
 		DisableSuggestions:         true, // suggest has them
 		SuggestionsMinimumDistance: 2,
@@ -119,6 +119,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes to mak
 	flags.BoolVar(&a.noColor, "no-color", false, "disable colors (environment: NO_COLOR)")
 
 	addCommands(root, a)
+	wrapHelp(root)
 	return root
 }
 

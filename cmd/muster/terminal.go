@@ -39,7 +39,11 @@ func (w textWriter) Write(p []byte) (int, error) {
 		}
 		rest = rest[size:]
 	}
-	if _, err := w.out.Write(b.Bytes()); err != nil {
+	text := b.String()
+	if columns, _ := terminalSize(w); columns > 0 {
+		text = breakBetweenWords(text, columns)
+	}
+	if _, err := io.WriteString(w.out, text); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -72,14 +76,17 @@ func isTerminal(stream io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd())) //nolint:gosec // a descriptor fits an int
 }
 
-// terminalHeight returns the lines of a terminal, and 0 for another stream.
-func terminalHeight(stream io.Writer) int {
-	f, ok := raw(stream).(*os.File)
-	if !ok {
-		return 0
+// terminalSize returns zeros for another stream.
+func terminalSize(stream io.Writer) (columns, lines int) {
+	if f, ok := raw(stream).(*os.File); ok {
+		columns, lines, _ = term.GetSize(int(f.Fd()))
 	}
-	_, height, _ := term.GetSize(int(f.Fd())) //nolint:gosec // a descriptor fits an int
-	return height
+	return columns, lines
+}
+
+func terminalHeight(stream io.Writer) int {
+	_, lines := terminalSize(stream)
+	return lines
 }
 
 // colorsOn reports whether to color a stream. It follows the convention of no-color.org.

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+)
+
+const helpWidth = 80
+
+// wrapHelp makes the help of all commands fit helpWidth.
+func wrapHelp(root *cobra.Command) {
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", helpWidth)))
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
+		fmt.Fprint(cmd.OutOrStdout(), reflow(cmp.Or(cmd.Long, cmd.Short)+"\n\n"+cmd.UsageString()))
+	})
+}
+
+// margin matches what precedes the text of a line: spaces, a bullet, or the first column of a table.
+var margin = regexp.MustCompile(`^( +(.*?  +|- |\d\. )?)?`)
+
+// reflow moves the words beyond helpWidth to the next line of their paragraph.
+func reflow(help string) string {
+	lines := strings.Split(help, "\n")
+	for i := 0; i < len(lines); i++ {
+		if len(lines[i]) <= helpWidth {
+			continue
+		}
+		indent := strings.Repeat(" ", len(margin.FindString(lines[i])))
+		cut := strings.LastIndexByte(lines[i][:helpWidth+1], ' ')
+		if cut <= len(indent) {
+			continue
+		}
+		rest := indent + lines[i][cut+1:]
+		if lines[i] = lines[i][:cut]; i+1 < len(lines) && lines[i+1] != "" && margin.FindString(lines[i+1]) == indent {
+			lines[i+1] = rest + " " + lines[i+1][len(indent):]
+		} else {
+			lines = slices.Insert(lines, i+1, rest)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+var (
+	adviceLine = regexp.MustCompile(`(?m)^ *(error|hint|problem|warning|fix): .*`)
+	shellWord  = regexp.MustCompile(`(?:'[^']*'|"[^"]*")(?:\\.|'[^']*'|"[^"]*"|\S)*|\S+|\s`)
+)
+
+// breakBetweenWords fills the rows of advice with spaces, so that a terminal breaks it between words.
+// A newline would cut a command that is pasted.
+func breakBetweenWords(output string, columns int) string {
+	return adviceLine.ReplaceAllStringFunc(output, func(line string) string {
+		column := 0
+		return shellWord.ReplaceAllStringFunc(line, func(word string) string {
+			if width := utf8.RuneCountInString(word); column+width > columns && width <= columns {
+				word = strings.Repeat(" ", columns-column) + word
+			}
+			column = (column + utf8.RuneCountInString(word)) % columns
+			return word
+		})
+	})
+}
