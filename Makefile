@@ -135,7 +135,7 @@ setup: ## install what the tests need
 	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip
 	examples/lab/references
 
-test: setup test-unit test-clusters test-chaos-short test-lab ## install what the tests need, and run the four parts below (root or sudo, Debian)
+test: setup test-unit test-clusters test-chaos-short test-lab test-manual ## install what the tests need, and run the five parts below (root or sudo, Debian)
 
 test-unit: ## run the tests of all packages but those of test-clusters
 	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
@@ -149,6 +149,9 @@ test-chaos-short: ## cause faults in clusters under load for one minute
 
 test-lab: build $(ROOTFS)/lab ## install a cluster on three systemd hosts in namespaces, and test it under faults
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestLab
+
+test-manual: build $(ROOTFS)/lab ## run the tutorial and the examples of the manual on such hosts; TESTFLAGS=-lab.update writes their output
+	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestManual
 
 test-readme: $(ROOTFS)/minimal ## run the first two commands of the README of COMMIT (HEAD) as a new user on a minimal Debian (root or sudo)
 	TESTED_MODULES='$(TESTED_MODULES)' .ci/readme $< $(COMMIT)
