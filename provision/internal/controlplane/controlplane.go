@@ -53,6 +53,8 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 type component struct {
 	kubeproc.Process
 	host *engine.Host
+	// open reports that its health check has answered before.
+	open bool
 }
 
 func (c component) String() string { return "the " + c.Name + " on " + c.host.Name }
@@ -61,11 +63,8 @@ func (p Plane) readOne(ctx context.Context, h *engine.Host) ([]kubeproc.Process,
 	if err := Connect(ctx, p.Run, h); err != nil {
 		return nil, err
 	}
-	machine, err := kubeproc.Read(ctx, h.Remote)
-	if err != nil {
-		return nil, err
-	}
-	return p.Owner.Own(h.Name, machine.Processes)
+	machine, err := p.Owner.Read(ctx, h.Remote, h.Name)
+	return machine.Processes, err
 }
 
 // read returns the components of the machines that can be read, and engine.Errors for the others.
@@ -78,9 +77,9 @@ func (p Plane) read(ctx context.Context, machines []*engine.Host) (servers, cont
 	for i, h := range machines {
 		for _, process := range found[i] {
 			if process.Name == kubeproc.APIServer {
-				servers = append(servers, component{process, h})
+				servers = append(servers, component{Process: process, host: h})
 			} else {
-				controllers = append(controllers, component{process, h})
+				controllers = append(controllers, component{Process: process, host: h})
 			}
 		}
 	}

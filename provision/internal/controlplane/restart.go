@@ -63,7 +63,7 @@ func (p Plane) await(ctx context.Context, c component, ended string) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, kubeproc.ErrPrivate):
+		case errors.Is(err, kubeproc.ErrPrivate) && !c.open:
 			c.host.Note(fmt.Sprintf("the %s runs, but %v", c.Name, err))
 			return nil
 		case time.Since(begun) > p.Patience || errors.Is(err, remote.ErrConnectionLost):
@@ -109,7 +109,7 @@ func (c component) log() string {
 func brokenFirst(ctx context.Context, servers []component) []component {
 	var broken, ready []component
 	for _, c := range servers {
-		if c.PID != "" && c.Ask(ctx, c.host.Remote) == nil {
+		if c.open = c.PID != "" && c.Ask(ctx, c.host.Remote) == nil; c.open {
 			ready = append(ready, c)
 		} else {
 			broken = append(broken, c)

@@ -43,16 +43,12 @@ func (c Caller) read(ctx context.Context, owner kubeproc.Owner) (servers []diagn
 	if problem := host.Privilege().Problem; problem != "" {
 		return nil, absent("%s", problem)
 	}
-	machine, err := kubeproc.Read(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	own, err := owner.Own(c.Name, machine.Processes)
+	machine, err := owner.Read(ctx, host, c.Name)
 	if err != nil {
 		return nil, err
 	}
 	waits := false
-	for _, p := range own {
+	for _, p := range machine.Processes {
 		switch {
 		case p.Name != kubeproc.APIServer:
 		case p.PID == "":

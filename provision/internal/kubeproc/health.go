@@ -20,6 +20,9 @@ import (
 // askLimit is longer than a kube-apiserver waits for its store in a health check.
 const askLimit = 5 * time.Second
 
+// startTime is how long a refusal may only mean that a kube-apiserver has not read its roles yet.
+const startTime = time.Minute
+
 var (
 	// ErrNoStore is returned if a kube-apiserver says that it cannot use its store.
 	ErrNoStore = errors.New("its check of etcd fails")
@@ -57,7 +60,9 @@ func (p Process) Ask(ctx context.Context, host *remote.Host) error {
 	case http.StatusOK:
 		return nil
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return ErrPrivate
+		if time.Since(p.Started) > startTime {
+			return ErrPrivate
+		}
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/pki"
 	"muster/provision/inventory"
 )
 
@@ -110,39 +109,4 @@ func isAddressOf(h inventory.Host, address, machine string) bool {
 		return h.Name == machine
 	}
 	return host == h.Address || host == h.Name || strings.HasPrefix(host, h.Name+".")
-}
-
-// Owner tells the control plane of a cluster from others on the same machines.
-type Owner struct {
-	Cluster *inventory.Cluster
-	PKI     *pki.Store
-	// IsCopy reports a cluster that has the CA of its original, and may list the machines of that one.
-	IsCopy bool
-}
-
-// Own returns the processes of a machine that depend on the cluster.
-func (o Owner) Own(machine string, all []Process) (own []Process, err error) {
-	sharesCA := o.IsCopy || len(o.Cluster.Resources()) > 0
-	var controllers []Process
-	foreign := false
-	for _, p := range all {
-		if p.Name != APIServer {
-			controllers = append(controllers, p)
-			continue
-		}
-		// The addresses can be those of a load balancer, or of former members.
-		trusts, err := o.PKI.Ours([]byte(p.CA.Text))
-		if err != nil {
-			return nil, err
-		}
-		if len(p.Endpoints(o.Cluster, machine).Members) > 0 || !sharesCA && (trusts || p.PID == "") {
-			own = append(own, p)
-		} else {
-			foreign = true
-		}
-	}
-	if len(own) == 0 && (foreign || sharesCA) || slices.Equal(o.Cluster.Resources(), []string{"events"}) {
-		return own, nil
-	}
-	return append(own, controllers...), nil
 }

@@ -53,7 +53,7 @@ func TestOwnProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 		server, _ := parseProcess(record("/", "", "kube-apiserver "+c.flags))
-		own, err := Owner{Cluster: cluster, PKI: pki.Open(t.TempDir(), pki.Keys{})}.Own("a", []Process{server, {Name: ControllerManager}})
+		own, err := Owner{Cluster: cluster, PKI: pki.Open(t.TempDir(), pki.Keys{})}.own("a", []Process{server, {Name: ControllerManager}})
 		if err != nil || len(own) != c.own {
 			t.Errorf("%+v: got %+v, %v", c, own, err)
 		}

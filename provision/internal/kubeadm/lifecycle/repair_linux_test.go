@@ -1,8 +1,13 @@
 package lifecycle
 
+import "strings"
+
 func (c *cluster) rotateCA() {
-	c.follow(guide, "Replace the CA")
+	out := c.follow(guide, "Replace the CA")
 	c.settled(c.nodes...)
+	if strings.Count(out, "restarted the kube-apiserver") != 2*len(c.nodes) || strings.Contains(out, "not open to muster") {
+		c.t.Error("want two restarts of each kube-apiserver, each until it is ready")
+	}
 }
 
 // restore goes back to before a rollout.

@@ -1,0 +1,60 @@
+package kubeproc
+
+import (
+	"context"
+	"slices"
+
+	"muster/pki"
+	"muster/provision/desired"
+	"muster/provision/inventory"
+	"muster/provision/remote"
+)
+
+// Owner tells the control plane of a cluster from others on the same machines.
+type Owner struct {
+	Cluster *inventory.Cluster
+	PKI     *pki.Store
+	// IsCopy reports a cluster that has the CA of its original, and may list the machines of that one.
+	IsCopy bool
+}
+
+// Read returns a machine with only the processes that depend on the cluster.
+func (o Owner) Read(ctx context.Context, host *remote.Host, name string) (Machine, error) {
+	m, err := Read(ctx, host)
+	if err == nil {
+		m.Processes, err = o.own(name, m.Processes)
+	}
+	for i, p := range m.Processes {
+		// This phase only changes the order of the CAs in the file, and the last one restarts the process.
+		if p.Stale() && o.PKI.Exposure(desired.Certificates(o.Cluster)).Phase == pki.Issuing && p.Ask(ctx, host) == nil {
+			m.Processes[i].CA.Changed = p.Started
+		}
+	}
+	return m, err
+}
+
+func (o Owner) own(machine string, all []Process) (own []Process, err error) {
+	sharesCA := o.IsCopy || len(o.Cluster.Resources()) > 0
+	var controllers []Process
+	foreign := false
+	for _, p := range all {
+		if p.Name != APIServer {
+			controllers = append(controllers, p)
+			continue
+		}
+		// The addresses can be those of a load balancer, or of former members.
+		trusts, err := o.PKI.Ours([]byte(p.CA.Text))
+		if err != nil {
+			return nil, err
+		}
+		if len(p.Endpoints(o.Cluster, machine).Members) > 0 || !sharesCA && (trusts || p.PID == "") {
+			own = append(own, p)
+		} else {
+			foreign = true
+		}
+	}
+	if len(own) == 0 && (foreign || sharesCA) || slices.Equal(o.Cluster.Resources(), []string{"events"}) {
+		return own, nil
+	}
+	return append(own, controllers...), nil
+}
