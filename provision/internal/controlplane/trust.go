@@ -16,11 +16,7 @@ import (
 // PlanRestarts returns a change for each kube-apiserver whose CA file has changed, or is among the changes.
 func (p Plane) PlanRestarts(ctx context.Context, changes []plan.Change) (restarts []plan.Change) {
 	readable := slices.DeleteFunc(Machines(p.Run), func(h *engine.Host) bool { return h.Remote == nil || h.Remote.Privilege().Problem != "" })
-	servers, _, err := p.read(ctx, readable)
-	if err != nil {
-		p.Run.Report(engine.Warning, "plan", "", "it is not known whether a kube-apiserver needs a restart: "+err.Error())
-	}
-	for _, c := range servers {
+	for _, c := range p.readOrWarn(ctx, "plan", readable) {
 		written := slices.ContainsFunc(changes, func(w plan.Change) bool {
 			return w.Host == c.host.Name && w.Task == plan.WriteFile && w.Name == c.CA.Path
 		})
@@ -31,6 +27,14 @@ func (p Plane) PlanRestarts(ctx context.Context, changes []plan.Change) (restart
 		}
 	}
 	return restarts
+}
+
+func (p Plane) readOrWarn(ctx context.Context, step string, machines []*engine.Host) []component {
+	servers, _, err := p.read(ctx, machines)
+	if err != nil {
+		p.Run.Report(engine.Warning, step, "", "it is not known whether a kube-apiserver needs a restart: "+err.Error())
+	}
+	return servers
 }
 
 // RestartPlanned makes the changes of PlanRestarts.
@@ -44,20 +48,20 @@ func (p Plane) RestartPlanned(ctx context.Context, changes []plan.Change) error 
 	if len(planned) == 0 {
 		return nil
 	}
-	return p.restartStale(ctx, planned)
-}
-
-// LoadCA restarts the kube-apiservers whose CA file has changed, and waits until all are ready.
-func (p Plane) LoadCA(ctx context.Context) error {
-	return p.restartStale(ctx, engine.Names(Machines(p.Run)))
-}
-
-// restartStale also waits for the other kube-apiservers, or each repetition of a failed run would end one more.
-func (p Plane) restartStale(ctx context.Context, machines []string) error {
 	servers, _, err := p.read(ctx, Machines(p.Run))
 	if err != nil {
 		return err
 	}
+	return p.restartStale(ctx, servers, planned)
+}
+
+// LoadCA restarts the kube-apiservers whose CA file has changed, and waits until all are ready.
+func (p Plane) LoadCA(ctx context.Context) error {
+	return p.restartStale(ctx, p.readOrWarn(ctx, Step, Machines(p.Run)), engine.Names(Machines(p.Run)))
+}
+
+// restartStale also waits for the other kube-apiservers, or each repetition of a failed run would end one more.
+func (p Plane) restartStale(ctx context.Context, servers []component, machines []string) (err error) {
 	for _, c := range brokenFirst(ctx, servers) {
 		switch {
 		case !c.Stale():
