@@ -84,6 +84,7 @@ func (c *Config) replica(connections *tlsfiles.Connections) (replica.Config, err
 			return config, fmt.Errorf("peer certificates: %w", err)
 		}
 		config.ServerTLS, config.ClientTLS = credentials.Server(peerport.Protocols()...), credentials.Client()
+		config.SeparateClientCert = c.PeerTLS.ClientCert != ""
 		config.CheckAddress, config.Secured = credentials.CheckAddress, connections.Tracker(credentials)
 	}
 	return config, nil

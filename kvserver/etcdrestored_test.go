@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,5 +114,33 @@ func TestForceNewClusterAfterEtcdutlRestore(t *testing.T) {
 			t.Errorf("start %d: the members are %v", i, members)
 		}
 		stop()
+	}
+}
+
+// Kubernetes' manual restores without a name. Other guides then replace only the directory member.
+func TestUsualEtcdutlRestores(t *testing.T) {
+	t.Parallel()
+	etcd, _ := bothSides(t)
+	path, hash := saved(t, etcd, 50)
+	config := single(t)
+	config.Name, config.InitialCluster = "node1", ""
+	for round := range 3 {
+		dir, member := t.TempDir(), filepath.Join(config.DataDir, "member")
+		err := snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
+			SnapshotPath: path, Name: "default", OutputDataDir: dir, PeerURLs: []string{"http://localhost:2380"}, InitialCluster: "default=http://localhost:2380",
+		})
+		if err := errors.Join(err, os.RemoveAll(member), os.CopyFS(member, os.DirFS(filepath.Join(dir, "member")))); err != nil {
+			t.Fatal(err)
+		}
+		server, stop := start(t, config)
+		awaitReady(t, server)
+		sameKeys(t, server, hash)
+		if members := server.replica.Machine().Members(); len(members) != 1 || members[0].Name != "node1" || !slices.Equal(members[0].PeerURLs, config.InitialAdvertisePeerURLs) {
+			t.Errorf("the members are %v", members)
+		}
+		stop()
+		if kept, _ := filepath.Glob(filepath.Join(config.DataDir, "*.before-restore-*", "kv")); len(kept) != round {
+			t.Errorf("after %d restores over data, these stores are kept: %v", round, kept)
+		}
 	}
 }

@@ -108,13 +108,14 @@ func fromFile(path string, given []string) (*options, error) {
 	if len(document.Content) == 0 {
 		return o, nil
 	}
-	file := settingsFile{path, o.flags()}
+	file := settingsFile{path, o.flags(), o.note}
 	return o, file.read(document.Content[0], file.top)
 }
 
 type settingsFile struct {
 	path string
 	set  *flag.FlagSet
+	note func(format string, args ...any)
 }
 
 // read calls take for every setting of a mapping. Without any it can be empty.
@@ -150,6 +151,10 @@ func (f settingsFile) top(key, value *yaml.Node) error {
 	within = func(key, value *yaml.Node) error {
 		if slices.Contains(section.parts, key.Value) {
 			return f.read(value, within) // a part of the section, such as client
+		}
+		if key.Value == "peer-client-cert-auth" { // many guides have it
+			f.note("%s:%d: %s is ignored, as in etcd; in this section the setting is client-cert-auth", f.path, key.Line, key.Value)
+			return nil
 		}
 		name, other := section.keys[key.Value]
 		if !other {

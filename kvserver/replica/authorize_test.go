@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"net"
@@ -72,6 +73,22 @@ func TestOnlyMembersAreAuthorized(t *testing.T) {
 	}
 	defer empty.Close()
 	joining := &guard{local: &local{config: c.members[0].config, machine: empty}, servers: func() ([]raft.Server, error) { return nil, raft.ErrRaftShutdown }}
+	address, asClient := []net.IP{net.ParseIP("10.9.9.9")}, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	for name, test := range map[string]struct {
+		certificate        *x509.Certificate
+		separate, admitted bool
+	}{
+		"a member without usages":       {&x509.Certificate{IPAddresses: address}, false, true},
+		"a client without usages":       {&x509.Certificate{}, false, false},
+		"a client on a member's host":   {&x509.Certificate{IPAddresses: address, ExtKeyUsage: asClient}, false, false},
+		"--peer-client-cert-file":       {&x509.Certificate{IPAddresses: address, ExtKeyUsage: asClient}, true, true},
+		"a client with a member's name": {&x509.Certificate{Subject: pkix.Name{CommonName: "m0"}, ExtKeyUsage: asClient}, true, false},
+	} {
+		joining.config.SeparateClientCert = test.separate
+		if err := joining.authorize(test.certificate); (err == nil) != test.admitted {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
 	for pair, admitted := range map[*pki.Pair]bool{
 		new(bundle.Hosts["m0"].Peer): true, new(bundle.Hosts["renamed"].Peer): true, new(bundle.Hosts["stranger"].Peer): false,
 	} {

@@ -147,17 +147,18 @@ func (g *guard) knownMembers() []machine.Member {
 }
 
 // authorize accepts certificates that a server can use and that are issued to the
-// name of a member or to the host of one of its peer URLs.
+// name of a member or to the host of one of its peer URLs. Where members connect with client
+// certificates, such a certificate must have that host: those of muster's clients have none.
 func (g *guard) authorize(certificate *x509.Certificate) error {
-	serves := false
+	serves := len(certificate.ExtKeyUsage)+len(certificate.UnknownExtKeyUsage) == 0 // it allows every usage
 	for _, usage := range certificate.ExtKeyUsage {
 		serves = serves || usage == x509.ExtKeyUsageServerAuth || usage == x509.ExtKeyUsageAny
 	}
-	if !serves {
+	if !serves && !g.config.SeparateClientCert {
 		return fmt.Errorf("the certificate of %q is a client certificate, not a peer certificate", certificate.Subject.CommonName)
 	}
 	for _, member := range g.knownMembers() {
-		if member.Name != "" && member.Name == certificate.Subject.CommonName {
+		if serves && member.Name != "" && member.Name == certificate.Subject.CommonName {
 			return nil
 		}
 		for _, peerURL := range member.PeerURLs {

@@ -88,6 +88,8 @@ type Config struct {
 	ServerTLS, ClientTLS *tls.Config
 	// Secured, unless nil, is called with each connection after its TLS handshake.
 	Secured func(*tls.Conn)
+	// SeparateClientCert says that the members connect with other certificates than they serve.
+	SeparateClientCert bool
 	// CheckAddress judges where a peer's certificate is used from; see peerport.
 	CheckAddress func(context.Context, *x509.Certificate, net.Addr) error
 	// Sockets opens the peer port's sockets; nil is net.Listen.

@@ -100,6 +100,7 @@ type Voter struct {
 // MemberFile is the part of member.json that muster reads. IDs are hexadecimal.
 type MemberFile struct {
 	Cluster, Member, Name, Token string
+	Snapshot                     string // empty unless the cluster was restored
 	Removed, Replaced            bool
 	Diverged                     *Divergence
 }

@@ -45,7 +45,7 @@ func parseTrust(contents [][]byte) (*trust, error) {
 	t.monitoring = t.pool.Clone()
 	for block, rest := pem.Decode(contents[0]); block != nil; block, rest = pem.Decode(rest) {
 		ca, err := x509.ParseCertificate(block.Bytes)
-		if err != nil || !ca.IsCA {
+		if err != nil || !ca.IsCA && ca.Version > 1 {
 			continue
 		}
 		// A CA whose key cannot be put into a certificate stays usable for other clients.
