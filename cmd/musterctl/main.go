@@ -32,12 +32,8 @@ func main() {
 		os.Exit(runShell(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}
 	if args, ok := offline(os.Args); ok {
-		command := newOfflineCommand()
-		command.SetArgs(args)
-		if err := command.Execute(); err != nil {
-			os.Exit(cobrautl.ExitError) // the command has printed the error
-		}
-		return
+		exitOn(checkSubcommand(newOfflineCommand(), args))
+		os.Exit(runOffline(newOfflineCommand(), args))
 	}
 	for _, proxy := range []string{"gateway", "grpc-proxy"} {
 		if args, ok := ownCommand(os.Args, proxy); ok {
@@ -51,13 +47,7 @@ func main() {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 		err := own.ExecuteContext(ctx)
 		stop()
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "error:", err)
-			if fix := hint.Of(err); fix != "" {
-				fmt.Fprintln(os.Stderr, "hint:", fix)
-			}
-			os.Exit(cobrautl.ExitError)
-		}
+		exitOn(err)
 		return
 	}
 	args, lenient, ok, err := v2CommandLine(api, os.Args[1:])
@@ -68,6 +58,10 @@ func main() {
 	if ok {
 		os.Exit(runV2(newV2(lenient, ctlv2.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}), args))
 	}
+	if isSnapshotTool(os.Args[1:]) {
+		os.Exit(runOffline(newSnapshotTool(), os.Args[1:]))
+	}
+	exitOn(checkSubcommand(clientGroups(), corrected(os.Args[1:])))
 	if err := presentCertificates(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(cobrautl.ExitError)
@@ -86,6 +80,17 @@ func main() {
 	if args, ok := ownCommand(os.Args, "version"); ok && len(args) == 0 {
 		fmt.Println("musterctl version:", report.Release())
 	}
+}
+
+func exitOn(err error) {
+	if err == nil {
+		return
+	}
+	fmt.Fprintln(os.Stderr, "error:", err)
+	if fix := hint.Of(err); fix != "" {
+		fmt.Fprintln(os.Stderr, "hint:", fix)
+	}
+	os.Exit(cobrautl.ExitError)
 }
 
 // ownCommandFor returns muster's own command for argv, or nil. These commands are in

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/etcdutl/v3/etcdutl"
+	"go.etcd.io/etcd/pkg/v3/cobrautl"
 )
 
 // flockTimeout is how long upstream's etcdutl waits for a database that
@@ -35,4 +38,21 @@ func newOfflineCommand() *cobra.Command {
 	)
 	root.SetHelpTemplate("{{.UsageString}}")
 	return root
+}
+
+// newSnapshotTool is the offline tool for a command line of etcdctl.
+func newSnapshotTool() *cobra.Command {
+	root := newOfflineCommand()
+	root.Use = "etcdctl"
+	acceptClientFlags(root)
+	etcdutl.OutputFormat = cmp.Or(os.Getenv("ETCDCTL_WRITE_OUT"), etcdutl.OutputFormat)
+	return root
+}
+
+func runOffline(root *cobra.Command, args []string) (exitCode int) {
+	root.SetArgs(args)
+	if root.Execute() != nil { // it has printed the error
+		return cobrautl.ExitError
+	}
+	return 0
 }

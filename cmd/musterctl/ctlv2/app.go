@@ -11,6 +11,7 @@ import (
 	"io"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli"
@@ -93,7 +94,7 @@ func (a App) Run(ctx context.Context, args []string) error {
 		s.watchCommand(), s.execWatchCommand(),
 		s.memberCommands(), s.userCommands(), s.roleCommands(), s.authCommands(),
 	}
-	return app.Run(append([]string{a.Name}, args...))
+	return s.explain(app.Run(append([]string{a.Name}, args...)))
 }
 
 // printVersion sets what is printed of the version, for all apps.
@@ -106,7 +107,8 @@ var printVersion = sync.OnceFunc(func() {
 // session is one command line that is carried out.
 type session struct {
 	App
-	ctx context.Context
+	ctx      context.Context
+	disabled atomic.Bool // see watchedTransport
 }
 
 func (s *session) say(format string, args ...any) { fmt.Fprintf(s.Out, format, args...) }

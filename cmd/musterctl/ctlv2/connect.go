@@ -117,9 +117,11 @@ func (s *session) unsynced(c *cli.Context) (client.Client, error) {
 	if config.Endpoints, err = s.endpoints(c); err != nil {
 		return nil, &Failure{exitError, err}
 	}
-	if config.Transport, err = s.transport(c); err != nil {
+	plain, err := s.transport(c)
+	if err != nil {
 		return nil, &Failure{exitError, err}
 	}
+	config.Transport = watchedTransport{plain, &s.disabled}
 	if login := s.setting(c, "username", "USERNAME"); login != "" {
 		if config.Username, config.Password, err = s.password("Password: ", login); err != nil {
 			return nil, &Failure{exitError, err}
