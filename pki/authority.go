@@ -76,7 +76,8 @@ func parseCAs(bundle []byte) ([]*x509.Certificate, error) {
 		return nil, fmt.Errorf("contains no certificate: %w", err)
 	}
 	for _, cert := range certs {
-		if !cert.IsCA {
+		// "openssl x509 -signkey" creates roots of version 1, which cannot say that they are CAs.
+		if !cert.IsCA && (cert.Version > 1 || cert.CheckSignatureFrom(cert) != nil) {
 			return nil, fmt.Errorf("is the certificate of %q, which is not a CA", cert.Subject.CommonName)
 		}
 	}

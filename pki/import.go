@@ -1,11 +1,13 @@
 package pki
 
 import (
+	"cmp"
 	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 )
 
 // Import puts the CA of a cluster that somebody else has made into the
@@ -69,3 +71,25 @@ func signerFirst(bundle, key []byte) ([]byte, error) {
 // HasKey says whether the directory holds the CA key, in clear or
 // encrypted.
 func (s *Store) HasKey() (bool, error) { return s.look().exists(caKey) }
+
+// TemporaryClient returns a pair for muster's own user that is valid for a day, and writes no file.
+// Without a CA and its key, a CA that is discarded signs it.
+func TemporaryClient(cert, key []byte) (pair Pair, err error) {
+	const lifetime = 24 * time.Hour
+	switch {
+	case len(cert) == 0:
+		if key, err = newKey(ECDSAP256); err == nil {
+			cert, err = selfSign(key, lifetime)
+		}
+	default:
+		cert, err = signerFirst(cert, key)
+	}
+	if err != nil {
+		return pair, err
+	}
+	ca, err := parseAuthority(cert, key)
+	if err != nil || ca.key == nil {
+		return pair, cmp.Or(err, ErrKeyMissing)
+	}
+	return ca.issue(client(HealthcheckUser), ECDSAP256, time.Now(), lifetime)
+}

@@ -21,6 +21,17 @@ type AdoptOptions struct {
 	Confirm func(context.Context, adoption.Takeover) (bool, error)
 	// Undo starts the old members of an interrupted run again instead.
 	Undo bool
+	// NewCA allows an adoption after which each client needs new certificates: that of an etcd without
+	// TLS, without client certificates, or without the key of its CA.
+	NewCA bool
+	// DropV2 allows a move, in either direction, that leaves the data of the v2 API behind.
+	DropV2 bool
+	// RootPassword is that of etcd's user root, for old members that do not give muster's certificate that role.
+	RootPassword string
+}
+
+func (how AdoptOptions) adoption() *adoption.Adoption {
+	return &adoption.Adoption{CAKey: how.CAKey, NewCA: how.NewCA, DropV2: how.DropV2, Undoes: how.Undo, RootPassword: how.RootPassword}
 }
 
 // AdoptReport is the outcome of an Adopt that succeeded.
@@ -54,12 +65,15 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		engine.EachHost("programs", a.Programs.Install),
 		engine.EachHost("check the program", a.CheckProgram),
 		engine.EachHost("files", a.InstallFiles),
+		engine.EachHost("prepare", a.Prepare),
+		engine.Together("user", a.AddUser),
 	}
 	if a.InPlace() {
 		return append(steps,
 			engine.Together("take over", a.TakeOver),
 			engine.Together("ready", a.Members.AwaitReady),
 			engine.Together("verify", a.Verify),
+			engine.EachHost("backups", install.Backup),
 		)
 	}
 	return append(steps,
@@ -80,15 +94,16 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		engine.EachHost("finish", a.Finish),
 		engine.Together("unseal", a.Unseal),
 		engine.Together("verify", a.Verify),
+		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy", a.Tidy),
 	)
 }
 
-// Adopt takes over an etcd that kubeadm, etcdadm or kubespray has installed on
+// Adopt takes over an etcd that a unit or a static pod runs on
 // the hosts of the inventory. Its members go on, one at a time, with the data
 // they have when the inventory names etcd as the server and their data directory
 // as dataDir. Otherwise the data is moved by a snapshot, and writes are refused
-// for as long as that takes. The cluster's CA stays. Nothing is deleted, and what
+// for as long as that takes. The cluster's CA stays if it can. Nothing is deleted, and what
 // ran the old members is kept beside.
 //
 // It may be run again at any time: a run that failed or was killed is gone on
@@ -101,21 +116,22 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		return nil, err
 	}
 	defer finish(s, o)
-	a := &adoption.Adoption{State: s, CAKey: how.CAKey}
+	a := how.adoption()
+	a.State = s
 	err = a.Do(ctx, append(lookSteps(a), engine.Together("plan", a.PlanKubeadm(how.Undo)))...)
 	switch {
 	case err != nil:
 	case how.Undo:
-		err = a.Do(ctx, engine.Together("confirm", a.ConfirmReturn(how.Confirm)), engine.Together("undo", a.Undo))
+		err = a.Do(ctx, engine.Together("preflight", a.CheckReturn), engine.Together("confirm", a.ConfirmReturn(how.Confirm)), engine.Together("undo", a.Undo))
 	default:
-		err = a.Do(ctx, engine.Together("preflight", a.Preflight), engine.Together("confirm", a.Confirm(how.Confirm)))
+		err = a.Do(ctx, engine.Together("preflight", a.Preflight), engine.Together("preflight", a.CheckConsent), engine.Together("confirm", a.Confirm(how.Confirm)))
 		if err == nil && a.IsOver() {
 			err = a.Do(ctx, engine.Together("ready", a.Members.AwaitReady), engine.Together("verify", a.Verify))
 		} else if err == nil {
 			err = a.Do(ctx, append(adoptSteps(a), engine.Together("look for its key", a.ReportKeys))...)
 		}
 		if err == nil {
-			err = a.Do(ctx, engine.EachHost("old data", olddata.Retire))
+			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", olddata.Retire)}, backupSteps(s)...)...)
 		}
 	}
 	if err == nil {

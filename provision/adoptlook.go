@@ -2,11 +2,13 @@ package provision
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"gopkg.in/yaml.v3"
 
@@ -42,7 +44,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	missing := engine.Together("find", func(context.Context) error {
 		problems, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
 			if a.Old(e.Name) == nil {
-				e.Problem(found.ErrNothing.Error(), "name only hosts on which etcd is installed")
+				e.Problem(found.ErrNothing.Error(), "start it, and name only hosts on which etcd is installed")
 			}
 			return nil
 		}))
@@ -63,7 +65,12 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	return f, nil
 }
 
-var memberName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var notInName = regexp.MustCompile(`[^a-z0-9.-]+`)
+
+// memberName returns the name of an old member in the spelling that an inventory allows.
+func memberName(old *adoption.Old) string {
+	return notInName.ReplaceAllString(strings.ToLower(old.Name()), "-")
+}
 
 // describe makes an inventory of what was found.
 func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, topology inventory.Topology) *FoundEtcd {
@@ -75,16 +82,21 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 		carried, left := old.Carried()
 		flags = append(flags, carried)
 		maps.Copy(f.Left, left)
-		named[old.Name()]++
+		named[memberName(old)]++
 		one := inventory.Host{Address: h.Address, SSH: h.SSH, Server: inventory.Server{
 			ClientPort: other(old.ClientPort(), inventory.DefaultClientPort),
 			PeerPort:   other(old.PeerPort(), inventory.DefaultPeerPort),
 		}}
-		if at := old.Address(); at != h.Address {
+		if at := old.InternalAddress(h.Address); at != h.Address {
 			one.InternalAddress = at
 		}
-		if port := old.MetricsPort(); port != 0 {
-			one.Server.MetricsPort = other(port, inventory.DefaultMetricsPort)
+		port := cmp.Or(old.MetricsPort(), inventory.DefaultMetricsPort)
+		for port == old.ClientPort() || port == old.PeerPort() {
+			port++
+		}
+		one.Server.MetricsPort = other(port, inventory.DefaultMetricsPort)
+		if suites := carried["cipher-suites"]; suites != "" && !strings.Contains(suites, "ECDSA") {
+			f.Inventory.PKI.KeyAlgorithm = inventory.RSA2048
 		}
 		one.Server.MetricsAddress, one.Server.DataDir = old.MetricsAddress(), newDataDir(old, server, topology)
 		f.Inventory.Hosts = append(f.Inventory.Hosts, one)
@@ -94,7 +106,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 	f.Inventory.CompressLog = server == ""
 	for i := range f.Inventory.Hosts {
 		h := &f.Inventory.Hosts[i]
-		if name := a.Old(hosts.Hosts[i].Name).Name(); memberName.MatchString(name) && named[name] == 1 {
+		if name := memberName(a.Old(hosts.Hosts[i].Name)); named[name] == 1 && allowed(inventory.Cluster{Hosts: []inventory.Host{{Name: name, Address: "192.0.2.2"}}}) {
 			h.Name = name
 		}
 		if len(own[i]) > 0 {
@@ -117,13 +129,18 @@ func newDataDir(old *adoption.Old, server string, topology inventory.Topology) s
 	switch {
 	case server != "":
 		return dir
-	case !allowed(inventory.Cluster{Server: inventory.Server{DataDir: dir}}) || dir == inventory.StackedDataDir:
 	case topology == inventory.Stacked:
-		return dir
-	case old.Mount != "/" && old.Mount != dir:
-		return dir + "-muster"
+	case old.Mount == "/" || strings.HasPrefix(inventory.DefaultDataDir, old.Mount+"/"):
+		return ""
+	case old.Mount == dir:
+		dir += "/muster"
+	default:
+		dir += "-muster"
 	}
-	return ""
+	if dir == inventory.StackedDataDir || !allowed(inventory.Cluster{Server: inventory.Server{DataDir: dir}}) {
+		return ""
+	}
+	return dir
 }
 
 // describeClients adds the names under which clients know the members, and the kube-apiservers whose
@@ -151,7 +168,7 @@ func describeClients(c *inventory.Cluster, a *adoption.Adoption) {
 
 // allowed reports whether an inventory may have some settings. The takeover warns of the others.
 func allowed(settings inventory.Cluster) bool {
-	settings.Name, settings.Hosts = "any", []inventory.Host{{Address: "192.0.2.1"}}
+	settings.Name, settings.Hosts = "any", append(settings.Hosts, inventory.Host{Name: "example.invalid", Address: "192.0.2.1"})
 	text, err := yaml.Marshal(settings)
 	if err == nil {
 		_, _, err = inventory.Load("muster.yaml", bytes.NewReader(text))
@@ -181,7 +198,12 @@ func lift(hosts []inventory.Host, field func(*inventory.Host) *string, top *stri
 
 // CheckAdoption says what Adopt would do, or why it would not. It only reads.
 func CheckAdoption(ctx context.Context, cluster *inventory.Cluster, o Options) (*adoption.Takeover, error) {
-	a := &adoption.Adoption{}
+	return CheckAdoptionWith(ctx, cluster, o, AdoptOptions{})
+}
+
+// CheckAdoptionWith is CheckAdoption for the options that Adopt will get.
+func CheckAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (*adoption.Takeover, error) {
+	a := how.adoption()
 	if err := inspect(ctx, cluster, o, a, engine.Together("examine", a.Examine), engine.Together("plan", a.PlanKubeadm(false))); err != nil {
 		return nil, err
 	}
@@ -191,11 +213,16 @@ func CheckAdoption(ctx context.Context, cluster *inventory.Cluster, o Options) (
 
 // RehearseAdoption makes the checks of Adopt, and moves a copy of the data to a musterd on the
 // workstation. It changes no host, and deletes the copy. caKey is as in AdoptOptions.
-func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options, caKey []byte) (result *adoption.Rehearsal, err error) {
-	a := &adoption.Adoption{CAKey: caKey}
+func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options, caKey []byte) (*adoption.Rehearsal, error) {
+	return RehearseAdoptionWith(ctx, cluster, o, AdoptOptions{CAKey: caKey})
+}
+
+// RehearseAdoptionWith is RehearseAdoption for the options that Adopt will get.
+func RehearseAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (result *adoption.Rehearsal, err error) {
+	a := how.adoption()
 	err = inspect(ctx, cluster, o, a,
 		engine.Together("check", a.CheckRehearsal),
-		engine.Together("examine", a.Examine),
+		engine.Together("examine", a.Preflight),
 		engine.Together("plan", a.PlanKubeadm(false)),
 		engine.Together("rehearsal", func(ctx context.Context) (err error) {
 			result, err = a.RehearseLocally(ctx)

@@ -37,7 +37,7 @@ func (a *adoptionLab) mustRefuse(how AdoptOptions, want string) {
 func TestAdoptRefusesWhatIsNoEtcd(t *testing.T) {
 	t.Parallel()
 	a := &adoptionLab{lab: newLab(t, 1)}
-	a.mustRefuse(AdoptOptions{}, "controller-0: there is no etcd installed by kubeadm, etcdadm or kubespray")
+	a.mustRefuse(AdoptOptions{}, "controller-0: no etcd runs on this host")
 	if _, err := FindEtcd(a.context(), a.cluster, a.opts, "", ""); err == nil || !strings.Contains(err.Error(), "name only hosts on which etcd is installed") {
 		t.Errorf("find: %v", err)
 	}

@@ -85,7 +85,7 @@ func advised(s *converge.State, step func(context.Context) error) func(context.C
 // refuseOtherCluster stops an operation whose inventory does not describe the cluster on its hosts.
 func refuseOtherCluster(s *converge.State) error {
 	found := &preflight.Error{}
-	for _, f := range s.Findings.With(diagnosis.OtherCluster, diagnosis.MembersDiffer) {
+	for _, f := range s.Findings.With(diagnosis.OtherCluster, diagnosis.MembersDiffer, diagnosis.RestoredByHand) {
 		if f.Blocks {
 			found.Add(f.Where, f.What, f.Remedy)
 		}

@@ -83,7 +83,7 @@ func Top(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOpti
 	})
 }
 
-// TopOfEtcd is Top for an etcd that kubeadm, etcdadm or kubespray has installed. Of the cluster it
+// TopOfEtcd is Top for an etcd that muster did not install. Of the cluster it
 // uses only how the hosts are reached. The client certificate is read from a host, and stays in memory.
 func TopOfEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, how TopOptions) error {
 	return topOfHosts(ctx, hosts, o, how, func(h *engine.Host) (census.Member, error) {

@@ -3,6 +3,7 @@ package templates
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"text/template"
 )
 
@@ -41,4 +42,10 @@ func EscapeVariables(s string) string { return variable.ReplaceAllString(s, "$$$
 // Render returns the inventory as YAML with comments for its reader.
 func (i Inventory) Render() ([]byte, error) {
 	return render("inventory.yaml.tmpl", template.FuncMap{"quote": quoteInventory}, i)
+}
+
+// BackupSection returns the field backup with its comments, without a line break at the end.
+func (i Inventory) BackupSection() (string, error) {
+	text, err := render("inventory-backup.yaml.tmpl", template.FuncMap{"quote": quoteInventory}, i)
+	return strings.TrimSpace(string(text)), err
 }

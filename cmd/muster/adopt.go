@@ -21,6 +21,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/adoption"
+	"muster/provision/found"
 	"muster/provision/inventory"
 	"muster/provision/pemfile"
 	"muster/provision/shellword"
@@ -29,12 +30,14 @@ import (
 // adoptFlags are the flags of adopt.
 type adoptFlags struct {
 	operationFlags
-	identityFile string
-	keepEtcd     string // path of the etcd program
-	caKey        string // path of the CA key
-	undo         bool
-	rehearse     bool
-	topology     string // empty: keep the current one
+	identityFile  string
+	keepEtcd      string // path of the etcd program
+	caKey         string // path of the CA key
+	rootPassword  string // path of a file
+	newCA, dropV2 bool
+	undo          bool
+	rehearse      bool
+	topology      string // empty: keep the current one
 }
 
 // readCAKey returns nil without --ca-key.
@@ -52,15 +55,46 @@ func (f adoptFlags) readCAKey() ([]byte, error) {
 	return key, nil
 }
 
+// options reads the files that the flags name.
+func (f adoptFlags) options() (how provision.AdoptOptions, err error) {
+	how = provision.AdoptOptions{Undo: f.undo, NewCA: f.newCA, DropV2: f.dropV2}
+	if f.rootPassword != "" {
+		text, err := os.ReadFile(f.rootPassword)
+		if err != nil {
+			return how, usage.Error(fmt.Errorf("read the password: %w", err), "pass a readable file with --root-password-file")
+		}
+		how.RootPassword = strings.TrimRight(string(text), "\r\n")
+	}
+	how.CAKey, err = f.readCAKey()
+	return how, err
+}
+
+// secondStep returns the command that takes over what the first step has found.
+func (f adoptFlags) secondStep(file string, t *adoption.Takeover) string {
+	words := []string{"muster", adoptName, "-f", file}
+	for _, flag := range [][]string{{"--ca-key", f.caKey}, {"--root-password-file", f.rootPassword}, {"--binary-dir", f.binaryDir}} {
+		if flag[1] != "" {
+			words = append(words, flag...)
+		}
+	}
+	if t.NewCA {
+		words = append(words, "--new-ca")
+	}
+	if f.dropV2 {
+		words = append(words, "--drop-v2")
+	}
+	return shellword.Join(words...)
+}
+
 const adoptName = "adopt"
 
 func newAdoptCommand(a *app) *cobra.Command {
 	var flags adoptFlags
 	cmd := &cobra.Command{
 		Use:   adoptName + " [[user@]address[:port]...]",
-		Short: "take over an etcd cluster that kubeadm, etcdadm or kubespray has installed",
-		Long: `adopt takes over an etcd cluster that kubeadm, etcdadm or kubespray has
-installed. It is used in two steps:
+		Short: "take over an existing etcd cluster",
+		Long: `adopt takes over an etcd cluster that systemd units or static pods run. It reads
+the settings from the running processes, and is used in two steps:
 
     muster adopt HOST...  inspects the hosts, prints what it finds, and writes an
                           inventory to the file given with --file; changes nothing
@@ -82,7 +116,8 @@ There are two modes:
     a time while the others serve.
 
 In both modes the cluster keeps its CA, so clients keep their certificates. The
-CA key is copied from a host, or read from the file given with --ca-key.
+CA key is copied from a host, or read from the file given with --ca-key. An etcd
+without TLS needs --new-ca: each client then needs a new URL and certificates.
 
 adopt sets etcd.external in the ConfigMap kubeadm-config, so that kubeadm leaves
 the members alone. From then on only muster renews their certificates.
@@ -119,6 +154,9 @@ to the old members. Writes are refused until all data is verified on them.`,
 	f.StringVar(&flags.identityFile, "identity-file", "", "with hosts: SSH private key file")
 	f.StringVar(&flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the program at this path")
 	f.StringVar(&flags.caKey, "ca-key", "", "CA key file, if the key is on no host")
+	f.BoolVar(&flags.newCA, "new-ca", false, "create a CA, although each client then needs new certificates")
+	f.BoolVar(&flags.dropV2, "drop-v2", false, "move the cluster without its data of the v2 API")
+	f.StringVar(&flags.rootPassword, "root-password-file", "", "file with the password of etcd's user root, if authentication is enabled")
 	f.StringVar(&flags.topology, "topology", "", "with hosts: external or stacked (default stacked if kubeadm runs etcd, else external)")
 	f.BoolVar(&flags.rehearse, "rehearse", false, "try the move with a copy on this machine, and change nothing")
 	f.BoolVar(&flags.undo, "undo", false, "return the cluster to its old members")
@@ -131,8 +169,12 @@ to the old members. Writes are refused until all data is verified on them.`,
 
 // inspectEtcd finds the etcd on the given hosts and writes its inventory.
 func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) error {
-	if flags.undo || flags.caKey != "" && !flags.rehearse {
-		return usage.Error(errors.New("--undo and --ca-key cannot be used with hosts"), "omit the hosts; muster adopt then uses the inventory")
+	if flags.undo {
+		return usage.Error(errors.New("--undo cannot be used with hosts"), "omit the hosts; muster adopt then uses the inventory")
+	}
+	how, err := flags.options()
+	if err != nil {
+		return err
 	}
 	file, err := a.oneFile()
 	if err != nil {
@@ -169,14 +211,14 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 	}
 	printWarnings(a.err, warnings)
 	if flags.rehearse {
-		return a.rehearse(ctx, flags, cluster)
+		return a.rehearse(ctx, flags, how, cluster)
 	}
-	found, err := provision.CheckAdoption(ctx, cluster, a.options(ctx, flags.operationFlags, quiet))
+	takeover, err := provision.CheckAdoptionWith(ctx, cluster, a.options(ctx, flags.operationFlags, quiet), how)
 	if err != nil {
 		return a.explain(err)
 	}
-	event := foundEvent{Time: time.Now(), Kind: "found", Found: *found, Left: etcd.Left}
-	if err := a.print.Notice(event, output.Textf("%s%s", takeoverText(*found), leftText(etcd.Left))); err != nil {
+	event := foundEvent{Time: time.Now(), Kind: "found", Found: *takeover, Left: etcd.Left}
+	if err := a.print.Notice(event, output.Textf("%s", takeoverText(*takeover))); err != nil {
 		return err
 	}
 	if file == standardInput {
@@ -186,7 +228,7 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 	if err := inventories.WriteNew(file, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "wrote %s; no host was changed\nnext: muster adopt -f %s\n", file, shellword.Quote(file))
+	fmt.Fprintf(a.err, "wrote %s; no host was changed\nnext: %s\n", file, flags.secondStep(file, takeover))
 	return nil
 }
 
@@ -204,10 +246,10 @@ func takeoverText(t adoption.Takeover) string {
 	if t.Returns {
 		fmt.Fprintf(&b, "cluster %s returns to its old members, database size %s:\n", t.Cluster, humanize.IBytes(uint64(max(t.Bytes, 0)))) //nolint:gosec // not negative
 		for _, h := range t.Hosts {
-			fmt.Fprintf(&b, "  %s: etcd installed by %s (%s), data in %s\n", h.Name, h.Installer, h.Source, h.DataDir)
+			fmt.Fprintf(&b, "  %s: etcd %s, data in %s\n", h.Name, originText(h), h.DataDir)
 		}
 		b.WriteString("Everything written since the takeover is moved back too. Writes are refused until all data is verified\non the old members, and reads while no member is running. The current data is kept.\n")
-		return b.String() + kubeadmText(t)
+		return b.String() + kubeadmText(t) + takeoverWarnings(t)
 	}
 	b.WriteString(oldMembersText(t))
 	switch {
@@ -216,7 +258,7 @@ func takeoverText(t adoption.Takeover) string {
 	default:
 		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. This takes some seconds, and longer with more data: --rehearse\nestimates how long. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
 	}
-	return b.String() + kubeadmText(t) + takeoverWarnings(t)
+	return b.String() + kubeadmText(t) + leftText(t.Dropped) + takeoverWarnings(t)
 }
 
 func oldMembersText(t adoption.Takeover) string {
@@ -230,9 +272,16 @@ func oldMembersText(t adoption.Takeover) string {
 		case h.Leader:
 			state += ", leader"
 		}
-		fmt.Fprintf(&b, "  %s: %s, installed by %s (%s), data in %s\n", h.Name, state, h.Installer, h.Source, h.DataDir)
+		fmt.Fprintf(&b, "  %s: %s, %s, data in %s\n", h.Name, state, originText(h), h.DataDir)
 	}
 	return b.String()
+}
+
+func originText(h adoption.TakeoverHost) string {
+	if h.Installer == string(found.Other) {
+		return "started by " + h.Source
+	}
+	return fmt.Sprintf("installed by %s (%s)", h.Installer, h.Source)
 }
 
 func takeoverWarnings(t adoption.Takeover) string {
@@ -265,12 +314,12 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	if err != nil {
 		return err
 	}
-	if flags.rehearse {
-		return a.rehearse(ctx, flags, cluster)
-	}
-	how := provision.AdoptOptions{Undo: flags.undo}
-	if how.CAKey, err = flags.readCAKey(); err != nil {
+	how, err := flags.options()
+	if err != nil {
 		return err
+	}
+	if flags.rehearse {
+		return a.rehearse(ctx, flags, how, cluster)
 	}
 	how.Confirm = func(ctx context.Context, t adoption.Takeover) (bool, error) {
 		_ = a.print.Notice(nil, output.Textf("%s", takeoverText(t)))
@@ -298,7 +347,11 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 		fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
 		printMembers(w, report.Status)
 		fmt.Fprintf(w, "\nFrom now on only muster renews the certificates of etcd. kubeadm upgrade and kubeadm certs renew do not.\nTo keep them valid, %s\n", provision.RenewalAdvice(cluster))
-		fmt.Fprintf(w, "\nnext: change the cluster with muster apply. Remove the files of the old etcd when you no longer need them.\n")
+		advice := a.completer(len(a.selected) > 0, cluster)
+		if flags.newCA {
+			fmt.Fprintf(w, "\nEach client needs the URL %s and the files of: %s\n", cluster.Hosts[0].ClientURL(), advice.Complete("muster certs export --client app ./app-pki"))
+		}
+		fmt.Fprintf(w, "\nnext: change the cluster with %s. Its data is in %s; an undo needs the other files of the old etcd.\n", advice.Complete("muster apply"), cluster.Hosts[0].Server.DataDir)
 	})
 }
 

@@ -68,7 +68,7 @@ func (w *workstation) adopts(t *testing.T) {
 		}
 	}
 	text, err := os.ReadFile(file)
-	if err != nil || !strings.Contains(string(text), "heartbeat-interval: \"150\"") {
+	if err != nil || !strings.Contains(string(text), "heartbeat-interval: \"150\"") || !strings.Contains(string(text), "\n  schedule: daily\n") {
 		t.Errorf("%v\n%s", err, text)
 	}
 	mustContain(t, w.run(t, "top", "--interval", "200ms", "-f", file), "they are from a snapshot")

@@ -14,12 +14,8 @@ import (
 	"muster/provision/inventory"
 )
 
-func (a *app) rehearse(ctx context.Context, flags adoptFlags, cluster *inventory.Cluster) error {
-	key, err := flags.readCAKey()
-	if err != nil {
-		return err
-	}
-	r, err := provision.RehearseAdoption(ctx, cluster, a.options(ctx, flags.operationFlags, a.lineReporter(a.err)), key)
+func (a *app) rehearse(ctx context.Context, flags adoptFlags, how provision.AdoptOptions, cluster *inventory.Cluster) error {
+	r, err := provision.RehearseAdoptionWith(ctx, cluster, a.options(ctx, flags.operationFlags, a.lineReporter(a.err)), how)
 	if err != nil {
 		return a.explain(err)
 	}

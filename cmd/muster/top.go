@@ -46,8 +46,8 @@ not of Kubernetes are grouped by their prefix. It also shows the share of the qu
 and the time until it is full. It changes nothing and never prints values.
 
 Without an argument it reads the running cluster of the inventory. It also reads a
-snapshot, a time of the continuous backup (--at), an etcd that kubeadm, etcdadm or
-kubespray has installed (--host), and any other etcd (--endpoints). A note says what
+snapshot, a time of the continuous backup (--at), an etcd that a unit or a
+static pod runs (--host), and any other etcd (--endpoints). A note says what
 the source cannot tell.
 
 etcd and earlier releases of musterd cannot list the sizes of their keys. From them top

@@ -13,16 +13,18 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/kubeadm"
-	"muster/provision/membership"
+	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
 	"muster/provision/restore"
 )
 
-// Adoption holds the steps that take over an etcd which kubeadm, etcdadm or
-// kubespray has installed on all hosts. Where the inventory's data directory is
+// Adoption holds the steps that take over an etcd which a unit or a static pod
+// runs on all hosts. Where the inventory's data directory is
 // the old one, the new members use it, one after the other. Otherwise their
 // data is moved by a snapshot: writes are blocked from before it is taken until
 // it is verified that the new members have all of it.
@@ -34,11 +36,17 @@ type Adoption struct {
 	*converge.State
 	// CAKey is the CA key in PEM, when it is on no host.
 	CAKey []byte
+	// NewCA, DropV2 and RootPassword are as in provision.AdoptOptions, and Undoes is its Undo.
+	NewCA, DropV2, Undoes bool
+	RootPassword          string
 	// Pause is for how long writes were blocked.
 	Pause time.Duration
 
-	mu   sync.Mutex
-	olds map[string]*Old // by host; none where only the record is left
+	mu     sync.Mutex
+	olds   map[string]*Old // by host; none where only the record is left
+	jobs   map[string]evidence.Reading[[]string]
+	access access
+	rights diagnosis.Rights
 	// toMove is the snapshot that the new members begin with, sealedAt when
 	// writes were blocked first, as far as this run knows.
 	toMove   *restore.Restore
@@ -63,12 +71,17 @@ func (a *Adoption) Look(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return err
 	}
+	var jobs evidence.Reading[[]string]
+	if !h.Facts.Adoption.Done {
+		jobs = evidence.ReadJobs(ctx, subject.Host(h), old.namedDir, old.Unit)
+		old.dropIgnoredV2(ctx, h)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.olds == nil {
-		a.olds = map[string]*Old{}
+		a.olds, a.jobs = map[string]*Old{}, map[string]evidence.Reading[[]string]{}
 	}
-	a.olds[h.Name] = old
+	a.olds[h.Name], a.jobs[h.Name] = old, jobs
 	return nil
 }
 
@@ -103,8 +116,7 @@ func (a *Adoption) begun() bool {
 	return slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Adoption != (observed.Adoption{}) })
 }
 
-// Survey asks the members who they are, with the certificates of the
-// workstation, or as long as there are none with those of a host.
+// Survey asks the members who they are, with the credentials that the adoption will use.
 func (a *Adoption) Survey(ctx context.Context) error {
 	if err := preflight.Outdated(a.Run, a.PKI); err != nil {
 		return err
@@ -116,25 +128,16 @@ func (a *Adoption) Survey(ctx context.Context) error {
 	if err := a.checkCA(bundle.CA); err != nil {
 		return err
 	}
-	if len(bundle.CA) == 0 || len(bundle.HealthcheckClient.Cert) == 0 {
-		for _, h := range a.Hosts {
-			if old := a.olds[h.Name]; old != nil {
-				bundle.CA, bundle.HealthcheckClient = old.CACert, old.client
-				if len(old.client.Cert) > 0 {
-					break
-				}
-			}
-		}
-	}
 	a.Identify(bundle)
-	a.Roster = membership.Roster{}
-	if len(bundle.CA) > 0 {
-		if len(bundle.HealthcheckClient.Cert) == 0 {
-			return errNoClient
-		}
-		if err := a.Ask(ctx, a.Hosts); err != nil {
-			return err
-		}
+	if err := a.findKey(ctx); err != nil {
+		return err
+	}
+	if err := a.readAccess(ctx); err != nil {
+		return err
+	}
+	a.askRunning()
+	if err := a.Ask(ctx, a.Hosts); err != nil {
+		return err
 	}
 	bootstraps := map[string]desired.Bootstrap{}
 	for _, h := range a.Hosts {
@@ -156,6 +159,7 @@ func (a *Adoption) MakeCertificates(ctx context.Context) error {
 	if err := a.State.MakeCertificates(ctx); err != nil {
 		return err
 	}
+	a.askRunning()
 	if err := a.CompareAll(ctx); err != nil {
 		return err
 	}
@@ -180,5 +184,25 @@ func (a *Adoption) adoption(h *engine.Host) observed.Adoption {
 	own := oldOf(a.olds[h.Name])
 	own.InPlace = a.inPlace(h)
 	own.Version = a.Roster.Views[h.Name].Version
+	for _, l := range a.Roster.Members { // the flag counts only at the first start
+		if a.isMember(h, l) && len(a.Roster.Members) > 1 && !slices.Contains(l.PeerURLs, own.PeerURL) {
+			own.PeerURL = l.PeerURLs[0]
+		}
+	}
 	return own
+}
+
+// withOld returns the hosts on which an etcd was found.
+func (a *Adoption) withOld() []*engine.Host {
+	return a.Only(func(h *engine.Host) bool { return a.olds[h.Name] != nil })
+}
+
+// isMember reports whether an entry of the member list is that of a host. After a restore by hand
+// it can have any peer URL.
+func (a *Adoption) isMember(h *engine.Host, l plan.Listed) bool {
+	if slices.Contains(l.PeerURLs, h.Want.Member.PeerURL) {
+		return true
+	}
+	old := a.olds[h.Name]
+	return !a.inPlace(h) && (a.Roster.Views[h.Name].MemberID == l.ID || slices.Contains(l.PeerURLs, h.Facts.Adoption.PeerURL) || old != nil && slices.Contains(l.PeerURLs, old.PeerURL()))
 }

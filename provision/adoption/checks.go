@@ -9,6 +9,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/internal/seal"
@@ -24,35 +25,6 @@ var oldestReadable = semver.Version{Major: 3, Minor: 4}
 
 const moveHint = "remove dataDir from the inventory, so that muster moves the data with a snapshot"
 
-// checkCA makes sure that the hosts, and the workstation if it has a CA, trust the same CA:
-// with two of them there are two clusters.
-func (a *Adoption) checkCA(own []byte) error {
-	first, whose := own, a.Cluster.PKI.Dir
-	found := &preflight.Error{}
-	for _, h := range a.Hosts {
-		old := a.olds[h.Name]
-		if old == nil {
-			continue
-		}
-		if len(first) == 0 {
-			first, whose = old.CACert, h.Name
-		}
-		if !sharesCA(first, old.CACert) {
-			found.Add(h.Name, fmt.Sprintf("etcd on this host trusts a different CA than %s, so they belong to different clusters", whose), "adopt each cluster with its own inventory and pki.dir")
-		}
-	}
-	return found.OrNil()
-}
-
-func sharesCA(a, b []byte) bool {
-	x, err := observed.Fingerprints(a)
-	if err != nil {
-		return false
-	}
-	y, err := observed.Fingerprints(b)
-	return err == nil && slices.ContainsFunc(x, func(sum string) bool { return slices.Contains(y, sum) })
-}
-
 // Preflight is Examine that also prepares the programs.
 func (a *Adoption) Preflight(ctx context.Context) error {
 	if err := a.Examine(ctx); err != nil {
@@ -62,17 +34,31 @@ func (a *Adoption) Preflight(ctx context.Context) error {
 }
 
 // Examine refuses to begin when the members cannot be taken over. It only reads.
-func (a *Adoption) Examine(context.Context) error {
+func (a *Adoption) Examine(ctx context.Context) error {
+	for _, h := range a.withOld() {
+		if closed := &h.Facts.Restrictions.Data.Closed; *closed != "" && !h.Unit().IsPod() && isWithin(a.olds[h.Name].DataDir(), *closed) {
+			a.olds[h.Name].closedDir, *closed = *closed, "" // Prepare opens it
+		}
+	}
 	closes := preflight.PortsExcept(func(s observed.Socket) bool { return strings.Contains(s.Process, "etcd") })
 	problems, err := preflight.Examiner{Run: a.Run, Store: a.PKI}.Examine(a.Hosts,
 		preflight.Returning, preflight.Privilege, preflight.Machine, preflight.Kubelet, preflight.Clock,
-		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.checkData, a.checkIdentity)),
+		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.checkData, a.checkWayBack, a.checkIdentity)),
 	)
 	if err != nil {
 		return err
 	}
 	if len(problems.Problems) == 0 {
 		a.checkMembers(problems)
+	}
+	if len(problems.Problems) == 0 && !a.begun() {
+		a.checkKey(problems)
+		a.checkClient(problems)
+	}
+	if len(problems.Problems) == 0 && !a.begun() {
+		if err := a.checkHandover(ctx, problems); err != nil {
+			return err
+		}
 	}
 	return a.Refuse(problems)
 }
@@ -86,7 +72,7 @@ func (a *Adoption) checkHost(checks ...preflight.Check) preflight.Check {
 			return nil
 		}
 		if a.olds[e.Name] == nil && e.Facts.Adoption == (observed.Adoption{}) {
-			e.Problem(found.ErrNothing.Error(), "remove the host from the inventory")
+			e.Problem(found.ErrNothing.Error(), "start its etcd, or remove the host from the inventory")
 			return nil
 		}
 		return preflight.AsRoot(checks...)(e)
@@ -119,6 +105,12 @@ func (a *Adoption) checkData(e *preflight.Exam) error {
 		e.Problem(dir+" does not contain the data of a member", "set dataDir to the data directory of the etcd on this host")
 	case old.Flags["wal-dir"] != "":
 		e.Problem("the member has its WAL in a separate directory, "+old.Flags["wal-dir"], moveHint)
+	case a.whyNewCA() != "":
+		e.Problem(a.whyNewCA(), moveHint)
+	case len(a.Hosts) > 1 && old.Flags["peer-cert-allowed-cn"] != "":
+		e.Problem("the other members would refuse the name in muster's peer certificate (peer-cert-allowed-cn)", moveHint)
+	case !strings.HasPrefix(old.PeerURL(), "https:") || hostIn(old.ClientURL()) != old.Address():
+		e.Problem("the member cannot keep the URLs "+old.ClientURL()+" and "+old.PeerURL(), moveHint)
 	case !old.OnePeerCA:
 		e.Problem("the members use different CAs for clients and for peers", moveHint)
 	}
@@ -129,9 +121,9 @@ func (a *Adoption) checkData(e *preflight.Exam) error {
 // cluster.
 func (a *Adoption) checkIdentity(e *preflight.Exam) error {
 	old, now, want := a.olds[e.Name], a.Roster, e.Want.Member
-	if old != nil && (old.PeerURL() != want.PeerURL || old.ClientURL() != want.ClientURL) {
+	if old != nil && !e.Facts.Adoption.Done && !old.fits(e.Host.Host, a.inPlace(e.Host)) {
 		e.Problem(fmt.Sprintf("etcd on this host uses %s and %s, but the inventory says %s and %s", old.ClientURL(), old.PeerURL(), want.ClientURL, want.PeerURL),
-			fmt.Sprintf("set internalAddress: %s and server: {clientPort: %d, peerPort: %d}", old.Address(), old.ClientPort(), old.PeerPort()))
+			fmt.Sprintf("set internalAddress: %s and server: {clientPort: %d, peerPort: %d}", old.InternalAddress(e.Address), old.ClientPort(), old.PeerPort()))
 		return nil
 	}
 	if v, ok := now.Views[e.Name]; ok {
@@ -148,7 +140,7 @@ func (a *Adoption) checkIdentity(e *preflight.Exam) error {
 			}
 		}
 	}
-	isListed := slices.ContainsFunc(now.Members, func(l plan.Listed) bool { return slices.Contains(l.PeerURLs, want.PeerURL) })
+	isListed := slices.ContainsFunc(now.Members, func(l plan.Listed) bool { return a.isMember(e.Host, l) })
 	if len(now.Members) > 0 && !isListed {
 		e.Problem(fmt.Sprintf("the cluster has no member at %s: the member on this host was removed, or belongs to another cluster", want.PeerURL), "remove the host from the inventory")
 	}
@@ -157,31 +149,37 @@ func (a *Adoption) checkIdentity(e *preflight.Exam) error {
 
 // checkMembers examines the cluster as a whole.
 func (a *Adoption) checkMembers(problems *preflight.Error) {
-	members, cluster := a.Roster.Members, a.Cluster.Name
-	alive := 0
-	for _, l := range members {
-		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return slices.Contains(l.PeerURLs, h.Want.Member.PeerURL) }) {
+	for _, l := range a.Roster.Members {
+		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.isMember(h, l) }) {
 			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")), "add it to the inventory, or remove the member first")
 		}
 		if l.Learner {
 			problems.Add(cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")), "is a learner", "promote or remove it first")
 		}
-		if l.Alive {
-			alive++
-		}
 	}
-	if a.begun() {
-		return
+}
+
+// checkHandover examines whether the members give muster all their data.
+func (a *Adoption) checkHandover(ctx context.Context, problems *preflight.Error) error {
+	seen, err := a.readHandover(ctx)
+	a.rights = seen.Rights
+	alive, members := len(a.answering()), max(len(a.Roster.Members), len(a.Hosts))
+	if alive <= members/2 && !seen.Denied && !seen.WrongPassword {
+		problems.Add(a.Cluster.Name, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, so the cluster cannot be taken over", alive, members), "start etcd on the other hosts first")
+	} else if refusal := seen.Refusal(); refusal != nil {
+		problems.Add(a.Cluster.Name, refusal.Cause, refusal.Fix)
 	}
-	if alive <= len(members)/2 {
-		problems.Add(cluster, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, so the cluster cannot be taken over", alive, max(len(members), len(a.Hosts))), "start etcd on the other hosts first")
+	return err
+}
+
+// checkWayBack examines whether the old member could be started again.
+func (a *Adoption) checkWayBack(e *preflight.Exam) error {
+	switch old := a.olds[e.Name]; {
+	case old == nil || a.begun():
+	case old.on("force-new-cluster") && len(a.Hosts) > 1:
+		e.Problem("etcd has force-new-cluster, so it would leave the cluster if muster had to start it again", "remove that setting from "+old.Source+", and restart this member")
+	case a.whyNewCA() != "" && slices.ContainsFunc(e.Want.Files, func(f desired.File) bool { return f.Path == old.CA() || f.Path == old.Flags["cert-file"] }):
+		e.Problem("the certificates of a new CA would overwrite those of the old etcd", "pass the hosts with --topology external")
 	}
-	key, err := a.PKI.HasKey()
-	switch {
-	case err != nil:
-		problems.Add(cluster, err.Error(), "")
-	case key || len(a.CAKey) > 0 || a.Cluster.PKI.External:
-	case !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.olds[h.Name] != nil && a.olds[h.Name].CAKey != "" }):
-		problems.Add(cluster, "the CA key is on no host, and muster needs it to create certificates that the other members and the clients trust", "pass the file with --ca-key")
-	}
+	return nil
 }

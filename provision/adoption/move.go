@@ -131,7 +131,7 @@ func (a *Adoption) sealAndSave(ctx context.Context, c *membership.Conversation) 
 	if err != nil {
 		return "", contents, err
 	}
-	first, err := a.stateOf(ctx, c, saved.Revision, a.Hosts...)
+	first, err := a.stateOf(ctx, c, a.Hosts...)
 	if err != nil {
 		return "", contents, err
 	}
@@ -170,6 +170,12 @@ func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error { return a.to
 // Stop stops the old members, all at once.
 func (a *Adoption) Stop(ctx context.Context) error {
 	old := a.Only(func(h *engine.Host) bool { return !h.Facts.Adoption.Done && !h.Facts.Restoring.Moved })
+	if len(old) == len(a.Hosts) {
+		if err := a.recheckV2(ctx); err != nil {
+			return err
+		}
+	}
+	a.askNew()
 	return a.On(old, func(h *engine.Host) error { return stopOld(ctx, h, h.Facts.Adoption) })
 }
 
@@ -192,7 +198,7 @@ func (a *Adoption) compare(ctx context.Context, outcome string) error {
 	want := a.toMove.Contents
 	hashes := map[uint32]string{}
 	for _, h := range a.Hosts {
-		is, err := a.stateOf(ctx, c, want.Revision, h)
+		is, err := a.stateOf(ctx, c, h)
 		if err != nil {
 			return err
 		}
@@ -214,8 +220,8 @@ type state struct {
 	hash           uint32
 }
 
-// stateOf asks the first of some hosts whose member answers.
-func (a *Adoption) stateOf(ctx context.Context, c *membership.Conversation, revision int64, hosts ...*engine.Host) (s state, err error) {
+// stateOf asks the first of some hosts whose member answers. Writes must be blocked.
+func (a *Adoption) stateOf(ctx context.Context, c *membership.Conversation, hosts ...*engine.Host) (s state, err error) {
 	err = c.Until(ctx, "read the revision and the number of keys", func(ctx context.Context) error {
 		failed := membership.ErrNoMember
 		for _, h := range hosts {
@@ -229,7 +235,7 @@ func (a *Adoption) stateOf(ctx context.Context, c *membership.Conversation, revi
 			}
 			var hash *clientv3.HashKVResponse
 			if err == nil {
-				hash, err = client.HashKV(ctx, client.Endpoints()[0], revision)
+				hash, err = client.HashKV(ctx, client.Endpoints()[0], 0)
 			}
 			if err != nil {
 				failed = engine.OnHost(h.Name, fmt.Errorf("%s: %w", h.Name, err))

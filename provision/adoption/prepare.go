@@ -34,6 +34,10 @@ type Takeover struct {
 	// Warnings name the settings of the old members that the inventory does not keep, and what
 	// the old installer must no longer do.
 	Warnings []string `json:"warnings,omitempty"`
+	// Dropped are the flags that the new members will not have, with the reason.
+	Dropped map[string]string `json:"dropped,omitempty"`
+	// NewCA says that each client needs new certificates.
+	NewCA bool `json:"newCA,omitempty"`
 }
 
 // TakeoverHost is one host of a Takeover.
@@ -73,7 +77,10 @@ func (a *Adoption) ConfirmReturn(ask func(context.Context, Takeover) (bool, erro
 			return nil
 		}
 		t := a.Describe()
-		t.Returns, t.Warnings = true, nil
+		t.Returns, t.Warnings, t.Dropped, t.NewCA = true, nil, nil, false
+		if old := a.adoption(a.Hosts[0]); old.ClientURL != "" && !sharesCA(a.access.ca, a.Bundle.CA) {
+			t.Warnings = []string{"each client needs its URL and its certificates from before the adoption again"}
+		}
 		ok, err := ask(ctx, t)
 		if err != nil {
 			return engine.Local(err)
@@ -91,7 +98,7 @@ func (a *Adoption) Describe() Takeover {
 	if a.Hosts[0].Server.Binary != "" {
 		t.Server = "etcd"
 	}
-	t.Kubeadm = a.kubeadmChange
+	t.Kubeadm, t.Warnings, t.Dropped, t.NewCA = a.kubeadmChange, a.changes(), a.dropped(), a.whyNewCA() != ""
 	if a.adoption(a.Hosts[0]).Installer == string(found.Kubespray) {
 		t.Warnings = append(t.Warnings, "kubespray installs and enables "+found.UnitName+" at each run; after the adoption "+olddata.KubesprayAdvice)
 	}
@@ -110,60 +117,6 @@ func (a *Adoption) Describe() Takeover {
 		t.Hosts = append(t.Hosts, TakeoverHost{Name: h.Name, Leader: leads, Installer: adoption.Installer, Version: v.Version, Source: source, DataDir: adoption.DataDir})
 	}
 	return t
-}
-
-// ImportCA brings the CA and its key to the workstation, from where all
-// certificates come from then on.
-func (a *Adoption) ImportCA(ctx context.Context) error {
-	if a.Cluster.PKI.External {
-		return nil
-	}
-	if there, err := a.PKI.HasKey(); err != nil || there {
-		if err != nil {
-			return engine.Local(err)
-		}
-		return nil
-	}
-	cert, key := []byte(nil), a.CAKey
-	for _, h := range a.Hosts {
-		old := a.olds[h.Name]
-		if old == nil {
-			continue
-		}
-		cert = old.CACert
-		if len(key) == 0 && old.CAKey != "" {
-			files, err := h.ReadSecret(ctx, "read the CA key", []string{old.CAKey})
-			if err != nil {
-				return engine.OnHost(h.Name, err)
-			}
-			key = files[old.CAKey]
-		}
-		if len(key) > 0 {
-			break
-		}
-	}
-	if err := a.Share(ctx); err != nil {
-		return err
-	}
-	made, err := a.PKI.Import(ctx, cert, key)
-	if err != nil {
-		return engine.Local(err)
-	}
-	for _, m := range made {
-		a.Changed("certificates", "imported "+m.Path)
-	}
-	return nil
-}
-
-// ReportKeys names the copies of the CA key that the old installer has left on hosts: whoever reads
-// one can create certificates that the cluster trusts.
-func (a *Adoption) ReportKeys(context.Context) error {
-	for _, h := range a.Hosts {
-		if old := a.olds[h.Name]; old != nil && old.CAKey != "" {
-			h.Warn(fmt.Sprintf("%s is the private key of the CA that the cluster trusts; muster uses the copy in %s, so remove this one unless the old installer still needs it", old.CAKey, a.Cluster.PKI.Dir))
-		}
-	}
-	return nil
 }
 
 // CheckProgram makes sure that the server which is installed runs on the host,

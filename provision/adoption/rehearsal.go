@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"time"
 
@@ -83,7 +82,7 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 		return nil, err
 	}
 	r := &Rehearsal{Takeover: a.Describe(), Dropped: a.dropped(), Revision: saved.Revision, Keys: int64(saved.Keys), SnapshotBytes: saved.Size, SaveSeconds: saving.Seconds()}
-	server := rehearsal.Server{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags), CA: a.Members.CA, Client: a.Members.Client}
+	server := rehearsal.Server{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags), Client: a.Members.Client, RootPassword: a.RootPassword}
 	a.Report(engine.Note, "rehearsal", "", "loading the snapshot into musterd on this workstation")
 	started := time.Now()
 	err = server.Run(ctx, func(ctx context.Context, client *clientv3.Client) (err error) {
@@ -122,6 +121,11 @@ func (a *Adoption) hashOfSource(ctx context.Context, saved *snapshot.Saved) (*cl
 	ctx, cancel := context.WithTimeout(ctx, a.Members.Ready.Timeout+time.Since(saved.Time))
 	defer cancel()
 	hash, err := client.HashKV(ctx, client.Endpoints()[0], saved.Revision)
+	if errors.Is(err, rpctypes.ErrCompacted) { // an idle member is compacted at its current revision
+		if hash, err = client.HashKV(ctx, client.Endpoints()[0], 0); err == nil && hash.Header.Revision != saved.Revision {
+			return nil, nil
+		}
+	}
 	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return nil, engine.OnHost(saved.Member, fmt.Errorf("%s: hash the keys: %w", saved.Member, err))
 	}
@@ -158,20 +162,4 @@ func (r *Rehearsal) judge(keys int64, hash, old *clientv3.HashKVResponse) error 
 		r.Hash = fmt.Sprintf("%08x", hash.Hash)
 	}
 	return nil
-}
-
-// dropped returns the flags of the old members that the new ones would not have, with the reason.
-func (a *Adoption) dropped() map[string]string {
-	all := map[string]string{}
-	for _, h := range a.Hosts {
-		flags, left := a.olds[h.Name].Carried()
-		for name := range flags {
-			left[name] = "the inventory does not have it"
-		}
-		for name := range h.Server.Flags {
-			delete(left, name)
-		}
-		maps.Copy(all, left)
-	}
-	return all
 }

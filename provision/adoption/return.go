@@ -1,7 +1,9 @@
 package adoption
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -9,10 +11,11 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/found"
 	"muster/provision/hint"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/incumbent"
 	"muster/provision/internal/ledger"
-	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
@@ -32,14 +35,15 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 		}
 		return engine.OnHost(a.Hosts[i].Name, hint.Add(fmt.Errorf("%s was not taken over, but other hosts were", a.Hosts[i].Name), "run muster adopt again to complete the adoption first"))
 	}
+	if err := a.returning(ctx); err != nil {
+		return err
+	}
+	a.askOld()
 	c, err := a.Members.Converse()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := a.returning(ctx, c); err != nil {
-		return err
-	}
 	a.Members.Ready.Blocked = true
 	remembers := func(do func(context.Context, *engine.Host) error) func(context.Context, *engine.Host) error {
 		return func(ctx context.Context, h *engine.Host) error {
@@ -76,7 +80,7 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 
 // returning finds the snapshot that goes back: that of an earlier run which has
 // begun to, or a new one, for which writes are refused from here on.
-func (a *Adoption) returning(ctx context.Context, c *membership.Conversation) error {
+func (a *Adoption) returning(ctx context.Context) error {
 	for _, h := range a.Hosts {
 		sum := h.Facts.Adoption.Returning
 		if sum == "" {
@@ -89,15 +93,19 @@ func (a *Adoption) returning(ctx context.Context, c *membership.Conversation) er
 		}
 		return a.moves(path, contents)
 	}
-	path, contents, err := a.sealAndSave(ctx, c)
-	if err != nil {
-		return err
-	}
-	return a.moves(path, contents)
+	return a.Seal(ctx)
 }
 
 func (a *Adoption) noteReturn(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
+	if adoption.ClientURL == "" { // an earlier release has not recorded the place of the WAL
+		old, err := incumbent.Stopped(ctx, h, adoption.Kept)
+		if err == nil {
+			adoption.WALDir = old.Flags["wal-dir"]
+		} else if !errors.Is(err, found.ErrNothing) {
+			return err
+		}
+	}
 	adoption.Returning = a.toMove.Contents.SHA256
 	return writeAdoption(ctx, h, adoption, "recorded the snapshot for the old member")
 }
@@ -122,17 +130,35 @@ func (a *Adoption) startOldInTurn(ctx context.Context, h *engine.Host) error {
 	return startOld(ctx, h, h.Facts.Adoption)
 }
 
-// replaceDataScript puts the directory $2 in the place of $1, which becomes $3. A
-// file system of its own cannot be renamed: there the content moves.
-const replaceDataScript = datadir.MoveFunctions + `put_aside "$1" "$3"
-dir=$1
-mkdir -p "$dir"
-for entry in "$2"/* "$2"/.[!.]*; do
-	[ -e "$entry" ] || continue
-	mv -f "$entry" "$dir/"
-done
-rmdir "$2"
-chown "$4" "$dir"
+// replaceDataScript moves the member in the directory $2 to $1, and its WAL to $5 if that is set. The
+// data that was there goes to $3. Other files stay, such as certificates, unless the directory has
+// become that of the new member ($6).
+const replaceDataScript = datadir.MoveFunctions + `dir=$1 new=$2 aside=$3 owner=$4 wal=$5
+collect() (
+	into=$1
+	shift
+	for entry in "$@"; do
+		[ -e "$entry" ] || continue
+		mkdir -p -m 0700 "$into"
+		mv -fT "$entry" "$into/${entry##*/}"
+		sync "$into/${entry##*/}"
+		sync "$into"
+	done
+)
+if [ "$dir" = "$6" ]; then
+	put_aside "$dir" "$aside"
+else
+	collect "$aside" "$dir/member" "$dir/member.before-muster"
+fi
+collect "$dir" "$new/member"
+if [ -n "$wal" ] && [ "$wal" != "$dir/member/wal" ]; then
+	collect "$wal/${aside##*/}" "$wal"/*.wal
+	collect "$wal" "$dir/member/wal"/*.wal
+	rm -rf "$dir/member/wal"
+	chown "$owner" "$wal"
+fi
+rmdir "$new"
+chown "$owner" "$dir"
 chmod 0700 "$dir"
 sync "$dir"
 `
@@ -144,7 +170,7 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
 	var members []string
 	for _, other := range a.Hosts {
-		members = append(members, oldName(other)+"="+other.Want.Member.PeerURL)
+		members = append(members, oldName(other)+"="+cmp.Or(other.Facts.Adoption.PeerURL, other.Want.Member.PeerURL))
 	}
 	dir, owner := adoption.DataDir, adoption.Owner
 	old, err := oldDataDir(ctx, h)
@@ -161,7 +187,7 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 	}
 	aside := old.Sibling(datadir.RestoreMark + time.Now().UTC().Format(datadir.TimeFormat))
 	if err := h.ChangeByScript(ctx, fmt.Sprintf("restored the data of the old member in %s; the previous content is in %s", dir, aside), remote.Command{
-		Label: "restore the data of the old member", Script: replaceDataScript, Args: []string{dir, unpacked, aside, owner},
+		Label: "restore the data of the old member", Script: replaceDataScript, Args: []string{dir, unpacked, aside, owner, adoption.WALDir, h.Want.Member.DataDir},
 	}); err != nil {
 		return err
 	}

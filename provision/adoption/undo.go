@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"time"
 
 	"muster/provision/engine"
@@ -61,6 +62,7 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		return hint.Add(errors.New("the members have kept their etcd and its data, and muster cannot undo such an adoption after it has ended"),
 			"keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer")
 	}
+	a.askOld()
 	c, err := a.Members.Converse()
 	if err != nil {
 		return err
@@ -80,7 +82,7 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		a.Members.Ready.Blocked = false
 		a.Changed("undo", "the old members accept writes again")
 	}
-	if err := a.On(a.Only(a.onlyPrepared), func(h *engine.Host) error { return uninstall(ctx, h) }); err != nil {
+	if err := a.On(a.Only(a.onlyPrepared), func(h *engine.Host) error { return uninstall(ctx, h, a.adoption(h).Unit) }); err != nil {
 		return err
 	}
 	return a.On(begun, func(h *engine.Host) error { return leave(ctx, h) })
@@ -94,6 +96,11 @@ func undo(ctx context.Context, h *engine.Host) error {
 	}
 	if old.InPlace && old.Owner != "" {
 		if err := changeDataOwner(ctx, h, old.DataDir, old.Owner); err != nil {
+			return err
+		}
+	}
+	if isWithin(path.Dir(h.Want.Member.DataDir), old.DataDir) { // Prepare has opened it, which some versions of etcd refuse
+		if _, err := h.Remote.Run(ctx, remote.Command{Label: "close " + old.DataDir, Script: `chmod 0700 "$1"`, Args: []string{old.DataDir}}); err != nil {
 			return err
 		}
 	}

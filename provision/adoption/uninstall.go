@@ -18,11 +18,14 @@ import (
 // uninstall removes muster's programs, units and image from a host whose old member runs. The
 // certificates of Kubernetes stay, because that member and the kube-apiserver use them. The facts
 // may be from before the installation, so the script looks for itself.
-func uninstall(ctx context.Context, h *engine.Host) error {
+func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 	if err := removal.RemoveBackup(ctx, h); err != nil {
 		return err
 	}
-	paths := []string{olddata.UnitGuard}
+	var paths []string
+	if oldUnit != "" {
+		paths = append(paths, olddata.GuardOf(oldUnit))
+	}
 	for _, f := range h.Want.Files {
 		if !strings.HasPrefix(f.Path, path.Dir(desired.KubernetesCert)+"/") || path.Ext(f.Path) != ".crt" && path.Ext(f.Path) != ".key" {
 			paths = append(paths, f.Path)
@@ -54,7 +57,7 @@ func (a *Adoption) onlyPrepared(h *engine.Host) bool {
 
 // leave ends the return of a host. The record goes last, so that an interrupted run is repeated.
 func leave(ctx context.Context, h *engine.Host) error {
-	if err := uninstall(ctx, h); err != nil {
+	if err := uninstall(ctx, h, h.Facts.Adoption.Unit); err != nil {
 		return err
 	}
 	return forgetAdoption(ctx, h)

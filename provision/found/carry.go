@@ -2,41 +2,65 @@ package found
 
 import (
 	"maps"
-	"slices"
+	"regexp"
 	"strings"
 
 	"muster/provision/inventory"
+	"muster/provision/serverflag"
 )
 
-// idle are flags that mean nothing to a server of today, or only while a
-// cluster is created.
-var idle = []string{
-	"enable-v2", "experimental-enable-v2v3", "proxy", "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout",
-	"proxy-write-timeout", "proxy-read-timeout", "strict-reconfig-check", "debug", "log-package-levels", "logger", "log-output",
-	"discovery-fallback", "discovery-proxy", "unsupported-arch", "initial-election-tick-advance",
-}
+// idle matches flags that mean nothing to a server of today, or only while a cluster is created.
+var idle = regexp.MustCompile(`^(proxy(-.*)?|discovery-.*|debug|log-package-levels|logger|log-output|unsupported-arch)$`)
 
-// Carried are the flags that go on to the new members: those that muster does
-// not decide. Left are the others, by name, with their reason.
+// Carried are the flags that go on to the new members. Left are those that are dropped, with their
+// reason. Flags that follow from other fields of the inventory are in neither.
 func (e *Etcd) Carried() (carried, left map[string]string) {
 	carried, left = map[string]string{}, map[string]string{}
 	for name, value := range e.Flags {
-		switch owner := inventory.FieldOfFlag(name); {
-		case name == "wal-dir":
-			left[name] = "the log is in the data directory"
-		case strings.HasSuffix(name, "-crl-file"):
-			left[name] = "muster installs no revocation list, so revoked certificates are accepted until muster certs rotate-ca"
-		case owner != "":
-			// The inventory says it.
-		case slices.Contains(idle, name):
-			left[name] = "it has no effect any more"
-		case strings.HasPrefix(name, "ctl-"):
-			left[name] = "it is a flag of etcdctl"
-		default:
+		if reason := e.whyLeft(name, value); reason != "" {
+			left[name] = reason
+		} else if inventory.FieldOfFlag(name) == "" {
 			carried[name] = value
 		}
 	}
+	for _, p := range serverflag.Contradictions(carried) {
+		delete(carried, p.Flag)
+		left[p.Flag] = "musterd refuses it: " + p.Text
+	}
 	return carried, left
+}
+
+var logStreams = regexp.MustCompile(`^((default|stderr|stdout|systemd/journal),?)+$`)
+
+func (e *Etcd) whyLeft(name, value string) string {
+	switch problem, refused := serverflag.Check(name, value); {
+	case name == "wal-dir":
+		return "the log moves from " + value + " into the data directory"
+	case strings.HasSuffix(name, "-crl-file"):
+		return "muster installs no revocation list, so revoked certificates are accepted until muster certs rotate-ca"
+	case inventory.FieldOfFlag(name) != "":
+	case idle.MatchString(name):
+		return "it has no effect any more"
+	case name == "experimental-enable-v2v3":
+		return "musterd keeps v2 keys apart from v3 keys"
+	case name == "log-outputs" && !logStreams.MatchString(value), strings.Contains(name, "log-rotation"):
+		return "the member writes no log file; muster logs prints its journal"
+	case strings.HasPrefix(name, "peer-cert-allowed-"):
+		return "each member gets a certificate with its own name, and musterd accepts only those of members"
+	case strings.HasPrefix(name, "client-cert-allowed-"):
+		return "muster's own client has no such name, so every client certificate of the CA is accepted"
+	case refused && strings.HasPrefix(problem.Text, "is not a flag"):
+		return "musterd has no such setting"
+	case refused:
+		return "musterd refuses it: " + problem.Text
+	case strings.HasSuffix(name, "-file"):
+		return "the member uses the certificates that muster installs"
+	case name == "listen-client-http-urls" && strings.Contains(value, "http:"):
+		return "HTTP is served at the client URL, with TLS"
+	case name == "auth-token" && strings.Contains(value, "-key=") && e.Installer != Kubeadm:
+		return "it names key files of the old account; the members issue simple tokens, and clients log in again"
+	}
+	return ""
 }
 
 // Shared are the flags that all have with the same value, and for each of them

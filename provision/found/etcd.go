@@ -1,6 +1,5 @@
-// Package found reads what kubeadm, etcdadm and kubespray leave on a host when
-// they install etcd: how its member is started, with which flags, data and
-// certificates. Nothing on the host is changed by looking.
+// Package found describes an etcd that muster did not install: how its member is started, and with
+// which flags, data and certificates.
 package found
 
 import (
@@ -13,9 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"gopkg.in/yaml.v3"
-
 	"muster/provision/hint"
+	"muster/provision/internal/etcdconfig"
 	"muster/templates"
 )
 
@@ -27,6 +25,8 @@ const (
 	Kubeadm   Installer = "kubeadm"
 	Etcdadm   Installer = "etcdadm"
 	Kubespray Installer = "kubespray"
+	// Other is a person, a package, or any other program.
+	Other Installer = "other"
 )
 
 // Where they leave things. The two that use systemd give the unit the same
@@ -57,14 +57,13 @@ type Etcd struct {
 	Active bool `json:"active"`
 }
 
-// ErrNothing is returned for a host on which none of the installers has
-// installed etcd.
-var ErrNothing = errors.New("there is no etcd installed by kubeadm, etcdadm or kubespray: " + ManifestPath + ", " + etcdadmEnv + " and " + kubesprayEnv + " do not exist")
+// ErrNothing is returned for a host without an etcd.
+var ErrNothing = errors.New("no etcd runs on this host")
 
 // Files are the files of a host that Read wants, by path.
 func Files() []string { return []string{ManifestPath, UnitPath, etcdadmEnv, kubesprayEnv} }
 
-// Read finds the etcd of a host in the content of Files; what is missing there
+// Read finds a member that has no process to ask in the content of Files; what is missing there
 // does not exist. Active is systemd's ActiveState of UnitName.
 func Read(files map[string]string, active string) (*Etcd, error) {
 	manifest, static := files[ManifestPath]
@@ -78,7 +77,7 @@ func Read(files map[string]string, active string) (*Etcd, error) {
 	case !hasUnit:
 		return nil, ErrNothing
 	}
-	e := &Etcd{Source: UnitPath, Active: runs, Flags: map[string]string{}}
+	e := &Etcd{Source: UnitPath, Active: runs}
 	command, settings, err := templates.ReadUnit(unit)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", UnitPath, err)
@@ -88,110 +87,51 @@ func Read(files map[string]string, active string) (*Etcd, error) {
 			e.Source = strings.TrimPrefix(s.Value, "-")
 		}
 	}
-	switch e.Source {
-	case etcdadmEnv:
-		e.Installer = Etcdadm
-	case kubesprayEnv:
-		e.Installer = Kubespray
-	default:
-		return nil, hint.Add(fmt.Errorf("%s was not written by kubeadm, etcdadm or kubespray: it reads its environment neither from %s nor from %s", UnitPath, etcdadmEnv, kubesprayEnv), "move the data with muster backup and muster restore instead")
+	if e.Installer = InstallerOf(e.Source); e.Installer == Other {
+		return nil, hint.Add(fmt.Errorf("%s was not written by kubeadm, etcdadm or kubespray: it reads its environment neither from %s nor from %s", UnitPath, etcdadmEnv, kubesprayEnv), "start it, so that muster can read the settings of its process")
 	}
 	text, ok := files[e.Source]
 	if !ok {
 		return nil, fmt.Errorf("%s reads %s, which does not exist", UnitPath, e.Source)
 	}
-	e.addEnvironment(text)
+	e.Flags = etcdconfig.Of(command, variablesIn(text))
 	if len(command) > 0 {
 		e.Program = command[0]
-		e.addArguments(command[1:])
 	}
 	return e, e.check()
 }
 
-// pod is what is read of the manifest of a static pod.
-type pod struct {
-	Kind string
-	Spec struct {
-		Containers []struct {
-			Name          string
-			Command, Args []string
-			Env           []struct{ Name, Value string }
-			VolumeMounts  []struct {
-				Name      string
-				MountPath string `yaml:"mountPath"`
-			} `yaml:"volumeMounts"`
-		}
-		Volumes []struct {
-			Name     string
-			HostPath struct{ Path string } `yaml:"hostPath"`
-		}
-	}
-}
-
 func readManifest(text string) (*Etcd, error) {
-	var p pod
-	if err := yaml.Unmarshal([]byte(text), &p); err != nil {
+	pod, err := etcdconfig.OfManifest(text)
+	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", ManifestPath, err)
 	}
-	e := &Etcd{Installer: Kubeadm, Source: ManifestPath, Active: true, Flags: map[string]string{}}
-	for _, c := range p.Spec.Containers {
-		words := slices.Concat(c.Command, c.Args)
-		if len(words) == 0 || path.Base(words[0]) != "etcd" {
-			continue
-		}
-		for _, v := range c.Env {
-			e.addVariable(v.Name, v.Value)
-		}
-		e.addArguments(words[1:])
-		for _, m := range c.VolumeMounts { // kubeadm mounts what it mounts under the host's own path
-			for _, v := range p.Spec.Volumes {
-				if v.Name == m.Name && path.Clean(v.HostPath.Path) != path.Clean(m.MountPath) {
-					return nil, hint.Add(fmt.Errorf("%s mounts %s of the host as %s", ManifestPath, v.HostPath.Path, m.MountPath), "muster can take over only manifests that use the same paths as the host, as kubeadm's do")
-				}
-			}
-		}
-		return e, e.check()
-	}
-	return nil, fmt.Errorf("%s has no container that runs etcd", ManifestPath)
+	pod.Flags.MapPaths(pod.OnHost)
+	e := &Etcd{Installer: Kubeadm, Source: ManifestPath, Active: true, Flags: pod.Flags}
+	return e, e.check()
 }
 
-func (e *Etcd) addEnvironment(text string) {
+// variablesIn reads an EnvironmentFile.
+func variablesIn(text string) (variables []string) {
 	for line := range strings.Lines(text) {
-		name, value, ok := strings.Cut(strings.TrimSpace(line), "=")
-		if ok && !strings.HasPrefix(name, "#") && !strings.HasPrefix(name, ";") {
-			e.addVariable(name, strings.Trim(value, `"'`))
-		}
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		variables = append(variables, name+"="+strings.Trim(value, `"'`))
 	}
+	return variables
 }
 
-func (e *Etcd) addVariable(name, value string) {
-	if flag, ok := strings.CutPrefix(name, "ETCD_"); ok && value != "" {
-		e.Flags[strings.ToLower(strings.ReplaceAll(flag, "_", "-"))] = value
+// InstallerOf returns the installer that a unit shows, by its text.
+func InstallerOf(unit string) Installer {
+	switch {
+	case strings.Contains(unit, etcdadmEnv):
+		return Etcdadm
+	case strings.Contains(unit, kubesprayEnv):
+		return Kubespray
 	}
+	return Other
 }
 
-// addArguments reads etcd's command line: a flag's value follows "=" or is the
-// next word.
-func (e *Etcd) addArguments(words []string) {
-	for i := 0; i < len(words); i++ {
-		name, isFlag := strings.CutPrefix(words[i], "-")
-		if !isFlag {
-			continue
-		}
-		name, value, given := strings.Cut(strings.TrimPrefix(name, "-"), "=")
-		switch {
-		case given:
-		case i+1 < len(words) && !strings.HasPrefix(words[i+1], "-"):
-			i++
-			value = words[i]
-		default:
-			value = "true"
-		}
-		e.Flags[name] = value
-	}
-}
-
-// check refuses what cannot be taken over by muster.
+// check refuses files that do not say where the member is.
 func (e *Etcd) check() error {
 	for _, flag := range []string{"advertise-client-urls", "initial-advertise-peer-urls"} {
 		first, _, _ := strings.Cut(e.Flags[flag], ",")
@@ -201,12 +141,7 @@ func (e *Etcd) check() error {
 			return fmt.Errorf("%s does not set %s, which muster needs to find the member", e.Source, flag)
 		case err != nil || u.Hostname() == "":
 			return fmt.Errorf("%s sets %s to %q, which is not a URL", e.Source, flag, first)
-		case u.Scheme != "https":
-			return fmt.Errorf("%s sets %s to %s, but muster can take over only members that use TLS; enable TLS first, or move the data with etcdctl snapshot save and muster restore", e.Source, flag, first)
 		}
-	}
-	if e.Flags["trusted-ca-file"] == "" || e.Flags["cert-file"] == "" {
-		return hint.Add(fmt.Errorf("%s does not set a CA and a certificate for clients (trusted-ca-file, cert-file)", e.Source), "muster can take over only members that require client certificates")
 	}
 	return nil
 }
@@ -227,10 +162,10 @@ func (e *Etcd) DataDir() string {
 	return defaultData
 }
 
-// ClientURL is the first that the member advertises to clients.
+// ClientURL is the first that the member advertises to clients, with TLS if it has one.
 func (e *Etcd) ClientURL() string {
-	first, _, _ := strings.Cut(e.Flags["advertise-client-urls"], ",")
-	return first
+	urls := strings.Split(e.Flags["advertise-client-urls"], ",")
+	return urls[max(0, slices.IndexFunc(urls, func(u string) bool { return strings.HasPrefix(u, "https:") }))]
 }
 
 // PeerURL is the first that the member advertises to its peers.
@@ -256,7 +191,7 @@ func (e *Etcd) MetricsPort() int {
 
 // URLs returns the elements of a flag with a list of URLs.
 func (e *Etcd) URLs(flag string) []string {
-	return strings.FieldsFunc(e.Flags[flag], func(r rune) bool { return r == ',' })
+	return strings.FieldsFunc(e.Flags[flag], func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 // MetricsAddress returns the IP address on which other hosts reach MetricsPort without TLS; empty
@@ -309,8 +244,8 @@ func (e *Etcd) PeerCA() string {
 // CAKeys are the paths where the key of CA may be: beside it, by the names that
 // the installers use.
 func (e *Etcd) CAKeys() []string {
-	dir := path.Dir(e.CA())
-	return []string{path.Join(dir, "ca.key"), path.Join(dir, "ca-key.pem")}
+	dir, stem := path.Dir(e.CA()), strings.TrimSuffix(e.CA(), path.Ext(e.CA()))
+	return []string{path.Join(dir, "ca.key"), path.Join(dir, "ca-key.pem"), stem + ".key", stem + "-key.pem"}
 }
 
 // Pair is a certificate and its key, on the host.

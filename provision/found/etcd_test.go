@@ -80,13 +80,9 @@ func TestReadRefuses(t *testing.T) {
 		"both run an etcd":                    {ManifestPath: "kind: Pod", UnitPath: unitOf(etcdadmEnv)},
 		"was not written by":                  {UnitPath: unitOf("/etc/default/etcd")},
 		"does not exist":                      {UnitPath: unitOf(etcdadmEnv)},
-		"only members that use TLS":           {UnitPath: unitOf(etcdadmEnv), etcdadmEnv: strings.ReplaceAll(member, "https:", "http:")},
 		"does not set advertise-client-urls":  {UnitPath: unitOf(etcdadmEnv), etcdadmEnv: ""},
-		"that require client certificates":    {UnitPath: unitOf(etcdadmEnv), etcdadmEnv: strings.ReplaceAll(member, "ETCD_CERT_FILE", "X")},
 		"no container that runs etcd":         {ManifestPath: "kind: Pod"},
 		"read /etc/kubernetes/manifests/etcd": {ManifestPath: "\t"},
-		"use the same paths as the host": {ManifestPath: "spec:\n  containers:\n  - command: [etcd]\n    volumeMounts: [{name: d, mountPath: /data}]\n" +
-			"  volumes: [{name: d, hostPath: {path: /var/lib/etcd}}]\n"},
 	} {
 		if _, err := Read(files, "active"); err == nil || !strings.Contains(err.Error()+": "+hint.Of(err), want) {
 			t.Errorf("want %q, got %v", want, err)

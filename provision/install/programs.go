@@ -56,6 +56,11 @@ func (p Programs) Install(ctx context.Context, h *engine.Host) error {
 			return err
 		}
 	}
+	for _, c := range h.Take(plan.RemoveLink) {
+		if err := h.ChangeByScript(ctx, "removed the link "+c.Name, remote.Command{Label: "remove " + c.Name, Script: `rm -f -- "$1"`, Args: []string{c.Name}}); err != nil {
+			return err
+		}
+	}
 	for _, c := range h.Take(plan.ImportImage) {
 		if err := importImage(ctx, h, c.Name); err != nil {
 			return err

@@ -40,6 +40,8 @@ type Cluster struct {
 	// CA and Client are what muster identifies the members and itself by.
 	CA     []byte
 	Client pki.Pair
+	// RootPassword, unless it is empty, logs in to members that take no user from the certificate.
+	RootPassword string
 	// Ready says how to wait for members.
 	Ready service.Readiness
 	// Replaced are the IDs of the dead members that make room for new ones.
@@ -64,7 +66,7 @@ func (c *Cluster) callLimit() time.Duration {
 type Conversation struct {
 	*Cluster
 	config  *tls.Config
-	clients map[string]*clientv3.Client // by client URL
+	clients map[string]*clientv3.Client // by host and client URL
 	mu      sync.Mutex
 }
 
@@ -94,14 +96,14 @@ func (c *Conversation) ClientOf(h *engine.Host) (*clientv3.Client, error) {
 func (c *Conversation) client(from *engine.Host, url string) (*clientv3.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if client := c.clients[url]; client != nil {
+	if client := c.clients[from.Name+" "+url]; client != nil {
 		return client, nil
 	}
-	client, err := member.Connect(url, c.config, from.Remote.DialContext)
+	client, err := member.ConnectAsRoot(c.RootPassword, url, c.config, from.Remote.DialContext)
 	if err != nil {
 		return nil, engine.OnHost(from.Name, err)
 	}
-	c.clients[url] = client
+	c.clients[from.Name+" "+url] = client
 	return client, nil
 }
 
@@ -165,7 +167,7 @@ func (c *Cluster) client(h *engine.Host) (*clientv3.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return member.Connect(h.Serving.ClientURL, config, h.Remote.DialContext)
+	return member.ConnectAsRoot(c.RootPassword, h.Serving.ClientURL, config, h.Remote.DialContext)
 }
 
 // Status asks the member on a host for its status, for which it needs no leader.

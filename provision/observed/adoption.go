@@ -26,6 +26,25 @@ type Adoption struct {
 	// on when it is given back, in hexadecimal; Returned says that it has it.
 	Returning string `json:"returning,omitempty"`
 	Returned  bool   `json:"returned,omitempty"`
+
+	// Releases up to 0.4.0 record none of the following fields.
+
+	// ClientURL is where the host reaches the old member, and PeerURL is that in the member list.
+	ClientURL string `json:"clientURL,omitempty"`
+	PeerURL   string `json:"peerURL,omitempty"`
+	WALDir    string `json:"walDir,omitempty"`
+	Program   string `json:"program,omitempty"`
+	// CA, Cert, ClientCert and ClientKey are the paths of the CA of its clients, of its own
+	// certificate, and of a pair that it accepts. ClientNames are those of which a client needs one.
+	CA          string `json:"ca,omitempty"`
+	Cert        string `json:"cert,omitempty"`
+	ClientCert  string `json:"clientCert,omitempty"`
+	ClientKey   string `json:"clientKey,omitempty"`
+	ClientNames string `json:"clientNames,omitempty"`
+	// NoCertUsers says that it takes no user from a client certificate.
+	NoCertUsers bool `json:"noCertUsers,omitempty"`
+	// SharedCA is the fingerprint of the CA if that is also the CA of Kubernetes.
+	SharedCA string `json:"sharedCA,omitempty"`
 }
 
 // Begun says that the host's old member was stopped, or is about to be, and

@@ -41,6 +41,7 @@ if [ "$probe" = probe ] && [ ! -L "$datadir" ] && ! has_data "$datadir" 2>/dev/n
 	rm -f "$dir/.muster-sync-probe"
 fi
 head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$line" ]; do say member "$line"; done
+[ -d "$datadir/member/snap" ] && say 'etcd data' yes
 say 'copy of' "$(cat "$datadir/` + datadir.CopyMark + `" 2>/dev/null)"
 list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
 point=$(mount_of "$datadir" 2>/dev/null)
@@ -74,6 +75,8 @@ func (f *Facts) addData(kind, value string) {
 		size, _, _ := strings.Cut(du, "\t")
 		kib, _ := strconv.ParseInt(size, 10, 64) // 0 if du could not tell
 		f.Aside = append(f.Aside, AsideData{Path: name, Bytes: kib << 10})
+	case "etcd data":
+		f.EtcdData = true
 	case "copy of":
 		f.CopyOf = value
 	case "mount":

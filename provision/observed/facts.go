@@ -24,7 +24,8 @@ type Facts struct {
 	Restrictions Restrictions
 	Identity     string // equal for two connections to one machine; empty if unknown
 	MissingTools []string
-	Unresolved   string // the member's host name, if the host does not know its address
+	OtherTools   []string // the paths of an etcdctl or etcdutl that is not muster's
+	Unresolved   string   // the member's host name, if the host does not know its address
 	Network      Network
 	HasUser      bool
 	OwnUser      bool // it was made for the server
@@ -59,6 +60,8 @@ type Facts struct {
 	Aside []AsideData
 	// MemberFile is the content of musterd's member.json, without line breaks and indentation.
 	MemberFile string
+	// EtcdData says that the data directory has a member in etcd's format.
+	EtcdData bool
 	// CopyOf is the ID of the member whose data was being copied into the data directory.
 	CopyOf string
 	Guard  GuardFact

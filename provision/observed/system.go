@@ -82,6 +82,12 @@ if [ "$fixed" = false ]; then
 		say 'program directory' "$programs"
 	fi
 fi
+for dir in $(IFS=:; echo $PATH) /snap/bin /opt/bin /opt/*/bin; do
+	for tool in "$dir/etcdctl" "$dir/etcdutl"; do
+		[ -x "$tool" ] || continue
+		case $(readlink -f "$tool") in */musterctl) ;; *) say 'other tool' "$tool" ;; esac
+	done
+done
 say 'programs allow' "$(mount_options "$programs")|$(closed_on "$programs")"
 say 'data allows' "$(mount_options "$datadir")|$(closed_on "${datadir%/*}")"
 say 'config allows' "$(mount_options /etc/systemd/system)|"
@@ -120,6 +126,8 @@ func (f *Facts) addSystem(kind, value string) {
 		f.System.ProgramDir = value
 	case "user namespaces":
 		f.System.NoUserNamespaces = f.System.NoUserNamespaces || value == "0"
+	case "other tool":
+		f.OtherTools = append(f.OtherTools, value)
 	case "identity":
 		f.Identity = value
 	case "programs allow":

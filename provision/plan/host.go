@@ -196,7 +196,11 @@ func (c *comparison) changed(path string) {
 func (c *comparison) links() {
 	for _, l := range c.Want.Links {
 		have, exists := c.Have.Files[l.Path]
+		other := slices.IndexFunc(c.Have.OtherTools, func(tool string) bool { return path.Base(tool) == path.Base(l.Path) })
 		switch {
+		case other >= 0 && have.Target == l.Target:
+			c.add(RemoveLink, Remove, Link, l.Path, "it can hide "+c.Have.OtherTools[other])
+		case other >= 0 && !exists:
 		case !exists:
 			c.add(MakeLink, Create, Link, l.Path, "to "+l.Target)
 		case have.Target != l.Target:

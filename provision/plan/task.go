@@ -40,6 +40,8 @@ const (
 	RetireOldData
 	// MoveData moves the data to another directory, and restarts the member there.
 	MoveData
+	// RemoveLink gives the name of a tool back to the host's own program.
+	RemoveLink
 )
 
 // IsOneOf reports whether the change has one of the tasks.

@@ -20,8 +20,7 @@ func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) er
 		if r.seen == nil {
 			r.seen = checkup.Run(ctx, r.State, checkup.Options{Looked: true, Tools: &r.tools})
 		}
-		decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{From: r.From})
-		find, err := findOf(r.Cluster.Name, decision, r.From)
+		find, inMemory, err := r.decide()
 		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {
 			return r.quorum
 		}
@@ -39,7 +38,7 @@ func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) er
 		} else {
 			r.Report(engine.Note, "confirm", "", r.seen.Original.Notice())
 		}
-		r.chosen, r.ask, r.inMemory = find, ask, decision.Source.InMemory
+		r.chosen, r.ask, r.inMemory = find, ask, inMemory
 		ok, err := ask(*find)
 		if err != nil {
 			return engine.Local(err)

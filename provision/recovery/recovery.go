@@ -4,11 +4,13 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"muster/provision/archive"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
@@ -73,6 +75,12 @@ func (r *Recovery) RefuseQuorum(ctx context.Context) error {
 	r.Findings = r.seen.Findings
 	if err := checkup.CheckHosts(r.State, r.seen); err != nil {
 		return err
+	}
+	if f, found := r.Findings.With(diagnosis.RestoredByHand).First(); found {
+		if r.byHand() {
+			return nil
+		}
+		return engine.Local(hint.Add(errors.New(f.Where+": "+f.What), f.Remedy))
 	}
 	_, rebuilds := r.Findings.Rebuild()
 	if r.From != "" && (rebuilds || len(r.Findings.With(diagnosis.DataDiffers)) > 0) {

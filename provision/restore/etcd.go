@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/coreos/go-semver/semver"
@@ -60,11 +61,13 @@ func OlderEtcd(server string) (string, error) {
 // Unpack makes a directory with the data of a member of etcd's, fit for that older
 // version of etcd, or as the snapshot has it.
 func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member, initialCluster, older string) error {
+	_, peerURL, _ := strings.Cut(","+initialCluster, ","+member+"=")
+	peerURL, _, _ = strings.Cut(peerURL, ",")
 	return h.ChangeByScript(ctx, "unpacked the snapshot to "+dir, remote.Command{
 		Label: "unpack the snapshot", Script: unpackScript,
 		Args: []string{
 			converge.ProgramPath(h, converge.ClientProgram), Placed(h), dir, owner, older,
-			"--name", member, "--initial-advertise-peer-urls", h.Want.Member.PeerURL,
+			"--name", member, "--initial-advertise-peer-urls", peerURL,
 			"--initial-cluster", initialCluster,
 			"--initial-cluster-token", s.Cluster.Token + "-" + s.Contents.SHA256[:12],
 		},

@@ -84,25 +84,26 @@ ExecStopPost=-/bin/sh -c "rm -f ` + offlineDropIn + `; systemctl daemon-reload"`
 // If the SSH connection ends while the kubelet is stopped, the script still starts it again.
 // unit_kubelet waits for that: the next run may have begun already.
 //
-// Another pod can have the same path in a file system of its own. A process is the member if it
-// sees the host's directory there. After that directory was deleted or unmounted, the peer URL in
+// Another pod can have the same path in a file system of its own. A process is the member if its
+// data directory is that of the host. After that directory was deleted, unmounted or exchanged, the peer URL in
 // muster's manifest identifies it.
 const PodFunctions = `unit_owns() (
-	[ -d "/proc/$1/root/" ] || exit 0
-	[ "$(stat -L -c %d:%i "/proc/$1/root$2")" != "$(stat -L -c %d:%i "$2")" ] || exit 0
+	inside=${3#* --data-dir=}
+	inside=${inside%% *}
+	if [ -d "/proc/$1/root/" ]; then
+		[ "$(stat -L -c %d:%i "/proc/$1/root$inside" || echo "$inside")" != "$(stat -L -c %d:%i "$2" || echo "$2")" ] || exit 0
+	else
+		[ "$inside" != "$2" ] || exit 0
+	fi
 	url=${3#* --initial-advertise-peer-urls=}
 	grep -qxF -e "    - --initial-advertise-peer-urls=${url%% *}" "${unit_file-/dev/null}"
 ) 2>/dev/null
 unit_pid() (
 	ps -C etcd -o pid=,args= | while read -r pid args; do
-		case " $args " in
-		*" --data-dir=$1 "*)
-			if unit_owns "$pid" "$1" "$args"; then
-				echo "$pid"
-				break
-			fi
-			;;
-		esac
+		if unit_owns "$pid" "$1" "$args"; then
+			echo "$pid"
+			break
+		fi
 	done
 )
 unit_end() (

@@ -31,6 +31,9 @@ func systemctlTool(c *call) error {
 	version := f.Bool("version", false, "")
 	f.IntP("lines", "n", 10, "")
 	signal := f.StringP("signal", "s", "TERM", "")
+	f.String("job-mode", "replace", "")
+	f.Bool("plain", false, "")
+	kind := f.String("type", "service", "")
 	f.String("kill-whom", "all", "")
 	if err := c.parse(f); err != nil {
 		return err
@@ -60,6 +63,16 @@ func systemctlTool(c *call) error {
 		return nil
 	case "show":
 		return c.systemctlShow(units, *property, *value)
+	case "list-units":
+		s.locked(func() {
+			for name, u := range s.units {
+				if u.active == "active" && path.Ext(name) == "."+*kind {
+					units = append(units, name)
+				}
+			}
+		})
+		fmt.Fprintln(c.out, strings.Join(units, "\n"))
+		return nil
 	case "is-system-running":
 		fmt.Fprintln(c.out, "running")
 		return nil

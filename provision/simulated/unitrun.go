@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -168,6 +169,7 @@ func (r *unitRun) runOnce(ctx context.Context, def *service) (result string, cle
 		return r.failExec(def, err)
 	}
 	defer out.flush()
+	defer r.hideProcess(p.pid())
 	r.change(func(u *unitState) { u.pid = p.pid() })
 
 	activate := func() {
@@ -259,6 +261,7 @@ func (r *unitRun) spawn(def *service, notifyEnv string) (*process, *journalWrite
 	for _, a := range def.Exec[1:] {
 		argv = append(argv, r.supervisor.files.mapArgument(a))
 	}
+	onHost := slices.Clone(env)
 	for i, e := range env {
 		env[i] = r.supervisor.files.mapArgument(e)
 	}
@@ -273,6 +276,9 @@ func (r *unitRun) spawn(def *service, notifyEnv string) (*process, *journalWrite
 		return nil, nil, r.supervisor.files.onHost(err)
 	}
 	out.pid.Store(int64(p.pid()))
+	if err := r.showProcess(p.pid(), def, onHost); err != nil {
+		r.say("%v", err)
+	}
 	return p, out, nil
 }
 

@@ -66,6 +66,10 @@ func Allow(op Operation, o Observation) error {
 }
 
 func (d *diagnosis) mayInterrupt(op Operation) error {
+	if moved := d.only(func(h host) bool { return h.Settings.DataDir != "" && slices.Contains(op.Names, h.Name) }); len(moved) > 0 {
+		h := moved[0]
+		return &Refusal{"a restart could take " + h.Name + " away from its data in " + h.Settings.DataDir, status.run()}
+	}
 	t := d.tally()
 	affected := func(name string) bool { return slices.Contains(op.Names, name) }
 	risked := slices.DeleteFunc(slices.Concat(t.working, t.unknown), func(name string) bool { return !affected(name) })

@@ -17,7 +17,7 @@ import (
 // them are warnings.
 func Of(o Observation) Findings {
 	d := newDiagnosis(o)
-	if !d.unadopted() && !d.otherClusters() && !d.outsiders() && !d.nothingInstalled() {
+	if !d.unadopted() && !d.otherClusters() && !d.restoredByHand() && !d.outsiders() && !d.nothingInstalled() {
 		d.damage()
 	}
 	d.holdBack()

@@ -46,6 +46,7 @@ const (
 	DataLost            Code = "data-lost"
 	HistoryDiffers      Code = "history-differs"
 	SetBack             Code = "set-back"
+	RestoredByHand      Code = "restored-by-hand"
 	DataDiffers         Code = "data-differs"
 	NotCompared         Code = "not-compared"
 	AddressChanged      Code = "address-changed"

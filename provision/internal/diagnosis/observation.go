@@ -158,6 +158,7 @@ type Host struct {
 	HasData bool
 	// GuardRefuses reports that the file is missing without which the member does not start.
 	GuardRefuses bool
+	Guard        Guard `json:",omitzero"`
 	// Data is nil unless the data directory was read. DataError says why that has failed.
 	Data      *report.Data
 	DataError string
@@ -189,6 +190,8 @@ type Settings struct {
 	// DropIn is the file of systemd that causes them. Defeats reports that apply cannot take effect with it.
 	DropIn  string
 	Defeats bool
+	// DataDir is another directory with data, which DataDirFile gives to the member.
+	DataDir, DataDirFile string `json:",omitzero"`
 }
 
 // Condition is how well a member works. A figure is zero if it is unknown.

@@ -45,7 +45,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	}
 	d.listHosts()
 	d.mixedVersions()
-	if _, wrong := r.Findings.With(diagnosis.OtherCluster).Blocking(); wrong { // every further fix would be for the wrong hosts
+	if _, wrong := r.Findings.With(diagnosis.OtherCluster, diagnosis.RestoredByHand).Blocking(); wrong { // every further fix would be for the wrong hosts or data
 		return &d.report, ctx.Err()
 	}
 	if r.SparesPlace() {

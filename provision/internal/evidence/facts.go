@@ -67,6 +67,9 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	to.Interrupted, to.OtherEtcd = interrupted(f), runsOtherEtcd(h)
 	to.Replaces, to.Restored = strings.Split(f.Record.Replaces, ","), f.Record.Restored
 	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, h.Want.Member.DataDir+"/")
+	if f.Guard.Refuses && path.Base(f.Guard.Target) == "member.json" {
+		to.Guard = diagnosis.Guard{Link: h.Want.Paths.Guard, Owner: h.Want.Account.User + ":" + h.Want.Account.Group, EtcdData: f.EtcdData}
+	}
 	to.NewDataDir, to.Joined, to.Restarts = h.NewDataDir, f.Record.Joined, f.Unit.Restarts
 	for name, file := range f.Files {
 		switch path.Base(name) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/etcdconfig"
 	"muster/provision/remote"
 	"muster/templates"
 )
@@ -56,8 +58,31 @@ func readSettings(ctx context.Context, h *Host) (Settings, error) {
 		return Settings{}, err
 	}
 	s, err := compareSettings(out, installed, wanted, h.Facts.Record.Release == report.Release())
+	if err != nil {
+		return s, err
+	}
 	s.Stale = s.Stale && !unit.IsPod()
-	return s, err
+	return s, s.findOtherData(ctx, h)
+}
+
+// findOtherData keeps DataDir only if a person has directed the member to data that muster does not know.
+func (s *Settings) findOtherData(ctx context.Context, h *Host) error {
+	s.DataDirFile = cmp.Or(s.DataDirFile, h.unit().Manifest, h.unit().Path)
+	if h.unit().IsPod() {
+		s.DataDir = ""
+		if pod, err := etcdconfig.OfManifest(h.Facts.Files[h.unit().Manifest].Text); err == nil && pod.IsMusters() {
+			s.DataDir = pod.OnHost(pod.Flags["data-dir"])
+		}
+	}
+	var filled string
+	var err error
+	if dir := path.Clean(s.DataDir); path.IsAbs(dir) && dir != h.Want.Member.DataDir && dir != h.Facts.Record.DataDir {
+		filled, err = h.run(ctx, remote.Command{Label: "look at " + dir, Script: `[ ! -e "$1/member" ] || echo yes`, Args: []string{dir}})
+	}
+	if filled == "" {
+		s.DataDir, s.DataDirFile = "", ""
+	}
+	return err
 }
 
 // compareSettings reads the output of settingsScript. Another release of muster sets other flags by
@@ -85,6 +110,7 @@ func compareSettings(output string, installed, wanted []string, sameRelease bool
 	if running := strings.Split(strings.TrimSuffix(parts[0], "\x00"), "\x00"); len(installed) > 0 && running[0] == installed[0] && override == "" {
 		inEffect, s.Stale = running, len(differences(running, installed, true)) > 0
 	}
+	s.DataDir, s.DataDirFile = flagsOf(inEffect)["--data-dir"], override
 	s.Differences = differences(inEffect, wanted, sameRelease || override != "")
 	switch {
 	case len(s.Differences) > 0 && override != "":

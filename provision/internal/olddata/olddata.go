@@ -1,6 +1,6 @@
 // Package olddata keeps etcd from starting with the data that an adoption has left in another
 // directory than the member's. Moving the data away would not do: etcd creates a cluster in an empty
-// directory. It also keeps kubespray from starting the old unit.
+// directory. It also keeps the old unit from starting.
 package olddata
 
 import (

@@ -40,9 +40,10 @@ type Server struct {
 	Dir               string
 	Program, Snapshot string
 	Quota             int64
-	// CA and Client are those of the cluster. With authentication the certificate names the user.
-	CA     []byte
+	// Client is the only one that the server trusts. With authentication the certificate names the user.
 	Client pki.Pair
+	// RootPassword, unless it is empty, names the user instead.
+	RootPassword string
 }
 
 // Run starts the server, calls use when it is ready, and ends it.
@@ -83,10 +84,12 @@ func (s Server) certificates() (flags []string, config *tls.Config, err error) {
 		return nil, nil, err
 	}
 	cert, err := os.ReadFile(own.CertFile)
-	if err := errors.Join(err, os.WriteFile(filepath.Join(s.Dir, "ca.crt"), s.CA, 0o600)); err != nil {
+	if err := errors.Join(err, os.WriteFile(filepath.Join(s.Dir, "ca.crt"), s.Client.Cert, 0o600)); err != nil {
 		return nil, nil, err
 	}
-	config, err = member.TLS(cert, s.Client)
+	if config, err = member.TLS(cert, s.Client); err == nil { // Go would withhold a certificate whose issuer the server does not name
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &config.Certificates[0], nil }
+	}
 	return []string{"--cert-file=" + own.CertFile, "--key-file=" + own.KeyFile, "--trusted-ca-file=ca.crt", "--client-cert-auth"}, config, err
 }
 
@@ -104,7 +107,7 @@ func (s Server) connect(ctx context.Context, config *tls.Config, use func(contex
 		case <-time.After(poll):
 		}
 	}
-	client, err := member.Connect("https://"+address, config, s.dialer("client:0"))
+	client, err := member.ConnectAsRoot(s.RootPassword, "https://"+address, config, s.dialer("client:0"))
 	if err != nil {
 		return err
 	}

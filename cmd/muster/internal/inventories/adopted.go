@@ -27,7 +27,11 @@ func Adopted(etcd *provision.FoundEtcd) ([]byte, error) {
 	if err := encoder.Encode(&document); err != nil {
 		return nil, fmt.Errorf("encode the inventory: %w", err)
 	}
-	return out.Bytes(), encoder.Close()
+	if err := encoder.Close(); err != nil {
+		return nil, fmt.Errorf("encode the inventory: %w", err)
+	}
+	backup, err := templates.Inventory{}.BackupSection()
+	return fmt.Appendf(out.Bytes(), "\n%s\n", backup), err
 }
 
 // withoutVariables keeps the inventory from replacing ${NAME} in values from a host.

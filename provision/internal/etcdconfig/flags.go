@@ -1,0 +1,84 @@
+// Package etcdconfig reads the settings of an etcd as etcd does: from arguments, variables, a
+// configuration file, or the manifest of a static pod. It is pure.
+package etcdconfig
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Flags are settings by the name of their flag, without dashes. No value is empty.
+type Flags map[string]string
+
+var flagWord = regexp.MustCompile(`^--?[a-zA-Z]`)
+
+// Of reads the arguments behind the program, and variables of the form NAME=VALUE. If the result has
+// config-file, etcd uses only that file.
+func Of(arguments, environment []string) Flags {
+	flags := Flags{}
+	for _, variable := range environment {
+		name, value, _ := strings.Cut(variable, "=")
+		if flag, ok := strings.CutPrefix(name, "ETCD_"); ok {
+			flags.set(strings.ToLower(strings.ReplaceAll(flag, "_", "-")), value)
+		}
+	}
+	for i, word := range arguments {
+		switch name, value, joined := strings.Cut(strings.TrimLeft(word, "-"), "="); {
+		case !flagWord.MatchString(word):
+		case joined:
+			flags.set(name, value)
+		case i+1 < len(arguments) && !flagWord.MatchString(arguments[i+1]):
+			flags.set(name, arguments[i+1])
+		default:
+			flags.set(name, "true")
+		}
+	}
+	return flags
+}
+
+func (f Flags) set(name, value string) {
+	if f[name] = value; value == "" {
+		delete(f, name)
+	}
+}
+
+// On reports whether a switch is set.
+func (f Flags) On(name string) bool {
+	on, err := strconv.ParseBool(f[name])
+	return on && err == nil
+}
+
+// Complete adds etcd's defaults of the data directory and the URLs, and makes paths absolute.
+func (f Flags) Complete(workingDir string) {
+	for name, usual := range map[string]string{
+		"data-dir":           cmp.Or(f["name"], "default") + ".etcd",
+		"listen-client-urls": "http://localhost:2379", "advertise-client-urls": "http://localhost:2379",
+		"listen-peer-urls": "http://localhost:2380", "initial-advertise-peer-urls": "http://localhost:2380",
+	} {
+		f[name] = cmp.Or(f[name], usual)
+	}
+	if f["cert-file"] == "" && f.On("auto-tls") {
+		f["cert-file"] = path.Join(f["data-dir"], "fixtures/client/cert.pem")
+	}
+	f.MapPaths(func(name string) string { return Absolute(workingDir, name) })
+}
+
+// Absolute returns a path as a process with a working directory understands it.
+func Absolute(workingDir, name string) string {
+	if path.IsAbs(name) {
+		return path.Clean(name)
+	}
+	return path.Join("/", workingDir, name)
+}
+
+// MapPaths replaces the names of files and directories.
+func (f Flags) MapPaths(replace func(string) string) {
+	for name, value := range f {
+		if strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") {
+			f[name] = replace(value)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+// Package incumbent finds the etcd that a host runs before an adoption. It takes the settings from
+// the process, and the unit or the static pod from its cgroup. It changes nothing.
+package incumbent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/provision/engine"
+	"muster/provision/found"
+	"muster/provision/hint"
+	"muster/provision/internal/etcdconfig"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/subject"
+	"muster/provision/remote"
+)
+
+// Etcd is a member that muster did not install. Its flags have the paths of the host.
+type Etcd struct {
+	found.Etcd
+	// Unit runs it. Otherwise Source is its manifest.
+	Unit string
+	// Ignored are the keys of its configuration file that etcd ignores.
+	Ignored []string
+	// Process is zero for a member that is stopped.
+	Process evidence.Process
+	// Kubernetes are the processes of the control plane on its host.
+	Kubernetes []evidence.Process
+}
+
+// Find returns the etcd of a host; of several the one with the client port of the inventory. Without
+// one the error is found.ErrNothing.
+func Find(ctx context.Context, h *engine.Host) (*Etcd, error) {
+	running := evidence.ReadRunning(ctx, subject.Host(h))
+	if err := running.Err(); err != nil {
+		return nil, err
+	}
+	var controlled, others []*Etcd
+	record := h.Facts.Adoption
+	for _, p := range running.Value.Etcds {
+		switch e, err := ofProcess(ctx, h, p, running.Value); {
+		case err != nil:
+			return nil, err
+		case e == nil, record.Installer != "" && e.Source != cmp.Or(record.Unit, record.Manifest):
+		case e.Source == "":
+			others = append(others, e)
+		default:
+			controlled = append(controlled, e)
+		}
+	}
+	if len(controlled) > 0 {
+		return choose(controlled, h.Server.ClientPort)
+	}
+	e, err := Stopped(ctx, h, found.ManifestPath)
+	if len(others) > 0 && (errors.Is(err, found.ErrNothing) || err == nil && !e.Active) {
+		return nil, others[0].wayBySnapshot()
+	}
+	return e, err
+}
+
+func choose(all []*Etcd, clientPort int) (*Etcd, error) {
+	if atPort := slices.DeleteFunc(slices.Clone(all), func(e *Etcd) bool { return e.ClientPort() != clientPort }); len(atPort) > 0 {
+		all = atPort
+	}
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	var names []string
+	for _, e := range all {
+		names = append(names, e.Source+" at "+e.ClientURL())
+	}
+	return nil, hint.Add(fmt.Errorf("several etcds run on this host: %s", strings.Join(names, ", ")), "write an inventory with the server.clientPort and server.peerPort of one, and run muster adopt without hosts")
+}
+
+var podCgroup = regexp.MustCompile(`kubepods|k8s\.io`)
+
+// ofProcess returns nil for muster's own member and for the workloads of Kubernetes. The Source is
+// empty if muster cannot stop the process and start it again.
+func ofProcess(ctx context.Context, h *engine.Host, p evidence.Process, running evidence.Running) (*Etcd, error) {
+	e := &Etcd{Etcd: found.Etcd{Installer: found.Other, Active: true}, Process: p, Kubernetes: running.Kubernetes}
+	manifests := slices.DeleteFunc(slices.Sorted(maps.Keys(running.Pods)), func(file string) bool { return !p.HostNetwork || !running.Pods[file].Starts(p.Flags) })
+	onHost := path.Clean
+	switch {
+	case e.distribution() != "":
+		return e, nil
+	case !strings.Contains(p.Name, "etcd"): // another program embeds it
+		return nil, nil
+	case p.Unit != "":
+		e.Unit, e.Source, e.Program, e.Installer = p.Unit, p.Unit, p.Program, found.InstallerOf(p.UnitText)
+	case len(manifests) > 1:
+		return nil, hint.Add(fmt.Errorf("the kubelet can start this etcd from %s", strings.Join(manifests, " and from ")), "move the copy out of that directory")
+	case len(manifests) == 1 && !running.Pods[manifests[0]].IsMusters():
+		e.Source, onHost = manifests[0], running.Pods[manifests[0]].OnHost
+		if e.Source == found.ManifestPath {
+			e.Installer = found.Kubeadm
+		}
+	case len(manifests) == 1 || podCgroup.MatchString(p.Cgroup):
+		return nil, nil
+	}
+	flags := p.Flags
+	if file := flags["config-file"]; file != "" {
+		file = etcdconfig.Absolute(p.WorkingDir, file)
+		seen := path.Join("/proc", p.PID, "root", file)
+		texts, err := h.ReadSecret(ctx, "read the configuration of etcd", []string{seen})
+		if err != nil {
+			return nil, err
+		}
+		if flags, e.Ignored, err = etcdconfig.OfFile(texts[seen]); err != nil || texts[seen] == nil {
+			return nil, hint.Add(fmt.Errorf("read %s: %w", file, cmp.Or(err, fs.ErrNotExist)), "put back the file with which etcd was started")
+		}
+	}
+	flags.Complete(p.WorkingDir)
+	flags.MapPaths(onHost)
+	e.Flags = flags
+	return e, nil
+}
+
+// Stopped reads a member without a process from the files that found.Read knows. The manifest may
+// have been moved.
+func Stopped(ctx context.Context, h *engine.Host, manifest string) (*Etcd, error) {
+	texts, err := h.ReadSecret(ctx, "look for a stopped etcd", append(found.Files(), manifest))
+	if err != nil {
+		return nil, err
+	}
+	state, err := h.Remote.Run(ctx, remote.Command{
+		Label: "ask for the state of " + found.UnitName, Script: `systemctl show -p ActiveState --value "$1" || true`, Args: []string{found.UnitName},
+	})
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{}
+	for name, text := range texts {
+		files[name] = string(text)
+	}
+	if files[found.ManifestPath] = files[manifest]; files[manifest] == "" {
+		delete(files, found.ManifestPath)
+	}
+	etcd, err := found.Read(files, strings.TrimSpace(state.Stdout))
+	if err != nil {
+		return nil, found.ErrNothing // only its process could tell more
+	}
+	e := &Etcd{Etcd: *etcd}
+	if e.Installer != found.Kubeadm {
+		e.Unit = found.UnitName
+	}
+	return e, nil
+}
