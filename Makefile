@@ -39,7 +39,7 @@ SCRIPTS += provision/internal/kubeadm/lifecycle/testdata/prepare provision/inter
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts fuzz
+  test-clients test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -251,6 +251,12 @@ test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (
 	$(GO) test -count=1 -v -timeout 1h ./provision/internal/hardened $(TESTFLAGS) \
 	  -hosts.rootfs $(abspath .cache/hosts-rootfs) -hosts.programs $(abspath bin)
 
+test-adoption: build $(addprefix .cache/etcd/,3.4 3.5 3.6 3.7) ## adopt and return 30 generated installations of etcd on real hosts (root, micromamba; TESTFLAGS="-adoption.seeds 60")
+	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl
+	provision/internal/kubeadm/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 3h ./provision/internal/installations $(TESTFLAGS) \
+	  -adoption.files $(abspath .cache/kubeadm) -adoption.etcds $(abspath .cache/etcd) -adoption.programs $(abspath bin)
+
 fuzz: ## run each fuzz target for FUZZTIME (1m)
 	@for package in $$($(GO) list ./...); do \
 	  tests=$$($(GO) test -list '^Fuzz' $$package); \
@@ -319,6 +325,20 @@ $(ROOTFS)/minimal:
 	$(AS_ROOT) mkdir -p $@.part
 	$(AS_ROOT) mmdebstrap --quiet --variant=minbase --include=git,make bookworm $@.part $(or $(MUSTER_LAB_MIRROR),http://deb.debian.org/debian)
 	$(AS_ROOT) mv -T $@.part $@
+
+.cache/etcd/3.4:
+	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge etcd=3.4.16
+
+.cache/etcd/3.5: PATCH := 21
+.cache/etcd/3.6: PATCH := 8
+.cache/etcd/3.5 .cache/etcd/3.6:
+	rm -rf $@.part && mkdir -p $@.part
+	cd $@.part && $(GO) mod init etcd && $(GO) get go.etcd.io/etcd/server/v3@v$(@F).$(PATCH) && \
+	  $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/etcd go.etcd.io/etcd/server/v3
+	mv $@.part $@
+
+.cache/etcd/3.7:
+	$(GO) build -ldflags '$(LDFLAGS)' -o $@/bin/etcd go.etcd.io/etcd/server/v3
 
 .cache/s3-servers:
 	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
