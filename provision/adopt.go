@@ -134,7 +134,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", olddata.Retire)}, backupSteps(s)...)...)
 		}
 	}
-	if err == nil {
+	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files
 		err = a.Do(ctx, controlPlaneSteps(s, s.ControlPlane().LoadCA)...)
 	}
 	if err == nil {
