@@ -3,6 +3,8 @@ package replica
 import (
 	"slices"
 	"time"
+
+	"muster/kvserver/replica/internal/timing"
 )
 
 const (
@@ -59,7 +61,12 @@ func (r *Replica) SlowAlone() bool {
 	return r.Slow() && others.votes && (len(others.peers) == others.quorum || !slices.ContainsFunc(others.peers, doubtful))
 }
 
-// Starved reports whether this member waits long for a processor.
+// Starved reports whether this member keeps waiting for a processor, and not mainly for its disk.
 func (r *Replica) Starved() bool {
-	return wakeUps*atWorst(&r.survey.starvation.Operations, time.Now()) >= slowStep
+	return starved(&r.survey.starvation.Operations, &r.log.Writes, time.Now())
+}
+
+func starved(waits, syncs *timing.Operations, now time.Time) bool {
+	delay := wakeUps * sustained(waits, now)
+	return delay >= slowStep && sustained(syncs, now) < muchSlower*delay
 }

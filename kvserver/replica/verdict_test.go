@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/replica/internal/timing"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -87,5 +88,22 @@ func TestLateAnswersEndAVerdictOnlyIfTheyLast(t *testing.T) {
 	}
 	if (verdict{score: slowScore - 1}).next(own, late, time.Second).slow {
 		t.Error("a member has become slow without answers")
+	}
+}
+
+func TestWhoIsStarved(t *testing.T) {
+	now := time.Now()
+	took := func(milliseconds ...int) *timing.Operations {
+		var operations timing.Operations
+		for _, each := range milliseconds {
+			operations.End(now.Add(-time.Duration(each)*time.Millisecond), now)
+		}
+		return &operations
+	}
+	if !starved(took(40, 0, 80), took(90, 90, 90), now) {
+		t.Error("a member that mostly wakes up late is not starved")
+	}
+	if starved(took(0, 0, 80), took(), now) || starved(took(20, 20, 20), took(500, 500, 500), now) {
+		t.Error("one late wake-up, or a slow disk, counts as starvation")
 	}
 }
