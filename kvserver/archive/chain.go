@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/objectstore"
@@ -24,6 +25,7 @@ func (p *position) extend(sum checksum) {
 		later := slices.DeleteFunc(p.chain, func(log object) bool { return log.last <= o.last })
 		p.chain, p.logged = append([]object{o}, later...), 0
 		p.sums.keepOnly(p.chain)
+		p.checkPause = 0
 	case len(p.chain) > 0:
 		p.chain = append(p.chain, o)
 	}
@@ -63,6 +65,7 @@ func (u *uploader) checkChain(ctx context.Context) error {
 		versions[o.name] = listed[o.name].Version
 	}
 	p.versions = versions
+	p.checked, p.checkPause = u.Clock.Now(), time.Duration(chainPace.pause(len(found)))*u.Every
 	return nil
 }
 

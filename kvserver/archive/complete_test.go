@@ -1,6 +1,8 @@
 package archive_test
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -23,6 +25,7 @@ import (
 	"muster/kvserver"
 	"muster/kvserver/archive"
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/internal/objectstore"
 	"muster/kvserver/machine"
 )
 
@@ -31,6 +34,8 @@ var seeds = flag.Uint64("archive.seeds", 3, "number of seeds for TestCompleteMea
 const (
 	day   = 24 * time.Hour
 	reach = 2 * day
+	// checkPause is the time between two checks of a small backup.
+	checkPause = 6 * time.Second
 )
 
 // wrongClock differs from the true time.
@@ -67,8 +72,10 @@ type simulation struct {
 	client *clientv3.Client
 	model  map[string]string
 	writes int
-	key    *age.X25519Identity // nil without encryption
-	step   func(context.Context) error
+	// every and keep, unless 0, are the settings of the next leader.
+	every, keep time.Duration
+	key         *age.X25519Identity // nil without encryption
+	step        func(context.Context) error
 }
 
 func newSimulation(t *testing.T) *simulation {
@@ -84,7 +91,7 @@ func newSimulation(t *testing.T) *simulation {
 // elect continues with a leader that knows only what is in the store.
 func (s *simulation) elect() {
 	config := archive.Config{
-		Place: s.store.place, Source: s.source, Export: etcdsnap.Write, Every: time.Second, Keep: reach, Clock: s.clock,
+		Place: s.store.place, Source: s.source, Export: etcdsnap.Write, Every: cmp.Or(s.every, time.Second), Keep: cmp.Or(s.keep, reach), Clock: s.clock,
 		Metrics: archive.NewMetrics(prometheus.NewRegistry()), Logger: slog.New(slog.NewTextHandler(s.Output(), nil)),
 	}
 	if s.key != nil {
@@ -203,7 +210,7 @@ func TestCompleteMeansRestorable(t *testing.T) {
 			}
 			for range 60 {
 				t.Log(s.disturb(random))
-				s.truth.Advance(time.Duration(random.Int64N(int64(8 * time.Hour))))
+				s.truth.Advance(checkPause + time.Duration(random.Int64N(int64(8*time.Hour))))
 				for range random.IntN(4) {
 					s.write()
 				}
@@ -232,7 +239,7 @@ func TestChangedObjectIsReplaced(t *testing.T) {
 	s.run(2, time.Second)
 	s.mustHave(2, "/snapshot-")
 	s.store.change(s.store.find("/snapshot-")[1].Key, flipBit)
-	s.run(1, time.Second)
+	s.run(1, checkPause)
 	s.mustHave(2, "/unusable-")
 	s.mustRestore(time.Time{}, s.model)
 }
@@ -275,7 +282,9 @@ func TestRefusedDeleteOnlyDelaysPruning(t *testing.T) {
 func TestUnfinishedUploadsAreRemoved(t *testing.T) {
 	s := newSimulation(t)
 	s.store.fault.Store(leavesUploads)
-	if err := s.step(t.Context()); err == nil || s.store.unfinishedUploads() == 0 {
+	store, err := s.store.place.Open()
+	check(t, err)
+	if err := store.Put(t.Context(), "1/snapshot-1-1-1.db.zst", bytes.NewReader(make([]byte, objectstore.PartBytes))); err == nil || s.store.unfinishedUploads() == 0 {
 		t.Fatalf("no upload is unfinished: %v", err)
 	}
 	s.store.fault.Store(healthy)

@@ -29,25 +29,30 @@ const (
 	down            fault = "down"
 	throttles       fault = "throttles"
 	refusesDeletes  fault = "refuses deletes"
+	refusesWrites   fault = "refuses writes"
 	refusesRewrites fault = "refuses to overwrite"
 	refusesSnapshot fault = "refuses snapshots"
 	shortLists      fault = "ends lists early"
+	smallPages      fault = "lists three names in a page"
 	emptyLists      fault = "lists nothing"
 	losesAnswers    fault = "stores an object and reports a failure"
 	losesObjects    fault = "reports success and stores nothing"
 	leavesUploads   fault = "neither completes nor aborts uploads"
 )
 
-var faults = []fault{down, throttles, refusesDeletes, refusesRewrites, refusesSnapshot, shortLists, emptyLists, losesAnswers, losesObjects, leavesUploads}
+var faults = []fault{down, throttles, refusesDeletes, refusesRewrites, refusesSnapshot, shortLists, emptyLists, losesAnswers, losesObjects, refusesWrites, smallPages}
 
-// faultyStore is a bucket behind https with a private CA. It demands checksums, as with object lock.
+// faultyStore is a bucket behind https with a private CA. It demands checksums, as with object lock,
+// and refuses optional forms of a list.
 type faultyStore struct {
-	t        *testing.T
-	place    archive.Place
-	objects  *s3mem.Backend
-	s3       http.Handler
-	fault    atomic.Value
-	requests atomic.Int64
+	t          *testing.T
+	place      archive.Place
+	objects    *s3mem.Backend
+	s3         http.Handler
+	fault      atomic.Value
+	requests   atomic.Int64
+	bill       bill
+	disconnect func()
 	// onDelete, unless nil, receives each deleted object with the time of its upload.
 	onDelete func(name string, stored time.Time)
 }
@@ -59,7 +64,8 @@ func newFaultyStore(t *testing.T, clock clockwork.Clock) *faultyStore {
 	check(t, s.objects.CreateBucket(bucket))
 	s.s3 = gofakes3.New(s.objects, gofakes3.WithTimeSource(clock), gofakes3.WithTimeSkewLimit(0)).Server()
 	s.fault.Store(healthy)
-	server := httptest.NewTLSServer(s)
+	server := httptest.NewTLSServer(s.bill.counting(s))
+	s.disconnect = server.CloseClientConnections
 	t.Cleanup(server.Close)
 	dir := t.TempDir()
 	s.place = archive.Place{URL: "s3://" + bucket, Endpoint: server.URL, Credentials: filepath.Join(dir, "keys"), CA: filepath.Join(dir, "ca.pem"), Region: "test-1"}
@@ -74,18 +80,23 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%[1]s</Message></Error>", code)
 	}
 	query, name := r.URL.Query(), strings.TrimPrefix(r.URL.Path, "/"+bucket+"/")
-	completes, deletes := r.Method == http.MethodPost && query.Has("uploadId"), r.Method == http.MethodDelete && !query.Has("uploadId")
+	completes := r.Method == http.MethodPost && query.Has("uploadId") || r.Method == http.MethodPut && !query.Has("uploadId")
+	deletes := r.Method == http.MethodDelete && !query.Has("uploadId")
 	switch f := s.fault.Load(); {
 	case f == down, f == throttles && s.requests.Add(1)%5 == 0:
 		refuse(http.StatusServiceUnavailable, "SlowDown")
-	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "":
+	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "",
+		query.Has("start-after") && query.Has("continuation-token"), query.Has("fetch-owner"):
 		refuse(http.StatusBadRequest, "InvalidRequest")
-	case f == refusesDeletes && deletes, f == refusesRewrites && completes && len(s.find(name)) > 0,
-		f == refusesSnapshot && r.Method == http.MethodPost && strings.Contains(name, "/snapshot-"),
+	case f == refusesDeletes && deletes, f == refusesWrites && completes, f == refusesRewrites && completes && len(s.find(name)) > 0,
+		f == refusesSnapshot && completes && strings.Contains(name, "/snapshot-"),
 		f == leavesUploads && query.Has("uploadId") && r.Method != http.MethodPut:
 		refuse(http.StatusForbidden, "AccessDenied")
 	case f == emptyLists && query.Has("list-type"):
 		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+	case f == smallPages && query.Has("list-type"):
+		r.URL.RawQuery += "&max-keys=3"
+		s.s3.ServeHTTP(w, r)
 	case f == shortLists && query.Has("list-type"):
 		r.URL.RawQuery += "&max-keys=3"
 		answer := httptest.NewRecorder()

@@ -42,5 +42,5 @@ func (f *follower) look(ctx context.Context) int {
 		f.series, f.archived = own.name, own.tip().last
 		f.Archived(f.archived)
 	}
-	return listPause(names)
+	return urgentPace.pause(len(names))
 }

@@ -65,7 +65,7 @@ func TestProbeNamesTheFix(t *testing.T) {
 		{s3.place, refusesDeletes, "{  delete a probe object"},
 		{s3.place, losesObjects, "{read a probe object"},
 		{s3.place, emptyLists, "{list a probe object"},
-		{s3.place, leavesUploads, "bucket policy"},
+		{s3.place, refusesWrites, "bucket policy"},
 		{untrusted, healthy, "backup.ca"},
 		{otherBucket, healthy, "create the bucket"},
 	} {

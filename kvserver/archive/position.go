@@ -19,9 +19,14 @@ type position struct {
 	chain []object
 	sums  *checksums
 	// versions are those that the store has listed for the objects of the chain.
-	versions  map[string]string
-	untilList int   // intervals
-	logged    int64 // bytes of entries since the snapshot; at least that many after an election
+	versions map[string]string
+	// checked is when the chain was compared with the store, and checkPause how long that result is used.
+	checked    time.Time
+	checkPause time.Duration
+	// justListed reports that the present attempt has read the whole archive.
+	justListed bool
+	untilList  int   // intervals
+	logged     int64 // bytes of entries since the snapshot; at least that many after an election
 }
 
 // find reads from the archive which series this member continues, and how far it goes.
@@ -34,7 +39,10 @@ func (u *uploader) find(ctx context.Context, term uint64) error {
 	if err := u.confirm(ctx, term); err != nil {
 		return err
 	}
-	u.reportMissing(all)
+	lists := routinePace
+	if u.reportMissing(all) {
+		lists = urgentPace
+	}
 	if u.next == nil || u.next.term != term || slices.ContainsFunc(all, u.next.overtakenIn) {
 		u.snapshot.stop()
 		next, err := u.resume(ctx, names, all)
@@ -43,7 +51,7 @@ func (u *uploader) find(ctx context.Context, term uint64) error {
 		}
 		next.term, u.next = term, next
 	}
-	u.next.untilList = listPause(names)
+	u.next.untilList, u.next.justListed = lists.pause(len(names)), true
 	return nil
 }
 
@@ -104,7 +112,7 @@ func (u *uploader) confirm(ctx context.Context, term uint64) error {
 }
 
 // reportMissing reports writes that are in the archive and no longer in the cluster.
-func (u *uploader) reportMissing(all []*series) {
+func (u *uploader) reportMissing(all []*series) (found bool) {
 	var most int64
 	var where string
 	own := u.Source.Machine().Lineage()
@@ -125,6 +133,7 @@ func (u *uploader) reportMissing(all []*series) {
 		u.Logger.Error("the continuous backup has writes that this cluster lacks: its data was set back", "revisions", most, "folder", where,
 			"hint", "run muster restore to choose between the two histories")
 	}
+	return most > 0
 }
 
 // newSeries returns the name for a further series of a cluster. The time keeps two clusters with

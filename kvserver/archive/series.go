@@ -69,12 +69,6 @@ func entries(ctx context.Context, store objectstore.Store, prefix, after string)
 	return found, nil
 }
 
-// listEvery is after how many intervals a small archive is listed again as a whole.
-const listEvery = 6
-
-// listPause is listEvery for an archive of any size. Stores charge for each thousand names.
-func listPause(names []string) int { return listEvery * (1 + len(names)/1000) }
-
 // survey returns the names of all objects, and their series.
 func survey(ctx context.Context, store Store) ([]string, []*series, error) {
 	names, err := list(ctx, store)

@@ -1,10 +1,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,6 +48,8 @@ type uploader struct {
 	failure error
 	// headFails reports that the last attempt to write the head has failed.
 	headFails bool
+	// connection has carried the last log to the bucket.
+	connection net.Conn
 }
 
 func (u *uploader) resign() {
@@ -54,15 +59,17 @@ func (u *uploader) resign() {
 	u.Metrics.resign()
 }
 
-// attempt brings the archive up to date, and checks that it can be restored. After a failure it
-// first lists the store: otherwise the leader would read its log for a store that is away.
-func (u *uploader) attempt(ctx context.Context, term uint64, failed bool) error {
-	if failed || u.next == nil || u.next.term != term || u.next.untilList <= 0 || u.overtaken(ctx) {
+// attempt brings the archive up to date, and checks from time to time that it can be restored. A thorough
+// attempt always checks, and first lists the store: after a failure, the leader would otherwise read its log for
+// a store that is away.
+func (u *uploader) attempt(ctx context.Context, term uint64, thorough bool) error {
+	if thorough || u.next == nil || u.next.term != term || u.next.untilList <= 0 || filepath.IsAbs(u.Place.URL) && u.overtaken(ctx) {
 		if err := u.find(ctx, term); err != nil {
 			return err
 		}
 	}
 	u.next.untilList--
+	defer func() { u.next.justListed = false }()
 	began := u.Clock.Now()
 	if err := u.confirm(ctx, term); err != nil {
 		return err
@@ -73,8 +80,10 @@ func (u *uploader) attempt(ctx context.Context, term uint64, failed bool) error 
 			return err
 		}
 	}
-	if err := u.checkChain(ctx); err != nil {
-		return err
+	if thorough || began.Sub(u.next.checked).Abs() >= u.next.checkPause {
+		if err := u.checkChain(ctx); err != nil {
+			return err
+		}
 	}
 	if finished || !u.snapshotDue() {
 		u.pause = backoff{}
@@ -83,16 +92,6 @@ func (u *uploader) attempt(ctx context.Context, term uint64, failed bool) error 
 	u.Metrics.brokenChain.Store(false)
 	u.Metrics.complete.Set(float64(began.Unix()))
 	return nil
-}
-
-// overtaken reports whether another writer has written the head since this member has. That
-// happens when the machine was set back with its memory.
-func (u *uploader) overtaken(ctx context.Context) bool {
-	if applied, _ := u.Source.Machine().Applied(); applied == u.next.last {
-		return false
-	}
-	h, err := readHead(ctx, u.store, u.next.series)
-	return err != nil || h != nil && h.Index != u.next.head
 }
 
 // write brings the archive up to the present state. Later entries wait for the next interval.
@@ -122,6 +121,8 @@ func (u *uploader) write(ctx context.Context) (err error) {
 
 // writeLogs writes the entries up to an index, if the raft log still has them.
 func (u *uploader) writeLogs(ctx context.Context, target uint64) error {
+	ctx, cancel := u.untilOvertaken(ctx)
+	defer cancel()
 	for p := u.next; p.last < target; {
 		if term, leads := u.Source.Leading(); !leads || term != p.term {
 			return errDeposed
@@ -141,7 +142,7 @@ func (u *uploader) writeLogs(ctx context.Context, target uint64) error {
 		last := logs[len(logs)-1]
 		sum, err := u.put(ctx, logName(p.series, logs[0].Index, last.Index, last.Term, last.AppendedAt), func(_ context.Context, w io.Writer) error { return writeLog(w, logs) })
 		if err != nil {
-			return err
+			return cmp.Or(context.Cause(ctx), err)
 		}
 		sum.Earliest = slices.MinFunc(logs, func(a, b *raft.Log) int { return a.AppendedAt.Compare(b.AppendedAt) }).AppendedAt
 		p.extend(sum)

@@ -52,7 +52,7 @@ func (v *verifier) run(ctx context.Context) {
 		if err != nil { // the leader reports it
 			continue
 		}
-		wait = time.Duration(listPause(names)) * v.Every
+		wait = time.Duration(urgentPace.pause(len(names))) * v.Every
 		at, err := v.verifyIfDue(ctx, names, all)
 		switch {
 		case ctx.Err() != nil, errors.Is(err, objectstore.ErrUnavailable):
@@ -64,6 +64,7 @@ func (v *verifier) run(ctx context.Context) {
 			v.Logger.Error("the continuous backup cannot be restored", "from", v.Place.URL, "error", err)
 		case !at.IsZero():
 			retry = v.Every
+			wait = max(v.Every, min(time.Duration(routinePace.pause(len(names)))*v.Every, v.Clock.Until(at.Add(verifyEvery))))
 			v.Metrics.failedVerification.Store(false)
 			v.Metrics.verified.Set(float64(at.Unix()))
 		}

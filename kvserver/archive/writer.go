@@ -103,7 +103,9 @@ func (w *Writer) Run(ctx context.Context) {
 		case <-ticker.Chan():
 			_ = u.step(ctx) // it is logged and counted
 		case result := <-w.requests:
-			u.pause = backoff{}
+			if u.pause = (backoff{}); u.next != nil {
+				u.next.checkPause = 0
+			}
 			result <- u.step(ctx)
 		}
 	}
@@ -117,6 +119,9 @@ func (u *uploader) step(ctx context.Context) error {
 		return errDeposed
 	}
 	err := u.attempt(ctx, term, u.failure != nil)
+	if errors.Is(err, errOvertaken) {
+		err = u.attempt(ctx, term, true)
+	}
 	if errors.Is(err, errDamaged) {
 		err = u.attempt(ctx, term, false)
 	}

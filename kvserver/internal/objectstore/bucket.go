@@ -32,15 +32,26 @@ type bucket struct {
 	prefix string // empty, or with a slash at the end
 }
 
-// Put implements Store. minio-go's PutObject would allocate a whole part for each small object,
-// and would complete an object whose content ends with io.ErrUnexpectedEOF.
+// Put implements Store. An object below the size of a part takes one request. The PutObject of minio-go's
+// Client would allocate a whole part for it, and would complete an object whose content ends with io.ErrUnexpectedEOF.
 func (b *bucket) Put(ctx context.Context, name string, content io.Reader) error {
-	key := b.prefix + name
-	upload, err := b.client.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ContentType: "application/octet-stream"})
+	key, first := b.prefix+name, &part{}
+	if err := first.read(content); err != nil {
+		return err
+	}
+	// Not every store reads a body that is signed in chunks.
+	options := minio.PutObjectOptions{ContentType: "application/octet-stream", DisableContentSha256: true}
+	if first.Len() < PartBytes {
+		ctx, cancel := context.WithTimeout(ctx, partTimeout)
+		defer cancel()
+		_, err := b.client.PutObject(ctx, b.name, key, bytes.NewReader(first.Bytes()), int64(first.Len()), first.md5(), "", options)
+		return explain(err)
+	}
+	upload, err := b.client.NewMultipartUpload(ctx, b.name, key, options)
 	if err != nil {
 		return explain(err)
 	}
-	if err = b.putParts(ctx, key, upload, content); err != nil {
+	if err = b.putParts(ctx, key, upload, first, content); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
 		_ = b.client.AbortMultipartUpload(ctx, b.name, key, upload) // RemoveUnfinished tries again
@@ -48,30 +59,38 @@ func (b *bucket) Put(ctx context.Context, name string, content io.Reader) error 
 	return err
 }
 
-func (b *bucket) putParts(ctx context.Context, key, upload string, content io.Reader) error {
+func (b *bucket) putParts(ctx context.Context, key, upload string, next *part, rest io.Reader) error {
 	var parts []minio.CompletePart
-	var buffer bytes.Buffer
-	for {
-		buffer.Reset()
-		size, err := buffer.ReadFrom(io.LimitReader(content, PartBytes))
-		if err != nil {
-			return err
-		}
-		if size == 0 && len(parts) > 0 {
-			_, err := b.client.CompleteMultipartUpload(ctx, b.name, key, upload, parts, minio.PutObjectOptions{})
-			return explain(err)
-		}
-		// Object lock demands a checksum. Not every store reads a body that is signed in chunks.
-		sum := md5.Sum(buffer.Bytes())
-		options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true}
+	for next.Len() > 0 {
+		options := minio.PutObjectPartOptions{Md5Base64: next.md5(), DisableContentSha256: true}
 		ctx, cancel := context.WithTimeout(ctx, partTimeout)
-		part, err := b.client.PutObjectPart(ctx, b.name, key, upload, len(parts)+1, bytes.NewReader(buffer.Bytes()), size, options)
+		stored, err := b.client.PutObjectPart(ctx, b.name, key, upload, len(parts)+1, bytes.NewReader(next.Bytes()), int64(next.Len()), options)
 		cancel()
 		if err != nil {
 			return explain(err)
 		}
-		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+		parts = append(parts, minio.CompletePart{PartNumber: stored.PartNumber, ETag: stored.ETag})
+		if err := next.read(rest); err != nil {
+			return err
+		}
 	}
+	_, err := b.client.CompleteMultipartUpload(ctx, b.name, key, upload, parts, minio.PutObjectOptions{})
+	return explain(err)
+}
+
+// part is the body of one request.
+type part struct{ bytes.Buffer }
+
+func (p *part) read(content io.Reader) error {
+	p.Reset()
+	_, err := p.ReadFrom(io.LimitReader(content, PartBytes))
+	return err
+}
+
+// md5 returns the checksum that object lock demands.
+func (p *part) md5() string {
+	sum := md5.Sum(p.Bytes())
+	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
 // Get implements Store.
@@ -117,17 +136,24 @@ func (b *bucket) Entries(ctx context.Context, prefix, after string) ([]Entry, er
 	}
 }
 
+// listOnce reads only one page with names behind after. minio-go would ask for the next page with both
+// that name and a continuation token, which some stores refuse.
 func (b *bucket) listOnce(ctx context.Context, prefix, after string) (entries []Entry, err error) {
-	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
+	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true, FetchOwner: new(false)}
 	if after != "" {
 		options.StartAfter = b.prefix + after
 	}
-	for o := range b.client.ListObjectsIter(ctx, b.name, options) {
+	paging, lastPage := context.WithCancel(ctx)
+	defer lastPage()
+	for o := range b.client.ListObjectsIter(paging, b.name, options) {
 		if o.Err != nil {
 			return nil, o.Err
 		}
 		if strings.HasPrefix(o.Key, options.Prefix) && o.Key > b.prefix+after {
 			entries = append(entries, Entry{Name: o.Key[len(b.prefix):], Modified: o.LastModified, Size: o.Size, Version: o.ETag + o.LastModified.String()})
+			if after != "" {
+				lastPage()
+			}
 		}
 	}
 	slices.SortFunc(entries, byName)
