@@ -39,7 +39,7 @@ SCRIPTS += provision/internal/kubeadm/lifecycle/testdata/prepare provision/inter
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
+  test-clients test-arm64 test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -58,6 +58,7 @@ COMMIT ?= HEAD
 PREFIX ?= /usr/local
 DESTDIR ?=
 PLATFORMS ?=
+HOST_ARCHS ?= amd64 arm64
 CHAOS_TIME ?= 30m
 CHAOS_SEED ?= 0
 CHAOSFLAGS ?=
@@ -96,10 +97,11 @@ install: build man ## install the programs, manual pages and completions into DE
 	bin/muster completion bash >$(DESTDIR)$(PREFIX)/share/bash-completion/completions/muster
 	bin/muster completion zsh >$(DESTDIR)$(PREFIX)/share/zsh/site-functions/_muster
 	bin/muster completion fish >$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/muster.fish
-	@# Hosts run Linux, whatever this machine does.
-	@[ "$$($(GO) env GOOS)" = linux ] || for program in musterd musterctl; do \
-	  GOOS=linux $(GO) build -ldflags '$(LDFLAGS)' -o $(DESTDIR)$(PREFIX)/lib/muster/$$program-linux-$$($(GO) env GOARCH) ./cmd/$$program; \
-	done
+	@# Hosts run Linux on either architecture, whatever this machine does.
+	for arch in $(HOST_ARCHS); do for program in musterd musterctl; do \
+	  [ "$$($(GO) env GOOS)/$$($(GO) env GOARCH)" = linux/$$arch ] || \
+	    GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o $(DESTDIR)$(PREFIX)/lib/muster/$$program-linux-$$arch ./cmd/$$program; \
+	done; done
 
 man: build ## write the manual pages into bin/man
 	bin/muster man bin/man
@@ -204,6 +206,7 @@ test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with
 test-backup: .cache/s3-servers ## write the continuous backup to SeaweedFS and rclone under load, and to a faulty store with SEEDS (50)
 	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision -s3-servers $(abspath $<)/bin
 	$(GO) test -count=1 -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
+	$(GO) test -count=1 -v -timeout 30m -run TestBill ./kvserver/archive -archive.hours 24
 
 test-differential: ## send the same REQUESTS (1000000) with SEEDS (50) to etcd and musterd, and compare the responses
 	examples/lab/references
@@ -214,6 +217,11 @@ test-clients: ## compare other clients on etcd and on musterd: Patroni, CoreDNS,
 	examples/lab/references
 	kvserver/test/otherclients/install
 	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/test/otherclients
+
+test-arm64: ## run the programs for arm64 under qemu-user, as a cluster on simulated hosts
+	examples/lab/require qemu-aarch64:qemu-user
+	GOOS=linux GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o .cache/linux-arm64/ $(PROGRAMS:%=./cmd/%)
+	$(GO) test -count=1 $(TESTFLAGS) -run TestARM64 ./provision -arm64 $(abspath .cache/linux-arm64)
 
 test-packages: build ## build the Debian package for this machine, use it in a new container, and try examples/lab
 	$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH)
@@ -306,9 +314,9 @@ bench-top: ## measure the time and the memory of muster top on a million keys, a
 bench-functions: ## run the benchmarks of single functions (BENCH=regexp selects)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-provision: build $(ROOTFS)/lab ## time muster apply and an Ansible playbook on the lab's hosts (BENCHFLAGS="-rounds 3")
+bench-provision: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab ## time muster, its last release and an Ansible playbook, on a local and a slow link (15 minutes; BENCHFLAGS="-rounds 3")
 	examples/lab/require ansible-playbook:ansible openssl:openssl
-	$(LAB_TEST) -timeout 60m -run TestProvisionSpeed $(BENCHFLAGS)
+	$(LAB_TEST) -timeout 3h -run TestProvisionSpeed -lab.released $(abspath $(RELEASED_PROGRAMS)) $(BENCHFLAGS)
 
 # Tools and programs that the targets above fetch.
 

@@ -60,6 +60,7 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 	steps := []engine.Step{
 		engine.Together("authority", a.ImportCA),
 		engine.Together("certificates", a.MakeCertificates),
+		engine.Together("distribute", a.Programs.DistributePlanned(a.Run)),
 		engine.EachHost("account", install.Account),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", a.Programs.Install),
@@ -81,6 +82,7 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		engine.Together("rehearse", a.Rehearse),
 		engine.Together("move", a.Guarded(
 			engine.Together("seal", a.Seal),
+			engine.Together("distribute", a.Distribute),
 			engine.EachHost("snapshot", a.Upload),
 			engine.EachHost("note", a.Note),
 			engine.Together("stop", a.Stop),

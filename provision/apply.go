@@ -32,7 +32,10 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		steps = append(steps, planSteps(o, s)...)
 		steps = append(steps, engine.Together("confirm", s.Approve(o.Confirm)))
 	}
-	steps = append(steps, engine.Together("lock", s.Lock))
+	steps = append(steps, engine.Together("lock", func(ctx context.Context) error {
+		s.ConnectMembers(ctx)
+		return s.Lock(ctx)
+	}))
 	steps = append(steps, readSteps(s, "facts", converge.GatherFacts)...)
 	steps = append(steps, planSteps(o, s)...)
 	steps = append(steps,
@@ -45,6 +48,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 			}
 			return s.MakeCertificates(ctx)
 		}),
+		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
 		engine.EachHost("account", install.Account),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),

@@ -150,7 +150,7 @@ func (p *programs) find(ctx context.Context, w wanted) (*remote.Payload, error) 
 	}
 	root, ok := checkout()
 	if !ok {
-		return nil, hint.Add(fmt.Errorf("%w: %s for %s is not in the directory of muster, %s", ErrNoProgram, w.program, w.platform, p.beside), fmt.Sprintf("put %s there, or pass its directory with --binary-dir", w.file()))
+		return nil, hint.Add(fmt.Errorf("%w: %s for %s is not in the directory of muster, %s", ErrNoProgram, w.program, w.platform, p.beside), fmt.Sprintf("run `make install` in a clone of muster, or pass a directory that has %s with --binary-dir", w.file()))
 	}
 	return p.build(ctx, root, w)
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/checkup"
+	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -52,12 +53,19 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 }
 
 // redial makes a host's connection again, while the others are asked.
-type redial struct{ dialled chan dialResult }
+type redial struct {
+	dialled   chan dialResult
+	pause     time.Duration
+	notBefore time.Time
+}
 
 type dialResult struct {
 	conn *remote.Host
 	err  error
 }
+
+// longestRedialPause is longer than the penalty of OpenSSH for a failed login, so that penalties do not add up.
+const longestRedialPause = 15 * time.Second
 
 var errReconnecting = errors.New("the connection was lost; reconnecting")
 
@@ -68,6 +76,10 @@ func (d *redial) keep(ctx context.Context, h *engine.Host, unreachable *error) {
 		select {
 		case result := <-d.dialled:
 			h.Remote, *unreachable, d.dialled = result.conn, result.err, nil
+			if d.pause = min(max(2*d.pause, time.Second), longestRedialPause); result.err == nil {
+				d.pause = 0
+			}
+			d.notBefore = time.Now().Add(d.pause)
 		default:
 		}
 		return
@@ -77,9 +89,13 @@ func (d *redial) keep(ctx context.Context, h *engine.Host, unreachable *error) {
 		case <-h.Remote.Lost():
 			_ = h.Remote.Close() // it is gone already
 			h.Remote, *unreachable = nil, errReconnecting
-		default:
+		default: // only a new connection to the member shows a certificate that has changed or expired
+			memberconn.Through(h.Remote).Reset()
 			return
 		}
+	}
+	if time.Now().Before(d.notBefore) {
+		return
 	}
 	dialled := make(chan dialResult, 1)
 	d.dialled = dialled

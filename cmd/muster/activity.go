@@ -11,6 +11,7 @@ var activities = map[string]string{
 	"preflight":   "checking the hosts",
 	"plan":        "creating the plan",
 	"confirm":     "checking the consequences",
+	"distribute":  "sending large files",
 	"account":     "creating the account",
 	"directories": "creating directories",
 	"programs":    "installing programs",

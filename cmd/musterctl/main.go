@@ -98,6 +98,7 @@ func exitOn(err error) {
 func ownCommandFor(argv []string, api string) *cobra.Command {
 	for name, construct := range map[string]func() *cobra.Command{
 		"backup":  func() *cobra.Command { return newBackupCommand(os.Stdout) },
+		"handout": newHandoutCommand,
 		"probe":   newProbeCommand,
 		"storage": newStorageCommand,
 	} {

@@ -156,6 +156,9 @@ func (a *Adoption) Note(ctx context.Context, h *engine.Host) error {
 	return writeAdoption(ctx, h, adoption, "recorded how to start the old etcd, and the snapshot, in "+h.Want.Paths.Adoption)
 }
 
+// Distribute sends the snapshot over a slow link only once, see Restore.
+func (a *Adoption) Distribute(ctx context.Context) error { return a.toMove.Distribute(ctx) }
+
 // Upload places the snapshot on the host. The members go on meanwhile.
 func (a *Adoption) Upload(ctx context.Context, h *engine.Host) error { return a.toMove.Upload(ctx, h) }
 

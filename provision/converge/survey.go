@@ -3,9 +3,11 @@ package converge
 import (
 	"context"
 	"slices"
+	"time"
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/memberconn"
 	"muster/provision/member"
 	"muster/provision/membership"
 	"muster/provision/observed"
@@ -30,6 +32,24 @@ func (s *State) Survey(ctx context.Context) error {
 		return err
 	}
 	return s.UpdateWant()
+}
+
+// ConnectMembers begins new connections to the members, whose handshakes then take no time of their own.
+// The survey finds and reports all failures.
+func (s *State) ConnectMembers(ctx context.Context) {
+	ca, pair, err := s.PKI.OpenClient()
+	if err != nil {
+		return
+	}
+	config, err := member.TLS(ca, pair)
+	if err != nil {
+		return
+	}
+	for _, h := range s.Hosts {
+		members := memberconn.Through(h.Remote)
+		members.Reset()                                                 // the operator may have taken long to answer
+		go members.Reach(ctx, h.Serving.ClientURL, config, time.Second) //nolint:errcheck // see above
+	}
 }
 
 // askRunning asks the running members for the roster. The bundle lacks a client certificate that

@@ -5,6 +5,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/internal/datadir"
+	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -114,6 +115,11 @@ func (h *Host) ChangeTogether(ctx context.Context, sentences []string, do func(c
 	if err := h.BeforeChange(ctx); err != nil {
 		return err
 	}
+	if h.Remote != nil { // a member that stops waits for its clients, and a changed one must pass a new handshake
+		members := memberconn.Through(h.Remote)
+		members.Reset()
+		defer members.Reset()
+	}
 	if err := do(ctx); err != nil {
 		return err
 	}
@@ -127,6 +133,30 @@ func (h *Host) ChangeTogether(ctx context.Context, sentences []string, do func(c
 func (h *Host) ChangeByScript(ctx context.Context, sentence string, c remote.Command) error {
 	return h.Change(ctx, sentence, func(ctx context.Context) error {
 		_, err := h.Remote.Run(ctx, c)
+		return err
+	})
+}
+
+// Scripted is a change that a script without input makes as root.
+type Scripted struct {
+	Sentence string
+	Command  remote.Command
+}
+
+// ChangeByScripts makes changes in their order and in one session, until one fails.
+func (h *Host) ChangeByScripts(ctx context.Context, changes []Scripted) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	var commands []remote.Command
+	for _, c := range changes {
+		commands = append(commands, c.Command)
+	}
+	return h.ChangeTogether(ctx, nil, func(ctx context.Context) error {
+		done, err := h.Remote.RunAll(ctx, commands)
+		for _, c := range changes[:done] {
+			h.Changed(c.Sentence)
+		}
 		return err
 	})
 }

@@ -9,6 +9,7 @@ var attempts = map[string]string{
 	"data":                    "delete the data",
 	"deliver":                 "install certificates for the kube-apiservers",
 	"delivered files":         "remove the certificates of the kube-apiservers",
+	"distribute":              "send large files",
 	"examine":                 "look at the present state",
 	"facts":                   "read the state of the hosts",
 	"find":                    "look for etcd",

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"math"
@@ -65,4 +66,20 @@ func (c *Counted) Read(p []byte) (int, error) {
 	c.done += int64(n)
 	c.Tell(c.done, c.Total)
 	return n, err
+}
+
+// WhileProgressing returns a context that ends after a timeout, which counts from LastProgress.
+func (h *Host) WhileProgressing(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for left := timeout; left > 0; left = time.Until(h.LastProgress().Add(timeout)) {
+			select {
+			case <-time.After(left):
+			case <-ctx.Done():
+				return
+			}
+		}
+		cancel(context.DeadlineExceeded)
+	}()
+	return ctx, func() { cancel(nil) }
 }

@@ -12,6 +12,7 @@ import (
 // Account creates the group and the system user that the server runs as.
 func Account(ctx context.Context, h *engine.Host) error {
 	a := h.Want.Account
+	var changes []engine.Scripted
 	for _, c := range h.Take(plan.CreateGroup, plan.CreateUser) {
 		command := remote.Command{Label: "create the group " + a.Group, Script: `groupadd --system "$1"`, Args: []string{a.Group}}
 		if c.Task == plan.CreateUser {
@@ -21,9 +22,7 @@ func Account(ctx context.Context, h *engine.Host) error {
 				Args:   []string{a.User, a.Group, a.Home, a.Shell, desired.AccountComment},
 			}
 		}
-		if err := h.ChangeByScript(ctx, "created the "+c.Name, command); err != nil {
-			return err
-		}
+		changes = append(changes, engine.Scripted{Sentence: "created the " + c.Name, Command: command})
 	}
-	return nil
+	return h.ChangeByScripts(ctx, changes)
 }

@@ -28,17 +28,21 @@ func directories(ctx context.Context, h *engine.Host, changes []plan.Change) err
 	if h.Want.Backup != nil {
 		wanted = append(wanted, h.Want.Backup.Directory)
 	}
+	var scripts []engine.Scripted
+	var data bool
 	for _, c := range changes {
 		d := wanted[slices.IndexFunc(wanted, func(d desired.Directory) bool { return d.Path == c.Name })]
 		sentence := "created " + d.Path
 		if c.Action != plan.Create {
 			sentence = fmt.Sprintf("set %s to mode %04o and owner %s:%s", d.Path, d.Mode.Perm(), d.Owner, d.Group)
 		}
-		if err := makeDirectory(ctx, h, d, sentence); err != nil {
-			return err
-		}
+		scripts, data = append(scripts, engine.Scripted{Sentence: sentence, Command: makeDirectory(h, d)}), data || d.Data
 	}
-	return nil
+	err := h.ChangeByScripts(ctx, scripts)
+	if err == nil && data && h.Facts.Data == observed.DataAbsent {
+		h.Facts.Data = observed.DataEmpty
+	}
+	return err
 }
 
 // DataDirectory creates the data directory if it was moved away, or as planned.
@@ -48,24 +52,20 @@ func DataDirectory(ctx context.Context, h *engine.Host) error {
 	}
 	for _, d := range h.Want.Directories {
 		if d.Data && h.Facts.Data == observed.DataAbsent {
-			return makeDirectory(ctx, h, d, "created "+d.Path)
+			return directories(ctx, h, []plan.Change{{Action: plan.Create, Name: d.Path}})
 		}
 	}
 	return nil
 }
 
-func makeDirectory(ctx context.Context, h *engine.Host, d desired.Directory, sentence string) error {
+func makeDirectory(h *engine.Host, d desired.Directory) remote.Command {
 	var reclaim string
 	if d.Data && h.Facts.Record.Reclaimed() && h.Facts.Data == observed.DataFilled {
 		reclaim = `chown -R "$3:$4" "$1" && ` // the user has another number now
 	}
-	err := h.ChangeByScript(ctx, sentence, remote.Command{
+	return remote.Command{
 		Label:  "create " + d.Path,
 		Script: reclaim + `umask 022 && mkdir -p "${1%/*}/" && install -d -m "$2" -o "$3" -g "$4" "$1"`, // the server must get through new parents
 		Args:   []string{d.Path, fmt.Sprintf("%04o", d.Mode.Perm()), d.Owner, d.Group},
-	})
-	if err == nil && d.Data && h.Facts.Data == observed.DataAbsent {
-		h.Facts.Data = observed.DataEmpty
 	}
-	return err
 }

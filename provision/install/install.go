@@ -30,22 +30,20 @@ func markRestart(ctx context.Context, h *engine.Host, path string) error {
 
 // setAttributes corrects the mode and the owner of programs, or of files, whose content is right.
 func setAttributes(ctx context.Context, h *engine.Host, programs bool) error {
+	var changes []engine.Scripted
 	for _, c := range h.Take(plan.SetAttributes) {
 		if (c.Kind == plan.Program) != programs {
 			h.Planned = append(h.Planned, c)
 			continue
 		}
 		mode, owner, group := attributes(h, c.Name)
-		err := h.ChangeByScript(ctx, fmt.Sprintf("set %s to mode %04o and owner %s:%s", c.Name, mode, owner, group), remote.Command{
+		changes = append(changes, engine.Scripted{Sentence: fmt.Sprintf("set %s to mode %04o and owner %s:%s", c.Name, mode, owner, group), Command: remote.Command{
 			Label:  "set the mode and the owner of " + c.Name,
 			Script: `chown "$3" "$1" && chmod "$2" "$1"`,
 			Args:   []string{c.Name, fmt.Sprintf("%04o", mode), owner + ":" + group},
-		})
-		if err != nil {
-			return err
-		}
+		}})
 	}
-	return nil
+	return h.ChangeByScripts(ctx, changes)
 }
 
 // attributes returns the mode and the owner that a file or program should have.

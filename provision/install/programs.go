@@ -47,14 +47,15 @@ func (p Programs) Install(ctx context.Context, h *engine.Host) error {
 	if err := p.upload(ctx, h, h.Take(plan.UploadProgram)); err != nil {
 		return err
 	}
+	var links []engine.Scripted
 	for _, c := range h.Take(plan.MakeLink) {
 		l := h.Want.Links[slices.IndexFunc(h.Want.Links, func(l desired.Link) bool { return l.Path == c.Name })]
-		err := h.ChangeByScript(ctx, fmt.Sprintf("linked %s to %s", l.Path, l.Target), remote.Command{
+		links = append(links, engine.Scripted{Sentence: fmt.Sprintf("linked %s to %s", l.Path, l.Target), Command: remote.Command{
 			Label: "link " + l.Path, Script: `ln -sfn "$2" "$1"`, Args: []string{l.Path, l.Target},
-		})
-		if err != nil {
-			return err
-		}
+		}})
+	}
+	if err := h.ChangeByScripts(ctx, links); err != nil {
+		return err
 	}
 	for _, c := range h.Take(plan.RemoveLink) {
 		if err := h.ChangeByScript(ctx, "removed the link "+c.Name, remote.Command{Label: "remove " + c.Name, Script: `rm -f -- "$1"`, Args: []string{c.Name}}); err != nil {

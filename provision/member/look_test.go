@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,18 +17,17 @@ type electing struct {
 	pb.UnimplementedMaintenanceServer
 	pb.UnimplementedClusterServer
 	before, after *pb.StatusResponse
-	elected       bool
+	asked         atomic.Bool
 }
 
 func (e *electing) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if e.elected {
+	if e.asked.Swap(true) {
 		return e.after, nil
 	}
 	return e.before, nil
 }
 
 func (e *electing) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	e.elected = true
 	return &pb.MemberListResponse{Header: e.after.Header, Members: []*pb.Member{{ID: 1}, {ID: 2}, {ID: 3}}}, nil
 }
 

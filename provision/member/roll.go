@@ -28,15 +28,23 @@ type View struct {
 }
 
 // Look asks one member for its view: its status and, linearizably, its member
-// list. Without a leader it fails. A learner is not asked for the list: in etcd
+// list. Without a leader it fails. The view of a learner has no list: in etcd
 // it does not answer that.
 func Look(ctx context.Context, client *clientv3.Client) (View, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var list *clientv3.MemberListResponse
+	listed := make(chan error, 1)
+	go func() {
+		var err error
+		list, err = client.MemberList(ctx)
+		listed <- err
+	}()
 	v, err := askStatus(ctx, client)
 	if err != nil || v.Learner {
 		return v, err
 	}
-	list, err := client.MemberList(ctx)
-	if err != nil {
+	if err := <-listed; err != nil {
 		return v, fmt.Errorf("get the member list from %s: %w", client.Endpoints()[0], err)
 	}
 	if v.Leader == 0 || v.RaftTerm != list.Header.RaftTerm || len(v.Errors) > 0 {

@@ -18,6 +18,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/memberconn"
 	"muster/provision/member"
 	"muster/provision/service"
 )
@@ -65,9 +66,9 @@ func (c *Cluster) callLimit() time.Duration {
 // connection of its host, and one that is not in the inventory through any host.
 type Conversation struct {
 	*Cluster
-	config  *tls.Config
-	clients map[string]*clientv3.Client // by host and client URL
-	mu      sync.Mutex
+	config   *tls.Config
+	releases []func(error) // of the clients that it has returned
+	mu       sync.Mutex
 }
 
 // Converse returns a set of clients for the members, with the current certificates.
@@ -77,14 +78,17 @@ func (c *Cluster) Converse() (*Conversation, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conversation{Cluster: c, config: config, clients: map[string]*clientv3.Client{}}, nil
+	return &Conversation{Cluster: c, config: config}, nil
 }
 
-// Close closes the connections.
+// Close ends the use of its clients.
 func (c *Conversation) Close() {
-	for _, client := range c.clients {
-		_ = client.Close() // nothing is lost
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, release := range c.releases {
+		release(nil)
 	}
+	c.releases = nil
 }
 
 // ClientOf returns a client of the member on a host.
@@ -94,17 +98,14 @@ func (c *Conversation) ClientOf(h *engine.Host) (*clientv3.Client, error) {
 
 // client returns a client of the member at a client URL, seen from a host.
 func (c *Conversation) client(from *engine.Host, url string) (*clientv3.Client, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if client := c.clients[from.Name+" "+url]; client != nil {
-		return client, nil
-	}
-	client, err := member.ConnectAsRoot(c.RootPassword, url, c.config, from.Remote.DialContext)
+	client, release, err := memberconn.Through(from.Remote).ClientAsRoot(c.RootPassword, url, c.config)
 	if err != nil {
 		return nil, engine.OnHost(from.Name, err)
 	}
-	c.clients[from.Name+" "+url] = client
-	return client, nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.releases = append(c.releases, release)
+	return client.Client, nil
 }
 
 // IsListening reports whether a process listens at a URL, seen from a host. A client
@@ -161,38 +162,48 @@ func (c *Conversation) Until(ctx context.Context, what string, try func(context.
 	}
 }
 
-// client returns a client of the member on a host that does not belong to a conversation.
-func (c *Cluster) client(h *engine.Host) (*clientv3.Client, error) {
-	config, err := member.TLS(c.CA, c.Client)
-	if err != nil {
-		return nil, err
+// errNotListening is returned for a client port that accepts no connection.
+var errNotListening = errors.New("no process listens on the client port")
+
+// ask calls a function with a client of the member at a client URL, seen from a host.
+func ask[T any](ctx context.Context, c *Conversation, from *engine.Host, at string, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
+	members := memberconn.Through(from.Remote)
+	if members.Reach(ctx, at, c.config, listenTimeout) != nil {
+		return answer, errNotListening
 	}
-	return member.ConnectAsRoot(c.RootPassword, h.Serving.ClientURL, config, h.Remote.DialContext)
+	client, release, err := members.ClientAsRoot(c.RootPassword, at, c.config)
+	if err != nil {
+		return answer, err
+	}
+	defer func() { release(err) }()
+	return do(ctx, client.Client)
+}
+
+// askOwn is ask for the member on a host, with the current certificates.
+func askOwn[T any](ctx context.Context, c *Cluster, h *engine.Host, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
+	conversation, err := c.Converse()
+	if err != nil {
+		return answer, err
+	}
+	return ask(ctx, conversation, h, h.Serving.ClientURL, do)
+}
+
+func statusOf(ctx context.Context, client *clientv3.Client) (*clientv3.StatusResponse, error) {
+	return client.Status(ctx, client.Endpoints()[0])
 }
 
 // Status asks the member on a host for its status, for which it needs no leader.
 func (c *Cluster) Status(ctx context.Context, h *engine.Host) (*clientv3.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
-	if !IsListening(ctx, h, h.Serving.ClientURL) {
-		return nil, errors.New("no process listens on the client port")
-	}
-	client, err := c.client(h)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close() //nolint:errcheck // nothing is lost
-	return client.Status(ctx, client.Endpoints()[0])
+	return askOwn(ctx, c, h, statusOf)
 }
 
 // Content asks the member on a host, without a leader, for its revision and its number of keys.
 func (c *Cluster) Content(ctx context.Context, h *engine.Host) (*clientv3.GetResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
-	client, err := c.client(h)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close() //nolint:errcheck // nothing is lost
-	return client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	return askOwn(ctx, c, h, func(ctx context.Context, client *clientv3.Client) (*clientv3.GetResponse, error) {
+		return client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	})
 }

@@ -58,16 +58,10 @@ func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[stri
 		wg.Go(func() {
 			call, cancel := context.WithTimeout(ctx, c.callLimit())
 			defer cancel()
-			if !IsListening(call, h, h.Serving.ClientURL) {
-				errs[i] = engine.OnHost(h.Name, fmt.Errorf("%s: no connection to %s is possible from this host", h.Name, h.Serving.ClientURL))
-				return
+			v, err := ask(call, c, h, h.Serving.ClientURL, member.Look)
+			if errors.Is(err, errNotListening) {
+				err = fmt.Errorf("no connection to %s is possible from this host", h.Serving.ClientURL)
 			}
-			client, err := c.ClientOf(h)
-			if err != nil {
-				errs[i] = err
-				return
-			}
-			v, err := member.Look(call, client)
 			if err != nil {
 				errs[i] = engine.OnHost(h.Name, fmt.Errorf("%s: %w", h.Name, err))
 				return
@@ -143,13 +137,6 @@ func (c *Conversation) isAlive(ctx context.Context, from *engine.Host, id uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
-	if !IsListening(ctx, from, urls[0]) {
-		return false
-	}
-	client, err := c.client(from, urls[0])
-	if err != nil {
-		return false
-	}
-	status, err := client.Status(ctx, urls[0])
+	status, err := ask(ctx, c, from, urls[0], statusOf)
 	return err == nil && status.Leader != 0 && status.Header.MemberId == id
 }

@@ -17,6 +17,8 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/backupdir"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/memberconn"
+	"muster/provision/member"
 	"muster/provision/snapshot"
 )
 
@@ -139,11 +141,16 @@ func (c *Cluster) sources(ctx context.Context) []*engine.Host {
 }
 
 func (c *Cluster) saveFrom(ctx context.Context, h *engine.Host, place snapshot.Place) (*snapshot.Saved, error) {
-	client, err := c.client(h)
+	config, err := member.TLS(c.CA, c.Client)
 	if err != nil {
 		return nil, err
 	}
-	defer client.Close() //nolint:errcheck // what it has sent is checked
+	client, release, err := memberconn.Through(h.Remote).ClientAsRoot(c.RootPassword, h.Serving.ClientURL, config)
+	if err != nil {
+		return nil, err
+	}
 	place.Progress = h.Progress("snapshot")
-	return place.Save(ctx, client, snapshot.Origin{Cluster: c.Run.Cluster.Name, Member: h.Name})
+	saved, err := place.Save(ctx, client.Client, snapshot.Origin{Cluster: c.Run.Cluster.Name, Member: h.Name})
+	release(err)
+	return saved, err
 }

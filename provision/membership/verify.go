@@ -1,11 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/provision/engine"
 	"muster/provision/member"
@@ -63,7 +65,7 @@ func (c *Conversation) writeAndRead(ctx context.Context, key string) error {
 	if err != nil {
 		return engine.OnHost(first.Name, fmt.Errorf("%s: write the key %s: %w", first.Name, key, err))
 	}
-	for _, h := range c.Hosts {
+	read := func(h *engine.Host) error {
 		reader, err := c.ClientOf(h)
 		if err != nil {
 			return err
@@ -75,6 +77,16 @@ func (c *Conversation) writeAndRead(ctx context.Context, key string) error {
 		if len(got.Kvs) != 1 || string(got.Kvs[0].Value) != value || got.Kvs[0].ModRevision != put.Header.Revision {
 			return engine.OnHost(h.Name, fmt.Errorf("%s: the key %s, written at revision %d, was not read back: %v", h.Name, key, put.Header.Revision, got.Kvs))
 		}
+		return nil
+	}
+	failed := make([]error, len(c.Hosts))
+	var reading sync.WaitGroup
+	for i, h := range c.Hosts {
+		reading.Go(func() { failed[i] = read(h) })
+	}
+	reading.Wait()
+	if err := cmp.Or(failed...); err != nil {
+		return err
 	}
 	if _, err := client.Delete(ctx, key); err != nil {
 		return engine.OnHost(first.Name, fmt.Errorf("%s: delete the key %s: %w", first.Name, key, err))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/provision/converge"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/probe"
@@ -24,8 +25,6 @@ import (
 const (
 	// answerLimit bounds each answer of a host. The probe's own limits are shorter.
 	answerLimit = 30 * time.Second
-	// stallLimit ends an upload that makes no progress. A slow one may take any time.
-	stallLimit = time.Minute
 )
 
 // Mesh is what the hosts have measured of each other.
@@ -64,6 +63,7 @@ func Measure(ctx context.Context, r *engine.Run, programs install.Programs) *Mes
 		peer, client := Ports(h) // also of those that cannot be reached from here
 		addresses = append(addresses, peer, client)
 	}
+	programs.Distribute(ctx, r, hosts, func(_ *engine.Host, b desired.Binary) bool { return b.Program == converge.ClientProgram })
 	var mu sync.Mutex
 	fail := func(h *engine.Host, err error) {
 		mu.Lock()
@@ -191,7 +191,7 @@ func (s *probeSession) program(ctx context.Context, programs install.Programs) (
 			return "", errors.New("root access is needed to install the program that measures")
 		}
 		file := remote.File{Path: path.Join(dir, b.Program), Mode: 0o700, Owner: owner, Group: owner}
-		return file.Path, s.upload(ctx, file, payload)
+		return file.Path, h.Remote.Upload(ctx, file, payload, nil)
 	}
 	return "", errors.New("there is no program to measure with")
 }
@@ -205,16 +205,6 @@ func (s *probeSession) run(ctx context.Context, c remote.Command) (remote.Result
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	return s.host.Remote.Run(ctx, c)
-}
-
-func (s *probeSession) upload(ctx context.Context, file remote.File, payload *remote.Payload) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(stallLimit, func() { cancel(fmt.Errorf("the upload of %s has made no progress for %v", file.Path, stallLimit)) })
-	defer stalled.Stop()
-	return await(ctx, func() error {
-		return s.host.Remote.Upload(ctx, file, payload, func(_, _ int64) { stalled.Reset(stallLimit) })
-	})
 }
 
 // await abandons a call when the context ends. sshd does not close the session of a process that waits

@@ -108,15 +108,7 @@ func (c Command) line(become []string) string {
 		words = append(words, become...)
 	}
 	words = append(words, "sh", "-c", quoteAny(start), "muster")
-	script := prelude
-	if len(c.Args) > 0 {
-		script += "set --"
-		for _, a := range c.Args {
-			script += " " + quote(a)
-		}
-		script += "\n"
-	}
-	script += c.Functions + c.Script
+	script := prelude + c.body()
 	for len(script) > 0 {
 		n := min(len(script), pieceSize)
 		for n < len(script) && !utf8.RuneStart(script[n]) { // a login shell may check the encoding of a word
@@ -126,6 +118,19 @@ func (c Command) line(become []string) string {
 		script = script[n:]
 	}
 	return strings.Join(words, " ")
+}
+
+// body is the script with its arguments and functions.
+func (c Command) body() string {
+	var script string
+	if len(c.Args) > 0 {
+		script = "set --"
+		for _, a := range c.Args {
+			script += " " + quote(a)
+		}
+		script += "\n"
+	}
+	return script + c.Functions + c.Script
 }
 
 // quoteAny makes one word of a text without newlines for any login shell. csh

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -18,6 +19,8 @@ const (
 	maxConnections = 32
 	// releaseTime is how long sshd may take to notice that a session has ended.
 	releaseTime = 20 * time.Millisecond
+	// spareTime is how long an unused session is kept. sshd may close idle ones (ChannelTimeout).
+	spareTime = 5 * time.Second
 )
 
 // connections are the SSH connections to one host. There is one, unless sshd allows fewer sessions
@@ -29,13 +32,18 @@ type connections struct {
 	end   context.CancelFunc
 	// growing allows one login at a time, because sshd drops simultaneous ones (MaxStartups).
 	growing chan struct{}
+	link    link
+	// spare offers a session that was opened in advance, which saves a command one of its two round trips.
+	spare chan *ssh.Session
+	// preparing is set while a spare is opened or offered. scarce is set once sshd has refused a session.
+	preparing, scarce atomic.Bool
 
 	mu      sync.Mutex
 	clients []*ssh.Client
 }
 
 func newConnections(first *ssh.Client, login func(context.Context) (*ssh.Client, error)) *connections {
-	c := &connections{login: login, growing: make(chan struct{}, 1)}
+	c := &connections{login: login, growing: make(chan struct{}, 1), spare: make(chan *ssh.Session)}
 	c.alive, c.end = context.WithCancel(context.Background())
 	c.add(first)
 	return c
@@ -58,8 +66,47 @@ func (c *connections) all() []*ssh.Client {
 	return slices.Clone(c.clients)
 }
 
-// session opens a session, and logs in again if no connection has room for it.
+// session returns an unused session, and opens the next one in the background.
 func (c *connections) session(ctx context.Context) (*ssh.Session, error) {
+	session, err := c.open(ctx)
+	if err == nil && !c.scarce.Load() && c.preparing.CompareAndSwap(false, true) {
+		go c.prepare()
+	}
+	return session, err
+}
+
+// prepare offers one session after the other, until one stays unused.
+func (c *connections) prepare() {
+	defer c.preparing.Store(false)
+	for !c.scarce.Load() {
+		session, err := c.on(c.all()[0])
+		if err != nil {
+			return
+		}
+		select {
+		case c.spare <- session:
+		case <-c.alive.Done():
+			return
+		case <-time.After(spareTime):
+			_ = session.Close()
+			return
+		}
+	}
+}
+
+func (c *connections) on(client *ssh.Client) (*ssh.Session, error) {
+	begun := time.Now()
+	session, err := client.NewSession()
+	if err == nil {
+		c.link.measured(time.Since(begun))
+	} else if isRefusal(err) {
+		c.scarce.Store(true)
+	}
+	return session, err
+}
+
+// open logs in again if no connection has room for a session.
+func (c *connections) open(ctx context.Context) (*ssh.Session, error) {
 	if session, err := c.onExisting(); !isRefusal(err) {
 		return session, err
 	}
@@ -83,9 +130,14 @@ func (c *connections) session(ctx context.Context) (*ssh.Session, error) {
 }
 
 func (c *connections) onExisting() (session *ssh.Session, err error) {
+	select {
+	case session = <-c.spare:
+		return session, nil
+	default:
+	}
 	// The oldest connections have the sessions that last.
 	for _, client := range slices.Backward(c.all()) {
-		if session, err = client.NewSession(); !isRefusal(err) {
+		if session, err = c.on(client); !isRefusal(err) {
 			break
 		}
 	}

@@ -39,11 +39,10 @@ type Options struct {
 	// HandshakeTimeout limits the time from there to the login, without the time
 	// that the operator needs to type. Default 20 s.
 	HandshakeTimeout time.Duration
-	// RetryFor is the time to retry a host that refuses connections, or drops them
-	// before the handshake. Default 5 s.
+	// RetryFor is the time to retry a host that refuses connections. Default 5 s.
 	RetryFor time.Duration
 	// KeepAlive is the interval of keepalive requests; a connection that
-	// misses three is closed. Default 15 s.
+	// receives nothing for three intervals is closed. Default 15 s.
 	KeepAlive time.Duration
 }
 
@@ -120,11 +119,7 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 	}
 	last := route[len(route)-1]
 	login := func(ctx context.Context) (*ssh.Client, error) {
-		client, err := d.connect(ctx, via, last, d.newHostKeyCheck(ctx, last))
-		if err == nil {
-			go keepAlive(client, d.opts.KeepAlive)
-		}
-		return client, err
+		return d.connect(ctx, via, last, d.newHostKeyCheck(ctx, last))
 	}
 	client, err := login(ctx)
 	if err != nil {
@@ -190,7 +185,6 @@ func (d *Dialer) bastion(ctx context.Context, via *ssh.Client, route []hop) (*ss
 			d.forget(key, b)
 			return
 		}
-		go keepAlive(client, d.opts.KeepAlive)
 		go func() {
 			_ = client.Wait()
 			d.forget(key, b)
@@ -242,13 +236,14 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 	return nil, refused
 }
 
-// worthRetry is true for the answers of a host that is booting or overloaded.
+// worthRetry is true for the answers of a host whose sshd does not listen yet. A connection that sshd has
+// dropped is not repeated: OpenSSH 9.8 and later penalize the source for connections without a login.
 func worthRetry(err error) bool {
 	var channel *ssh.OpenChannelError
 	if errors.As(err, &channel) { // the bastion's view of the host
 		return channel.Reason == ssh.ConnectionFailed
 	}
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
 func (d *Dialer) attempt(ctx context.Context, via *ssh.Client, l *login, check *hostKeyCheck, offer []string) (*ssh.Client, error) {
@@ -266,7 +261,8 @@ func (d *Dialer) attempt(ctx context.Context, via *ssh.Client, l *login, check *
 
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	var mistrust error
-	c, chans, reqs, err := ssh.NewClientConn(conn, l.hop.address(), &ssh.ClientConfig{
+	watched := &watchedConn{Conn: conn}
+	c, chans, reqs, err := ssh.NewClientConn(watched, l.hop.address(), &ssh.ClientConfig{
 		Config:            l.hop.algorithms,
 		User:              l.hop.user,
 		Auth:              []ssh.AuthMethod{ssh.KeyboardInteractive(answerNothing)},
@@ -294,7 +290,9 @@ func (d *Dialer) attempt(ctx context.Context, via *ssh.Client, l *login, check *
 		}
 		return nil, err
 	}
-	return ssh.NewClient(c, chans, reqs), nil
+	client := ssh.NewClient(c, chans, reqs)
+	go watched.keepAlive(client, d.opts.KeepAlive)
+	return client, nil
 }
 
 var errHandshakeTimeout = hint.Add(errors.New("timeout during the SSH handshake"),
@@ -350,44 +348,11 @@ func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 			"allow it in the bastion's sshd_config (AllowTcpForwarding, DisableForwarding, PermitOpen), or use a ProxyCommand")
 	case errors.As(err, &known):
 		return fmt.Errorf("%s: connect: %w", l.hop.title(), err)
+	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):
+		return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err),
+			"check the address, the port and that sshd is running; sshd also drops connections for a while after failed logins (PerSourcePenalties)")
 	}
 	return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err), "check the address, the port and that sshd is running")
-}
-
-// keepAlive closes a connection whose other end has not answered for three
-// intervals, so that nothing waits for it forever.
-func keepAlive(client *ssh.Client, interval time.Duration) {
-	gone := make(chan struct{})
-	go func() {
-		_ = client.Wait()
-		close(gone)
-	}()
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	answers := make(chan struct{}, 1)
-	var missed int
-	for {
-		select {
-		case <-gone:
-			return
-		case <-answers:
-			missed = 0
-		case <-ticker.C:
-			if missed == 3 {
-				_ = client.Close()
-				return
-			}
-			missed++
-			go func() {
-				if _, _, err := client.SendRequest("keepalive@openssh.com", true, nil); err == nil {
-					select {
-					case answers <- struct{}{}:
-					default:
-					}
-				}
-			}()
-		}
-	}
 }
 
 func ignoreClosed(err error) error {

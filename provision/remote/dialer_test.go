@@ -581,3 +581,25 @@ func TestKnownHostsWithoutConfiguration(t *testing.T) {
 	w.write("known_hosts", knownhosts.Line([]string{s.listener.Addr().String()}, key.PublicKey())+"\n")
 	dialed(t, w, s.target("controller-0"))
 }
+
+func TestDroppedConnectionIsNotRepeated(t *testing.T) {
+	w := newWorkstation(t)
+	_, target := pinned(t, w)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close() //nolint:errcheck // the test is over
+	var connections atomic.Int32
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			connections.Add(1)
+			_ = conn.Close()
+		}
+	}()
+	d := w.dialer()
+	d.opts.RetryFor, target.Port = 5*time.Second, listener.Addr().(*net.TCPAddr).Port
+	if _, err := d.Dial(testContext(t), target); err == nil || connections.Load() != 1 {
+		t.Errorf("%d connections: %v", connections.Load(), err)
+	}
+}

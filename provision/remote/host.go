@@ -33,28 +33,30 @@ const OutputLimit = 4 << 20
 
 // Host is the connection to one host. It may be used from many goroutines.
 type Host struct {
-	name      string
-	address   string
-	client    *ssh.Client
-	log       *slog.Logger
-	privilege Privilege
-	sessions  chan struct{}
-	conns     *connections
-	relay     string   // the program that relayScript uses; empty for none
-	relayed   sync.Map // the addresses that sshd does not forward to
-	stage     stage
-	link      link
-	closeOnce sync.Once
+	name       string
+	address    string
+	client     *ssh.Client
+	log        *slog.Logger
+	privilege  Privilege
+	sessions   chan struct{}
+	conns      *connections
+	relay      string   // the program that relayScript uses; empty for none
+	relayed    sync.Map // the addresses that sshd does not forward to
+	stage      stage
+	stallLimit time.Duration
+	attached   sync.Map
+	closeOnce  sync.Once
 }
 
 func newHost(name, address string, client *ssh.Client, login func(context.Context) (*ssh.Client, error), log *slog.Logger) *Host {
 	return &Host{
-		name:     name,
-		address:  address,
-		client:   client,
-		log:      log.With("host", name),
-		sessions: make(chan struct{}, maxSessions),
-		conns:    newConnections(client, login),
+		name:       name,
+		address:    address,
+		client:     client,
+		log:        log.With("host", name),
+		sessions:   make(chan struct{}, maxSessions),
+		stallLimit: stallLimit,
+		conns:      newConnections(client, login),
 	}
 }
 
@@ -67,6 +69,12 @@ func (h *Host) Address() string { return h.address }
 
 // Lost is closed when the connection ends, for whatever reason.
 func (h *Host) Lost() <-chan struct{} { return h.conns.alive.Done() }
+
+// Attached returns the value that a package keeps with this connection under a key. The first call stores initial.
+func (h *Host) Attached(key, initial any) any {
+	value, _ := h.attached.LoadOrStore(key, initial)
+	return value
+}
 
 // Close removes the files of uploads and closes the connection.
 func (h *Host) Close() error {
@@ -89,12 +97,10 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 	case <-ctx.Done():
 		return Result{}, h.commandError(ctx, c, ctx.Err(), "", "")
 	}
-	opening := time.Now()
 	session, err := h.conns.session(ctx)
 	if err != nil {
 		return Result{}, h.commandError(ctx, c, err, "", "")
 	}
-	h.link.measured(time.Since(opening))
 	defer session.Close() //nolint:errcheck // it is closed already after a normal end
 	stop := context.AfterFunc(ctx, func() { _ = session.Close() })
 	defer stop()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -213,17 +212,24 @@ func TestUpload(t *testing.T) {
 		"compressible": bytes.Repeat([]byte("a program "), 500_000),
 		"noise":        noise,
 	} {
-		for link, compressBelow := range map[string]float64{"fast link": 0, "slow link": math.Inf(1)} {
+		for link, slow := range map[string]bool{"fast link": false, "slow link": true} {
 			t.Run(name2+" "+link, func(t *testing.T) {
 				f := File{Path: filepath.Join(t.TempDir(), "musterd"), Mode: 0o755, Owner: name, Group: group}
 				var sent, total int64
-				err := h.upload(testContext(t), f, NewPayload(content), compressBelow, func(n, of int64) { sent, total = n, of })
+				setSlow(h, slow)
+				err := h.Upload(testContext(t), f, NewPayload(content), func(n, of int64) { sent, total = n, of })
 				if err != nil {
 					t.Fatal(err)
 				}
 				checkFile(t, f.Path, content, 0o755)
-				if len(content) > probeSize && (sent == 0 || sent != total) {
+				if sent != int64(len(content)) || sent != total {
 					t.Errorf("the last progress that was reported is %d of %d", sent, total)
+				}
+				f.Path += ".db"
+				var back bytes.Buffer
+				err = errors.Join(h.WriteFrom(testContext(t), f, NewPayload(content).SHA256(), bytes.NewReader(content)), h.Download(testContext(t), f.Path, &back))
+				if err != nil || !bytes.Equal(back.Bytes(), content) {
+					t.Errorf("%d of %d bytes have come back: %v", back.Len(), len(content), err)
 				}
 			})
 		}

@@ -100,6 +100,13 @@ func (d *Dialer) newHostKeyCheck(ctx context.Context, h hop) *hostKeyCheck {
 			}
 			c.offers = append(c.offers, offer)
 		}
+		// If known_hosts tells the type, one connection is enough.
+		for _, k := range readKnownKeys(slices.Concat(h.trust.userFiles, h.trust.globalFiles), c.name()) {
+			at := slices.IndexFunc(c.offers, func(offer []string) bool { return plainType(offer[0]) == k.key.Type() })
+			if at >= 0 && ssh.FingerprintSHA256(k.key) == h.trust.fingerprint {
+				c.offers = c.offers[at : at+1]
+			}
+		}
 		c.verify = c.verifyPinned
 		return c
 	}

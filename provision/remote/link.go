@@ -2,6 +2,7 @@ package remote
 
 import (
 	"cmp"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,13 +14,25 @@ const (
 	tripsOfADial = 3
 	// longestTrip keeps one stalled session from stretching every later deadline.
 	longestTrip = 3 * time.Second
+	// A link is fast if it carries probePackets of probeBytes within probeTime, which is 16 MB/s. At twice
+	// that speed, compression takes longer than it saves.
+	probePackets, probeBytes, probeTime = 32, 16 << 10, 32 * time.Millisecond
 )
 
-// link is the moving average of the round trip to a host. Opening a session takes one round trip, so
+// link has the moving average of the round trip to a host. Opening a session takes one round trip, so
 // each command measures it.
-type link struct{ trip atomic.Int64 }
+type link struct {
+	trip atomic.Int64
+	// near is set by a round trip within probeTime.
+	near   atomic.Bool
+	probed sync.Once
+	slow   bool
+}
 
 func (l *link) measured(trip time.Duration) {
+	if trip < probeTime {
+		l.near.Store(true)
+	}
 	latest := int64(min(trip, longestTrip))
 	l.trip.Store((cmp.Or(l.trip.Load(), latest) + latest) / 2)
 }
@@ -32,5 +45,34 @@ func (h *Host) Limit(onHost time.Duration) time.Duration {
 	if h == nil {
 		return onHost
 	}
-	return onHost + h.link.trips(tripsOfACall).Round(time.Second)
+	return onHost + h.conns.link.trips(tripsOfACall).Round(time.Second)
+}
+
+// Slow reports whether the link to the host limits a large transfer. The first call measures it.
+func (h *Host) Slow() bool {
+	l := &h.conns.link
+	l.probed.Do(func() {
+		l.slow = true
+		for try := 0; try < 2 && l.slow && l.near.Load(); try++ { // a busy processor can spoil one try
+			l.slow = !h.probe()
+		}
+	})
+	return l.slow
+}
+
+// probe sends requests that a server must decline (RFC 4254, 4). The start of a process would take longer than the data.
+func (h *Host) probe() (fast bool) {
+	deadline, answered := time.Now().Add(probeTime), make(chan struct{})
+	go func() {
+		defer close(answered)
+		filling := make([]byte, probeBytes)
+		for i := 1; i <= probePackets && time.Now().Before(deadline); i++ {
+			_, _, _ = h.client.SendRequest("speed@muster.invalid", i == probePackets, filling) // the transfer reports a lost connection
+		}
+	}()
+	select {
+	case <-answered:
+	case <-time.After(probeTime):
+	}
+	return time.Now().Before(deadline)
 }

@@ -1,43 +1,30 @@
 package remote
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"os"
+	"slices"
 	"sync"
-
-	"github.com/klauspost/compress/gzip"
 )
 
 // Payload is a large file to upload. It is read, hashed and, for slow links, compressed
 // once for all hosts.
 type Payload struct {
-	content    []byte
-	sum        string
-	packedRest func() ([]byte, error) // what follows the first probeSize bytes
+	content []byte
+	sum     string
+	pieces  []func() []byte
 }
 
 // NewPayload wraps content, which must not change afterwards.
 func NewPayload(content []byte) *Payload {
 	sum := sha256.Sum256(content)
 	p := &Payload{content: content, sum: hex.EncodeToString(sum[:])}
-	p.packedRest = sync.OnceValues(func() ([]byte, error) {
-		var b bytes.Buffer
-		// Higher levels take much longer and make a program hardly smaller.
-		w, err := gzip.NewWriterLevel(&b, gzip.BestSpeed)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := w.Write(p.content[probeSize:]); err != nil {
-			return nil, err
-		}
-		if err := w.Close(); err != nil {
-			return nil, err
-		}
-		return b.Bytes(), nil
-	})
+	for plain := range slices.Chunk(content, pieceBytes) {
+		p.pieces = append(p.pieces, sync.OnceValue(func() []byte { return compress(plain) }))
+	}
 	return p
 }
 
@@ -58,3 +45,17 @@ func (p *Payload) Size() int64 { return int64(len(p.content)) }
 
 // Content is the payload itself; it must not be changed.
 func (p *Payload) Content() []byte { return p.content }
+
+// compressed returns the content in the format of gzip.
+func (p *Payload) compressed(progress func(sent int64)) io.Reader {
+	var sent int64
+	left := p.pieces
+	return &pieceReader{next: func() ([]byte, error) {
+		if progress(min(sent, p.Size())); len(left) == 0 {
+			return nil, io.EOF
+		}
+		next := left[0]
+		left, sent = left[1:], sent+pieceBytes
+		return next(), nil
+	}}
+}

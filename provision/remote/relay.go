@@ -56,7 +56,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 // DialWithin is DialContext with a time limit for the answer of the address. The time to open a
 // session, which may need a login, does not count.
 func (h *Host) DialWithin(ctx context.Context, address string, limit time.Duration) (net.Conn, error) {
-	return h.dialNamed(ctx, "tcp", address, limit+h.link.trips(tripsOfADial))
+	return h.dialNamed(ctx, "tcp", address, limit+h.conns.link.trips(tripsOfADial))
 }
 
 func (h *Host) dialNamed(ctx context.Context, network, address string, limit time.Duration) (net.Conn, error) {

@@ -7,12 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
-	"strings"
 
-	"github.com/dustin/go-humanize"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -92,33 +89,6 @@ func (s *Restore) continues(h *engine.Host) bool {
 	moved := func(h *engine.Host) bool { return h.Facts.Restoring.Of(s.Contents.SHA256) && h.Facts.Restoring.Moved }
 	over := h.Facts.Restoring == (observed.Restoring{}) && h.Facts.Record.Snapshot == s.Contents.SHA256
 	return moved(h) || over && slices.ContainsFunc(s.Hosts, moved)
-}
-
-// Upload places the snapshot on the host. The members go on meanwhile.
-func (s *Restore) Upload(ctx context.Context, h *engine.Host) error {
-	if s.continues(h) && h.Facts.Unit.Running() && h.Facts.Data == observed.DataFilled {
-		return nil
-	}
-	name := Placed(h)
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for the snapshot", Script: `if [ -e "$1" ]; then sha256sum < "$1"; fi`, Args: []string{name},
-	})
-	if err != nil {
-		return err
-	}
-	if strings.HasPrefix(result.Stdout, s.FileSum) {
-		return nil
-	}
-	sentence := fmt.Sprintf("copied the snapshot to %s (%s)", name, humanize.IBytes(uint64(s.Contents.Size))) //nolint:gosec // not negative
-	return h.Change(ctx, sentence, func(ctx context.Context) error {
-		f, err := os.Open(s.File)
-		if err != nil {
-			return engine.Local(err)
-		}
-		defer f.Close()
-		file := remote.File{Path: name, Mode: 0o640, Owner: "root", Group: h.Want.Account.Group}
-		return h.Remote.WriteFrom(ctx, file, s.FileSum, &engine.Counted{Reader: f, Total: s.Contents.Size, Tell: h.Progress("snapshot")})
-	})
 }
 
 // Stop stops every member whose data is not the snapshot's: from here until

@@ -25,8 +25,8 @@ func TestWaitLastsWhileAMemberLoads(t *testing.T) {
 			var seen texts
 			run := &engine.Run{Reporter: &seen, Cluster: &inventory.Cluster{Hosts: make([]inventory.Host, 2)}}
 			run.AddHosts()
-			began, r := time.Now(), Readiness{Timeout: 10 * time.Second}
-			ctx, cancel := r.patience(t.Context(), run.Hosts[1])
+			began := time.Now()
+			ctx, cancel := run.Hosts[1].WhileProgressing(t.Context(), 10*time.Second)
 			defer cancel()
 			l := loading{host: run.Hosts[0]}
 			for step := int64(0); ctx.Err() == nil; step++ { // the last line stays in the journal

@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/memberconn"
 	"muster/provision/observed"
 	"muster/provision/remote"
 )
@@ -37,10 +38,10 @@ type Readiness struct {
 
 // Await waits until the member is ready. A member that keeps crashing ends the wait at once.
 func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
-	ctx, cancel := r.patience(ctx, h)
+	// The progress of any member counts: a large database takes minutes, and a member waits for its quorum.
+	ctx, cancel := h.WhileProgressing(ctx, r.Timeout)
 	defer cancel()
 	client := httpClient(h)
-	defer client.CloseIdleConnections()
 	tick := time.NewTicker(Poll)
 	defer tick.Stop()
 	nextLook, data := time.Now().Add(unitPoll), loading{host: h}
@@ -69,27 +70,9 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 	}
 }
 
-// patience returns a context that ends after the timeout. The time counts from the last progress of
-// any member, because a large database takes minutes, and a member waits for its quorum.
-func (r Readiness) patience(ctx context.Context, h *engine.Host) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	go func() {
-		for left := r.Timeout; left > 0; left = time.Until(h.LastProgress().Add(r.Timeout)) {
-			select {
-			case <-time.After(left):
-			case <-ctx.Done():
-				return
-			}
-		}
-		cancel(context.DeadlineExceeded)
-	}()
-	return ctx, func() { cancel(nil) }
-}
-
 // Within reports whether the member becomes ready before the context ends.
 func (r Readiness) Within(ctx context.Context, h *engine.Host) bool {
 	client := httpClient(h)
-	defer client.CloseIdleConnections()
 	tick := time.NewTicker(Poll)
 	defer tick.Stop()
 	for r.ask(ctx, client, h) != nil {
@@ -105,7 +88,7 @@ func (r Readiness) Within(ctx context.Context, h *engine.Host) bool {
 // httpClient connects as seen from the host.
 func httpClient(h *engine.Host) *http.Client {
 	return &http.Client{
-		Transport: &http.Transport{DialContext: h.Remote.DialContext},
+		Transport: memberconn.Through(h.Remote).HTTP(),
 		Timeout:   h.Remote.Limit(5 * time.Second),
 	}
 }

@@ -29,6 +29,9 @@ type sshServer struct {
 	otherKey  ssh.Signer // shown by Faults.ChangedHostKey
 	listeners []net.Listener
 	work      sync.WaitGroup // connections and what runs in them
+	// booting delays new connections, as TCP does for a machine that does not answer yet.
+	booting sync.Mutex
+	traffic trafficCounter
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{}
@@ -104,6 +107,9 @@ func (s *sshServer) accept(l net.Listener) {
 }
 
 func (s *sshServer) admit(conn net.Conn) bool {
+	s.traffic.connections.Add(1)
+	s.booting.Lock()
+	defer s.booting.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.down || s.host.faults.get().RefuseConnections {
@@ -142,7 +148,7 @@ func (s *sshServer) serve(conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(handshakeLimit)); err != nil {
 		return err
 	}
-	server, channels, requests, err := ssh.NewServerConn(atDistance(conn, s.host.faults.get().RoundTrip), s.serverConfig())
+	server, channels, requests, err := ssh.NewServerConn(atDistance(countedConn{conn, &s.traffic}, s.host.faults.get().RoundTrip), s.serverConfig())
 	if err != nil {
 		return fmt.Errorf("handshake: %w", err)
 	}
@@ -209,6 +215,7 @@ func (s *sshServer) session(ctx context.Context, conn net.Conn, user string, c s
 		}
 		if ok && start != nil {
 			started = true
+			s.traffic.sessions.Add(1)
 			program.Go(start)
 		}
 	}
@@ -348,6 +355,7 @@ func (s *sshServer) forward(ctx context.Context, c ssh.NewChannel) {
 		_ = c.Reject(ssh.ConnectionFailed, err.Error()) // as above
 		return
 	}
+	s.traffic.forwards.Add(1)
 	defer target.Close() //nolint:errcheck // both directions have ended
 	channel, requests, err := c.Accept()
 	if err != nil {

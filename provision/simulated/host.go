@@ -237,6 +237,8 @@ const rebootPause = 200 * time.Millisecond
 // Reboot kills all processes, closes all connections and starts the enabled
 // units.
 func (h *Host) Reboot() {
+	h.ssh.booting.Lock()
+	defer h.ssh.booting.Unlock()
 	h.ssh.setDown(true)
 	defer h.ssh.setDown(false)
 	h.stopKubelet()

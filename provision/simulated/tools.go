@@ -36,6 +36,8 @@ func tools() map[string]tool {
 		"sleep": sleepTool, "ss": ssTool, "sudo": sudoTool, "timeout": timeoutTool, "uname": unameTool, "useradd": useraddTool,
 		"userdel": userdelTool, "which": whichTool,
 		builtinPrefix + "trap": trapTool, builtinPrefix + "umask": umaskTool,
+		// the network
+		"openssl": opensslTool,
 		// systemd
 		"systemctl": systemctlTool, "systemd-analyze": analyzeTool, "journalctl": journalctlTool,
 		// containers

@@ -306,7 +306,12 @@ func gzipTool(c *call) error {
 		return err
 	}
 	if !*decompress {
-		return c.fail(1, "simulated host: only gzip -d is supported")
+		if f.NArg() > 0 {
+			return c.fail(1, "simulated host: only standard input can be compressed")
+		}
+		z := gzip.NewWriter(c.out)
+		_, err := io.Copy(z, c.in)
+		return errors.Join(err, z.Close())
 	}
 	return c.eachInput(f.Args(), func(name string, r io.Reader) error {
 		z, err := gzip.NewReader(r)

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,9 +23,11 @@ const (
 	fileMode fs.FileMode = 0o600
 	dirMode  fs.FileMode = 0o700
 
-	// askTimeout bounds the questions before the snapshot itself, which has no
-	// limit.
+	// askTimeout bounds the questions before the snapshot itself, which may take any time.
 	askTimeout = 10 * time.Second
+	// stallTimeout ends a snapshot that makes no progress. The member also gets a second for each MiB, because it
+	// may write the whole file before it sends the first byte.
+	stallTimeout = 2 * time.Minute
 
 	partSuffix = ".part"
 	suffix     = ".db"
@@ -211,13 +214,8 @@ func fetch(ctx context.Context, client *clientv3.Client, f *os.File, m *Manifest
 	}
 	m.ClusterID, m.MemberID = fmt.Sprintf("%x", read.Header.ClusterId), fmt.Sprintf("%x", read.Header.MemberId)
 	m.ServerVersion = status.Version
-	response, err := client.SnapshotWithVersion(ctx)
-	if err != nil {
-		return fmt.Errorf("request a snapshot from %s: %w", m.Member, err)
-	}
-	_, err = io.Copy(&counter{f, 0, status.DbSize, progress}, response.Snapshot)
-	if err := errors.Join(err, response.Snapshot.Close()); err != nil {
-		return fmt.Errorf("receive the snapshot from %s: %w", m.Member, err)
+	if err := receive(ctx, client, f, m.Member, status.DbSize, progress); err != nil {
+		return err
 	}
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("write the snapshot to disk: %w", err)
@@ -231,17 +229,37 @@ func fetch(ctx context.Context, client *clientv3.Client, f *os.File, m *Manifest
 	return nil
 }
 
+func receive(ctx context.Context, client *clientv3.Client, to io.Writer, from string, size int64, progress func(done, total int64)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := stallTimeout + time.Duration(size>>20)*time.Second
+	stalled := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no progress for %v", limit)) })
+	defer stalled.Stop()
+	response, err := client.SnapshotWithVersion(ctx)
+	if err != nil {
+		return fmt.Errorf("request a snapshot from %s: %w", from, cmp.Or(context.Cause(ctx), err))
+	}
+	_, err = io.Copy(&counter{to, 0, size, func(done, total int64) {
+		if stalled.Reset(limit); progress != nil {
+			progress(done, total)
+		}
+	}}, response.Snapshot)
+	if err := errors.Join(err, response.Snapshot.Close()); err != nil {
+		return fmt.Errorf("receive the snapshot from %s: %w", from, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
 // counter passes on what is written, and tells how much that was.
 type counter struct {
 	io.Writer
 	done, total int64
-	tell        func(done, total int64) // may be nil
+	tell        func(done, total int64)
 }
 
 func (c *counter) Write(p []byte) (int, error) {
 	n, err := c.Writer.Write(p)
-	if c.done += int64(n); c.tell != nil {
-		c.tell(c.done, max(c.done, c.total))
-	}
+	c.done += int64(n)
+	c.tell(c.done, max(c.done, c.total))
 	return n, err
 }

@@ -105,14 +105,15 @@ func (t tools) Spans(ctx context.Context) ([]archive.Span, error) {
 	return backupstore.Spans(ctx, t.s, t.reader)
 }
 
-// inspectTimeout allows for the upload of musterd over a slow link, and for a large store.
+// inspectTimeout allows for a large store. The upload of musterd does not count.
 const inspectTimeout = 10 * time.Minute
 
 func (t tools) Inspect(ctx context.Context, name string) (evidence.Data, error) {
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
 	hosts := slices.Concat(t.s.Hosts, t.s.Absent)
-	found, err := t.reader.Inspect(ctx, t.s, hosts[slices.IndexFunc(hosts, func(h *engine.Host) bool { return h.Name == name })])
+	h := hosts[slices.IndexFunc(hosts, func(h *engine.Host) bool { return h.Name == name })]
+	ctx, cancel := h.WhileProgressing(ctx, inspectTimeout)
+	defer cancel()
+	found, err := t.reader.Inspect(ctx, t.s, h)
 	if errors.Is(err, copies.ErrUnreadable) {
 		return evidence.Data{Unusable: err.Error()}, nil
 	}

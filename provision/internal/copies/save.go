@@ -119,18 +119,13 @@ func Fetch(ctx context.Context, h *engine.Host, from, to string) (err error) {
 	if err != nil {
 		return err
 	}
-	process, err := h.Remote.Start(remote.Command{Label: "read the snapshot", Script: `exec cat "$1"`, Args: []string{from}})
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { _ = process.Close() })()
 	file, err := os.OpenFile(to, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return engine.Local(err)
 	}
 	sum := sha256.New()
-	_, err = io.Copy(io.MultiWriter(file, sum), process.Stdout)
-	if err = errors.Join(err, file.Sync(), file.Close(), process.Close(), ctx.Err()); err != nil {
+	err = h.Remote.Download(ctx, from, io.MultiWriter(file, sum))
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("copy the snapshot to the workstation: %w", err)
 	}
 	if !strings.HasPrefix(result.Stdout, hex.EncodeToString(sum.Sum(nil))) {

@@ -15,6 +15,7 @@ import (
 
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/memberconn"
 	"muster/provision/pemfile"
 )
 
@@ -41,13 +42,13 @@ func (c *reader) statusAt(ctx context.Context, from *Host, at string) (*clientv3
 	if from != nil {
 		r = through(from)
 	}
-	if err := r.listens(ctx, at); err != nil {
+	if err := r.reaches(ctx, c.client, at); err != nil {
 		return nil, err
 	}
 	if c.client == nil {
 		return nil, fmt.Errorf("%s: %w", at, errNoClient)
 	}
-	status, err := ask(ctx, r, c.client, at, func(ctx context.Context, client *clientv3.Client) (*clientv3.StatusResponse, error) {
+	status, err := ask(ctx, r, c.client, at, func(ctx context.Context, client *memberconn.Client) (*clientv3.StatusResponse, error) {
 		return client.Status(ctx, at)
 	})
 	if err == nil {

@@ -11,8 +11,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"muster/provision/member"
 )
 
 const (
@@ -30,14 +28,14 @@ func (c *reader) compareKeys(ctx context.Context, seen *Result) {
 	var limit time.Duration
 	for i, h := range c.hosts {
 		if m := seen.Hosts[i].Member; c.o.Hashes && m.Serves && m.ID != "" && c.Hosts[i].Member.Value.OwnRoute {
-			client, err := member.Connect(h.Serving.ClientURL, c.client, h.Remote.DialContext)
+			client, done, err := through(h).client(h.Serving.ClientURL, c.client)
 			if err != nil {
 				c.Hosts[i].Hash = readingOf("", err)
 				continue
 			}
-			defer release(client)
+			defer func() { done(c.Hosts[i].Hash.Err()) }()
 			limit = max(limit, h.Remote.Limit(callTimeout))
-			clients, hosts = append(clients, client), append(hosts, i)
+			clients, hosts = append(clients, client.Client), append(hosts, i)
 			gib = max(gib, m.InUse>>30)
 		}
 	}

@@ -3,12 +3,10 @@ package evidence
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -17,6 +15,7 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/hint"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/memberconn"
 	"muster/provision/member"
 )
 
@@ -59,7 +58,7 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *OfHost) {
 	facts, at := to.Facts.Value, h.Serving.ClientURL
 	err := absent("the address of the member leads to another machine")
 	if at != "" {
-		err = through(h).listens(ctx, at)
+		err = through(h).reaches(ctx, c.client, at)
 	}
 	refused := errors.As(err, new(absence))
 	switch {
@@ -98,7 +97,7 @@ func (c *reader) askElsewhere(ctx context.Context, h *Host, to *OfHost) {
 	var all sync.WaitGroup
 	for _, r := range routes {
 		all.Go(func() {
-			if r.listens(racing, at) != nil {
+			if r.reaches(racing, c.client, at) != nil {
 				return
 			}
 			if answer, err := c.look(racing, r, at); err == nil && c.isMemberOf(h, answer.View) {
@@ -139,14 +138,11 @@ func (c *reader) isMemberOf(h *Host, v member.View) bool {
 type rejection struct{ error }
 
 func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
-	var expires atomic.Int64
-	config := c.client.Clone()
-	config.VerifyConnection = func(state tls.ConnectionState) error {
-		expires.Store(state.PeerCertificates[0].NotAfter.Unix())
-		return nil
-	}
-	view, err := ask(ctx, r, config, at, member.Look)
-	answer := Answer{View: view, Expires: time.Unix(expires.Load(), 0).UTC()}
+	answer, err := ask(ctx, r, c.client, at, func(ctx context.Context, client *memberconn.Client) (Answer, error) {
+		view, err := member.Look(ctx, client.Client)
+		return Answer{View: view, Expires: client.Expires()}, err
+	})
+	view := answer.View
 	switch {
 	case err == nil:
 	case view.MemberID == 0:
@@ -169,7 +165,7 @@ type Contents struct {
 	Members        []ledger.Member
 }
 
-func contentsOf(ctx context.Context, client *clientv3.Client) (Contents, error) {
+func contentsOf(ctx context.Context, client *memberconn.Client) (Contents, error) {
 	got, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
 	if err != nil {
 		return Contents{}, err

@@ -13,9 +13,7 @@ import (
 	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"muster/provision/member"
+	"muster/provision/internal/memberconn"
 	"muster/provision/remote"
 )
 
@@ -60,9 +58,24 @@ func (r route) listens(ctx context.Context, text string) error {
 	} else {
 		conn, err = r.host.DialWithin(ctx, u.Host, listenTimeout)
 	}
+	if err == nil {
+		release(conn)
+	}
+	return listening(ctx, text, err)
+}
+
+// reaches is listens for a client URL. It keeps the connection for the questions that follow.
+func (r route) reaches(ctx context.Context, config *tls.Config, at string) error {
+	if r.host == nil || config == nil {
+		return r.listens(ctx, at)
+	}
+	return listening(ctx, at, memberconn.Through(r.host).Reach(ctx, at, config, listenTimeout))
+}
+
+// listening interprets the result of a connection to a URL.
+func listening(ctx context.Context, text string, err error) error {
 	switch {
 	case err == nil:
-		release(conn)
 		return nil
 	case isRefusal(err):
 		return absent("no process listens at %s", text)
@@ -82,15 +95,22 @@ func isRefusal(err error) bool {
 // release closes a connection that has only read.
 func release(conn io.Closer) { conn.Close() }
 
+func (r route) client(at string, config *tls.Config) (_ *memberconn.Client, done func(error), err error) {
+	if r.host == nil {
+		return memberconn.Direct(at, config, r.dial)
+	}
+	return memberconn.Through(r.host).Client(at, config)
+}
+
 // ask calls a function with a client of the member at a URL, which must listen.
-func ask[T any](ctx context.Context, r route, config *tls.Config, at string, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
+func ask[T any](ctx context.Context, r route, config *tls.Config, at string, do func(context.Context, *memberconn.Client) (T, error)) (answer T, err error) {
 	ctx, cancel := r.call(ctx)
 	defer cancel()
-	client, err := member.Connect(at, config, r.dial)
+	client, done, err := r.client(at, config)
 	if err != nil {
 		return answer, err
 	}
-	defer release(client)
+	defer func() { done(err) }()
 	if answer, err = do(ctx, client); err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -115,6 +135,9 @@ func (r route) get(ctx context.Context, config *tls.Config, address string) ([]b
 	ctx, cancel := r.call(ctx)
 	defer cancel()
 	client := &http.Client{Transport: &http.Transport{DialContext: r.dial, TLSClientConfig: config, DisableKeepAlives: true}}
+	if r.host != nil && config == nil {
+		client.Transport = memberconn.Through(r.host).HTTP()
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err

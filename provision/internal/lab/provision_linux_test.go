@@ -3,6 +3,7 @@ package lab
 import (
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,42 +14,75 @@ import (
 
 var rounds = flag.Int("rounds", 1, "measure this many times and print the medians")
 
-// TestProvisionSpeed times muster apply and an Ansible playbook that does the
-// same, each on bare hosts and again with nothing to do. The ratios are
-// reported, not enforced.
+var released = flag.String("lab.released", "", "directory with the programs of the last release")
+
+const (
+	firstApply    = "first apply"
+	secondApply   = "apply without changes"
+	statusCommand = "status"
+	upgrade       = "upgrade"
+	restorePods   = "restore of 200 MB"
+)
+
+// TestProvisionSpeed times muster, its last release, and an Ansible playbook that installs the
+// same. The ratios are reported, not enforced.
 func TestProvisionSpeed(t *testing.T) {
 	needHosts(t)
-	type times struct{ first, again []time.Duration }
-	var muster, ansible times
+	type cell struct{ link, tool, command string }
+	times := map[cell][]time.Duration{}
+	links := []string{"far", "local"}
 	for range *rounds {
-		t.Run("muster", func(t *testing.T) {
-			h := up(t, 3)
-			apply := func() {
-				if _, err := h.muster(5*time.Minute, "apply", "--yes"); err != nil {
-					t.Fatal(err)
-				}
+		for _, link := range links {
+			for _, tool := range []string{"muster", "released", "ansible"} {
+				t.Run(link+"-"+tool, func(t *testing.T) {
+					h := up(t, 3)
+					if link == "far" {
+						h.moveAway(100*time.Millisecond, 20e6)
+					}
+					measure := func(command string, do func()) {
+						took, at := timed(do), cell{link, tool, command}
+						times[at] = append(times[at], took)
+						load, _ := os.ReadFile("/proc/loadavg")
+						t.Logf("%s: %.2fs, load %.4s", command, took.Seconds(), load)
+					}
+					switch tool {
+					case "muster":
+						h.operate(*programs, measure)
+					case "released":
+						h.operate(*released, measure)
+					default:
+						play := h.playbook()
+						measure(firstApply, play)
+						measure(secondApply, play)
+					}
+				})
 			}
-			muster.first = append(muster.first, timed(apply))
-			muster.again = append(muster.again, timed(apply))
-		})
-		t.Run("ansible", func(t *testing.T) {
-			h := up(t, 3)
-			play := h.playbook()
-			ansible.first = append(ansible.first, timed(play))
-			ansible.again = append(ansible.again, timed(play))
-		})
+		}
 	}
-	if t.Failed() {
-		return
+	for _, link := range links {
+		t.Logf("%-24s %9s %9s %9s %16s", link+" link, seconds", "ansible", "released", "muster", "released/muster")
+		for _, command := range []string{firstApply, secondApply, statusCommand, upgrade, restorePods} {
+			of := func(tool string) float64 { return medianSeconds(times[cell{link, tool, command}]) }
+			row := fmt.Sprintf("%-24s %9.2f %9.2f %9.2f %16.2f", command, of("ansible"), of("released"), of("muster"), of("released")/of("muster"))
+			t.Log(strings.ReplaceAll(row, "NaN", "  -"))
+		}
 	}
-	t.Logf("%-32s %10s %10s %8s", "", "ansible", "muster", "ratio")
-	for _, row := range []struct {
-		name            string
-		ansible, muster []time.Duration
-	}{{"bare hosts to a healthy cluster", ansible.first, muster.first}, {"again, with nothing to do", ansible.again, muster.again}} {
-		a, m := median(row.ansible), median(row.muster)
-		t.Logf("%-32s %9.2fs %9.2fs %8.1f", row.name, a.Seconds(), m.Seconds(), a.Seconds()/m.Seconds())
+}
+
+// operate runs the commands with the programs of a directory. The upgrade installs them again with one more byte.
+func (h *hosts) operate(dir string, measure func(command string, do func())) {
+	muster := func(args ...string) func() {
+		return func() { h.must(20*time.Minute, filepath.Join(dir, "muster"), append(args, "-f", h.inventory)...) }
 	}
+	measure(firstApply, muster("apply", "--yes"))
+	measure(secondApply, muster("apply", "--yes"))
+	measure(statusCommand, muster("status"))
+	next, snapshot := h.t.TempDir(), filepath.Join(h.state, "pods.db")
+	h.workstation.Must(`for name in musterd musterctl; do { cat "$1/$name"; echo; } >"$2/$name"; done`, dir, next)
+	measure(upgrade, muster("apply", "--yes", "--binary-dir", next))
+	h.savePods(snapshot)
+	h.t.Log("bytes of the snapshot, plain and with gzip -1: ", strings.Fields(h.workstation.Must(`wc -c <"$1"; gzip -1 <"$1" | wc -c`, snapshot)))
+	measure(restorePods, muster("restore", snapshot, "--yes-lose-writes", "lab", "--binary-dir", next))
 }
 
 func timed(do func()) time.Duration {
@@ -57,9 +91,12 @@ func timed(do func()) time.Duration {
 	return time.Since(began)
 }
 
-func median(times []time.Duration) time.Duration {
+func medianSeconds(times []time.Duration) float64 {
+	if len(times) == 0 {
+		return math.NaN()
+	}
 	slices.Sort(times)
-	return times[len(times)/2]
+	return times[len(times)/2].Seconds()
 }
 
 // playbook returns what runs the playbook on the lab's hosts.
