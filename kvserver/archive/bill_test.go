@@ -42,7 +42,7 @@ func (c countedResponse) Write(p []byte) (int, error) {
 }
 
 // TestBill counts the requests of a leader with the default settings and a write in every interval.
-// docs/backup-restore.md has its figures for 24 hours.
+// docs/backup-restore.md has its figures.
 func TestBill(t *testing.T) {
 	s := newSimulation(t)
 	s.every, s.keep = 10*time.Second, 7*day
