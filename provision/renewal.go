@@ -9,6 +9,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/ledger"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
@@ -31,11 +32,14 @@ func RenewalAdvice(cluster *inventory.Cluster) string {
 	return how + ": " + shellword.Join("muster", "certs", "renew", "-f", file, "--cluster", cluster.Name)
 }
 
-// warnOfCA tells a scheduled renewal what it cannot repair: no certificate outlasts its CA.
+// warnOfCA tells a scheduled renewal what it cannot repair: a CA that ends, or has no key.
 func warnOfCA(s *converge.State) error {
 	in, err := s.PKI.Inspect(desired.Certificates(s.Cluster))
 	if err != nil {
 		return err
+	}
+	for _, f := range s.Findings.With(diagnosis.CAKeyMissing) {
+		s.Report(engine.Warning, "certificates", "", f.What+"; "+f.Remedy)
 	}
 	for _, c := range in.Certificates {
 		if c.Role == pki.CA && len(c.Problems) > 0 {

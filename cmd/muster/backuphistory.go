@@ -88,7 +88,8 @@ func (a *app) keyChanges(ctx context.Context, source backups.Source, key, etcdPr
 			if changes.Inferred {
 				what = "write, which may be that of a controller"
 			}
-			fmt.Fprintf(w, "\nto take back the last %s:\n  %s\n", what, a.commandLine(cluster, a.restoreArgs(source, changes, *changes.BeforeEdit, flags)))
+			fmt.Fprintf(w, "\nto take back the last %s (the backup has nothing after %s):\n  %s\n", what, roundedUp(changes.Spans[len(changes.Spans)-1].To),
+				a.commandLine(cluster, a.restoreArgs(source, changes, *changes.BeforeEdit, flags)))
 		}
 	})
 }

@@ -35,7 +35,7 @@ func diskSpace(dir string) (free, size int64, err error) {
 	if err := syscall.Statfs(dir, &disk); err != nil {
 		return 0, 0, fmt.Errorf("read the free space of %s: %w", dir, err)
 	}
-	block := uint64(disk.Bsize)                                       
+	block := uint64(disk.Bsize)
 	return int64(disk.Bavail * block), int64(disk.Blocks * block), nil
 }
 

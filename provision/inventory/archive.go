@@ -58,7 +58,10 @@ func (d *document) checkArchivePlace(c *Cluster) {
 	case !inBucket && c.Topology == Stacked:
 		d.problem(f, "a member in a static pod cannot write to a directory of the host", "write s3://BUCKET/PREFIX")
 	case !inBucket:
-		d.checkDataDir(f, b.To)
+		d.checkDataDir(f, b.To, "/mnt/backup")
+		if slices.ContainsFunc(c.Hosts, func(h Host) bool { return strings.HasPrefix(b.To+"/", h.Server.DataDir+"/") }) {
+			d.warn(f, "is in a data directory, so the backup is lost with the data", "write a directory on a file server, such as /mnt/backup")
+		}
 	}
 	for i, h := range c.Hosts {
 		if h.Server.Binary != "" {

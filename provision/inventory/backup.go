@@ -132,7 +132,7 @@ func (d *document) checkBackup(c *Cluster) {
 	if !d.given(f) {
 		return
 	}
-	d.checkDataDir(f, b.Directory)
+	d.checkDataDir(f, b.Directory, DefaultBackupDirectory)
 	for _, h := range c.Hosts {
 		inside := func(a, b string) bool { return a == b || strings.HasPrefix(a, b+"/") }
 		if inside(b.Directory, h.Server.DataDir) || inside(h.Server.DataDir, b.Directory) {

@@ -164,7 +164,7 @@ func (d *document) checkServer(field string, s Server) {
 		users[p.port] = p.name
 	}
 	if f := join(field, "dataDir"); d.given(f) {
-		d.checkDataDir(f, s.DataDir)
+		d.checkDataDir(f, s.DataDir, DefaultDataDir)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Flags)) {
 		if f := join(join(field, "flags"), printable(name)); d.given(f) {
@@ -209,18 +209,18 @@ func sharedDirectories() []string {
 // a letter.
 var pathShape = regexp.MustCompile(`^[A-Za-z0-9/._-]+$`)
 
-func (d *document) checkDataDir(field, dir string) {
+func (d *document) checkDataDir(field, dir, example string) {
 	inside := func(parent string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }
 	switch {
 	case !path.IsAbs(dir):
-		d.problem(field, fmt.Sprintf("%q is not an absolute path", printable(dir)), "write a path that starts with /, such as "+DefaultDataDir)
+		d.problem(field, fmt.Sprintf("%q is not an absolute path", printable(dir)), "write a path that starts with /, such as "+example)
 	case !pathShape.MatchString(dir):
 		d.problem(field, fmt.Sprintf("%q contains characters that are not allowed in a systemd unit", printable(dir)), "write only letters, digits, dots, hyphens, underscores and slashes")
 	case path.Clean(dir) != dir:
 		d.problem(field, fmt.Sprintf("%q is not a normalized path", printable(dir)), "write "+path.Clean(dir))
 	case slices.Contains([]string{"/", "/var", "/var/lib", "/opt", "/srv", "/mnt", "/media"}, dir):
-		d.problem(field, fmt.Sprintf("%q is shared with other programs", dir), "write a separate directory, such as "+DefaultDataDir)
+		d.problem(field, fmt.Sprintf("%q is shared with other programs", dir), "write a separate directory, such as "+example)
 	case slices.ContainsFunc(sharedDirectories(), inside):
-		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), "write a separate directory, such as "+DefaultDataDir)
+		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), "write a separate directory, such as "+example)
 	}
 }

@@ -62,7 +62,7 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 	if cluster.PKI.External {
 		c.CAKey = "external"
 	}
-	c.workstation(in)
+	c.workstation(in, cluster.Ignores(string(diagnosis.CAKeyMissing)))
 	want, err := desired.For(cluster, withAllHosts(in.Bundle, cluster))
 	if err != nil {
 		return nil, err
@@ -117,11 +117,11 @@ func (c *Result) runningAPIServers(ctx context.Context, r *converge.State) {
 	}
 }
 
-func (c *Result) workstation(in *pki.Inspection) {
+func (c *Result) workstation(in *pki.Inspection, keyElsewhere bool) {
 	for _, one := range in.Certificates {
 		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
 	}
-	if c.CAKey == "missing" {
+	if c.CAKey == "missing" && !keyElsewhere {
 		c.Problems = append(c.Problems, "the CA key is not on this workstation; put it back before you create certificates, or, if it is lost, run muster certs rotate-ca to create a new CA without downtime")
 	}
 	if in.Phase != pki.Settled {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"path"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ func OpenPoints(c *inventory.Cluster, expires time.Time, renewalAdvice string) d
 		if len(c.PKI.Recipients) > 0 {
 			fix = "commit and push that directory"
 		}
-		open = append(open, openPoint(diagnosis.CAKeyCopy, "no host has the CA key in "+c.PKI.Dir, fix))
+		open = append(open, openPoint(diagnosis.CAKeyCopy, "the only copy of the CA key is in "+c.PKI.Dir, fix))
 	}
 	return unlessIgnored(c, append(open,
 		openPoint(diagnosis.NoRenewal, "the certificates expire on "+expires.Format(time.DateOnly), renewalAdvice),
@@ -33,6 +34,9 @@ func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
 		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "the inventory has no backup", fix)}
 	case c.Backup.To == "":
 		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "no backup is off the hosts: their snapshots are lost with them", fix)}
+	case len(c.Hosts) == 1 && path.IsAbs(c.Backup.To): // no second host can show that it is shared
+		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "it is not known whether "+c.Backup.To+" is off the host",
+			"mount a file server there, and add no-remote-backup to ignoreWarnings in the inventory")}
 	}
 	return nil
 }
