@@ -322,3 +322,13 @@ func TestDefaultsForSlowMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestMisplacedSettingOfManyGuidesIsIgnored(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "etcd.config.yml")
+	if err := os.WriteFile(file, []byte("peer-transport-security:\n  peer-client-cert-auth: true\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fromFile(file, nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -174,12 +174,16 @@ func (a *Adoption) checkHandover(ctx context.Context, problems *preflight.Error)
 
 // checkWayBack examines whether the old member could be started again.
 func (a *Adoption) checkWayBack(e *preflight.Exam) error {
+	overwrites := func(name string) bool {
+		return slices.ContainsFunc(e.Want.Files, func(f desired.File) bool { return f.Path == name })
+	}
 	switch old := a.olds[e.Name]; {
 	case old == nil || a.begun():
 	case old.on("force-new-cluster") && len(a.Hosts) > 1:
 		e.Problem("etcd has force-new-cluster, so it would leave the cluster if muster had to start it again", "remove that setting from "+old.Source+", and restart this member")
-	case a.whyNewCA() != "" && slices.ContainsFunc(e.Want.Files, func(f desired.File) bool { return f.Path == old.CA() || f.Path == old.Flags["cert-file"] }):
-		e.Problem("the certificates of a new CA would overwrite those of the old etcd", "pass the hosts with --topology external")
+	case a.whyNewCA() != "" && (overwrites(old.CA()) || overwrites(old.Flags["cert-file"])),
+		len(a.Hosts) > 1 && old.Flags["peer-cert-allowed-cn"] != "" && overwrites(old.Flags["peer-cert-file"]):
+		e.Problem("muster's static pod would overwrite certificates without which the old etcd cannot return", "pass the hosts with --topology external")
 	}
 	return nil
 }

@@ -120,6 +120,8 @@ func (s *site) follow(out string) string {
 		return " --ca-key ca.key"
 	case name == "--root-password-file" && s.has("users"):
 		return " --root-password-file password"
+	case name == "--topology" && s.style == "pod" && (s.tls == "server" || s.has("hardened")):
+		return " --topology external"
 	case name == "--drop-v2" && s.has("v2"):
 		return " --drop-v2"
 	}

@@ -106,9 +106,6 @@ func combine(seed int) installation {
 	if v2 := pick("", " v2"); v2 != "" && in.version < "3.6" && in.style != "pod" {
 		in.traits, in.settings = in.traits+v2, in.settings+" enable-v2=true"
 	}
-	if in.style == "pod" && in.tls == "server" { // kubeadm's paths have no room for a second CA
-		in.tls = "mutual"
-	}
 	if in.has("hardened") && !in.has("ecdsa") && in.tls != "none" {
 		in.settings += " cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 peer-cert-allowed-cn=member"
 	}
