@@ -45,7 +45,7 @@ rm "$3"/etc/systemd/system/*.wants/containerd.service`, *etcds+"/"+in.version+"/
 		}
 		s.writeNeighbours(h)
 		h.Boot()
-		h.Must(fmt.Sprintf(`useradd --system etcd; dirs="%s %s %s %s"; mkdir -p -m 0700 $dirs; chown -R %s: $dirs`, path.Dir(in.ca), in.data, in.wal, in.disk, in.user))
+		h.Must(fmt.Sprintf(`useradd --system etcd; dirs="%s %s %s %s"; mkdir -p -m 0700 $dirs; chown -R %s: $dirs`, path.Dir(in.ca), in.data, s.walParent(), in.disk, in.user))
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -93,6 +93,9 @@ sign client root basicConstraints=CA:false
 	}
 	s.Must(script)
 }
+
+// walParent is where etcd creates the WAL directory, by renaming another one.
+func (s *site) walParent() string { return strings.TrimSuffix(s.wal, "/wal") }
 
 func (s *site) beside(name string) string { return path.Join(path.Dir(s.ca), name) }
 
@@ -234,7 +237,7 @@ localStorageCapacityIsolation: false, makeIPTablesUtilChains: false, imageGCHigh
 	flags := s.flags(h)
 	flags["data-dir"] = choose(s.has("repaired"), "/var/lib/former", s.data)
 	var mounts, volumes []object
-	for inside, dir := range map[string]string{flags["data-dir"]: s.data, path.Dir(s.ca): path.Dir(s.ca), s.wal: s.wal} {
+	for inside, dir := range map[string]string{flags["data-dir"]: s.data, path.Dir(s.ca): path.Dir(s.ca), s.walParent(): s.walParent()} {
 		if name := fmt.Sprint("v", len(mounts)); dir != "" {
 			mounts, volumes = append(mounts, object{"name": name, "mountPath": inside}), append(volumes, object{"name": name, "hostPath": object{"path": dir}})
 		}

@@ -94,7 +94,7 @@ func combine(seed int) installation {
 		title: "combined", version: pick("3.4", "3.5", "3.6", "3.7"), members: len(pick("x", "xxx")), port: 2379 + 10000*len(pick("", "", "x")),
 		style: pick("flags", "variables", "/etc/default/store", "/etc/store.yaml", "pod"), unit: pick("etcd", "store", "etcd-member"), user: pick("root", "etcd"),
 		name: pick("%H", "%H.example.test", "Etcd_%H"), tls: pick("mutual", "none", "server", "clients", "trust"), keyOn: pick("all", "one", "none"),
-		data: pick("/var/lib/etcd", "/var/lib/etcd/main"), disk: pick("", "/var/lib/etcd"), wal: pick("", "/var/lib/etcd-wal"),
+		data: pick("/var/lib/etcd", "/var/lib/etcd/main"), disk: pick("", "/var/lib/etcd"), wal: pick("", "/var/lib/fast/wal"),
 		urls: pick("addresses", "names", "mixed", "everywhere"), settings: "max-txn-ops=256",
 	}
 	for trait := range strings.FieldsSeq("ecdsa one-certificate no-usages shared-ca users timer cron tuned wrapper sandbox hardened") {
