@@ -278,12 +278,12 @@ func TestConnectionDropsInAnUpload(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.opts.BinaryDir = testenv.Programs(t)
-	l.hosts[1].Inject(simulated.Faults{DropUploadAfter: 5 << 20})
+	l.hosts[0].Inject(simulated.Faults{DropUploadAfter: 5 << 20}) // the others may copy from it
 	var failure *Failure
-	if err := l.mustFail("controller-1: "); !errors.As(err, &failure) || failure.Details() != "" {
+	if err := l.mustFail("controller-0: "); !errors.As(err, &failure) || failure.Details() != "" {
 		t.Errorf("more is told than that the connection was lost: %v", err)
 	}
-	if _, err := os.Stat(l.hosts[1].Path("/usr/local/bin/musterd")); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(l.hosts[0].Path("/usr/local/bin/musterd")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("half a program is in place: %v", err)
 	}
 	l.mustApply()
