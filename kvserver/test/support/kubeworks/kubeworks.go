@@ -48,6 +48,8 @@ type Checker struct {
 	Pod string
 	// Patience is how long each part of the check may take.
 	Patience time.Duration
+	// FirstWrite, unless zero, is a shorter time until each kube-apiserver stores an object.
+	FirstWrite time.Duration
 
 	round    int
 	finished map[string]string // the time, by UID
@@ -67,7 +69,7 @@ func (c *Checker) Check(servers []Server, store Store) error {
 	c.round++
 	first := servers[0]
 	for i, s := range servers {
-		if err := c.eventually(fmt.Sprintf("kube-apiserver %d stores no object", i+1), func() error { return c.stores(s, i) }); err != nil {
+		if err := within(cmp.Or(c.FirstWrite, c.Patience), fmt.Sprintf("kube-apiserver %d stores no object", i+1), func() error { return c.stores(s, i) }); err != nil {
 			return err
 		}
 	}
@@ -82,7 +84,11 @@ func (c *Checker) Check(servers []Server, store Store) error {
 }
 
 func (c *Checker) eventually(fault string, check func() error) error {
-	for deadline := time.Now().Add(c.Patience); ; <-time.After(time.Second) {
+	return within(c.Patience, fault, check)
+}
+
+func within(patience time.Duration, fault string, check func() error) error {
+	for deadline := time.Now().Add(patience); ; <-time.After(time.Second) {
 		err := check()
 		if err == nil {
 			return nil

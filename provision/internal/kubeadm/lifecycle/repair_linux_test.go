@@ -1,10 +1,15 @@
 package lifecycle
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 func (c *cluster) rotateCA() {
 	out := c.follow(guide, "Replace the CA")
+	c.checker.FirstWrite = 30 * time.Second // later the kubelet restarts a kube-apiserver that is locked out
 	c.settled(c.nodes...)
+	c.checker.FirstWrite = 0
 	if strings.Count(out, "restarted the kube-apiserver") != 2*len(c.nodes) || strings.Contains(out, "not open to muster") {
 		c.t.Error("want two restarts of each kube-apiserver, each until it is ready")
 	}
