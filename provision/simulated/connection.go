@@ -367,7 +367,7 @@ func (s *sshServer) forward(ctx context.Context, c ssh.NewChannel) {
 	defer stop()
 	var both sync.WaitGroup
 	both.Go(func() {
-		_, _ = io.Copy(target, channel) // an end is an end
+		_, _ = io.Copy(filtered{target, s.host, int(to.Port)}, channel) // an end is an end
 		if half, ok := target.(*net.TCPConn); ok {
 			_ = half.CloseWrite() // may be closed already
 		}
@@ -377,4 +377,18 @@ func (s *sshServer) forward(ctx context.Context, c ssh.NewChannel) {
 		_ = channel.CloseWrite()        // may be closed already
 	})
 	both.Wait()
+}
+
+// filtered ends a forwarded connection whose port has become unreachable.
+type filtered struct {
+	to   net.Conn
+	host *Host
+	port int
+}
+
+func (f filtered) Write(p []byte) (int, error) {
+	if slices.Contains(f.host.faults.get().Unreachable, f.port) {
+		_ = f.to.Close() // the write reports that
+	}
+	return f.to.Write(p)
 }

@@ -64,7 +64,7 @@ type Faults struct {
 	RoundTrip time.Duration
 	// NoForwarding simulates AllowTcpForwarding no of sshd.
 	NoForwarding bool
-	// Unreachable are ports that the host cannot connect to.
+	// Unreachable are ports that the host cannot connect to. Open connections to them end.
 	Unreachable []int
 	// ChangedHostKey presents another host key.
 	ChangedHostKey bool
