@@ -1,5 +1,5 @@
 package report
 
-// OneEndpointAgent, as a part of a client's gRPC user agent, tells a slow member not to send the
+// OneEndpointAgent is a part of a gRPC user agent. It tells a slow member not to send the
 // client to other members.
 const OneEndpointAgent = "muster-one-endpoint"
