@@ -19,7 +19,7 @@ func TestSettingsInEffect(t *testing.T) {
 		"a deleted override": {"/bin/musterd --quota 4 --strict", "", unit, "{{[--quota is 4 instead of 2]  false} true}"},
 	} {
 		s, err := compareSettings(strings.ReplaceAll(c.running, " ", "\x00")+c.dropIns, strings.Fields(unit), strings.Fields(c.wanted), true)
-		if got := fmt.Sprint(s); got != c.want || err != nil {
+		if got := fmt.Sprintf("{{%v %s %t} %t}", s.Differences, s.DropIn, s.Defeats, s.Stale); got != c.want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", name, got, err, c.want)
 		}
 	}
