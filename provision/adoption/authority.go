@@ -134,7 +134,7 @@ func (a *Adoption) ImportCA(ctx context.Context) error {
 	return nil
 }
 
-// ReportKeys names the copies of the CA key that the old installer has left on hosts: whoever reads
+// ReportKeys names the copies of the CA key that the old installer has left on hosts: a user who reads
 // one can create certificates that the cluster trusts.
 func (a *Adoption) ReportKeys(context.Context) error {
 	for _, h := range a.Hosts {

@@ -71,7 +71,7 @@ func (o *Old) fits(h inventory.Host, inPlace bool) bool {
 	return h.Server.ClientPort == o.ClientPort() && h.Server.PeerPort == o.PeerPort() && (free || slices.Contains(known, h.InternalAddress))
 }
 
-// openScript lets everybody pass through the directory $1 and its parents.
+// openScript sets the mode o+x on the directory $1 and its parents.
 const openScript = `set -eu
 dir=$1
 while [ -n "$dir" ]; do

@@ -14,7 +14,7 @@ import (
 // of the directory that the kubelet reads, on the same file system.
 const keptManifest = "/etc/kubernetes/etcd.yaml.before-muster"
 
-// stopOldScript has the old etcd started by nobody any more, and waits until its
+// stopOldScript stops and disables the old etcd, and waits until its
 // process is gone: that holds a lock on its database. Where an earlier run has
 // come to starting the new member, that one may hold the lock, and its manifest
 // ($5) be where the old one's was.
@@ -97,7 +97,7 @@ func changeDataOwner(ctx context.Context, h *engine.Host, dir, owner string) err
 	})
 }
 
-// stopNew has our own member started by nobody.
+// stopNew stops and disables the new member.
 func stopNew(ctx context.Context, h *engine.Host) error {
 	unit := h.Unit().Title()
 	return h.ChangeByScript(ctx, "stopped and disabled "+unit, remote.Command{

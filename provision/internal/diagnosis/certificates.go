@@ -87,7 +87,7 @@ func (d *diagnosis) signed(f Finding) Finding {
 	return f
 }
 
-// Certificate is the validity of the certificate in a file. It is zero if there is none.
+// Certificate has the dates of a certificate file. It is zero if the file has no certificate.
 type Certificate struct {
 	File       string
 	Begin, End time.Time
