@@ -165,7 +165,7 @@ func TestMixinFindsItsSeries(t *testing.T) {
 
 func fetch(t *testing.T, url string) []byte {
 	t.Helper()
-	response, err := http.Get(url) //nolint:gosec // a server of this test
+	response, err := http.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ func monitoredFiles(t *testing.T) (tlsfiles.Files, *tls.Config) {
 	t.Helper()
 	dir := t.TempDir()
 	spec := pki.Spec{Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour, Hosts: []pki.Host{{Name: "m0", SANs: []string{loopback.Host()}}}}
-	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // a directory
+	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	bundle, _, err := pki.Ensure(t.Context(), dir, spec)

@@ -44,7 +44,7 @@ func TestMadeCertificates(t *testing.T) {
 			t.Fatal("the members do not find each other")
 		}
 		client := connectTLS(t, server, &tls.Config{
-			MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, //nolint:gosec // nobody signed it
+			MinVersion: tls.VersionTLS12, InsecureSkipVerify: true,
 			VerifyConnection: func(state tls.ConnectionState) error {
 				certs = append(certs, state.PeerCertificates[0])
 				return nil

@@ -202,7 +202,7 @@ func TestWatchesAreEtcds(t *testing.T) {
 		seed = randomtest.Seed(t)
 	}
 	t.Logf("replay with -kvserver.watchseed=%d -kvserver.watchrounds=%d -kvserver.watchsteps=%d", seed, *watchRounds, *watchSteps)
-	c := &watchComparison{t: t, rng: rand.New(rand.NewPCG(seed, 0)), revision: 1, counts: map[string]int{}} //nolint:gosec // a test
+	c := &watchComparison{t: t, rng: rand.New(rand.NewPCG(seed, 0)), revision: 1, counts: map[string]int{}}
 	c.sides[0], c.sides[1] = bothSides(t)
 	var err error
 	if c.referee, err = pb.NewWatchClient(c.sides[0].conn).Watch(t.Context()); err == nil {

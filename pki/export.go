@@ -36,7 +36,7 @@ const APIServerName = apiserverEtcdClient
 // this cluster's CAs, past ones included, is never replaced: it may well be
 // that of another cluster, or of Kubernetes.
 func (s *Store) Export(dir string, files []File) (changed []string, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // others may look for certificates there
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	for _, f := range files {

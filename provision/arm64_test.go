@@ -26,7 +26,7 @@ func TestARM64(t *testing.T) {
 	for _, name := range []string{"musterd", "musterctl"} {
 		script := filepath.Join(emulated, name+".sh")
 		text := fmt.Sprintf("#!/bin/sh\nexec qemu-aarch64 '%s' \"$@\"\n", filepath.Join(*arm64, name))
-		if err := errors.Join(os.WriteFile(script, []byte(text), 0o700), testenv.BuildLauncher(filepath.Join(emulated, name), script)); err != nil { //nolint:gosec // it is a program
+		if err := errors.Join(os.WriteFile(script, []byte(text), 0o700), testenv.BuildLauncher(filepath.Join(emulated, name), script)); err != nil {
 			t.Fatal(err)
 		}
 	}

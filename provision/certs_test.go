@@ -54,7 +54,7 @@ func (w *writer) config() *tls.Config {
 	dir := w.cluster.PKI.Dir
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
-		InsecureSkipVerify: true, //nolint:gosec // done below, with the bundle of that moment
+		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			ca, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 			if err != nil {
@@ -194,7 +194,7 @@ func (l *lab) processes() []string {
 // served is the certificate that a port shows right now.
 func (l *lab) served(url string) *x509.Certificate {
 	l.t.Helper()
-	dialer := &tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}, Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // only looked at
+	dialer := &tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}, Config: &tls.Config{InsecureSkipVerify: true}}
 	conn, err := dialer.DialContext(l.context(), "tcp", strings.TrimPrefix(url, "https://"))
 	if err != nil {
 		l.t.Fatal(err)

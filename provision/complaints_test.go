@@ -138,7 +138,7 @@ func TestUpgradeOfARunningMember(t *testing.T) {
 	for name, more := range map[string]string{"musterd": "what is behind a program's end changes nothing but its hash", "musterctl": ""} {
 		text, err := os.ReadFile(filepath.Join(l.opts.BinaryDir, name))
 		if err == nil {
-			err = os.WriteFile(filepath.Join(next, name), append(text, more...), 0o700) //nolint:gosec // it is a program
+			err = os.WriteFile(filepath.Join(next, name), append(text, more...), 0o700)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -172,7 +172,7 @@ func TestReplacePostponesTheGuardOfOtherHosts(t *testing.T) {
 			t.Fatal(err)
 		}
 		older := regexp.MustCompile(`(?s)# A member that has run.*exit 1; fi"\n`).ReplaceAll(unit, nil)
-		if err := os.WriteFile(name, older, 0o600); err != nil { //nolint:gosec // in the test's directory
+		if err := os.WriteFile(name, older, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		l.console(h, "rm "+guardLink+" && systemctl daemon-reload")

@@ -173,7 +173,7 @@ func TestApplyMakesExactlyThePlannedChanges(t *testing.T) {
 	for seed := first; seed < first+uint64(*planSeeds); seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
-			r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // repeatable
+			r := rand.New(rand.NewPCG(seed, 0))
 			l := newLab(t, 3)
 			for round := range 5 {
 				inventory := l.randomInventory(r, 1+r.IntN(3))

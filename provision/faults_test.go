@@ -502,7 +502,7 @@ func TestBadProgramIsRolledBack(t *testing.T) {
 		if name == "musterd" { // for this machine, and no use
 			clear(text[len(text)/8 : len(text)/2])
 		}
-		if err := os.WriteFile(filepath.Join(l.opts.BinaryDir, name), text, 0o700); err != nil { //nolint:gosec // it is a program
+		if err := os.WriteFile(filepath.Join(l.opts.BinaryDir, name), text, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}

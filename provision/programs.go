@@ -215,7 +215,7 @@ func (p *programs) build(ctx context.Context, root string, w wanted) (*remote.Pa
 		return nil, hint.Add(fmt.Errorf("find a cache directory for %s: %w", w.program, err), "set XDG_CACHE_HOME, or pass a directory that has the programs with --binary-dir")
 	}
 	dir := filepath.Join(cache, "muster", w.os+"-"+w.arch)
-	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // programs are no secret
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create a directory for %s: %w", w.program, err)
 	}
 	// One lock for building and reading. The compiler inherits it, so that a

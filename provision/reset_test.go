@@ -44,7 +44,7 @@ func TestResetKeepsTheData(t *testing.T) {
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
 	stranger := l.hosts[0].Path("/usr/local/bin/etcd")
-	if err := os.WriteFile(stranger, []byte("not ours"), 0o755); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(stranger, []byte("not ours"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	var shown map[string][]string
@@ -153,7 +153,7 @@ func TestResetLeavesForeignDataAlone(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
 	data := l.hosts[0].Path("/var/lib/muster/precious")
-	if err := os.MkdirAll(filepath.Dir(data), 0o755); err != nil { //nolint:gosec // a test's directory
+	if err := os.MkdirAll(filepath.Dir(data), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(data, nil, 0o600); err != nil {

@@ -221,7 +221,7 @@ func (l *lab) anotherServer() string {
 		l.t.Fatal(err)
 	}
 	name := filepath.Join(l.dir, "musterd-next")
-	if err := os.WriteFile(name, append(content, "next"...), 0o700); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(name, append(content, "next"...), 0o700); err != nil {
 		l.t.Fatal(err)
 	}
 	return name

@@ -113,7 +113,7 @@ func TestQuickStatusHashesNothing(t *testing.T) {
 		if s := l.status(); !s.Healthy {
 			t.Errorf("quick %v: %+v", quick, s)
 		}
-		response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", l.hosts[0].Ports().Metrics)) //nolint:noctx // loopback
+		response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", l.hosts[0].Ports().Metrics))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -244,7 +244,7 @@ type foundEvent struct {
 func takeoverText(t adoption.Takeover) string {
 	var b strings.Builder
 	if t.Returns {
-		fmt.Fprintf(&b, "cluster %s returns to its old members, database size %s:\n", t.Cluster, humanize.IBytes(uint64(max(t.Bytes, 0)))) //nolint:gosec // not negative
+		fmt.Fprintf(&b, "cluster %s returns to its old members, database size %s:\n", t.Cluster, humanize.IBytes(uint64(max(t.Bytes, 0))))
 		for _, h := range t.Hosts {
 			fmt.Fprintf(&b, "  %s: etcd %s, data in %s\n", h.Name, originText(h), h.DataDir)
 		}
@@ -263,7 +263,7 @@ func takeoverText(t adoption.Takeover) string {
 
 func oldMembersText(t adoption.Takeover) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, count(len(t.Hosts), "member"), humanize.IBytes(uint64(max(t.Bytes, 0)))) //nolint:gosec // not negative
+	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, count(len(t.Hosts), "member"), humanize.IBytes(uint64(max(t.Bytes, 0))))
 	for _, h := range t.Hosts {
 		state := "etcd " + h.Version
 		switch {

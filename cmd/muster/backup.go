@@ -76,7 +76,7 @@ func (a *app) backup(ctx context.Context, args []string, keep int) error {
 	}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s\n", saved.Path)
 		fmt.Fprintf(w, "  cluster %s (%s), from member %s\n", saved.Cluster, saved.ClusterID, saved.Member)
-		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash) //nolint:gosec // not negative
+		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash)
 		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
 		if saved.EncryptedSize == 0 && cluster.Backup.EncryptTo() != "" {
 			fmt.Fprintln(w, "  NOT ENCRYPTED: its name does not end in .age")

@@ -131,7 +131,7 @@ func snapshotRow(s provision.AutomaticSnapshot) string {
 	if s.Revision > 0 {
 		revision, keys = fmt.Sprint(s.Revision), count(s.Keys, "key")
 	}
-	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys) //nolint:gosec // not negative
+	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys)
 }
 
 func spanRow(cluster *inventory.Cluster, s archive.Span, withHistory bool) string {

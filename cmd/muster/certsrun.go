@@ -25,7 +25,7 @@ import (
 
 // The environment variables for encrypted keys.
 const (
-	passphraseVariable    = "MUSTER_CA_PASSPHRASE" //nolint:gosec // a name
+	passphraseVariable    = "MUSTER_CA_PASSPHRASE"
 	newPassphraseVariable = "MUSTER_CA_NEW_PASSPHRASE"
 	identityVariable      = "MUSTER_CA_IDENTITY"
 )

@@ -70,7 +70,7 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	if _, err := exec.LookPath(words[0]); err != nil {
 		words = []string{"etcdctl"}
 	}
-	client := exec.CommandContext(ctx, words[0], append(words[1:], args...)...) //nolint:gosec // the operator's own command
+	client := exec.CommandContext(ctx, words[0], append(words[1:], args...)...)
 	client.Env = clientEnvironment(append(os.Environ(), proxy...), cluster, urls, key, args)
 	client.Stdin, client.Stdout, client.Stderr = a.in, raw(a.out), raw(a.err)
 	client.Cancel = func() error { return client.Process.Signal(os.Interrupt) }

@@ -83,7 +83,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 			hosts.AppendRow(table.Row{h.Name, "-", "-", "-", "-", "-", "-"})
 			continue
 		}
-		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, h.ClockOffset.Round(time.Millisecond), humanize.IBytes(uint64(max(0, h.Free))), short(h.Sync.Median), short(h.Sync.P99)}) //nolint:gosec // not negative
+		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, h.ClockOffset.Round(time.Millisecond), humanize.IBytes(uint64(max(0, h.Free))), short(h.Sync.Median), short(h.Sync.P99)})
 	}
 	printTable(w, hosts)
 	var slowest provision.PairCheck

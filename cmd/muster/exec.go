@@ -130,7 +130,7 @@ func printExecErrors(w io.Writer, r provision.ExecResult, width int) {
 	prefixed(r.Stderr)
 	if r.Lost > 0 {
 		prefixed(fmt.Sprintf("warning: the output is truncated after %s, %s are missing\nhint: write it to a file on the host",
-			humanize.IBytes(remote.OutputLimit), humanize.IBytes(uint64(r.Lost)))) //nolint:gosec // not negative
+			humanize.IBytes(remote.OutputLimit), humanize.IBytes(uint64(r.Lost))))
 	}
 	switch {
 	case r.Error != "":

@@ -69,7 +69,7 @@ func printAside(w io.Writer, all []provision.Aside) {
 	}
 	fmt.Fprintln(w, "data that was moved aside; delete it when you no longer need it:")
 	for _, aside := range all {
-		fmt.Fprintf(w, "  %9s  %s\n", humanize.IBytes(uint64(max(0, aside.Bytes))), aside.Delete) //nolint:gosec // not negative
+		fmt.Fprintf(w, "  %9s  %s\n", humanize.IBytes(uint64(max(0, aside.Bytes))), aside.Delete)
 	}
 	fmt.Fprintln(w)
 }

@@ -69,5 +69,5 @@ func (a *app) oneFile() (string, error) {
 // terminal and not the inventory.
 func (a *app) canPrompt() bool {
 	f, ok := a.in.(*os.File)
-	return ok && !slices.Contains(a.files, standardInput) && term.IsTerminal(int(f.Fd())) //nolint:gosec // a descriptor fits an int
+	return ok && !slices.Contains(a.files, standardInput) && term.IsTerminal(int(f.Fd()))
 }

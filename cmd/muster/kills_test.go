@@ -211,7 +211,7 @@ func (w *workstation) nextPrograms(t *testing.T, build int) *workstation {
 	}
 	next := &workstation{home: w.home, muster: w.muster, programs: t.TempDir()}
 	// Text after the last section of a program has no effect.
-	if err := os.WriteFile(filepath.Join(next.programs, "musterd"), fmt.Appendf(server, "build %d", build), 0o700); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(filepath.Join(next.programs, "musterd"), fmt.Appendf(server, "build %d", build), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(ctl, filepath.Join(next.programs, "musterctl")); err != nil {

@@ -24,7 +24,7 @@ muster-apply.1 and so on. It creates the directory if necessary.`,
 }
 
 func (a *app) man(root *cobra.Command, dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // manuals are no secret
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create a directory for the pages: %w", err)
 	}
 	header := &doc.GenManHeader{Section: "1", Source: "muster", Manual: "muster", Date: sourceTime()}

@@ -81,7 +81,7 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 		return err
 	}
 	for name, content := range map[string][]byte{"prometheus.yml": config, "alerts.yml": templates.AlertRules, "dashboard.json": dashboard} {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil { //nolint:gosec // no secrets
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
 			return fmt.Errorf("write the monitoring files: %w", err)
 		}
 	}

@@ -127,7 +127,7 @@ func (a *app) askSecret(ctx context.Context, question string) ([]byte, error) {
 		return nil, fmt.Errorf("open the terminal: %w", err)
 	}
 	defer tty.Close()
-	fd := int(tty.Fd()) //nolint:gosec // a descriptor fits an int
+	fd := int(tty.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {
 		return nil, fmt.Errorf("read the terminal state: %w", err)

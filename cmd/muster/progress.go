@@ -255,7 +255,7 @@ func newLiveReporter(out io.Writer, hosts []string, colors bool) *liveReporter {
 		r.width = max(r.width, len(h))
 	}
 	for i, h := range hosts {
-		r.track(h, uint64(i)) //nolint:gosec // not negative
+		r.track(h, uint64(i))
 	}
 	go func() {
 		defer close(r.done)

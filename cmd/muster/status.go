@@ -210,7 +210,7 @@ func memberRow(m provision.MemberStatus) table.Row {
 	case m.Learner:
 		role = "learner"
 	}
-	return table.Row{m.Name, m.ID, m.Endpoint, cmp.Or(m.ServerRelease, m.Version), role, humanize.IBytes(uint64(max(0, m.DBSize))), //nolint:gosec // not negative
+	return table.Row{m.Name, m.ID, m.Endpoint, cmp.Or(m.ServerRelease, m.Version), role, humanize.IBytes(uint64(max(0, m.DBSize))),
 		m.RaftTerm, m.RaftIndex, health, expires(m.CertificateExpires, time.Now())}
 }
 

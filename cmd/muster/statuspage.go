@@ -60,7 +60,7 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	for _, m := range backups[:min(pageBackups, len(backups))] {
 		page.Backups = append(page.Backups, templates.PageBackup{
 			File: m.File, Time: m.Time.UTC().Format("2006-01-02 15:04:05 UTC"), Revision: fmt.Sprint(m.Revision), Keys: fmt.Sprint(m.Keys),
-			Size: humanize.IBytes(uint64(max(0, m.Size))), From: m.Member, //nolint:gosec // not negative
+			Size: humanize.IBytes(uint64(max(0, m.Size))), From: m.Member,
 		})
 	}
 	text, err := page.Render()

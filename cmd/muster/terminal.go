@@ -73,7 +73,7 @@ func raw(stream io.Writer) io.Writer {
 // isTerminal reports whether a stream is a terminal.
 func isTerminal(stream io.Writer) bool {
 	f, ok := raw(stream).(*os.File)
-	return ok && term.IsTerminal(int(f.Fd())) //nolint:gosec // a descriptor fits an int
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // terminalSize returns zeros for another stream.

@@ -54,7 +54,7 @@ func runShell(ctx context.Context, args []string, in *os.File, out, diagnostics 
 		defer file.Close() //nolint:errcheck // only read
 		script, name, rest = file, rest[0], rest[1:]
 	default:
-		*interactive = *interactive || term.IsTerminal(int(in.Fd())) //nolint:gosec // a file descriptor is small
+		*interactive = *interactive || term.IsTerminal(int(in.Fd()))
 	}
 	var options []string
 	for option, on := range map[string]bool{"-e": *errexit, "-u": *unset, "-x": *trace} {

@@ -199,7 +199,7 @@ func TestEnvironmentsLikeEtcd(t *testing.T) {
 		}
 		for _, pair := range environment {
 			variable, value, _ := strings.Cut(pair, "=")
-			if err := os.Setenv(variable, value); err != nil { //nolint:usetesting // it is unset below, for the next round
+			if err := os.Setenv(variable, value); err != nil {
 				t.Fatal(err)
 			}
 		}

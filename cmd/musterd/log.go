@@ -125,7 +125,7 @@ func (o logOptions) checkRotation() error {
 
 func (o logOptions) file(path string) (io.WriteCloser, error) {
 	if !o.rotate {
-		return os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600) //nolint:gosec // the operator chose it
+		return os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	}
 	rotated := &lumberjack.Logger{}
 	if err := json.Unmarshal([]byte(o.rotation), rotated); err != nil {

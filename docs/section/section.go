@@ -29,7 +29,7 @@ func Check(t testing.TB, page, want string, update bool) {
 	switch {
 	case got == want:
 	case update:
-		if err := os.WriteFile(page, []byte(written+marker+comment+"-->\n"+want), 0o644); err != nil { //nolint:gosec // documents are public
+		if err := os.WriteFile(page, []byte(written+marker+comment+"-->\n"+want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:

@@ -266,7 +266,7 @@ func testVerification(t *testing.T, recipient string, key age.Identity) {
 
 func metric(t *testing.T, server *kvserver.Server, name string) float64 {
 	t.Helper()
-	answer, err := http.Get("http://" + server.ClientAddrs()[0].String() + "/metrics") //nolint:noctx // it is on this machine
+	answer, err := http.Get("http://" + server.ClientAddrs()[0].String() + "/metrics")
 	check(t, err)
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)

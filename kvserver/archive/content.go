@@ -130,7 +130,7 @@ func writeLog(w io.Writer, logs []*raft.Log) error {
 }
 
 // nanoseconds returns a time since 1970; 0 for one that is unknown.
-func nanoseconds(t time.Time) uint64 { return uint64(max(0, t.UnixNano())) } //nolint:gosec // not negative
+func nanoseconds(t time.Time) uint64 { return uint64(max(0, t.UnixNano())) }
 
 // readLog calls do for each entry.
 func readLog(r io.Reader, do func(*raft.Log) error) error {
@@ -155,7 +155,7 @@ func readLog(r io.Reader, do func(*raft.Log) error) error {
 		if n[4] > largestEntry {
 			return fmt.Errorf("entry %d has %d bytes", n[0], n[4])
 		}
-		l := &raft.Log{Index: n[0], Term: n[1], Type: raft.LogType(n[2]), AppendedAt: time.Unix(0, int64(n[3])), Data: make([]byte, n[4])} //nolint:gosec // as written
+		l := &raft.Log{Index: n[0], Term: n[1], Type: raft.LogType(n[2]), AppendedAt: time.Unix(0, int64(n[3])), Data: make([]byte, n[4])}
 		if _, err := io.ReadFull(in, l.Data); err != nil {
 			return noEOF(err)
 		}

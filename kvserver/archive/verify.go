@@ -167,7 +167,7 @@ func (v *verifier) checkRoom() error {
 		return err
 	}
 	size := v.Source.Machine().Space().Size()
-	if need := 4*uint64(max(0, size)) + spareBytes; usage.AvailBytes < need { //nolint:gosec // not negative
+	if need := 4*uint64(max(0, size)) + spareBytes; usage.AvailBytes < need {
 		return fmt.Errorf("it needs %d MiB of free disk space, and %d MiB are free", need>>20, usage.AvailBytes>>20)
 	}
 	return nil

@@ -70,7 +70,7 @@ func (r Reserve) Keep() error {
 	if err != nil {
 		return err
 	}
-	err = file.Preallocate(0, int64(size)) //nolint:gosec // largestReserve at most
+	err = file.Preallocate(0, int64(size))
 	if errors.Is(err, syscall.EOPNOTSUPP) {
 		err = nil // then the file only marks that the disk was not short of space
 	}

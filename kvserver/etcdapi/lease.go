@@ -44,7 +44,7 @@ func (s *leaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) 
 	}
 	granted := &pb.LeaseGrantRequest{ID: r.GetID(), TTL: max(r.GetTTL(), s.limits.MinLeaseTTL)}
 	for granted.ID == 0 {
-		granted.ID = int64(s.replica.NextID() & math.MaxInt64) //nolint:gosec // made positive
+		granted.ID = int64(s.replica.NextID() & math.MaxInt64)
 	}
 	return write[*pb.LeaseGrantResponse](ctx, s.api, &pb.InternalRaftRequest{LeaseGrant: granted})
 }

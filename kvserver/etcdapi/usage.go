@@ -83,7 +83,7 @@ func (h *usageHandler) scan(ctx context.Context, out *bufio.Writer) error {
 	var before, entry []byte
 	add := func(numbers ...int64) {
 		for _, n := range numbers {
-			entry = binary.AppendUvarint(entry, uint64(n)) //nolint:gosec // not negative
+			entry = binary.AppendUvarint(entry, uint64(n))
 		}
 	}
 	send := func() error {

@@ -182,7 +182,7 @@ func (s *watchService) sendWhole(client pb.Watch_WatchServer, message *pb.WatchR
 // so that not all are due at once.
 func (s *watchService) notify(ctx context.Context, stream *watch.Stream) error {
 	interval := s.limits.WatchProgressNotifyInterval
-	interval += rand.N(interval / 10) //nolint:gosec // nothing to guess
+	interval += rand.N(interval / 10)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {

@@ -34,7 +34,7 @@ func freeBytes(dir string) (uint64, error) {
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return 0, fmt.Errorf("read the free disk space of %s: %w", dir, err)
 	}
-	return stat.Bavail * uint64(stat.Bsize), nil //nolint:gosec // a block size is positive
+	return stat.Bavail * uint64(stat.Bsize), nil
 }
 
 // Export writes the image into a database, which takes as much disk as the

@@ -114,7 +114,7 @@ func decodePutFields(encoded []byte, into *pb.PutRequest) bool {
 		case number == 2 && data != nil:
 			into.Value = data
 		case number == 3 && data == nil:
-			into.Lease = int64(value) //nolint:gosec // protobuf encodes negative numbers so
+			into.Lease = int64(value)
 		case number == 4 && data == nil:
 			into.PrevKv = value != 0
 		case number == 5 && data == nil:

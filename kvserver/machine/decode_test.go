@@ -83,7 +83,7 @@ func TestDecodeChangedWrites(t *testing.T) {
 	for i := range 200_000 {
 		request := &pb.InternalRaftRequest{
 			Header: &pb.RequestHeader{ID: g.Uint64(), Username: "user"[:g.IntN(5)]},
-			Put:    &pb.PutRequest{Key: make([]byte, g.IntN(4)), Value: make([]byte, g.IntN(200)), Lease: int64(g.Uint64() >> g.IntN(64))}, //nolint:gosec // any
+			Put:    &pb.PutRequest{Key: make([]byte, g.IntN(4)), Value: make([]byte, g.IntN(200)), Lease: int64(g.Uint64() >> g.IntN(64))},
 		}
 		if i%2 == 1 {
 			request.Put, request.Txn = nil, update(request.Put)

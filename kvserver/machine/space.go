@@ -60,7 +60,7 @@ func inUseWithV2(store *mvcc.Store) int64 {
 	if err != nil {
 		v2 = 0 // a damaged table, which others report
 	}
-	return store.InUse() + int64(v2) //nolint:gosec // the size of a disk
+	return store.InUse() + int64(v2)
 }
 
 func hasKeys(r pebble.Reader, begin, end []byte) bool {

@@ -7,7 +7,7 @@
 package membership
 
 import (
-	"crypto/sha1" //nolint:gosec // etcd's id derivation, not a security boundary
+	"crypto/sha1"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -118,7 +118,7 @@ func CheckURL(raw string) (string, error) {
 // token: the first eight bytes of the SHA-1 of both.
 func MemberID(peerURLs []string, token string) uint64 {
 	sorted := slices.Sorted(slices.Values(peerURLs))
-	sum := sha1.Sum([]byte(strings.Join(sorted, "") + token)) //nolint:gosec // see the import
+	sum := sha1.Sum([]byte(strings.Join(sorted, "") + token))
 	return binary.BigEndian.Uint64(sum[:8])
 }
 
@@ -141,6 +141,6 @@ func idsOf(sorted []Peer) []byte {
 }
 
 func hashID(ids []byte) uint64 {
-	sum := sha1.Sum(ids) //nolint:gosec // see the import
+	sum := sha1.Sum(ids)
 	return binary.BigEndian.Uint64(sum[:8])
 }

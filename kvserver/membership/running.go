@@ -2,7 +2,7 @@ package membership
 
 import (
 	"context"
-	"crypto/sha1" //nolint:gosec // etcd's id derivation, not a security boundary
+	"crypto/sha1"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -56,7 +56,7 @@ func CheckPeerURLs(raw []string) ([]string, error) {
 func AddedMemberID(peerURLs []string, now time.Time) uint64 {
 	sorted := slices.Sorted(slices.Values(peerURLs))
 	text := strings.Join(sorted, "") + strconv.FormatInt(now.Unix(), 10)
-	sum := sha1.Sum([]byte(text)) //nolint:gosec // see the import
+	sum := sha1.Sum([]byte(text))
 	return binary.BigEndian.Uint64(sum[:8])
 }
 

@@ -74,7 +74,7 @@ func (c *calls) method(fullName, kind string) *method {
 		sent:     c.sent.WithLabelValues(kind, service, name),
 	}
 	for code := range m.handled {
-		m.handled[code] = c.handled.WithLabelValues(kind, service, name, codes.Code(code).String()) //nolint:gosec // small
+		m.handled[code] = c.handled.WithLabelValues(kind, service, name, codes.Code(code).String())
 	}
 	if c.seconds != nil {
 		m.seconds = c.seconds.WithLabelValues(kind, service, name)

@@ -73,7 +73,7 @@ func verifyBlobFile(fs vfs.FS, path string) (err error) {
 	for i := range columns.Rows() {
 		at, size := offsets.At(i), offsets.At(i+1)-offsets.At(i)
 		data = append(data[:0], make([]byte, size)...)
-		if err := readable.ReadAt(ctx, data, int64(at)); err != nil { //nolint:gosec // an offset in a file
+		if err := readable.ReadAt(ctx, data, int64(at)); err != nil {
 			return err
 		}
 		if err := block.ValidateChecksum(block.ChecksumTypeCRC32c, data, block.Handle{Offset: at, Length: size - block.TrailerLen}); err != nil {

@@ -21,7 +21,7 @@ type blockCache struct {
 
 func newBlockCache(opts Options) *blockCache {
 	// Pebble counts the memtables as a part of the cache, and there is at least one.
-	return &blockCache{cache: pebble.NewCache(opts.CacheBytes), most: opts.CacheBytes - int64(opts.MemTableBytes)} //nolint:gosec // a few MiB
+	return &blockCache{cache: pebble.NewCache(opts.CacheBytes), most: opts.CacheBytes - int64(opts.MemTableBytes)}
 }
 
 // beginScan keeps the cache from growing until end is called.

@@ -58,7 +58,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 	o.L0CompactionThreshold, o.L0StopWritesThreshold = 8, 32
 	o.CompactionConcurrencyRange = func() (int, int) { return 1, mergesFor(runtime.GOMAXPROCS(0)) }
 	// Each file costs a sync, so a flush is not split.
-	o.TargetFileSizes[0] = int64(opts.MemTableBytes) //nolint:gosec // a few MiB
+	o.TargetFileSizes[0] = int64(opts.MemTableBytes)
 	o.TargetFileSizes[1] = 4 << 20
 	o.Experimental.TombstoneDenseCompactionThreshold = -1
 	o.Experimental.ReadSamplingMultiplier = -1

@@ -225,8 +225,6 @@ func (h *hasher) changes(ctx context.Context, from, to Revision, keptAt int64, m
 func isTombstone(key []byte, size int) bool { return size == 0 && len(userKey(key)) > 0 }
 
 // change hashes what a change wrote, unless that needs a large value.
-//
-//nolint:gosec // the largest request is far below 4 GiB
 func (h *hasher) change(rev Revision, key []byte, stored version) (hashedChange, error) {
 	size := stored.size()
 	if size >= blobValue {
@@ -248,7 +246,7 @@ func (h *hasher) change(rev Revision, key []byte, stored version) (hashedChange,
 
 // hashed hashes the buffer and a record.
 func (h *hasher) hashed(rev Revision, raw []byte) hashedChange {
-	return hashedChange{rev: rev, sum: sumOf(h.buf, raw), size: uint32(len(h.buf) + len(raw))} //nolint:gosec // as in change
+	return hashedChange{rev: rev, sum: sumOf(h.buf, raw), size: uint32(len(h.buf) + len(raw))}
 }
 
 const hashedRevisionLen = 8 + 1 + 8

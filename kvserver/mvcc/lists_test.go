@@ -25,7 +25,7 @@ func TestReadsSkipOnlyWhatIsGone(t *testing.T) {
 	name := func(i int) string { return fmt.Sprintf("k%02d", i) }
 	fromLists, withGaps := 0, 0
 	for seed := range uint64(40) {
-		random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test
+		random := rand.New(rand.NewPCG(seed, 0))
 		s := openStore(t, vfs.NewMem())
 		smallTally(s)
 		now, past := map[string]string{}, []map[string]string{{}}

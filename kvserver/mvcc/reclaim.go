@@ -15,7 +15,7 @@ const reclaimSlack = 64 << 20
 func (s *Store) DiskUsage() int64 {
 	m := s.db.Metrics()
 	// BlobFiles.Local lacks the files that existed when the store was opened.
-	return int64(m.Table.Local.LiveSize + m.BlobFiles.LiveSize) //nolint:gosec // the size of a disk
+	return int64(m.Table.Local.LiveSize + m.BlobFiles.LiveSize)
 }
 
 // Reclaim frees the disk space of purged versions. It rewrites the files that

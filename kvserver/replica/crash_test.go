@@ -35,7 +35,7 @@ func seededRandom(t *testing.T) *rand.Rand {
 		seed = randomtest.Seed(t)
 	}
 	t.Logf("-replica.seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret
+	return rand.New(rand.NewPCG(seed, 0))
 }
 
 // recordedFiles has the raft log on the recorder's file system.
@@ -50,7 +50,7 @@ func (f recordedFiles) ListDir(dir string) ([]string, error) {
 func (f recordedFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	file, err := f.Recorder.Create(filepath.Join(dir, name), vfs.WriteCategoryUnspecified)
 	if err == nil {
-		_, err = file.WriteAt([]byte{0}, int64(size)-1) //nolint:gosec // a few kilobytes
+		_, err = file.WriteAt([]byte{0}, int64(size)-1)
 	}
 	return &recordedSegment{File: file, files: f, dir: dir}, err
 }
@@ -252,7 +252,7 @@ func TestEveryCrashPointOfTheLog(t *testing.T) {
 			began = append(began, now)
 			moments = append(moments, now)
 			moments[len(moments)-1].at = recorder.Len()
-			removed := uint64(random.IntN(9) + 1) //nolint:gosec // small
+			removed := uint64(random.IntN(9) + 1)
 			if err == nil {
 				err = log.DeleteRange(now.last-removed+1, now.last)
 			}
@@ -331,5 +331,5 @@ func TestEveryCrashPointOfTheLog(t *testing.T) {
 }
 
 func logEntry(index, term uint64) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: []byte(strings.Repeat("x", int(index*37%900)))} //nolint:gosec // small
+	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: []byte(strings.Repeat("x", int(index*37%900)))}
 }

@@ -181,7 +181,7 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 	var appended time.Time
 	appendMark := func() {
 		appended = time.Now()
-		mark := e.machine.Lineage().NewMark(rand.Uint64(), rand.Uint64()) //nolint:gosec // seeded by the system, and no secret
+		mark := e.machine.Lineage().NewMark(rand.Uint64(), rand.Uint64())
 		instance.Apply(machine.EncodeBatch(e.Member(), [][]byte{mark.Encode()}), e.config.ElectionTimeout)
 	}
 	for {

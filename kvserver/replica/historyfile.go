@@ -85,7 +85,7 @@ func (k historyKeeper) keep(ctx context.Context) (err error) {
 	for running := true; ; running = ctx.Err() == nil {
 		now := k.machine.Lineage()
 		encoded := now.Encode()
-		binary.BigEndian.PutUint32(block, uint32(len(encoded))) //nolint:gosec // less than a block
+		binary.BigEndian.PutUint32(block, uint32(len(encoded)))
 		binary.BigEndian.PutUint32(block[4:], crc32.Checksum(encoded, castagnoli))
 		copy(block[8:], encoded)
 		if _, err := file.WriteAt(block, 0); err != nil {

@@ -154,7 +154,7 @@ func (c *reconfigurer) ask(ctx context.Context, leader uint64, change Change) (C
 	calling, cancel := c.leadership.whileAnswering(ctx, leader, c.patience)
 	defer cancel()
 	response, err := client.Reconfigure(calling, &peerpb.ReconfigureRequest{
-		Change: peerpb.ReconfigureRequest_Change(change.Action), Member: change.Member, //nolint:gosec // one of the actions
+		Change: peerpb.ReconfigureRequest_Change(change.Action), Member: change.Member,
 		PeerUrls: change.PeerURLs, Learner: change.Learner, Origin: c.self,
 	})
 	switch {

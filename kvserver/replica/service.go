@@ -71,7 +71,7 @@ func (s *peerService) propose(ctx context.Context, request *peerpb.ProposeReques
 			case err == nil:
 				response.Committed = max(response.GetCommitted(), index)
 			case errors.Is(err, errNotLeader):
-				response.NotAppended = append(response.NotAppended, uint32(i)) //nolint:gosec // bounded by maxPeerMessage
+				response.NotAppended = append(response.NotAppended, uint32(i))
 			default:
 				response.Lost = true
 			}

@@ -139,7 +139,7 @@ func TestMemberThatFellBehindConverges(t *testing.T) {
 			c.cut()
 			if tail != -far {
 				snapshot := c.members[leader].snapshots.Index()
-				addUncommitted(t, c.members[behind].config, uint64(int(snapshot)+tail)) //nolint:gosec // positive
+				addUncommitted(t, c.members[behind].config, uint64(int(snapshot)+tail))
 			}
 			before := heard.count(installed)
 			c.start(behind)

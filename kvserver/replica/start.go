@@ -245,7 +245,7 @@ func (r *Replica) wire() {
 	})
 	r.submitter = &submitter{
 		local: r.local, proposer: proposer,
-		ids: idutil.NewGenerator(uint16(r.Member()&0xffff), time.Now()), //nolint:gosec // the low bits are wanted
+		ids: idutil.NewGenerator(uint16(r.Member()&0xffff), time.Now()),
 	}
 	r.members = &reconfigurer{
 		self: r.Member(), strict: r.config.StrictReconfig, learners: r.config.MaxLearners,

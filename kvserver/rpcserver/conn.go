@@ -133,7 +133,7 @@ func (c *conn) greet() error {
 	}
 	settings := []http2.Setting{
 		{ID: http2.SettingInitialWindowSize, Val: requestWindow},
-		{ID: http2.SettingMaxHeaderListSize, Val: uint32(c.server.config.MaxHeader)}, //nolint:gosec // small
+		{ID: http2.SettingMaxHeaderListSize, Val: uint32(c.server.config.MaxHeader)},
 	}
 	if c.server.config.MaxStreams != math.MaxUint32 {
 		settings = append(settings, http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: c.server.config.MaxStreams})
@@ -358,7 +358,7 @@ func (c *conn) completed(s *stream) error {
 // credit lets the client send more. The lock is held.
 func (c *conn) credit() {
 	if c.left >= 0 && c.left < requestWindow/2 {
-		c.output.windowUpdate(0, uint32(requestWindow-c.left)) //nolint:gosec // at most the window
+		c.output.windowUpdate(0, uint32(requestWindow-c.left))
 		c.left = requestWindow
 		c.flushLater()
 	}

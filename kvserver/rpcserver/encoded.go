@@ -77,7 +77,7 @@ func (e *Encoded) Size() int { return len(e.first) - prefixSize + sizeOf(e.rest)
 
 // finish returns the message.
 func (e *Encoded) finish() (first message, rest [][]byte) {
-	binary.BigEndian.PutUint32(e.first[1:], uint32(e.Size())) //nolint:gosec // protobuf allows 2 GiB at most
+	binary.BigEndian.PutUint32(e.first[1:], uint32(e.Size()))
 	return e.first, e.rest
 }
 

@@ -220,8 +220,8 @@ func parseTimeout(text string) (time.Duration, bool) {
 		return 0, false
 	}
 	const longest = time.Duration(1<<63 - 1)
-	if time.Duration(count) > longest/unit { //nolint:gosec // has 8 digits at most
+	if time.Duration(count) > longest/unit {
 		return longest, true
 	}
-	return max(time.Duration(count)*unit, 1), true //nolint:gosec // as above
+	return max(time.Duration(count)*unit, 1), true
 }

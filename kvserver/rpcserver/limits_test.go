@@ -71,7 +71,7 @@ func (c *rawClient) send(message []byte) error {
 	if err := c.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: c.block.Bytes(), EndHeaders: true}); err != nil {
 		return err
 	}
-	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...) //nolint:gosec // short
+	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 	const frame = 16 << 10
 	for len(body) > frame {
 		if err := c.WriteData(id, false, body[:frame]); err != nil {

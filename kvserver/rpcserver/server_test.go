@@ -223,7 +223,7 @@ func TestManyRequests(t *testing.T) {
 		for part := range 25 {
 			clients.Go(func() {
 				client := pb.NewKVClient(conn)
-				random := rand.New(rand.NewPCG(uint64(c), uint64(part))) //nolint:gosec // a test
+				random := rand.New(rand.NewPCG(uint64(c), uint64(part)))
 				for i := range 200 {
 					key := fmt.Sprint(c, "/", part, "/", i)
 					value := strings.Repeat("x", random.IntN(1<<random.IntN(17)))

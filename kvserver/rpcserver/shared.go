@@ -18,7 +18,7 @@ func encodeBefore(own proto.Message, shared []byte) (message, error) {
 	if size+len(shared) > math.MaxInt32 {
 		return nil, status.Errorf(codes.ResourceExhausted, "trying to send message larger than max (%d vs. %d)", size+len(shared), math.MaxInt32)
 	}
-	data := binary.BigEndian.AppendUint32(make([]byte, 1, prefixSize+size), uint32(size+len(shared))) //nolint:gosec // checked
+	data := binary.BigEndian.AppendUint32(make([]byte, 1, prefixSize+size), uint32(size+len(shared)))
 	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, own)
 }
 

@@ -119,7 +119,7 @@ func (s *stream) credit(bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !s.ended {
-		c.output.windowUpdate(s.id, uint32(bytes)) //nolint:gosec // at most the window
+		c.output.windowUpdate(s.id, uint32(bytes))
 		c.flushLater()
 	}
 }
@@ -223,7 +223,7 @@ func (c *conn) decode(data []byte, into any) error {
 // encode returns a message with its prefix.
 func encode(response proto.Message) (message, error) {
 	size := proto.Size(response)
-	data := binary.BigEndian.AppendUint32(append(newBuffer(), 0), uint32(size)) //nolint:gosec // protobuf allows 2 GiB at most
+	data := binary.BigEndian.AppendUint32(append(newBuffer(), 0), uint32(size))
 	data, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, response)
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "grpc: error while marshaling: %v", err)

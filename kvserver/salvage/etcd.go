@@ -102,7 +102,7 @@ func (o Options) runEtcd(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, etcdPatience)
 	defer cancel()
 	client := filepath.Join(sockets, "client")
-	etcd := exec.CommandContext(ctx, o.Etcd, "--data-dir", dir, "--force-new-cluster", //nolint:gosec // the program that the operator names
+	etcd := exec.CommandContext(ctx, o.Etcd, "--data-dir", dir, "--force-new-cluster",
 		"--listen-client-urls", "unix://"+client, "--advertise-client-urls", "http://127.0.0.1:2379",
 		"--listen-peer-urls", "unix://"+filepath.Join(sockets, "peer"))
 	output := &tail{}

@@ -28,7 +28,7 @@ func freeBytes(dir string) uint64 {
 	if syscall.Access(dir, writable) != nil || syscall.Statfs(dir, &disk) != nil {
 		return 0
 	}
-	return disk.Bavail * uint64(disk.Bsize) //nolint:gosec // not negative
+	return disk.Bavail * uint64(disk.Bsize)
 }
 
 // lock waits for other runs on the same data, which use the same directory for copies.

@@ -59,7 +59,7 @@ func (s *Sockets) Listen(network, address string) (net.Listener, error) {
 		config.Control = func(_, _ string, conn syscall.RawConn) error {
 			var failed error
 			err := conn.Control(func(fd uintptr) {
-				failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) //nolint:gosec // a descriptor
+				failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
 			})
 			return errors.Join(err, failed)
 		}

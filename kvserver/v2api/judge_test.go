@@ -213,7 +213,7 @@ func TestLikeEtcd(t *testing.T) {
 		start = randomtest.Seed(t)
 	}
 	for i := range *seeds {
-		seed := start + uint64(i) //nolint:gosec // small
+		seed := start + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			p := startPair(t)

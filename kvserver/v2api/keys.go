@@ -256,7 +256,7 @@ func parse(r *http.Request, now time.Time) (parsedKey, error) {
 	expires := r.FormValue("ttl") != ""
 	if expires {
 		ttl := f.number("ttl", v2error.EcodeTTLNaN)
-		request.Expires = now.Add(time.Duration(ttl) * time.Second).UnixNano() //nolint:gosec // wraps as in etcd
+		request.Expires = now.Add(time.Duration(ttl) * time.Second).UnixNano()
 	}
 	if f.given("prevExist") {
 		exist := f.unquoted("prevExist")

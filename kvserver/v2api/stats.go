@@ -99,7 +99,7 @@ func (s *statistics) writes(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	stats.GetSuccess, stats.GetFail = s.requests.succeeded.Load(), s.requests.failed.Load()
-	stats.Watchers = uint64(s.hub.watching()) //nolint:gosec // a count
+	stats.Watchers = uint64(s.hub.watching())
 	s.write(w, r, &stats)
 }
 

@@ -93,7 +93,7 @@ func fixed(path string) bool {
 // childPrefix returns the prefix of the keys of a directory's children.
 func childPrefix(dir string) []byte {
 	b := make([]byte, 0, len(nodePrefix)+4+len(dir)+32)
-	b = binary.BigEndian.AppendUint32(append(b, nodePrefix...), uint32(len(dir))) //nolint:gosec // a request is far shorter
+	b = binary.BigEndian.AppendUint32(append(b, nodePrefix...), uint32(len(dir)))
 	return append(b, dir...)
 }
 
@@ -246,7 +246,7 @@ func external(at string, n *v2pb.Node, now time.Time) *v2store.NodeExtern {
 
 func expiryKey(expires int64, at string) []byte {
 	// With the sign bit inverted, the order of the bytes is the order of time.
-	b := binary.BigEndian.AppendUint64([]byte(expiryPrefix), uint64(expires)^(1<<63)) //nolint:gosec // the bits are wanted
+	b := binary.BigEndian.AppendUint64([]byte(expiryPrefix), uint64(expires)^(1<<63))
 	return append(b, at...)
 }
 
@@ -271,6 +271,6 @@ func (t *Tree) eachExpiring(fn func(expires int64, at string) (bool, error)) err
 		if len(rest) < 8 {
 			return false, fmt.Errorf("%d bytes, want 8 and more", len(rest))
 		}
-		return fn(int64(binary.BigEndian.Uint64(rest)^(1<<63)), string(rest[8:])) //nolint:gosec // see expiryKey
+		return fn(int64(binary.BigEndian.Uint64(rest)^(1<<63)), string(rest[8:]))
 	})
 }

@@ -26,7 +26,7 @@ import (
 )
 
 // PassphraseVariable is the environment variable with the passphrase of an identity file.
-const PassphraseVariable = "MUSTER_CA_IDENTITY_PASSPHRASE" //nolint:gosec // a name
+const PassphraseVariable = "MUSTER_CA_IDENTITY_PASSPHRASE"
 
 const (
 	byteOrderMark  = "\uFEFF"
@@ -229,7 +229,7 @@ func AskPassphrase(file string) ([]byte, error) {
 	defer tty.Close()
 	fmt.Fprintf(tty, "passphrase of %s: ", file)
 	defer fmt.Fprintln(tty)
-	return term.ReadPassword(int(tty.Fd())) //nolint:gosec // a descriptor fits an int
+	return term.ReadPassword(int(tty.Fd()))
 }
 
 func noTerminal(file string) error {

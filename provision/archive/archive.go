@@ -136,7 +136,7 @@ func (workstation) Run(ctx context.Context, command []string, file string) (stri
 	if file != "" {
 		command = append(command, file)
 	}
-	musterd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // muster's own server
+	musterd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var stdout, stderr bytes.Buffer
 	musterd.Stdout, musterd.Stderr = &stdout, &stderr
 	err := scratch.Run(musterd)

@@ -51,7 +51,7 @@ func (h *Host) LastProgress() time.Time {
 	return time.Time{}
 }
 
-func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
+func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
 
 // Counted is a reader of Total bytes that calls Tell with what was read so far.
 type Counted struct {

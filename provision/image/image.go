@@ -199,7 +199,7 @@ func archive(w io.Writer, dir string) error {
 		if entry.IsDir() {
 			return out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o755, ModTime: time.Unix(0, 0), Format: tar.FormatPAX})
 		}
-		content, err := os.ReadFile(path) //nolint:gosec // in our own temporary directory
+		content, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}

@@ -134,7 +134,7 @@ func message(raw json.RawMessage) (string, error) {
 	}
 	bytes := make([]byte, len(numbers))
 	for i, n := range numbers {
-		bytes[i] = byte(n) //nolint:gosec // that is what it is
+		bytes[i] = byte(n)
 	}
 	return strings.ToValidUTF8(string(bytes), "?"), nil
 }

@@ -92,7 +92,7 @@ func shake(ctx context.Context, endpoint string, cert tls.Certificate, version u
 		MinVersion: tls.VersionTLS12, MaxVersion: version, ServerName: u.Hostname(),
 		// Whoever asks for the handshake judges the certificate: it may well be
 		// one that must not be served any more.
-		InsecureSkipVerify: true, //nolint:gosec // nothing is sent or believed
+		InsecureSkipVerify: true,
 		// Also when the member names other CAs as the ones it knows.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
 		VerifyPeerCertificate: func(served [][]byte, _ [][]*x509.Certificate) error {

@@ -83,7 +83,7 @@ func (c *Cluster) SaveFrom(ctx context.Context, place snapshot.Place, hosts ...*
 				return saved, engine.Local(err)
 			}
 			c.Report(engine.Note, h.Step(), "", fmt.Sprintf("saved %s: revision %d, %d keys, %s, from %s",
-				saved.Path, saved.Revision, saved.Keys, humanize.IBytes(uint64(saved.Size)), h.Name)) //nolint:gosec // not negative
+				saved.Path, saved.Revision, saved.Keys, humanize.IBytes(uint64(saved.Size)), h.Name))
 			return saved, nil
 		}
 		if saved != nil || errors.Is(err, snapshot.ErrPlace) {

@@ -145,7 +145,7 @@ func TestLinksHaveTheChecksumOfTheirFile(t *testing.T) {
 		}
 	}
 	names := []string{in("relative"), in("program"), in("absolute"), in("other"), in("broken")}
-	shell := exec.Command("sh", append([]string{"-uc", sayScript + "say clock 1\n" + filesScript + "say clock 2\n", "sh"}, names...)...) //nolint:gosec // our own script
+	shell := exec.Command("sh", append([]string{"-uc", sayScript + "say clock 1\n" + filesScript + "say clock 2\n", "sh"}, names...)...)
 	answer, err := shell.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, answer)

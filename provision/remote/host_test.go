@@ -289,7 +289,7 @@ func TestUploadSurvivesALostConnection(t *testing.T) {
 	name, group := owner(t)
 	f := File{Path: filepath.Join(t.TempDir(), "musterd"), Mode: 0o755, Owner: name, Group: group}
 	old := []byte("old program")
-	if err := os.WriteFile(f.Path, old, 0o755); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(f.Path, old, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	content := make([]byte, 8<<20)

@@ -151,7 +151,7 @@ func (c *hostKeyCheck) known(ctx context.Context, name, what string, key ssh.Pub
 	for i, arg := range t.command {
 		args[i] = strings.NewReplacer("%H", name, "%I", what, "%K", blob, "%t", keyType).Replace(arg)
 	}
-	text, err := exec.CommandContext(ctx, args[0], args[1:]...).Output() //nolint:gosec // the user's own configuration
+	text, err := exec.CommandContext(ctx, args[0], args[1:]...).Output()
 	if err != nil {
 		c.dial.opts.Log.Warn("KnownHostsCommand failed", "command", strings.Join(args, " "), "reason", err)
 		return keys
@@ -309,7 +309,7 @@ func (c *hostKeyCheck) checkRevoked(ctx context.Context, key ssh.PublicKey) erro
 		return hint.Add(fmt.Errorf("read RevokedHostKeys: %w", err), "correct RevokedHostKeys in the SSH configuration")
 	}
 	if bytes.HasPrefix(text, []byte("SSHKRL\n")) {
-		cmd := exec.CommandContext(ctx, "ssh-keygen", "-Q", "-f", file, "/dev/stdin") //nolint:gosec // the user's own configuration
+		cmd := exec.CommandContext(ctx, "ssh-keygen", "-Q", "-f", file, "/dev/stdin")
 		cmd.Stdin = bytes.NewReader(ssh.MarshalAuthorizedKey(key))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return c.refuse(key, fmt.Sprintf("host key is revoked by %s: %s", file, lastLines(string(out), 1)), revokedHint)

@@ -35,7 +35,7 @@ func startProxy(command string) (net.Conn, error) {
 		shell = "/bin/sh"
 	}
 	p := &proxyConn{command: command, ended: make(chan struct{}), stderr: output{begun: true}}
-	p.cmd = exec.Command("/bin/sh", "-c", `trap "" INT; exec "$0" -c "$1"`, shell, "exec "+command) //nolint:gosec // the user's own configuration
+	p.cmd = exec.Command("/bin/sh", "-c", `trap "" INT; exec "$0" -c "$1"`, shell, "exec "+command)
 	p.cmd.Stderr = &p.stderr
 	p.cmd.WaitDelay = time.Second
 	stdin, err := p.cmd.StdinPipe()

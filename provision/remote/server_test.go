@@ -80,7 +80,7 @@ func newServer(t *testing.T, client ssh.PublicKey, hostKeys ...ssh.Signer) *serv
 // program adds a fake command to the host.
 func (s *server) program(name, text string) {
 	s.t.Helper()
-	if err := os.WriteFile(filepath.Join(s.path, name), []byte(text), 0o755); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(filepath.Join(s.path, name), []byte(text), 0o755); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -48,7 +48,7 @@ func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
 		err = snapshot.Bump(ctx, s.File, s.Saved, by, to)
 	}
 	if errors.Is(err, syscall.ENOSPC) {
-		err = hint.Add(err, fmt.Sprintf("set TMPDIR to a directory with %s of free space", humanize.IBytes(uint64(s.Saved.Size)))) //nolint:gosec // not negative
+		err = hint.Add(err, fmt.Sprintf("set TMPDIR to a directory with %s of free space", humanize.IBytes(uint64(s.Saved.Size))))
 	}
 	if err != nil {
 		return err

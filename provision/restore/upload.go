@@ -64,6 +64,6 @@ func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.
 	if err != nil || strings.HasPrefix(result.Stdout, s.FileSum) {
 		return err
 	}
-	sentence := fmt.Sprintf("copied the snapshot to %s (%s)", file.Path, humanize.IBytes(uint64(s.Contents.Size))) //nolint:gosec // not negative
+	sentence := fmt.Sprintf("copied the snapshot to %s (%s)", file.Path, humanize.IBytes(uint64(s.Contents.Size)))
 	return h.Change(ctx, sentence, func(ctx context.Context) error { return write(ctx, file) })
 }

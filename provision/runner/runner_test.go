@@ -47,12 +47,12 @@ func TestPodInAShell(t *testing.T) {
 	dir := t.TempDir()
 	host := hosts(dir)["kubelet"]
 	systemctl := "#!/bin/sh\necho \"$*\" >>" + filepath.Join(dir, "asked") + "\n"
-	if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte(systemctl), 0o700); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte(systemctl), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	run := func(script string) string {
 		t.Helper()
-		cmd := exec.Command("sh", "-c", functionsIn(dir, host)+"set -eu\n"+script) //nolint:gosec // our own script
+		cmd := exec.Command("sh", "-c", functionsIn(dir, host)+"set -eu\n"+script)
 		cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -104,12 +104,12 @@ func TestPodInAShell(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(program, content, 0o700); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(program, content, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	start := func(dataDir string) *exec.Cmd {
 		t.Helper()
-		c := exec.Command(program, "-c", "read forever", "etcd", "--data-dir="+dataDir) //nolint:gosec // our own
+		c := exec.Command(program, "-c", "read forever", "etcd", "--data-dir="+dataDir)
 		if _, err := c.StdinPipe(); err != nil {
 			t.Fatal(err)
 		}
@@ -194,12 +194,12 @@ exec /bin/sleep "$@"
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{"systemctl": systemctl, "sleep": sleep, "active": ""} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil { //nolint:gosec // it is a program
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
 	script := func(text string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", functionsIn(dir, host)+text) //nolint:gosec // our own script
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", functionsIn(dir, host)+text)
 		cmd.Env = append(os.Environ(), "DIR="+dir, "PATH="+dir+":"+os.Getenv("PATH"))
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		return cmd

@@ -100,7 +100,7 @@ func (c *call) listImages() error {
 		return err
 	}
 	for _, file := range names {
-		name, err := os.ReadFile(file) //nolint:gosec // in the host's own directory
+		name, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
@@ -199,7 +199,7 @@ func untar(r io.Reader, dir string, wanted func(name string) bool) error {
 		name := filepath.Join(dir, filepath.FromSlash(h.Name))
 		switch h.Typeflag {
 		case tar.TypeDir:
-			err = os.MkdirAll(name, 0o755) //nolint:gosec // programs are no secret
+			err = os.MkdirAll(name, 0o755)
 		case tar.TypeReg:
 			err = writeTo(name, in)
 		}
@@ -210,14 +210,14 @@ func untar(r io.Reader, dir string, wanted func(name string) bool) error {
 }
 
 func writeTo(name string, r io.Reader) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil { //nolint:gosec // programs are no secret
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o755) //nolint:gosec // likewise
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o755)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, r) //nolint:gosec // the archive is our own
+	_, err = io.Copy(f, r)
 	return errors.Join(err, f.Close())
 }
 
@@ -240,7 +240,7 @@ func (v *view) podLog(dir string) (func(line string), error) {
 		return nil, err
 	}
 	return func(line string) {
-		f, err := os.OpenFile(name, os.O_APPEND|os.O_WRONLY, 0o600) //nolint:gosec // in the host's own directory
+		f, err := os.OpenFile(name, os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
 			return // lost, as on a full disk
 		}

@@ -204,7 +204,7 @@ func compactedIn(tx *bbolt.Tx) int64 {
 	compacted := int64(1)
 	for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {
 		if value := tx.Bucket(schema.Meta.Name()).Get(name); len(value) >= 8 {
-			compacted = max(compacted, int64(binary.BigEndian.Uint64(value))) //nolint:gosec // revisions are positive
+			compacted = max(compacted, int64(binary.BigEndian.Uint64(value)))
 		}
 	}
 	return compacted

@@ -111,7 +111,7 @@ func decodeRecord(revision, encoded []byte) (Record, error) {
 		return Record{}, fmt.Errorf("%x is not a revision", revision)
 	}
 	r := Record{
-		Revision: int64(binary.BigEndian.Uint64(revision)), //nolint:gosec // revisions are positive
+		Revision: int64(binary.BigEndian.Uint64(revision)),
 		Deleted:  len(revision) > revisionBytes && revision[revisionBytes] == tombstone,
 	}
 	for len(encoded) > 0 {
@@ -127,7 +127,7 @@ func decodeRecord(revision, encoded []byte) (Record, error) {
 		} else {
 			number, _ = protowire.ConsumeVarint(encoded[tag:])
 		}
-		switch value := int64(number); field { //nolint:gosec // the encoding of an int64
+		switch value := int64(number); field {
 		case 1:
 			r.Key = text
 		case 2:

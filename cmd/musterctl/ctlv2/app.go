@@ -201,7 +201,7 @@ func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
 // unsigned is a number of a flag; a negative one wraps, as in etcdctl.
 func unsigned(c *cli.Context, name string) uint64 {
-	return uint64(c.Int(name)) //nolint:gosec // see above
+	return uint64(c.Int(name))
 }
 
 func quoted(text string) string { return strconv.Quote(text) }

@@ -15,7 +15,7 @@ import (
 func askPassword(prompt string) (string, error) {
 	fmt.Print(prompt)
 	defer fmt.Println()
-	if fd := int(os.Stdin.Fd()); term.IsTerminal(fd) { //nolint:gosec // a descriptor fits an int
+	if fd := int(os.Stdin.Fd()); term.IsTerminal(fd) {
 		password, err := term.ReadPassword(fd)
 		return strings.TrimSpace(string(password)), err
 	}

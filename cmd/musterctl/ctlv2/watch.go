@@ -92,7 +92,7 @@ func (s *session) execWatchCommand() cli.Command {
 
 // launch starts a command that is told of a change, and does not wait for it.
 func (s *session) launch(command []string, resp *client.Response) error {
-	process := exec.Command(command[0], command[1:]...) //nolint:gosec // what the user asks for
+	process := exec.Command(command[0], command[1:]...)
 	process.Stdout, process.Stderr = s.Out, s.Err
 	process.Env = append(slices.Clone(s.Environ),
 		"ETCD_WATCH_ACTION="+resp.Action,

@@ -23,7 +23,7 @@ func (l Lineage) Encode() []byte {
 	b := append(make([]byte, 0, headBytes+len(l.Terms)*termBytes), format)
 	b = binary.BigEndian.AppendUint64(b, l.ID)
 	for _, t := range l.Terms {
-		for _, n := range [...]uint64{t.Number, t.ID, t.First, t.Last, t.Sum, uint64(t.Revision)} { //nolint:gosec // read back as it was
+		for _, n := range [...]uint64{t.Number, t.ID, t.First, t.Last, t.Sum, uint64(t.Revision)} {
 			b = binary.BigEndian.AppendUint64(b, n)
 		}
 		var ended byte
@@ -45,7 +45,7 @@ func Decode(b []byte) (Lineage, error) {
 		field := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 		l.Terms = append(l.Terms, Term{
 			Number: field(0), ID: field(1), First: field(2), Last: field(3), Sum: field(4),
-			Revision: int64(field(5)), Ended: b[termBytes-1] != 0, //nolint:gosec // as written
+			Revision: int64(field(5)), Ended: b[termBytes-1] != 0,
 		})
 	}
 	return l, nil

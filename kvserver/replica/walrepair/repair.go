@@ -118,7 +118,7 @@ func rotate(state types.PersistentState, found content) types.PersistentState {
 	tail := &state.Segments[len(state.Segments)-1]
 	tail.SealTime = time.Now()
 	tail.MaxIndex = tail.BaseIndex + uint64(found.entries) - 1
-	tail.IndexStart = uint64(found.indexStart) //nolint:gosec // an offset
+	tail.IndexStart = uint64(found.indexStart)
 	next := types.SegmentInfo{
 		ID:        state.NextSegmentID,
 		BaseIndex: tail.MaxIndex + 1, MinIndex: tail.MaxIndex + 1,

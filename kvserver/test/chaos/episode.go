@@ -151,7 +151,7 @@ func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error
 	var follower sync.WaitGroup
 	follower.Go(func() { s.followLeader(following, e) })
 
-	clients := load.Start(s.cluster, h, s.options.seed+uint64(number)) //nolint:gosec // counts from 0
+	clients := load.Start(s.cluster, h, s.options.seed+uint64(number))
 	if s.options.calm {
 		err = leaveAlone(ctx)
 	} else {

@@ -71,7 +71,7 @@ var errViolated = errors.New("the checks found violations")
 
 func run(ctx context.Context, o options) error {
 	if o.seed == 0 {
-		o.seed = uint64(time.Now().Unix()) //nolint:gosec // after 1970
+		o.seed = uint64(time.Now().Unix())
 	}
 	if err := o.makeDir(); err != nil {
 		return err

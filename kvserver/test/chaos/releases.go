@@ -34,8 +34,8 @@ func (s *stage) binaries() []string {
 
 func (s *stage) plan(episode int) []faults.Step {
 	kinds, _ := s.kindsOf(episode)
-	steps := faults.Plan(s.options.seed, uint64(episode), kinds, episodeLength) //nolint:gosec // counts from 0
-	if episode%clusterAge == 0 && hasKind(kinds, faults.BackAndForth) {         // before the first flush of the stores
+	steps := faults.Plan(s.options.seed, uint64(episode), kinds, episodeLength)
+	if episode%clusterAge == 0 && hasKind(kinds, faults.BackAndForth) { // before the first flush of the stores
 		steps = slices.Insert(steps, 0, faults.Step{Faults: []faults.Fault{{Kind: faults.BackAndForth}}, Settle: true})
 	}
 	return steps

@@ -32,7 +32,7 @@ func drawSeed() uint64 {
 	if *firstSeed != 0 {
 		return *firstSeed
 	}
-	return rand.Uint64N(1 << 40) //nolint:gosec // printed, and short
+	return rand.Uint64N(1 << 40)
 }
 
 // TestRandomRequests makes random requests of both servers.

@@ -73,7 +73,7 @@ func writes(g *generator) []weight {
 
 func newGenerator(seed uint64, mix func(*generator) []weight) *generator {
 	g := &generator{
-		Rand:     rand.New(rand.NewPCG(seed, 0)), //nolint:gosec // has to be repeatable
+		Rand:     rand.New(rand.NewPCG(seed, 0)),
 		revision: 1, alarms: map[pb.AlarmType]int{}, streams: map[int]bool{}, nextStream: 1,
 		auth: newAuthKnowledge(), concurrency: newConcurrencyKnowledge(),
 	}

@@ -62,7 +62,7 @@ func startLoad(c *cluster, seed uint64) *load {
 func (l *load) attach(m *member) {
 	for range workersPerMember {
 		kv := pb.NewKVClient(l.cluster.dial(m))
-		id := uint64(l.workers) //nolint:gosec // a small number
+		id := uint64(l.workers)
 		l.workers++
 		l.done.Add(1)
 		go func() {

@@ -97,7 +97,7 @@ func LocalServer(ctx context.Context, programs install.Source, dir string) (stri
 func writeProgram(path string, content []byte) error {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	return os.WriteFile(path, content, 0o700) //nolint:gosec // it is run
+	return os.WriteFile(path, content, 0o700)
 }
 
 // platformOf returns the platform of a workstation as install.Source takes it.

@@ -213,7 +213,7 @@ func (r *Report) addQuota(m Member, etcd bool, status *clientv3.StatusResponse, 
 	r.Quota = q
 }
 
-func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
+func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
 
 // Sizes returns the report of a running cluster, without waiting for writes.
 // Unless maySnapshot, it fails for a server that does not list the sizes of its keys.

@@ -91,7 +91,7 @@ func (d *diagnosis) wrongData() {
 // lowSpace is the free space that a new member needs; with less the disk of a member is almost full.
 const lowSpace = 512 << 20
 
-func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
+func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
 
 func (d *diagnosis) fullDisks() {
 	for _, h := range d.only(func(h host) bool { return h.MissingMount == "" && h.DiskBytes > 0 && h.Free < lowSpace }) {

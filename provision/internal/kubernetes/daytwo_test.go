@@ -15,7 +15,7 @@ func (m *machines) nextServer() string {
 	path := filepath.Join(m.dir, "musterd-next")
 	// What follows the last section of a program has no effect on it.
 	server := append(m.read(filepath.Join(programs, "musterd")), "next"...)
-	if err := os.WriteFile(path, server, 0o700); err != nil { //nolint:gosec // it is a program
+	if err := os.WriteFile(path, server, 0o700); err != nil {
 		m.t.Fatal(err)
 	}
 	return path

@@ -207,5 +207,5 @@ func link(from, to string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(to, content, 0o755) //nolint:gosec // it is a program
+	return os.WriteFile(to, content, 0o755)
 }

@@ -140,7 +140,7 @@ func counted(n int64, what string) string {
 	return humanize.Comma(n) + " " + what
 }
 
-func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) } //nolint:gosec // not negative
+func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
 
 func rate(perSecond *float64) string {
 	switch {

@@ -75,7 +75,7 @@ func makePrivate(dir string) error {
 	if info.Mode().Perm()&0o077 == 0 {
 		return nil
 	}
-	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // a directory has to be entered
+	if err := os.Chmod(dir, 0o700); err != nil {
 		return hint.Add(fmt.Errorf("other users can read the raft log: %w", err), "change the owner of the directory to the user of musterd, or use a subdirectory")
 	}
 	return nil

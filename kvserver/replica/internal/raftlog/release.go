@@ -35,7 +35,7 @@ func (f *releasingFiles) Delete(dir, name string) error {
 	select {
 	case <-f.closed:
 	default:
-		if file, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY, 0); err == nil { //nolint:gosec // a segment
+		if file, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY, 0); err == nil {
 			defer f.running.Go(func() { f.release(file) })
 		}
 	}

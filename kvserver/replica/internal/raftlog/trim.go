@@ -26,14 +26,14 @@ func (l *Log) trimSealed() {
 
 // trim cuts a segment behind its last two frames, the index and the commit.
 func trim(path string, s types.SegmentInfo) {
-	file, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // a segment
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return
 	}
 	defer file.Close() //nolint:errcheck // no data is written
 	const headerBytes = 8
 	var header [headerBytes]byte
-	index := int64(s.IndexStart) //nolint:gosec // below SizeLimit
+	index := int64(s.IndexStart)
 	if _, err := file.ReadAt(header[:], index-headerBytes); err != nil || header[0] != segment.FrameIndex {
 		return
 	}

@@ -13,7 +13,7 @@ type Starvation struct{ Operations }
 // Sleep waits for about d, notes how late it woke up, and reports whether ctx is still alive. A process
 // that uses half a processor or more is busy and not starved: its work would make any member late.
 func (s *Starvation) Sleep(ctx context.Context, d time.Duration) bool {
-	d = d*3/4 + rand.N(d/2) //nolint:gosec // out of step with the periods of a cgroup
+	d = d*3/4 + rand.N(d/2)
 	began, used := time.Now(), processorTime()
 	select {
 	case <-time.After(d):

@@ -163,14 +163,14 @@ func TestMessagesAreBounded(t *testing.T) {
 		"a large second": {[]*raft.Log{entry(1), entry(9 * maxAppendBytes)}, 1},
 	} {
 		for i, each := range test.entries {
-			each.Index = uint64(11 + i) //nolint:gosec // small
+			each.Index = uint64(11 + i)
 		}
 		args := &raft.AppendEntriesRequest{PrevLogEntry: 10, Entries: test.entries, LeaderCommitIndex: 13}
 		if bound(args, maxAppendBytes); len(args.Entries) != test.want {
 			t.Errorf("%s: %d entries, want %d", name, len(args.Entries), test.want)
 		}
 		// What is committed above is not told: the follower may have other entries there.
-		if want := uint64(10 + test.want); args.LeaderCommitIndex != want { //nolint:gosec // small
+		if want := uint64(10 + test.want); args.LeaderCommitIndex != want {
 			t.Errorf("%s: entry %d is said to be committed, want %d", name, args.LeaderCommitIndex, want)
 		}
 	}

@@ -123,7 +123,7 @@ func (c *conn) send() (more bool, err error) {
 		return false, nil
 	}
 	c.message = c.load.Request(append(c.message[:0], make([]byte, messageHeader)...))
-	binary.BigEndian.PutUint32(c.message[1:], uint32(len(c.message)-messageHeader)) //nolint:gosec // a short message
+	binary.BigEndian.PutUint32(c.message[1:], uint32(len(c.message)-messageHeader))
 	c.block.Reset()
 	for _, field := range c.headers {
 		if err := c.encoder.WriteField(field); err != nil {

@@ -76,7 +76,7 @@ func locate() (offset uint64, original []byte, err error) {
 	}
 	defer memory.Close()
 	image := make([]byte, r.to-r.from)
-	if _, err := memory.ReadAt(image, int64(r.from)); err != nil { //nolint:gosec // below the kernel's half
+	if _, err := memory.ReadAt(image, int64(r.from)); err != nil {
 		return 0, nil, fmt.Errorf("read the vDSO: %w", err)
 	}
 	file, err := elf.NewFile(bytes.NewReader(image))
@@ -104,7 +104,7 @@ func Step(pid int, offset time.Duration) error {
 	}
 	if offset != 0 {
 		code = bytes.Clone(shifted)
-		binary.LittleEndian.PutUint32(code[offsetAt:], uint32(int32(offset/time.Second))) //nolint:gosec // two's complement
+		binary.LittleEndian.PutUint32(code[offsetAt:], uint32(int32(offset/time.Second)))
 	}
 	r, err := find(pid)
 	if err != nil {
@@ -119,7 +119,7 @@ func Step(pid int, offset time.Duration) error {
 	if err := stopOutside(pid, r); err != nil {
 		return err
 	}
-	_, err = memory.WriteAt(code, int64(r.from+at)) //nolint:gosec // below the kernel's half
+	_, err = memory.WriteAt(code, int64(r.from+at))
 	return err
 }
 

@@ -178,7 +178,7 @@ func (n *node) Setattr(ctx context.Context, f fs.FileHandle, in *fuse.SetAttrIn,
 			defer func() { _ = opened.Release(ctx) }()
 			h = opened
 		}
-		if err := h.content.truncate(int64(size)); err != nil { //nolint:gosec // the kernel checks it
+		if err := h.content.truncate(int64(size)); err != nil {
 			return fs.ToErrno(err)
 		}
 		in.Valid &^= fuse.FATTR_SIZE
@@ -249,7 +249,7 @@ func (h *handle) Write(_ context.Context, data []byte, offset int64) (uint32, sy
 		return 0, syscall.EBADF
 	}
 	count, err := h.content.write(data, offset)
-	return uint32(max(0, count)), fs.ToErrno(err) //nolint:gosec // no more than data has
+	return uint32(max(0, count)), fs.ToErrno(err)
 }
 
 // Allocate implements fs.FileAllocater.
@@ -257,7 +257,7 @@ func (h *handle) Allocate(_ context.Context, offset, size uint64, mode uint32) s
 	if h.content == nil {
 		return syscall.EBADF
 	}
-	return fs.ToErrno(h.content.allocate(int64(offset), int64(size), mode)) //nolint:gosec // the kernel checks them
+	return fs.ToErrno(h.content.allocate(int64(offset), int64(size), mode))
 }
 
 // Getattr implements fs.FileGetattrer.

@@ -124,7 +124,7 @@ type worker struct {
 func (l *Load) work(conns *connections, client, part int) {
 	w := &worker{
 		Load: l, client: client, name: fmt.Sprintf("%d.%d", client, part), modified: map[string]int64{},
-		random: rand.New(rand.NewPCG(l.seed, uint64(client*inFlight+part))), //nolint:gosec // small numbers
+		random: rand.New(rand.NewPCG(l.seed, uint64(client*inFlight+part))),
 	}
 	at := client + part
 	for l.ctx.Err() == nil {

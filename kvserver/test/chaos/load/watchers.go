@@ -27,7 +27,7 @@ const (
 // watch follows the cluster from the first revision of the episode to the last,
 // at one member after the other.
 func (l *Load) watch(id int) {
-	random := rand.New(rand.NewPCG(l.seed, 1000+uint64(id))) //nolint:gosec // a small number
+	random := rand.New(rand.NewPCG(l.seed, 1000+uint64(id)))
 	next := l.history.First + 1
 	for at := id; !l.finished(next); at++ {
 		members := l.cluster.Members()

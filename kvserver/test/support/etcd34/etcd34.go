@@ -23,7 +23,7 @@ func Program(t testing.TB, name string) string {
 	t.Helper()
 	tier.Slow(t)
 	at := filepath.Join("/usr/bin", name)
-	asking := exec.Command(at, "--version")            //nolint:gosec // one of two names
+	asking := exec.Command(at, "--version")
 	asking.Env = append(os.Environ(), "ETCDCTL_API=2") // the client understands it there only
 	version, err := asking.Output()
 	if err == nil && strings.Contains(string(version), "ersion: 3.4.") {
@@ -70,7 +70,7 @@ func (c *cluster) launch(t testing.TB) {
 		endpoint := "http://" + loopback.Address(t)
 		c.endpoints = append(c.endpoints, endpoint)
 		var log bytes.Buffer
-		command := exec.Command(program, //nolint:gosec // see Program
+		command := exec.Command(program,
 			"--enable-v2", "--name", fmt.Sprint("m", i), "--data-dir", filepath.Join(t.TempDir(), "etcd"), "--logger", "zap", "--log-level", "error",
 			"--listen-client-urls", endpoint, "--advertise-client-urls", endpoint,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", strings.Join(founders, ","))
