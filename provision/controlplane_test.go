@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/simulated"
 )
 
 // A process that was started by hand is one that muster cannot restart.
@@ -51,5 +53,22 @@ func TestRotationStopsBeforeALockOut(t *testing.T) {
 	give("apiserver-etcd-client.crt")
 	if _, err := RotateCA(l.context(), l.cluster, l.opts, ""); err != nil {
 		l.fatal(err)
+	}
+}
+
+func TestAPIServerWithoutRootIsUnknown(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1, asUser(false))
+	l.load(fmt.Sprintf("kubernetes:\n  apiservers: [{address: 127.0.0.1, ssh: {port: %d, user: ops}}]\n", l.hosts[0].Ports().SSH))
+	l.loginAs("ops")
+	l.mustApply()
+	l.hosts[0].Inject(simulated.Faults{SudoPassword: true})
+	status, err := GetStatus(l.context(), l.cluster, l.opts)
+	if err != nil {
+		l.fatal(err)
+	}
+	const want = "the state of the kube-apiserver cannot be read: the login user cannot become root"
+	if got := fmt.Sprint(status.Findings); !strings.Contains(got, want) {
+		t.Errorf("the findings are %s, want %q", got, want)
 	}
 }

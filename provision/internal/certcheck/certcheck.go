@@ -109,7 +109,7 @@ func (c *Result) runningAPIServers(ctx context.Context, r *converge.State) {
 	})
 	for _, read := range evidence.ReadCallers(ctx, r.ControlPlane().Owner, reached) {
 		if seen.APIServers = append(seen.APIServers, read.APIServers.Value...); read.APIServers.Err() != nil {
-			c.Problems = append(c.Problems, read.APIServers.Error)
+			c.Problems = append(c.Problems, diagnosis.Gap{Where: read.Name, Topic: diagnosis.KubeAPIServer, Error: read.APIServers.Error}.String())
 		}
 	}
 	for _, f := range diagnosis.OfAPIServerCertificates(seen) {

@@ -40,8 +40,8 @@ func (c Caller) read(ctx context.Context, owner kubeproc.Owner) (servers []diagn
 	if err != nil {
 		return nil, err
 	}
-	if problem := host.Privilege().Problem; problem != "" {
-		return nil, absent("%s", problem)
+	if err := needRoot(host); err != nil {
+		return nil, err
 	}
 	machine, err := owner.Read(ctx, host, c.Name)
 	if err != nil {

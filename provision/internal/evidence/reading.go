@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/provision/hint"
+	"muster/provision/remote"
 )
 
 // State says what has become of a reading.
@@ -41,6 +42,14 @@ func (r Reading[T]) Err() error {
 type absence struct{ error }
 
 func absent(format string, args ...any) error { return absence{fmt.Errorf(format, args...)} }
+
+// needRoot fails a reading that only root can take.
+func needRoot(host *remote.Host) error {
+	if problem := host.Privilege().Problem; problem != "" {
+		return errors.New("the login user cannot become root: " + problem)
+	}
+	return nil
+}
 
 func readingOf[T any](value T, err error) Reading[T] {
 	switch {

@@ -78,8 +78,8 @@ func ReadScheduled(ctx context.Context, cluster *inventory.Cluster, h Host) Read
 	if h.Remote == nil {
 		return readingOf[[]Snapshot](nil, h.Err)
 	}
-	if problem := h.Remote.Privilege().Problem; problem != "" {
-		return readingOf[[]Snapshot](nil, errors.New("the login user cannot become root: "+problem))
+	if err := needRoot(h.Remote); err != nil {
+		return readingOf[[]Snapshot](nil, err)
 	}
 	out, err := h.run(ctx, remote.Command{Label: "list the scheduled snapshots", Script: scheduledScript, Args: []string{cluster.Backup.Directory, cluster.Name}})
 	var found []Snapshot
