@@ -16,9 +16,13 @@ import (
 const steadyRate = 600
 
 // measureKubernetes puts the load of one kube-apiserver on each member, in turn with the other server.
-func (o options) measureKubernetes(ctx context.Context, c *cluster, _ *clientv3.Client, results table, pass func() error) error {
+func (o options) measureKubernetes(ctx context.Context, c *cluster, client *clientv3.Client, results table, pass func() error) error {
 	load, clients, err := c.createObjects(ctx, kubeload.Create, o.pods)
 	defer closeAll(clients)
+	if err != nil {
+		return err
+	}
+	before, err := client.Get(ctx, "none")
 	if err != nil {
 		return err
 	}
@@ -32,6 +36,11 @@ func (o options) measureKubernetes(ctx context.Context, c *cluster, _ *clientv3.
 		return err
 	}
 	results.add(saturated+"requests", "/s", higherIsBetter, c.kind.name, rate)
+	after, err := client.Get(ctx, "none")
+	if err != nil {
+		return err
+	}
+	results.count("Kubernetes: elections in all rounds", c.kind.name, after.Header.RaftTerm-before.Header.RaftTerm)
 	memory, err := c.memory()
 	if err != nil {
 		return err

@@ -97,7 +97,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	tools.etcd.roundTrip, tools.muster.roundTrip = o.roundTrip, o.roundTrip
-	tools.muster.flags = slices.Concat(tools.muster.flags, strings.Fields(o.musterdFlags))
+	tools.muster.flags = slices.Concat(tools.muster.flags, []string{"--compress-raft-log"}, strings.Fields(o.musterdFlags)) // as muster init sets it
 	if o.syncDelay > 0 {
 		tools.etcd.under = delaySyncs(o.syncDelay)
 		tools.muster.under = tools.etcd.under

@@ -35,6 +35,17 @@ func (t table) add(name, unit string, better direction, kind string, value float
 	*t.rows = append(*t.rows, &row{name: name, unit: unit, better: better, seen: map[string][]float64{kind: {value}}})
 }
 
+// count adds up the rounds, because a median would hide a rare event.
+func (t table) count(name, kind string, events uint64) {
+	for _, r := range *t.rows {
+		if r.name == name && len(r.seen[kind]) > 0 {
+			r.seen[kind][0] += float64(events)
+			return
+		}
+	}
+	t.add(name, "", lowerIsBetter, kind, float64(events))
+}
+
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
