@@ -18,7 +18,11 @@ func (r *Replica) Condition() report.Condition {
 		Member: metrics.ID(r.Member()), Cluster: metrics.ID(r.Cluster()), Now: now,
 		DiskPending: r.diskPending(now), LeaderChanges: r.leadership.changesSince(now.Add(-24 * time.Hour)),
 	}
-	c.Sync, c.SyncSamples = r.log.Writes.Median(timing.Kept, now.Add(-time.Minute))
+	latest := timing.Kept
+	if r.Slow() { // the syncs from before would hide a disk that has just become slow
+		latest = speedSamples
+	}
+	c.Sync, c.SyncSamples = r.log.Writes.Median(latest, now.Add(-time.Minute))
 	if status.Leader != 0 {
 		c.Leader = metrics.ID(status.Leader)
 	}

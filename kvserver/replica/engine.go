@@ -185,11 +185,7 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 		instance.Apply(machine.EncodeBatch(e.Member(), [][]byte{mark.Encode()}), e.config.ElectionTimeout)
 	}
 	for {
-		term, leader := e.view()
-		// raft does not see the messages of a new leader while it waits for the disk.
-		if later, sender := e.detector.LatestLeader(); later > term && e.stalled() {
-			term, leader = later, sender
-		}
+		term, leader := e.viewBesideDisk()
 		if leader != 0 {
 			e.leadership.noteTerm(term)
 		}
@@ -296,6 +292,20 @@ func (e *engine) view() (term, leader uint64) {
 		leader = 0
 	}
 	return instance.CurrentTerm(), leader
+}
+
+// viewBesideDisk is view with the messages of a new leader that wait in raft's queue. raft stores the
+// new term and its vote before it reads them, which takes seconds on a slow disk.
+func (e *engine) viewBesideDisk() (term, leader uint64) {
+	term, leader = e.view()
+	later, sender, heard := e.detector.LatestLeader()
+	// The sender repeats no message while it waits for the answer.
+	sync := atWorst(&e.log.Writes, time.Now())
+	waits := sync >= slowStep && time.Since(heard) < e.config.ElectionTimeout+electionSyncs*sync
+	if later > term && (waits || e.stalled()) || later == term && leader == 0 && waits {
+		return later, sender
+	}
+	return term, leader
 }
 
 func (e *engine) follows() uint64 {

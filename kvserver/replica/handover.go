@@ -64,7 +64,15 @@ func (h *handover) transfer(ctx context.Context, v verdict) {
 	h.last, h.pause = time.Now(), min(max(2*h.pause, firstHandoverPause*h.config.ElectionTimeout), longestHandoverPause)
 	ctx, cancel := context.WithTimeout(ctx, 2*h.voteTimeout())
 	defer cancel()
-	h.announce(v.faster, v.own, h.members.transferTo(ctx, raft.Server{ID: raftconfig.ServerID(v.faster.member), Address: at.Encode()}))
+	err = h.members.transferTo(ctx, raft.Server{ID: raftconfig.ServerID(v.faster.member), Address: at.Encode()})
+	// raft reports a timeout if this member needs longer than an election timeout to store the new term.
+	if err != nil && h.leadership.current() == 0 {
+		h.leadership.changeOr(ctx, h.config.ElectionTimeout)
+	}
+	if h.leadership.current() == v.faster.member {
+		err = nil
+	}
+	h.announce(v.faster, v.own, err)
 }
 
 // abdicate tells a follower to start an election, if a quorum has faster disks. raft's own transfer

@@ -73,9 +73,14 @@ func (l *leadership) interruptedSince(since time.Time) bool {
 }
 
 func (l *leadership) current() uint64 {
+	leader, _ := l.currentSince()
+	return leader
+}
+
+func (l *leadership) currentSince() (uint64, time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.leader
+	return l.leader, l.since
 }
 
 // changeOr returns when the leader changes, after at most d, or when ctx ends.

@@ -338,6 +338,8 @@ type Status struct {
 	Term uint64
 	// Leader is 0 while none is known.
 	Leader uint64
+	// LeaderSince is when Leader got its value; zero before the first leader.
+	LeaderSince time.Time
 	// Committed and Applied are raft log indexes.
 	Committed, Applied uint64
 }
@@ -346,10 +348,12 @@ type Status struct {
 func (r *Replica) Status() Status {
 	instance := r.currentRaft()
 	applied, _ := r.machine.Applied()
+	leader, since := r.leadership.currentSince()
 	return Status{
-		Term:      instance.CurrentTerm(),
-		Leader:    r.leadership.current(),
-		Committed: instance.CommitIndex(),
-		Applied:   applied,
+		Term:        instance.CurrentTerm(),
+		Leader:      leader,
+		LeaderSince: since,
+		Committed:   instance.CommitIndex(),
+		Applied:     applied,
 	}
 }

@@ -5,8 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"muster/kvserver/metrics"
 	"muster/kvserver/replica/internal/timing"
 	"muster/kvserver/replica/peerpb"
+	"muster/kvserver/test/support/wait"
 )
 
 func TestVerdict(t *testing.T) {
@@ -75,6 +79,30 @@ func TestSlowLeaderHandsOverAndRecovers(t *testing.T) {
 	c.writeUntil(old, "another leader", func() bool { return c.members[old].Slow() && c.leader() != old })
 	disks[old].Release(nil)
 	c.writeUntil(old, "the recovery", func() bool { return !c.members[old].Slow() })
+}
+
+// The former leader stores the new term, and then its vote. raft knows no leader until both are on disk.
+func TestSlowVoterKnowsTheNewLeader(t *testing.T) {
+	t.Parallel()
+	handovers := metrics.NewReplica(nil)
+	c, disks := startOnSlowDisks(t, func(config *Config) {
+		config.HandOverWhenSlow, config.ElectionTimeout, config.Metrics = true, time.Second, handovers
+	})
+	old := c.leader()
+	c.fill(old, 2*speedSamples, "v")
+	term := c.members[old].Status().Term
+	disks[old].Delay(600 * time.Millisecond)
+	c.writeUntil(old, "a slow member", c.members[old].Slow)
+	if samples := c.members[old].Condition().SyncSamples; samples != speedSamples {
+		t.Errorf("the slow member reports the median of %d syncs", samples)
+	}
+	wait.Eventually(t, "a new term", func() bool { return c.members[old].Status().Term > term })
+	disks[old].Hold()
+	wait.Eventually(t, "the new leader", func() bool {
+		leader := c.index(c.members[old].Status().Leader)
+		return leader >= 0 && leader != old
+	})
+	wait.Eventually(t, "a counted handover", func() bool { return testutil.ToFloat64(handovers.Handovers.WithLabelValues("disk")) > 0 })
 }
 
 func TestLateAnswersEndAVerdictOnlyIfTheyLast(t *testing.T) {

@@ -17,7 +17,8 @@ type Condition struct {
 	Now     time.Time `json:"now"`
 	Started time.Time `json:"started"`
 	// Sync is the median duration of the latest syncs of the raft log, and SyncSamples their
-	// number: at most 32, of the last minute. An idle member has none.
+	// number: at most 32 of the last minute, or 5 while the member is much slower than the others.
+	// An idle member has none.
 	Sync        time.Duration `json:"sync"`
 	SyncSamples int           `json:"syncSamples"`
 	// DiskPending is the age of the oldest unfinished disk operation; 0 if there is none.

@@ -29,6 +29,7 @@ type FailureDetector struct {
 	extra time.Duration
 	// sender has sent entries or a heartbeat in senderTerm, the highest term so far.
 	sender, senderTerm uint64
+	senderHeard        time.Time
 }
 
 // electionRounds is how many election timeouts an election may take before
@@ -50,6 +51,9 @@ func (d *FailureDetector) observe(command any, term uint64) {
 		if message.Term > d.senderTerm {
 			d.sender, _ = raftconfig.MemberID(raft.ServerID(message.ID)) // 0 is unknown
 			d.senderTerm = message.Term
+		}
+		if message.Term == d.senderTerm {
+			d.senderHeard = time.Now()
 		}
 	case *raft.InstallSnapshotRequest:
 		d.leaderMessageLocked(message.Term >= term)
@@ -139,11 +143,12 @@ func (d *FailureDetector) ExtendElections(extra time.Duration) (before time.Dura
 	return before
 }
 
-// LatestLeader returns the leader of the highest term that has sent this member a message.
-func (d *FailureDetector) LatestLeader() (term, leader uint64) {
+// LatestLeader returns the leader of the highest term that has sent this member a message, and the
+// time of its last one.
+func (d *FailureDetector) LatestLeader() (term, leader uint64, heard time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.senderTerm, d.sender
+	return d.senderTerm, d.sender, d.senderHeard
 }
 
 // Electing reports whether an election is in progress.
