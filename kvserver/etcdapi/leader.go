@@ -25,6 +25,8 @@ type leaderRule struct {
 	interval  time.Duration // the election timeout
 	joined    <-chan struct{}
 	joining   time.Duration // how long a request waits for that
+	// lostAt, unless nil, returns when the leader was lost. See outlastElection.
+	lostAt func() time.Time
 
 	mu      sync.Mutex
 	streams map[*context.CancelCauseFunc]struct{}
@@ -76,6 +78,7 @@ func (l *leaderRule) stream(server any, stream grpc.ServerStream, _ *grpc.Stream
 	if !requiresLeader(stream.Context()) {
 		return handle(server, stream)
 	}
+	l.outlastElection(stream.Context())
 	if err := l.admit(stream.Context()); err != nil {
 		return err
 	}
@@ -84,6 +87,18 @@ func (l *leaderRule) stream(server any, stream grpc.ServerStream, _ *grpc.Stream
 	l.add(&cancel)
 	defer l.remove(&cancel)
 	return handle(server, streamWithContext{stream, ctx})
+}
+
+// outlastElection gives a new stream the patience of an open one. A slow leader ends its streams at the
+// moment of its handover, and a client gives a watch up for good if the next stream finds no leader.
+func (l *leaderRule) outlastElection(ctx context.Context) {
+	for l.lostAt != nil && !l.hasLeader() && time.Since(l.lostAt()) < patience*l.interval {
+		select {
+		case <-time.After(l.interval / 50):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 type streamWithContext struct {

@@ -1,16 +1,18 @@
 package etcdapi
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 )
 
-// Who requires a leader waits for the first one that a member has, and is refused
-// when there is none later.
+// A request that requires a leader waits for the first one that a member has, and is
+// refused when there is none later.
 func TestFirstLeaderIsWaitedFor(t *testing.T) {
 	joined := make(chan struct{})
 	var leader atomic.Bool
@@ -34,5 +36,26 @@ func TestFirstLeaderIsWaitedFor(t *testing.T) {
 	rule = newLeaderRule(leader.Load, Limits{RequestTimeout: time.Millisecond}, make(chan struct{}))
 	if err := rule.admit(t.Context()); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
 		t.Errorf("after a request's time: %v", err)
+	}
+}
+
+func TestNewStreamOutlastsAnElection(t *testing.T) {
+	joined := make(chan struct{})
+	close(joined)
+	for name, c := range map[string]struct {
+		lostAt func() time.Time
+		want   error
+	}{
+		"during a handover":    {time.Now, nil},
+		"long without leader":  {func() time.Time { return time.Now().Add(-time.Minute) }, rpctypes.ErrGRPCNoLeader},
+		"without the redirect": {nil, rpctypes.ErrGRPCNoLeader},
+	} {
+		var looks atomic.Int32
+		rule := newLeaderRule(func() bool { return looks.Add(1) > 3 }, Limits{ElectionTimeout: time.Second}, joined)
+		rule.lostAt = c.lostAt
+		stream := streamWithContext{ctx: context.WithValue(t.Context(), leaderRequired{}, true)}
+		if err := rule.stream(nil, stream, nil, func(any, grpc.ServerStream) error { return nil }); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
 	}
 }

@@ -86,8 +86,8 @@ type Limits struct {
 	QuotaBytes int64
 	// MinLeaseTTL is what a shorter lease is raised to, in seconds.
 	MinLeaseTTL int64
-	// ElectionTimeout is the unit for how long a stream that requires a leader
-	// continues without one.
+	// ElectionTimeout is that of raft. A stream that requires a leader is closed
+	// after three of them without one.
 	ElectionTimeout time.Duration
 	// WatchProgressNotifyInterval is the approximate interval between progress
 	// notifications of an idle watch.
@@ -176,6 +176,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, periods: c.SlowPeriods, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
 	if c.Redirector != nil {
 		unary = slices.Insert(unary, 0, c.Redirector.Unary)
+		leaders.lostAt = func() time.Time { return c.Replica.Status().LeaderSince }
 	}
 	if c.Responses != nil {
 		unary = append(unary, budgetResponses(c.Responses))
