@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/soheilhy/cmux"
@@ -245,7 +246,7 @@ func (l *openingListener) open(raw net.Conn) {
 		}
 		if err != nil {
 			level := slog.LevelWarn
-			if errors.Is(err, io.EOF) { // a load balancer, looking whether somebody listens
+			if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) { // a port check, or a client that has used another endpoint
 				level = slog.LevelDebug
 			}
 			l.config.Logger.Log(context.Background(), level, "refused a client connection", "from", conn.RemoteAddr().String(), "error", err)
