@@ -17,8 +17,12 @@ func (e *engine) admitCandidate(header *raft.RPCHeader, lastTerm, lastIndex uint
 	if _, votes := voters[candidate]; votes || unnamed != nil || err != nil {
 		return
 	}
-	if (peerState{lastTerm: lastTerm, lastIndex: lastIndex}).compareLog(logState(e.currentRaft())) <= 0 {
+	own := logState(e.currentRaft())
+	if (peerState{lastTerm: lastTerm, lastIndex: lastIndex}).compareLog(own) <= 0 {
 		return // it cannot know a newer configuration
+	}
+	if own.lastTerm <= bootstrapTerm {
+		return // this member may have lost its data, and dataLossCheck can ask only the initial members
 	}
 	for voter := range voters {
 		header.ID = []byte(raftconfig.ServerID(voter))

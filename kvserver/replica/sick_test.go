@@ -8,10 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"muster/kvserver/disk"
 	"muster/kvserver/metrics"
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/internal/timing"
 	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/wait"
@@ -107,6 +109,20 @@ func TestMemberThatMissedAPromotionVotes(t *testing.T) {
 	c.start(promoted)
 	c.start(behind)
 	c.awaitReady(behind)
+}
+
+// Only the initial members are asked whether this one has lost its data, and they are down. A later
+// member that lacks acknowledged writes would win with its vote.
+func TestEmptyMemberVotesOnlyForInitialMembers(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.start(0)
+	later := raftconfig.ServerID(77)
+	request := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(later)}, Term: 12, LastLogTerm: 11, LastLogIndex: 1000}
+	c.members[0].adapt(raft.RPC{Command: request}, nil)
+	if raft.ServerID(request.ID) != later {
+		t.Errorf("raft takes the candidate for the voter %s", request.ID)
+	}
 }
 
 func TestAddedVoterCompletesAQuorum(t *testing.T) {
