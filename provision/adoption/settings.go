@@ -75,9 +75,12 @@ func (a *Adoption) surroundings(h *engine.Host, old *Old) (notes []string) {
 	if old.closedDir != "" {
 		notes = append(notes, fmt.Sprintf("%s gets the mode o+x, and must not be emptied: the data stays on its disk, in %s", old.closedDir, h.Want.Member.DataDir))
 	}
-	jobs := a.jobs[h.Name]
+	jobs, backup := a.jobs[h.Name], "goes on if it can connect, but"
+	if a.whyNewCA() != "" {
+		backup = "stops until it has " + h.ClientURL() + " and new certificates; also"
+	}
 	for _, job := range jobs.Value {
-		notes = append(notes, fmt.Sprintf("the job %s uses etcd's tools, unit or data; a backup by etcdctl snapshot save goes on if it can connect, but change a job that needs %s or the files in %s", job, old.Source, old.DataDir()))
+		notes = append(notes, fmt.Sprintf("the job %s uses etcd's tools, unit or data; a backup by etcdctl snapshot save %s change a job that needs %s or the files in %s", job, backup, old.Source, old.DataDir()))
 	}
 	if jobs.State == evidence.Failed {
 		notes = append(notes, "it is not known whether backup jobs use etcd's data: "+jobs.Error)

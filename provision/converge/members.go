@@ -131,7 +131,7 @@ func (s *State) Verify(ctx context.Context) error {
 func recordIDs(ctx context.Context, h *engine.Host, v member.View) error {
 	cluster := fmt.Sprintf("%x", v.ClusterID)
 	if was := h.Facts.Record.ClusterID; was != "" && was != cluster {
-		return hint.Add(fmt.Errorf("%s: the member is in cluster %s, but this host was in cluster %s, so the data directory belongs to another cluster", h.Name, cluster, was), "stop the member and restore the right directory")
+		return hint.Add(fmt.Errorf("%s: the member is in cluster %s, but this host was in cluster %s, so the data directory belongs to another cluster", h.Name, cluster, was), "run muster status: it offers to take over data that was restored by hand; otherwise stop the member and restore the right directory")
 	}
 	h.Take(plan.WriteIDs)
 	return install.Verified(ctx, h, cluster, fmt.Sprintf("%x", v.MemberID))

@@ -191,6 +191,7 @@ func (s *site) compare(h *realhost.Host, announced, before string) {
 	for trait, job := range map[string]string{"timer": "nightly.timer", "cron": "/etc/cron.d/hourly"} {
 		s.same(job+" is named", fmt.Sprint(strings.Contains(announced, job)), fmt.Sprint(s.has(trait)))
 	}
+	unless(s.keepsCA() || !s.has("timer") && !s.has("cron"), "snapshot save stops until")
 	s.same("disk, tool and neighbour", h.Must("findmnt -fno TARGET -T "+flags["data-dir"]+"; command -v etcdctl; systemctl is-active neighbour"), cmp.Or(s.disk, "/")+"\n/usr/bin/etcdctl\nactive\n")
 }
 
