@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// A request that requires a leader waits for the first one that a member has, and is
-// refused when there is none later.
+// A request that requires a leader waits for the member's first leader. Later it is
+// refused while the member knows no leader.
 func TestFirstLeaderIsWaitedFor(t *testing.T) {
 	joined := make(chan struct{})
 	var leader atomic.Bool
