@@ -33,7 +33,7 @@ require (
 	github.com/pkg/sftp v1.13.12 // uploads with concurrent writes; the simulated hosts' server
 	github.com/prometheus/client_golang v1.25.0 // /metrics
 	github.com/prometheus/client_model v0.6.3 // reads metrics back, in the tests
-	github.com/prometheus/common v0.72.0 // lifetimes such as 180d and 10y
+	github.com/prometheus/common v0.72.0 // reads the metrics of members
 	github.com/prometheus/procfs v0.22.0 // who listens on which port, for simulated hosts
 	github.com/rogpeppe/go-internal v1.16.0 // txtar scripts: the command line, tested as it is typed
 	github.com/soheilhy/cmux v0.1.5 // gRPC and plain HTTPS on one port, as etcd does it

@@ -7,11 +7,11 @@ import (
 	"io"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/inventory"
 	"muster/provision/journal"
 )
 
@@ -81,8 +81,8 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if d, err := model.ParseDuration(text); err == nil {
-		return now.Add(-time.Duration(d)), nil
+	if ago := inventory.Lifetime(0); ago.UnmarshalText([]byte(text)) == nil {
+		return now.Add(-ago.Duration()), nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
