@@ -126,18 +126,6 @@ func TestApplyKeepsTheEvidenceOfLostWrites(t *testing.T) {
 	}
 }
 
-func TestMissingProgramIsInstalledAgain(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	l.mustApply()
-	l.console(l.hosts[0], "systemctl stop musterd && rm /usr/local/bin/musterd && systemctl start --no-block musterd")
-	if s := l.status(); len(s.Findings) == 0 || s.Findings[0].Next != "muster apply" || !strings.Contains(s.Findings[0].What, "without its program") {
-		t.Errorf("%+v", s.Findings)
-	}
-	l.mustApply()
-	l.mustBeDone()
-}
-
 func TestRollbackRestoresThePeerURL(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 
 	"muster/pki"
+	"muster/provision/desired"
 )
 
 // keepCertificates returns a function that writes the present certificates of a host into a directory.
@@ -63,50 +64,48 @@ func TestDirectoryIsLostWhileHostsAreInDifferentPhases(t *testing.T) {
 	}
 }
 
-func TestCertificatesOfTwoClustersAreNotRecovered(t *testing.T) {
+func TestLostDirectoryBesideWrongCertificates(t *testing.T) {
 	t.Parallel()
-	l, other := newLab(t, 3), newLab(t, 1)
+	l := newLab(t, 3)
 	l.mustApply()
-	other.mustApply()
-	other.keepCertificates(0)(l.hosts[2].Path("/etc/muster/pki"))
-	if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
+	other, _, err := pki.Ensure(t.Context(), filepath.Join(l.dir, "other-pki"), desired.Certificates(l.cluster))
+	ours, unread := os.ReadFile(filepath.Join(l.cluster.PKI.Dir, "ca.crt"))
+	if err := errors.Join(err, unread); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "controller-2 does not trust") {
-		t.Errorf("the error is %v", err)
-	}
-}
-
-func TestCAOfOneHostDoesNotBecomeOurs(t *testing.T) {
-	t.Parallel()
-	l, other := newLab(t, 3), newLab(t, 1)
-	l.mustApply()
-	other.mustApply()
-	ours, err1 := os.ReadFile(filepath.Join(l.cluster.PKI.Dir, "ca.crt"))
-	theirs, err2 := os.ReadFile(filepath.Join(other.cluster.PKI.Dir, "ca.crt"))
-	err := os.WriteFile(l.hosts[2].Path("/etc/muster/pki/ca.crt"), append(ours, theirs...), 0o600)
-	if err := errors.Join(err1, err2, err, os.RemoveAll(l.cluster.PKI.Dir)); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err != nil {
-			l.fatal(err)
-		}
-		if former := pki.FormerCAs(l.cluster.PKI.Dir); len(former) > 0 {
-			t.Errorf("the former CAs are %s", former)
-		}
-	}
-}
-
-func TestDamagedCAOnAllHostsIsNamed(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	err := os.WriteFile(l.hosts[0].Path("/etc/muster/pki/ca.crt"), []byte("damaged"), 0o600)
-	if err := errors.Join(err, os.RemoveAll(l.cluster.PKI.Dir)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "ca.crt of controller-0 is damaged") {
-		t.Errorf("the error is %v", err)
+	theirs := other.Hosts["controller-2"]
+	for _, c := range []struct {
+		name    string
+		hosts   []int
+		files   map[string][]byte
+		refusal string
+	}{
+		{"certificates of another cluster", []int{2}, map[string][]byte{"ca.crt": other.CA, "server.crt": theirs.Server.Cert, "peer.crt": theirs.Peer.Cert, "healthcheck-client.crt": other.HealthcheckClient.Cert}, "controller-2 does not trust"},
+		{"damaged CA on all hosts", []int{0, 1, 2}, map[string][]byte{"ca.crt": []byte("damaged")}, "ca.crt of controller-0 is damaged"},
+		{"a further CA", []int{2}, map[string][]byte{"ca.crt": slices.Concat(ours, other.CA)}, ""},
+	} {
+		l.row(c.name, func(t *testing.T) {
+			err := os.RemoveAll(l.cluster.PKI.Dir)
+			for _, i := range c.hosts {
+				dir := l.hosts[i].Path("/etc/muster/pki")
+				defer l.keepCertificates(i)(dir)
+				for name, text := range c.files {
+					err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), text, 0o600))
+				}
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range 2 {
+				if _, err := RecoverCertificates(l.context(), l.cluster, l.opts); c.refusal != "" {
+					l.mustSay(err, c.refusal)
+				} else if err != nil {
+					l.fatal(err)
+				}
+				if former := pki.FormerCAs(l.cluster.PKI.Dir); len(former) > 0 {
+					t.Errorf("the former CAs are %s", former)
+				}
+			}
+		})
 	}
 }

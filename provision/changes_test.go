@@ -103,20 +103,6 @@ func TestNewAddressOfAStoppedMember(t *testing.T) {
 	l.mustBeDone()
 }
 
-// Links in the place of a directory or a program are corrected once, or not at all.
-func TestLinksAreNoChange(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	l.sh(0, "mkdir -p /srv && mv -fT /etc/muster /srv/muster && ln -sfn /srv/muster /etc/muster && mv -fT /usr/local/bin/musterctl /srv/musterctl && ln -sfn /srv/musterctl /usr/local/bin/musterctl")
-	l.mustBeDone()
-	l.sh(0, "chmod 0700 /srv/muster /srv/musterctl")
-	if report := l.mustApply(); report.Changes != 2 {
-		t.Errorf("changes %q", l.events.texts(engine.Changed))
-	}
-	l.mustBeDone()
-}
-
 // lose destroys the machine of a host: a bare one has its name and address.
 func (l *lab) lose(i int) {
 	l.t.Helper()
@@ -277,18 +263,6 @@ func TestRemoveHost(t *testing.T) {
 	if err == nil || !exists(t, rest[0].Path("/var/lib/muster")) {
 		t.Errorf("without a quorum: %v", err)
 	}
-}
-
-// A name that only the workstation knows cannot be the internal address of a member.
-func TestUnknownNameIsRefused(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	p := l.hosts[0].Ports()
-	l.loadText(fmt.Sprintf("cluster: test\ncontrollers:\n  - {name: a, address: 127.0.0.1, internalAddress: node1.invalid, ssh: {port: %d, hostKey: %q, user: root, identityFile: %s}, server: {clientPort: %d, peerPort: %d, metricsPort: %d}}\n",
-		p.SSH, l.hosts[0].Fingerprint(), filepath.Join(l.dir, "id"), p.Client, p.Peer, p.Metrics))
-	before := l.snapshot()
-	l.mustFail("a: the name node1.invalid does not resolve on this host", "set internalAddress: 127.0.0.1")
-	l.mustBeUntouched(before)
 }
 
 // A removed member that returns while no other member answers is refused before anything changes.

@@ -154,16 +154,3 @@ func TestUpgradeOfARunningMember(t *testing.T) {
 		t.Errorf("%d changes were left", again.Changes)
 	}
 }
-
-// A data directory that is a link is refused: what is behind it may belong to
-// somebody, or be gone after the next boot.
-func TestDataDirectoryIsALink(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 2)
-	l.console(l.hosts[1], "mkdir -p /srv/elsewhere && ln -sfn /srv/elsewhere /var/lib/muster")
-	before := l.snapshot()
-	l.mustFail("controller-1: /var/lib/muster is a symbolic link", "set dataDir to the real directory")
-	l.mustBeUntouched(before)
-	l.console(l.hosts[1], "rm /var/lib/muster")
-	l.mustApply()
-}

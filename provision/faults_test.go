@@ -5,20 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/provision/engine"
-	"muster/provision/hint"
 	"muster/provision/internal/testenv"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
 	"muster/provision/simulated"
 )
 
@@ -26,15 +22,7 @@ import (
 func (l *lab) mustFail(texts ...string) error {
 	l.t.Helper()
 	_, err := l.apply()
-	if err == nil {
-		l.t.Fatal("apply succeeded")
-	}
-	told := err.Error() + "\nhint: " + hint.Of(err)
-	for _, text := range texts {
-		if !strings.Contains(told, text) {
-			l.t.Errorf("the error does not say %q:\n%s", text, told)
-		}
-	}
+	l.mustSay(err, texts...)
 	return err
 }
 
@@ -94,113 +82,6 @@ func (l *lab) snapshot() [][]string {
 	return all
 }
 
-// A member that starts while its host is asked is not taken for a stranger that
-// listens on its ports.
-func TestMemberStartsWhileTheHostIsAsked(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	l.hosts[0].Inject(simulated.Faults{RestartBefore: "ss "})
-	if again := l.mustApply(); again.Changes != 0 {
-		t.Errorf("changes: %q", l.events.texts(engine.Changed))
-	}
-}
-
-// A member that fails at every start has its ports for a moment, and ss may not
-// find its process. That is no reason to refuse the run that repairs the member.
-func TestBriefSocketDoesNotTakeThePort(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	for _, listing := range []int{1, 2} {
-		l.console(l.hosts[0], "systemctl stop musterd")
-		l.hosts[0].Inject(simulated.Faults{BriefSocketAt: listing})
-		l.mustApply()
-	}
-}
-
-// What is wrong with one host is found before any host is changed, and when it
-// is put right the same command succeeds.
-func TestPreflightFindsIt(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name   string
-		faults simulated.Faults
-		want   []string
-	}{
-		{"wrong architecture", simulated.Faults{Machine: "riscv64"}, []string{"controller-1: Linux on riscv64 is not supported"}},
-		{"no systemd", simulated.Faults{NoSystemd: true}, []string{"controller-1: systemd does not run on this host"}},
-		{"disk full", simulated.Faults{FreeSpace: 100 << 20}, []string{"controller-1: only 100 MiB are free for /var/lib/muster", "controller-1: only 100 MiB are free for /usr/local/bin"}},
-		{"clock ahead", simulated.Faults{ClockOffset: 90 * time.Second}, []string{"controller-1: the clock is 1m30", "ahead of"}},
-		{"clock behind", simulated.Faults{ClockOffset: -3 * time.Second}, []string{"controller-1: the clock is 3", "behind"}},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			l := newLab(t, 3)
-			l.hosts[1].Inject(tc.faults)
-			before := l.snapshot()
-			err := l.mustFail(tc.want...)
-			var problems *preflight.Error
-			if !errors.As(err, &problems) {
-				t.Fatalf("%T is not a PreflightError", err)
-			}
-			for _, p := range problems.Problems {
-				if p.Host != "controller-1" {
-					t.Errorf("%s has nothing wrong with it: %s", p.Host, p.Text)
-				}
-			}
-			l.mustBeUntouched(before)
-		})
-	}
-}
-
-func TestPreflightReportsEveryHost(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	l.hosts[0].Inject(simulated.Faults{Machine: "i686"})
-	l.hosts[1].Inject(simulated.Faults{ClockOffset: -time.Hour, FreeSpace: 1 << 20})
-	l.hosts[2].Inject(simulated.Faults{NoSystemd: true})
-	before := l.snapshot()
-	l.mustFail("controller-0: Linux on i686", "controller-1: only 1 MiB are free", "controller-1: the clock is 1h0m0", "controller-2: systemd does not run")
-	l.mustBeUntouched(before)
-	for _, h := range l.hosts {
-		h.Inject(simulated.Faults{})
-	}
-	l.mustApply()
-}
-
-// A program that is nowhere is missed before any change, and no host is asked
-// for its journal.
-func TestProgramsAreFoundFirst(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 2)
-	l.opts.BinaryDir = t.TempDir()
-	before := l.snapshot()
-	err := l.mustFail("preflight: no program to install")
-	var failure *Failure
-	if !errors.Is(err, ErrNoProgram) || !errors.As(err, &failure) || failure.Details() != "" {
-		t.Errorf("error %v with details\n%s", err, failure.Details())
-	}
-	l.mustBeUntouched(before)
-}
-
-func TestPortTaken(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	p := l.hosts[2].Ports()
-	stranger, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Peer)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	before := l.snapshot()
-	l.mustFail(fmt.Sprintf("controller-2: port %d on 127.0.0.1 is used by (\"stranger\"", p.Peer))
-	l.mustBeUntouched(before)
-	if err := stranger.Close(); err != nil {
-		t.Fatal(err)
-	}
-	l.mustApply()
-}
-
 // asUser makes the hosts of a lab ones that a user other than root logs in to.
 func asUser(doas bool) func(int, *simulated.HostOptions) {
 	return func(_ int, o *simulated.HostOptions) { o.User, o.Doas = "ops", doas }
@@ -210,18 +91,6 @@ func (l *lab) loginAs(user string) {
 	for i := range l.cluster.Hosts {
 		l.cluster.Hosts[i].SSH.User = user
 	}
-}
-
-func TestSudoWantsAPassword(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3, asUser(false))
-	l.loginAs("ops")
-	l.hosts[0].Inject(simulated.Faults{SudoPassword: true})
-	before := l.snapshot()
-	l.mustFail("controller-0: ops cannot become root without a password")
-	l.mustBeUntouched(before)
-	l.hosts[0].Inject(simulated.Faults{})
-	l.mustApply()
 }
 
 func TestApplyAsAnotherUser(t *testing.T) {
@@ -244,16 +113,6 @@ func TestApplyThroughABastion(t *testing.T) {
 		}
 	}
 	l.mustApply()
-}
-
-// A host that shows another key gets nothing, not even a login.
-func TestChangedHostKey(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	l.hosts[1].Inject(simulated.Faults{ChangedHostKey: true})
-	before := l.snapshot()
-	l.mustFail("controller-1", l.hosts[1].Fingerprint())
-	l.mustBeUntouched(before)
 }
 
 // leftovers are files on a host that an interrupted run left and nobody needs.

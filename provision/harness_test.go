@@ -71,6 +71,22 @@ func newLab(t *testing.T, n int, adjust ...func(i int, o *simulated.HostOptions)
 	return l
 }
 
+// row runs a subtest on the hosts of the lab, and removes their faults afterwards.
+func (l *lab) row(name string, test func(t *testing.T)) {
+	l.t.Run(name, func(t *testing.T) {
+		change(t, &l.t, t)
+		defer l.injectAll(simulated.Faults{})
+		test(t)
+	})
+}
+
+// change sets a variable until the end of a test.
+func change[T any](t *testing.T, variable *T, value T) {
+	before := *variable
+	t.Cleanup(func() { *variable = before })
+	*variable = value
+}
+
 func (l *lab) makeKey() {
 	l.t.Helper()
 	_, private, err := ed25519.GenerateKey(rand.Reader)

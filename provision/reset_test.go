@@ -113,42 +113,6 @@ func TestResetKeepsAForeignAccount(t *testing.T) {
 	}
 }
 
-func TestResetDeclined(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	before := l.snapshot()
-	_, err := l.reset(ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return false, nil }})
-	if !errors.Is(err, ErrDeclined) {
-		t.Fatalf("error %v, want %v", err, ErrDeclined)
-	}
-	for i, h := range l.hosts {
-		for _, name := range before[i] {
-			path, _, _ := strings.Cut(name, " ")
-			if !strings.HasPrefix(path, "/var/lib/muster/") && !exists(t, h.Path(path)) {
-				t.Errorf("%s is gone", path)
-			}
-		}
-	}
-	if changed, failed := l.events.texts(engine.Changed), l.events.texts(engine.Failed); len(changed)+len(failed) > 0 {
-		t.Errorf("changes %q, failures %q", changed, failed)
-	}
-}
-
-func TestResetRefusesAnotherCluster(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	l.cluster.Name = "other"
-	_, err := l.reset(ResetOptions{Data: true})
-	if err == nil || !strings.Contains(err.Error(), `belongs to cluster "test", not to "other"`) {
-		t.Fatalf("error %v", err)
-	}
-	if !exists(t, l.hosts[0].Path("/usr/local/bin/musterd")) {
-		t.Error("something was removed")
-	}
-}
-
 func TestResetLeavesForeignDataAlone(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)

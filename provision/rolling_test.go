@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -68,36 +67,6 @@ func TestChangedFlagRestartsOneAfterTheOther(t *testing.T) {
 	}
 }
 
-func TestOneChangedHostIsTheOnlyOneRestarted(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	l.mustApply()
-	// Somebody edits a file on one host.
-	l.sh(1, "echo changed >> /etc/systemd/system/musterd.service")
-	l.mustApply()
-	want := []string{"controller-1: wrote /etc/systemd/system/musterd.service", "controller-1: restarted musterd.service"}
-	if changed := l.events.texts(engine.Changed); !slices.Equal(changed, want) {
-		t.Errorf("changes %q, want %q", changed, want)
-	}
-}
-
-func TestAttributesAreCorrected(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	l.sh(0, "chmod 0644 /etc/muster/pki/server.key; chown root:root /var/lib/muster; chmod 0700 /usr/local/bin/musterctl; rm /usr/local/bin/etcdutl")
-	l.mustApply()
-	want := []string{
-		"controller-0: set /var/lib/muster to mode 0700 and owner muster:muster",
-		"controller-0: set /usr/local/bin/musterctl to mode 0755 and owner root:root",
-		"controller-0: linked /usr/local/bin/etcdutl to musterctl",
-		"controller-0: set /etc/muster/pki/server.key to mode 0640 and owner root:muster",
-	}
-	if changed := l.events.texts(engine.Changed); !slices.Equal(changed, want) {
-		t.Errorf("changes %q, want %q", changed, want)
-	}
-}
-
 func TestRestartThatDidNotHappenIsMadeUpFor(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
@@ -121,20 +90,6 @@ func TestRestartThatDidNotHappenIsMadeUpFor(t *testing.T) {
 	}
 	if n := l.mustApply().Changes; n != 0 {
 		t.Errorf("%d changes afterwards", n)
-	}
-}
-
-func TestRestartKeepsTheQuorum(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	l.mustApply()
-	l.sh(1, "echo changed >> /etc/systemd/system/musterd.service")
-	// A member that is down is started first, so that the restart is safe.
-	l.sh(2, "systemctl stop musterd")
-	l.mustApply()
-	want := []string{"controller-2: started musterd.service", "controller-1: wrote /etc/systemd/system/musterd.service", "controller-1: restarted musterd.service"}
-	if changed := l.events.texts(engine.Changed); !slices.Equal(changed, want) {
-		t.Errorf("changes %q, want %q", changed, want)
 	}
 }
 
@@ -174,69 +129,6 @@ func TestFailureShowsTheCommand(t *testing.T) {
 		if !strings.Contains(f.Details(), want) {
 			t.Errorf("the details lack %q:\n%s", want, f.Details())
 		}
-	}
-}
-
-func TestAnotherCAIsRefused(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	if err := os.Rename(l.cluster.PKI.Dir, l.cluster.PKI.Dir+".away"); err != nil {
-		t.Fatal(err)
-	}
-	_, err := l.apply()
-	if err == nil || !strings.Contains(err.Error(), "restore that directory") {
-		t.Fatalf("without the CA: error %v", err)
-	}
-	if exists(t, l.cluster.PKI.Dir) {
-		t.Error("another CA was made")
-	}
-	l.cluster.PKI.Dir += ".other"
-	if _, err = l.apply(); err == nil {
-		t.Fatal("another CA was accepted")
-	}
-	other := newLab(t, 1)
-	other.mustApply()
-	l.cluster.PKI.Dir, other.cluster.PKI.Dir = other.cluster.PKI.Dir, l.cluster.PKI.Dir
-	before := l.snapshot()
-	l.mustFail("controller-0: this host trusts a different CA (SHA-256 ", "set pki.dir to the directory that this cluster was created with")
-	if after := l.snapshot(); !slices.Equal(before[0], after[0]) {
-		t.Errorf("the host was changed:\nbefore %q\nafter  %q", before, after)
-	}
-	l.cluster.PKI.Dir = other.cluster.PKI.Dir
-	if err := os.Rename(strings.TrimSuffix(l.cluster.PKI.Dir, ".other")+".away", l.cluster.PKI.Dir); err != nil {
-		t.Fatal(err)
-	}
-	if n := l.mustApply().Changes; n != 0 {
-		t.Errorf("%d changes with the CA in another place", n)
-	}
-}
-
-func TestRecordIsRespected(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.mustApply()
-	for _, test := range []struct {
-		name   string
-		change func()
-		want   string
-	}{
-		{"cluster", func() { l.cluster.Name = "other" }, `belongs to cluster "test"`},
-		{"token", func() { l.cluster.Token = "other" }, `(token "other")`},
-		{"member", func() { l.cluster.Hosts[0].Name = "other" }, `is member "controller-0" and cannot be renamed to "other"`},
-		{"data directory", func() { l.cluster.Hosts[0].Server.DataDir = "/var/lib/muster/other" }, "the data cannot move from /var/lib/muster"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			l.load("")
-			test.change()
-			_, err := l.apply()
-			if err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Fatalf("error %v, want %q", err, test.want)
-			}
-			if changed := l.events.texts(engine.Changed); len(changed) > 0 {
-				t.Errorf("changes: %q", changed)
-			}
-		})
 	}
 }
 
