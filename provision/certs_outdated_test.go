@@ -72,6 +72,9 @@ func TestOutdatedDirectoryIsRefused(t *testing.T) {
 	check(renew())
 	l.cluster.PKI.Dir = outdated
 	l.mustFail("has a newer certificate than hosts/controller-0/server.crt")
+	if problems := strings.Join(certificateProblems(l.checkCertificates()), "\n"); !strings.Contains(problems, "run muster certs recover") || strings.Contains(problems, "muster apply") {
+		t.Errorf("certs check:\n%s", problems)
+	}
 	status, err := GetStatus(ctx, l.cluster, l.opts)
 	check(err)
 	if !status.Healthy || len(status.Findings) == 0 || status.Findings[0].Code != "pki-outdated" {

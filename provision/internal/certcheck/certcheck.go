@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -19,11 +20,13 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/controlplane"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/subject"
 	"muster/provision/inventory"
+	"muster/provision/preflight"
 	"muster/provision/rotation"
 )
 
@@ -71,15 +74,24 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 	var wg sync.WaitGroup
 	for i, h := range r.Hosts {
 		h.Want = want[i]
-		if unreachable[i] != nil {
-			found[i].problems = []string{fmt.Sprintf("%s: host unreachable: %v", h.Name, unreachable[i])}
-			continue
-		}
-		wg.Go(func() { found[i].look(ctx, h, in) })
+		wg.Go(func() { found[i].read(ctx, h, unreachable[i]) })
 	}
 	for i, a := range r.APIServers {
 		a.Want = apiserver.Want(a, in.Bundle)
-		wg.Go(func() { found[len(r.Hosts)+i].lookAtAPIServer(ctx, a, in) })
+		wg.Go(func() { found[len(r.Hosts)+i].readAPIServer(ctx, a) })
+	}
+	wg.Wait()
+	fix := "run muster apply to install that one"
+	if err := preflight.Outdated(r.Run, r.PKI); errors.Is(err, pki.ErrOutdated) {
+		c.Problems, fix = append(c.Problems, err.Error()+"; "+hint.Of(err)), "the directory on the workstation is outdated"
+	}
+	for i, h := range slices.Concat(r.Hosts, r.APIServers) {
+		if len(found[i].problems) > 0 {
+			continue
+		}
+		if installed := found[i].installed(h, in, fix); i < len(r.Hosts) {
+			wg.Go(func() { found[i].served(ctx, h, in, installed) })
+		}
 	}
 	wg.Wait()
 	for _, f := range found {
@@ -145,24 +157,22 @@ type hostCertificates struct {
 	problems     []string
 }
 
-func (c *hostCertificates) look(ctx context.Context, h *engine.Host, in *pki.Inspection) {
-	if err := converge.Look(ctx, h); err != nil {
+func (c *hostCertificates) read(ctx context.Context, h *engine.Host, unreachable error) {
+	if unreachable != nil {
+		c.problems = append(c.problems, fmt.Sprintf("%s: host unreachable: %v", h.Name, unreachable))
+	} else if err := converge.Look(ctx, h); err != nil {
 		c.problems = append(c.problems, err.Error())
-		return
 	}
-	c.served(ctx, h, in, c.installed(h, in))
 }
 
-func (c *hostCertificates) lookAtAPIServer(ctx context.Context, a *engine.Host, in *pki.Inspection) {
+func (c *hostCertificates) readAPIServer(ctx context.Context, a *engine.Host) {
 	if err := apiserver.Look(ctx, a); err != nil {
 		c.problems = append(c.problems, fmt.Sprintf("%s: host unreachable: %v", a.Name, err))
-		return
 	}
-	c.installed(a, in)
 }
 
 // installed judges the files of a host. It returns them by name.
-func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection) map[string]pki.Certificate {
+func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, fix string) map[string]pki.Certificate {
 	installed := map[string]pki.Certificate{}
 	for _, f := range h.Want.Files {
 		name, ext := strings.TrimSuffix(path.Base(f.Path), path.Ext(f.Path)), path.Ext(f.Path)
@@ -182,10 +192,10 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection) map[str
 		}
 		one, renewed := Judge(h, in, name, text)
 		if !renewed && text != nil && len(one.Problems) == 0 && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content)) {
-			one.Problems = append(one.Problems, "it differs from the certificate on the workstation; run muster apply to install that one")
+			one.Problems = append(one.Problems, "it differs from the certificate on the workstation; "+fix)
 		}
 		if !renewed && len(one.Problems) == 0 {
-			one.Problems = append(one.Problems, keyProblem(h, name)...)
+			one.Problems = append(one.Problems, keyProblem(h, name, fix)...)
 		}
 		one.Path = f.Path
 		installed[name] = one
@@ -206,7 +216,7 @@ func Judge(h *engine.Host, in *pki.Inspection, name string, text []byte) (c pki.
 
 // keyProblem compares the key beside a certificate with the workstation's: by
 // its hash, for a key does not travel to be looked at.
-func keyProblem(h *engine.Host, name string) []string {
+func keyProblem(h *engine.Host, name, fix string) []string {
 	for _, f := range h.Want.Files {
 		if path.Base(f.Path) != name+".key" {
 			continue
@@ -217,7 +227,7 @@ func keyProblem(h *engine.Host, name string) []string {
 		case !exists:
 			return []string{"its key is missing; run muster apply to install it"}
 		case have.SHA256 != hex.EncodeToString(sum[:]):
-			return []string{"its key differs from the key on the workstation; run muster apply to install that one"}
+			return []string{"its key differs from the key on the workstation; " + fix}
 		case have.Mode != f.Mode.Perm() || have.Owner != f.Owner || have.Group != f.Group:
 			return []string{fmt.Sprintf("its key has mode %04o and owner %s:%s instead of %04o and %s:%s; run muster apply to correct it", have.Mode, have.Owner, have.Group, f.Mode.Perm(), f.Owner, f.Group)}
 		}
