@@ -237,7 +237,7 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string) e
 			continue
 		}
 		fmt.Fprintf(c.out, "\n%s\n", advice)
-		if until == "" && !flags.yes {
+		if until == "" && !flags.yes && phase != pki.Settled {
 			if confirmed, err := c.askYes(ctx, "Continue now? [y/N] "); err != nil || !confirmed {
 				return err
 			}
@@ -288,7 +288,7 @@ func controlPlaneNames(cluster *inventory.Cluster) string {
 	return strings.Join(names, ", ")
 }
 
-// afterPhase describes the manual steps before the next phase.
+// afterPhase describes the manual steps after a phase.
 func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 	cluster, delivered := clusters[0], controlPlaneNames(clusters[0])
 	switch {
@@ -300,6 +300,8 @@ func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients; then run muster certs rotate-ca to drop the old CA", delivered)
 	case phase == pki.Issuing:
 		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients (muster certs export --for kube-apiserver DIR);\nthen run muster certs rotate-ca to drop the old CA"
+	case phase == pki.Settled:
+		return fmt.Sprintf("the members accept only the new CA.\nnext: replace your safe copy of %s, which has the old CA;\nif Prometheus still has files of the old CA, run muster monitoring DIR and copy the new ones to it", cluster.PKI.Dir)
 	}
 	return ""
 }

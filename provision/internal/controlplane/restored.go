@@ -24,7 +24,7 @@ type Outcome struct {
 }
 
 // restartControllers is the work if muster has found no controller manager.
-const restartControllers = "if Kubernetes uses this cluster, restart every kube-controller-manager, or Services keep their old endpoints"
+const restartControllers = "no kube-controller-manager was found; if Kubernetes uses this cluster, restart every kube-controller-manager, or Services keep their old endpoints"
 
 // DropCaches restarts the kube-apiservers, and then the controllers. A controller that keeps running takes
 // restored objects for an outdated cache, and waits for versions that never come.

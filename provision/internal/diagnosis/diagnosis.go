@@ -131,12 +131,12 @@ func (d *diagnosis) clocks() {
 
 func (d *diagnosis) unreachable() {
 	for _, h := range d.only(func(h host) bool { return h.Unreachable != "" }) {
-		remedy := "start the machine; if it is lost or has a new address, enter the new one in the inventory"
+		remedy := "start the machine; if it is lost or has a new address, enter the new one in the inventory and run muster status again"
 		switch {
 		case h.works():
 			remedy = cmp.Or(h.UnreachableHint, "repair the SSH access") + "; the member on this host works"
 		case h.UnreachableHint != "":
-			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory"
+			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory and run muster status again"
 		}
 		what := h.Unreachable
 		if h.Member.Silent > 0 {
