@@ -166,7 +166,8 @@ test-all: test $(LONG_TESTS) ## run make test and the long tests (root or sudo, 
 list-test-all:
 	@echo test $(LONG_TESTS)
 
-test-repeated: ## repeat tests with more kills, more members, every installer of etcd, and --client-front=grpc
+test-repeated: ## repeat tests with more kills, more members, every installer of etcd, all fixed episodes of the drill, and --client-front=grpc
+	$(MAKE) drill EPISODES=0
 	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
 	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
 	$(GO) test -count=1 -timeout 30m $(TESTFLAGS) -run TestOnlyThoseNamedGetAccess ./provision -access-seeds 40
@@ -196,7 +197,7 @@ chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 
 	cd kvserver/test/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
-	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/drill -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
+	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
 	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with muster apply under load, and go back

@@ -24,7 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testenv.RaiseParallel()
+	testenv.PrepareForClusters()
 	os.Exit(m.Run())
 }
 

@@ -20,9 +20,6 @@ type programs struct {
 	onlyHints bool
 }
 
-// thrifty are variables that save processor time when many programs share a machine.
-var thrifty = []string{"GOMAXPROCS=1", "GOGC=400"}
-
 func preparePrograms(t *testing.T, dir string) programs {
 	run := func(name string, args ...string) string {
 		t.Helper()
@@ -43,7 +40,7 @@ func preparePrograms(t *testing.T, dir string) programs {
 	}
 	launchers := t.TempDir()
 	for _, name := range []string{"musterd", "musterctl"} {
-		if err := testenv.BuildLauncher(filepath.Join(launchers, name), filepath.Join(dir, name), thrifty...); err != nil {
+		if err := testenv.BuildLauncher(filepath.Join(launchers, name), filepath.Join(dir, name), testenv.Thrifty); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"muster/provision/internal/testenv"
 )
 
 const clusterName = "drill"
@@ -128,7 +130,7 @@ func (e *episode) run(killAfter int, program string, args ...string) result {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = e.workstation.dir
 	cmd.Env = []string{"HOME=" + cmd.Dir, "TMPDIR=" + filepath.Join(e.dir, "tmp"), "PATH=" + filepath.Dir(e.programs.muster), "TZ=UTC", "NO_COLOR=1"}
-	cmd.Env = append(cmd.Env, thrifty...)
+	cmd.Env = append(cmd.Env, strings.Fields(testenv.Thrifty)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var stdout bytes.Buffer

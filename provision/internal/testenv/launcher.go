@@ -14,8 +14,8 @@ func BuildLauncher(output, program string, variables ...string) error {
 	return goBuild("", output, "muster/provision/internal/testenv/testdata/launcher", "-X 'main.program="+program+"' -X 'main.variables="+strings.Join(variables, " ")+"'")
 }
 
-// thrifty saves processor time when dozens of members share a machine.
-const thrifty = "GOMAXPROCS=1"
+// Thrifty has the variables that save processor time when dozens of programs share a machine.
+const Thrifty = "GOMAXPROCS=1 GOGC=400"
 
 // BuildLaunchers returns a directory with launchers of musterd and musterctl.
 func BuildLaunchers() (dir string, err error) {
@@ -24,7 +24,7 @@ func BuildLaunchers() (dir string, err error) {
 		if err != nil {
 			return "", err
 		}
-		launcher, err := cached(filepath.Join("launchers", name), func(output string) error { return BuildLauncher(output, program, thrifty) })
+		launcher, err := cached(filepath.Join("launchers", name), func(output string) error { return BuildLauncher(output, program, Thrifty) })
 		if err != nil {
 			return "", err
 		}
@@ -91,7 +91,7 @@ func main() {
 		os.Stdout.WriteString("etcd Version: " + version.Version + "\n")
 		return
 	}
-	panic(syscall.Exec(etcd, os.Args, append(os.Environ(), "` + thrifty + `")))
+	panic(syscall.Exec(etcd, os.Args, append(os.Environ(), "` + strings.ReplaceAll(Thrifty, " ", `", "`) + `")))
 }
 `,
 	}

@@ -4,6 +4,7 @@ package testenv
 import (
 	"flag"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"testing"
 
@@ -26,8 +27,10 @@ func Slow(t testing.TB) {
 // testsPerProcessor is more than one because tests of clusters mostly wait, for elections and restarts.
 const testsPerProcessor = 3
 
-// RaiseParallel raises the default of -parallel. Call it in TestMain.
-func RaiseParallel() {
+// PrepareForClusters raises the default of -parallel, and collects garbage less often: simulated
+// hosts allocate much. Call it in TestMain.
+func PrepareForClusters() {
+	debug.SetGCPercent(400)
 	if err := flag.Set("test.parallel", strconv.Itoa(testsPerProcessor*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
