@@ -38,6 +38,8 @@ const (
 	losesAnswers    fault = "stores an object and reports a failure"
 	losesObjects    fault = "reports success and stores nothing"
 	leavesUploads   fault = "neither completes nor aborts uploads"
+	emptyObjects    fault = "returns empty objects"
+	emptyOnce       fault = "returns one empty object"
 )
 
 var faults = []fault{down, throttles, refusesDeletes, refusesRewrites, refusesSnapshot, shortLists, emptyLists, losesAnswers, losesObjects, refusesWrites, smallPages}
@@ -94,6 +96,9 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(http.StatusForbidden, "AccessDenied")
 	case f == emptyLists && query.Has("list-type"):
 		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+	case (f == emptyObjects || f == emptyOnce) && r.Method == http.MethodGet && len(query) == 0:
+		s.fault.CompareAndSwap(emptyOnce, healthy)
+		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
 	case f == smallPages && query.Has("list-type"):
 		r.URL.RawQuery += "&max-keys=3"
 		s.s3.ServeHTTP(w, r)

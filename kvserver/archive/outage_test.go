@@ -64,6 +64,8 @@ func TestProbeNamesTheFix(t *testing.T) {
 		{s3.place, healthy, "{   false}"},
 		{s3.place, refusesDeletes, "{  delete a probe object"},
 		{s3.place, losesObjects, "{read a probe object"},
+		{s3.place, emptyOnce, "{   false}"},
+		{s3.place, emptyObjects, "its content has changed"},
 		{s3.place, emptyLists, "{list a probe object"},
 		{s3.place, refusesWrites, "bucket policy"},
 		{untrusted, healthy, "backup.ca"},

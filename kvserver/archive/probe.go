@@ -48,13 +48,28 @@ func probe(ctx context.Context, store objectstore.Store) (result ProbeResult) {
 	return result
 }
 
-func findProbe(ctx context.Context, store objectstore.Store, name string) error {
+func readProbe(ctx context.Context, store objectstore.Store, name string) ([]byte, error) {
 	content, err := store.Get(ctx, name)
 	if err != nil {
-		return fmt.Errorf("read a probe object: %w", err)
+		return nil, err
 	}
 	text, err := io.ReadAll(io.LimitReader(content, int64(len(name))+1))
-	if err = errors.Join(err, content.Close()); err != nil {
+	return text, errors.Join(err, content.Close())
+}
+
+// rclone can return a new object as empty for a moment, if other hosts probe at the same time.
+const probeRereads, probePause = 8, 250 * time.Millisecond
+
+func findProbe(ctx context.Context, store objectstore.Store, name string) error {
+	text, err := readProbe(ctx, store, name)
+	for i := 0; i < probeRereads && err == nil && len(text) == 0; i++ {
+		select {
+		case <-ctx.Done():
+		case <-time.After(probePause):
+		}
+		text, err = readProbe(ctx, store, name)
+	}
+	if err != nil {
 		return fmt.Errorf("read a probe object: %w", err)
 	}
 	if string(text) != name {
