@@ -233,7 +233,7 @@ test-packages: build ## build the Debian package for this machine, use it in a n
 test-lifecycle: build $(ROOTFS)/lab ## run all operations on a cluster of five hosts under load
 	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestLifecycle
 
-test-recovery: build $(ROOTFS)/lab ## restore a cluster under load after the loss of machines and data (15 minutes)
+test-recovery: build $(ROOTFS)/lab ## restore a cluster under load after the loss of machines and data (8 minutes)
 	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestRecovery -outage 5m
 
 test-partial-restore: build $(KUBERNETES) ## restore namespaces beside a real kube-apiserver and controller manager, with SEEDS (50; micromamba)

@@ -17,7 +17,7 @@ jobs:
           - {name: lint, targets: lint}
           - {name: unit, targets: setup test-unit}
           - {name: clusters, targets: setup test-clusters}
-          - {name: lab, targets: setup test-chaos-short test-lab}
+          - {name: lab, targets: setup test-chaos-short test-lab test-manual}
           - {name: readme, targets: test-readme}
     steps:
       - uses: actions/checkout@v4
