@@ -301,7 +301,7 @@ func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 	case phase == pki.Issuing:
 		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients (muster certs export --for kube-apiserver DIR);\nthen run muster certs rotate-ca to drop the old CA"
 	case phase == pki.Settled:
-		return fmt.Sprintf("the members accept only the new CA.\nnext: replace your safe copy of %s, which has the old CA;\nif Prometheus still has files of the old CA, run muster monitoring DIR and copy the new ones to it", cluster.PKI.Dir)
+		return fmt.Sprintf("next: replace your safe copy of %s, which has the old CA;\nif Prometheus still has files of the old CA, run muster monitoring DIR and copy the new ones to it", cluster.PKI.Dir)
 	}
 	return ""
 }

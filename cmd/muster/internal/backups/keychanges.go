@@ -80,7 +80,7 @@ func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Mome
 	}
 	if !slices.ContainsFunc(h.Spans, func(span archive.KeyChanges) bool { return len(span.Changes) > 0 }) {
 		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(ZonedFormat)),
-			"pass a whole key, not a prefix, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME; muster backup diff --keys FROM TO lists keys")
+			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME, not a prefix; muster backup diff --keys FROM TO lists keys")
 	}
 	all := deletions(h.Spans)
 	if h.BeforeEdit != nil {
