@@ -205,7 +205,8 @@ func plainLine(e engine.Event) (string, bool) {
 	case engine.Started:
 		return host + ": " + activity(e.Step), e.Host == ""
 	case engine.Failed:
-		return host + ": " + activity(e.Step) + " failed", true
+		// The step confirm ends with a refusal, which the error of the command explains.
+		return host + ": " + activity(e.Step) + " failed", e.Step != "confirm"
 	}
 	return "", false
 }

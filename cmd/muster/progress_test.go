@@ -53,6 +53,8 @@ func TestPlainHeadings(t *testing.T) {
 		{Kind: engine.Done, Step: "roll"},
 		{Kind: engine.Started, Step: "members"},
 		{Kind: engine.Failed, Step: "members", Host: "controller-2"},
+		{Kind: engine.Started, Step: "confirm"},
+		{Kind: engine.Failed, Step: "confirm"},
 		{Kind: engine.Started, Step: "verify"},
 		{Kind: engine.Done, Step: "verify"},
 	} {
