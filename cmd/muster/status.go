@@ -103,10 +103,8 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 	fmt.Fprintf(w, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
 	printMemberTable(w, s, wide)
 	printUsage(w, s)
-	if s.Backups != nil {
-		if text := backupText(*s.Backups); text != "" {
-			fmt.Fprintln(w, text)
-		}
+	if text := backupText(s); text != "" {
+		fmt.Fprintln(w, text)
 	}
 	printProblems(w, s)
 }
@@ -118,13 +116,18 @@ func printVerdict(w io.Writer, s provision.Status) {
 }
 
 // backupText describes the continuous backup; empty if there is none.
-func backupText(b provision.BackupStatus) string {
-	if b.Complete.IsZero() {
+func backupText(s provision.Status) string {
+	b := s.Backups
+	if b == nil || b.Complete.IsZero() {
 		return ""
 	}
 	verified := "not verified yet"
-	if !b.Verified.IsZero() {
+	switch {
+	case !b.Verified.IsZero():
 		verified = "verified " + b.Verified.Local().Format(timeFormat)
+	case slices.ContainsFunc(s.Members, func(m provision.MemberStatus) bool { return m.ServerRelease == "" }):
+		// One member verifies, and its metrics, which also have its release, may be the missing ones.
+		verified = "last verification unknown"
 	}
 	return fmt.Sprintf("continuous backup: complete %s, %s", b.Complete.Local().Format(timeFormat), verified)
 }

@@ -33,9 +33,7 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	for _, m := range status.Members {
 		page.Members = append(page.Members, pageMember(m, now))
 	}
-	if b := status.Backups; b != nil {
-		page.Continuous = backupText(*b)
-	}
+	page.Continuous = backupText(*status)
 	page.Usage = a.pageUsage(ctx, cluster)
 	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))
 	if err != nil {

@@ -22,7 +22,7 @@ const exampleStart = "<!-- make test-manual -->\n```console\n"
 var (
 	example = regexp.MustCompile("(?s)" + exampleStart + ".*?```")
 	// varying matches what differs between two runs: numbers with their units, IDs, times and roles.
-	varying = regexp.MustCompile(`\S*\d\S*( [KMG]?i?B\b)?|not verified yet|verified|leader|follower|degraded|\bok\b|s\b| +`)
+	varying = regexp.MustCompile(`\S*\d\S*( [KMG]?i?B\b)?|not verified yet|last verification unknown|verified|leader|follower|degraded|\bok\b|s\b| +`)
 )
 
 func TestManual(t *testing.T) {
