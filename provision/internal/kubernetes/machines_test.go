@@ -96,7 +96,9 @@ func startMachines(t *testing.T, kind runtimeKind, n int) *machines {
 			w.Must(`cp "$1" "$2"`, filepath.Join(programs, program), h.Path("/usr/bin"))
 		}
 		if kind == withCRIO {
-			w.Must(`cd "$1"; rm usr/bin/{containerd*,ctr}; ln -s /dev/null etc/systemd/system/containerd.service`, h.Path("/"))
+			// Debian enables podman's units, which unmount the store of CRI-O when they end.
+			w.Must(`cd "$1"; rm usr/bin/{containerd*,ctr} etc/systemd/system/*.wants/podman*
+				ln -s /dev/null etc/systemd/system/containerd.service`, h.Path("/"))
 		}
 		for _, disk := range []string{"/var/lib/containerd", "/var/lib/containers", "/var/lib/kubelet"} {
 			h.AddDisk(disk)
