@@ -108,11 +108,13 @@ func (m *machines) podRuns(image string) {
 	})
 }
 
-// checkAdoptedManifest: of kubeadm's manifest muster has changed the image and the startup probe, and
-// added the start guard.
+// checkAdoptedManifest requires that muster has changed only the image and the startup probe, and has
+// added the start guard and the flag of the compressed log.
 func (m *machines) checkAdoptedManifest() {
 	m.t.Helper()
-	out := m.mustOn("controlplane", withoutGuard+" | diff -U0 kubeadms.yaml - || true")
+	const compression = "'    - --compress-raft-log=true'"
+	m.mustOn("controlplane", "grep -Fx "+compression+" /etc/kubernetes/manifests/etcd.yaml")
+	out := m.mustOn("controlplane", withoutGuard+" | grep -Fxv "+compression+" | diff -U0 kubeadms.yaml - || true")
 	m.t.Logf("what has become of kubeadm's manifest:\n%s", out)
 	if !manifestChanges.MatchString(out) {
 		m.t.Error("the difference is not the image and the startup probe")
