@@ -83,6 +83,15 @@ func TestRestoreUnderClients(t *testing.T) {
 					return nil
 				})
 			}
+			defer func() {
+				if !t.Failed() {
+					return
+				}
+				// The revisions show whether the informer or the watch cache has kept the old objects.
+				cached, err := maps.List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
+				t.Logf("informer: revision %s; watch cache: %d objects at revision %s (%v); kube-apiserver says:\n%s",
+					cache.LastSyncResourceVersion(), len(cached.Items), cached.ResourceVersion, err, a.tail())
+			}()
 			create("kept")
 			s.muster("backup", s.path("saved.db"))
 			create("lost-0", "lost-1", "lost-2", "lost-3")
