@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -93,6 +94,7 @@ func TestRestoreUnderClients(t *testing.T) {
 					cache.LastSyncResourceVersion(), len(cached.Items), cached.ResourceVersion, err, a.tail())
 			}()
 			create("kept")
+			s.awaitCompactionKey()
 			s.muster("backup", s.path("saved.db"))
 			create("lost-0", "lost-1", "lost-2", "lost-3")
 			knows("kept", "lost-0", "lost-1", "lost-2", "lost-3")
@@ -103,4 +105,17 @@ func TestRestoreUnderClients(t *testing.T) {
 			knows("kept", "new-0", "new-1", "new-2", "new-3", "new-4", "new-5")
 		})
 	}
+}
+
+// awaitCompactionKey waits for the key that kube-apiserver writes at its first compaction.
+// kube-apiserver 1.37 panics if a restore removes that key, and nothing here would start it again.
+func (s *store) awaitCompactionKey() {
+	s.t.Helper()
+	eventually(s.t, time.Minute, "the first compaction", func() error {
+		got, err := s.client.Get(s.t.Context(), "compact_rev_key")
+		if err == nil && got.Count == 0 {
+			return errors.New("compact_rev_key does not exist")
+		}
+		return err
+	})
 }
