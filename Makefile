@@ -24,7 +24,7 @@ LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
 # The modules beside the product's own. Only lint and its own targets compile the one that needs Kubernetes.
 TESTED_MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance
-MODULES := $(TESTED_MODULES) provision/internal/kubernetes
+MODULES := $(TESTED_MODULES) provision/internal/test/kubernetes
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
 NFPM_VERSION := v2.45.2
@@ -32,11 +32,11 @@ NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
-SCRIPTS += $(addprefix provision/internal/testenv/realhost/,rootfs boot.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
-SCRIPTS += provision/internal/kubeadm/lifecycle/testdata/prepare provision/internal/lab/testdata/ansible/certificates
+SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
+SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
-CLUSTER_PACKAGES := muster/provision muster/provision/internal/drill muster/cmd/muster
+CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
   test-clients test-arm64 test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
@@ -76,7 +76,7 @@ CHAOS_RELEASES ?= $(RELEASED_PROGRAMS) .cache/released-7ce39c2e06bf2e97ba2695f44
 # The files of real test hosts belong to root, so they stay outside the checkout.
 ROOTFS ?= /var/cache/muster-test
 AS_ROOT := $(if $(filter 0,$(shell id -u)),env,sudo --preserve-env env "PATH=$(PATH)")
-LAB_TEST = $(GO) test -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
+LAB_TEST = $(GO) test -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/test/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
 
 ##@ Build
 
@@ -197,11 +197,11 @@ chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 
 	cd kvserver/test/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
-	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
+	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
 	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with muster apply under load, and go back
-	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
+	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/test/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-backup: .cache/s3-servers ## write the continuous backup to SeaweedFS and rclone under load, and to a faulty store with SEEDS (50)
@@ -245,25 +245,25 @@ test-runaway: $(KUBERNETES) ## fill the quota of musterd and of etcd through a r
 
 test-kubernetes: test-partial-restore $(LINT) $(ROOTFS)/nodes ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
 	examples/lab/require ip:iproute2 ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
-	cd provision/internal/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
-	cd provision/internal/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
+	cd provision/internal/test/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
+	cd provision/internal/test/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
 
 test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, single, events or adopted selects)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
-	provision/internal/kubeadm/lifecycle/testdata/prepare .cache/kubeadm
-	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/kubeadm/lifecycle \
+	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
 
 test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (root)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client
-	[ -d .cache/hosts-rootfs ] || provision/internal/testenv/realhost/rootfs .cache/hosts-rootfs busybox nftables rust-coreutils sudo-rs
-	$(GO) test -count=1 -v -timeout 1h ./provision/internal/hardened $(TESTFLAGS) \
+	[ -d .cache/hosts-rootfs ] || provision/internal/test/testenv/realhost/rootfs .cache/hosts-rootfs busybox nftables rust-coreutils sudo-rs
+	$(GO) test -count=1 -v -timeout 1h ./provision/internal/test/hardened $(TESTFLAGS) \
 	  -hosts.rootfs $(abspath .cache/hosts-rootfs) -hosts.programs $(abspath bin)
 
 test-adoption: build $(addprefix .cache/etcd/,3.4 3.5 3.6 3.7) ## adopt and return 30 generated installations of etcd on real hosts (root, micromamba; TESTFLAGS="-adoption.seeds 60")
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl
-	provision/internal/kubeadm/lifecycle/testdata/prepare .cache/kubeadm
-	$(GO) test -count=1 -v -timeout 3h ./provision/internal/installations $(TESTFLAGS) \
+	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 3h ./provision/internal/test/installations $(TESTFLAGS) \
 	  -adoption.files $(abspath .cache/kubeadm) -adoption.etcds $(abspath .cache/etcd) -adoption.programs $(abspath bin)
 
 fuzz: ## run each fuzz target for FUZZTIME (1m)
@@ -307,7 +307,7 @@ bench-faults: ## compare how long musterd and etcd pause after faults (20 minute
 
 bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated nodes (40 to 80 minutes and the builds of Kubernetes)
 	examples/lab/require ssh-keygen:openssh-client
-	cd provision/internal/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
+	cd provision/internal/test/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
 
 bench-top: ## measure the time and the memory of muster top on a million keys, and how it delays puts (2 minutes)
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
@@ -325,7 +325,7 @@ $(ROOTFS)/lab: PACKAGES := iptables python3
 $(ROOTFS)/nodes: PACKAGES := containerd runc jq podman conmon containernetworking-plugins iptables
 $(ROOTFS)/lab $(ROOTFS)/nodes:
 	examples/lab/require mmdebstrap:mmdebstrap
-	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/testenv/realhost/rootfs $@ $(PACKAGES)
+	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/test/testenv/realhost/rootfs $@ $(PACKAGES)
 
 # It has only what the README names. .ci/readme adds Go.
 $(ROOTFS)/minimal:

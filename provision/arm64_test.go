@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 var arm64 = flag.String("arm64", "", "directory with the programs for linux/arm64; make test-arm64 builds them")

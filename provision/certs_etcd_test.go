@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"muster/pki"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 var etcdMembers = flag.Int("etcd-members", 1, "number of members in the tests that rotate the CA of etcd and restore etcd")

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/simulated"
 )
 

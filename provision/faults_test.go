@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
 )

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/engine"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/simulated"

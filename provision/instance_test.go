@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"muster/provision/engine"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"

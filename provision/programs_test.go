@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/remote"
 )
 

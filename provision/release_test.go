@@ -11,7 +11,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/recovery"
 	"muster/provision/snapshot"
 )

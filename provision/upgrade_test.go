@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 // An upgrade that etcd does not survive is refused before anything changes.

@@ -13,11 +13,11 @@ import (
 )
 
 // prepared returns a function that builds a program once, in the directory that the tests of
-// provision use too. See provision/internal/testenv.
+// provision use too. See provision/internal/test/testenv.
 func prepared(name string) func() (string, error) {
 	return sync.OnceValues(func() (string, error) {
 		var errs bytes.Buffer
-		cmd := exec.Command("go", "run", "muster/provision/internal/testenv/prepare", name)
+		cmd := exec.Command("go", "run", "muster/provision/internal/test/testenv/prepare", name)
 		cmd.Stderr = &errs
 		path, err := cmd.Output()
 		if err != nil {

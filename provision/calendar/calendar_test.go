@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/randomtest"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 func TestValid(t *testing.T) {

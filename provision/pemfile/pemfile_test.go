@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 // TestFault has openssl write files in its formats, and follows the hints.

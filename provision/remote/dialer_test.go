@@ -21,7 +21,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 func testContext(t *testing.T) context.Context {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 func TestRelayWithOneSessionPerConnection(t *testing.T) {

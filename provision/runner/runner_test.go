@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"muster/provision/desired"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 // The functions share a shell with the scripts that call them: whatever such a

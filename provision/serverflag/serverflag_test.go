@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 // TestChecksAreMusterds compares the answers with those of musterd itself.

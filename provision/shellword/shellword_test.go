@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/randomtest"
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 func TestQuote(t *testing.T) {

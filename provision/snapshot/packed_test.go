@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/testenv"
+	"muster/provision/internal/test/testenv"
 )
 
 // TestPackedSnapshot packs a snapshot with the usual programs, and follows the hint.

@@ -1,0 +1,52 @@
+//go:build linux
+
+package drill
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/provision/internal/test/testenv"
+)
+
+// programs are the programs under test.
+type programs struct {
+	// muster has launchers of musterd and musterctl beside it, and installs those.
+	muster  string
+	musterd string
+	// onlyHints is set for releases whose status has no findings.
+	onlyHints bool
+}
+
+func preparePrograms(t *testing.T, dir string) programs {
+	run := func(name string, args ...string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", cmd, err, out)
+		}
+		return string(out)
+	}
+	if dir == "" {
+		testenv.Program(t, "muster")
+		dir = testenv.Programs(t)
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	launchers := t.TempDir()
+	for _, name := range []string{"musterd", "musterctl"} {
+		if err := testenv.BuildLauncher(filepath.Join(launchers, name), filepath.Join(dir, name), testenv.Thrifty); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := programs{muster: filepath.Join(launchers, "muster"), musterd: filepath.Join(dir, "musterd")}
+	run("cp", filepath.Join(dir, "muster"), p.muster)
+	// The flag was released together with the findings.
+	p.onlyHints = !strings.Contains(run(p.muster, "apply", "--help"), "--new-cluster")
+	return p
+}

@@ -1,0 +1,185 @@
+package installations
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/pki"
+	"muster/provision/internal/test/testenv/realhost"
+	"muster/provision/member"
+)
+
+const password = "secret"
+
+func (s *site) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) await(what string, try func(context.Context) error) {
+	s.t.Helper()
+	for deadline := time.Now().Add(3 * time.Minute); ; <-time.After(500 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(s.t.Context(), 10*time.Second)
+		err := try(ctx)
+		if cancel(); err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("%s: %v", what, err)
+		}
+	}
+}
+
+// client is a program on a host with a URL, and with the certificates in a directory of the workstation.
+type client struct {
+	host     *realhost.Host
+	url      string
+	config   *tls.Config
+	password string
+}
+
+func (s *site) client(h *realhost.Host, url, dir string) client {
+	read := func(name string) []byte {
+		text, err := os.ReadFile(filepath.Join(s.Dir, dir, name))
+		s.check(err)
+		return text
+	}
+	config, err := member.TLS(read("ca.crt"), pki.Pair{Cert: read("client.crt"), Key: read("client.key")})
+	s.check(err)
+	config.MaxVersion = tls.VersionTLS12 // for which cipher-suites counts
+	return client{h, url, config, choose(s.has("users"), password, "")}
+}
+
+func (c client) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	if name, port, _ := net.SplitHostPort(address); net.ParseIP(name) == nil {
+		address = net.JoinHostPort(c.host.Address, port)
+	}
+	return c.host.Dial(ctx, address)
+}
+
+func (c client) use(do func(*clientv3.Client) error) error {
+	etcd, err := member.ConnectAsRoot(c.password, c.url, c.config, c.dial)
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	return do(etcd)
+}
+
+// contents describes the keys that fill has written, the leases and the users.
+func (s *site) contents(c client) (text string) {
+	s.t.Helper()
+	s.await("read at "+c.url, func(ctx context.Context) error {
+		return c.use(func(etcd *clientv3.Client) error {
+			keys, keysErr := etcd.Get(ctx, "/data/", clientv3.WithPrefix())
+			leases, leasesErr := etcd.Leases(ctx)
+			users, usersErr := etcd.UserList(ctx)
+			if err := errors.Join(keysErr, leasesErr, usersErr); err != nil {
+				return err
+			}
+			text = fmt.Sprint(keys.Kvs, leases.Leases, slices.DeleteFunc(users.Users, func(name string) bool { return name == pki.HealthcheckUser }))
+			return nil
+		})
+	})
+	return text
+}
+
+func (s *site) fill(c client) {
+	s.contents(c)
+	ctx, must := s.t.Context(), func(_ any, err error) { s.t.Helper(); s.check(err) }
+	s.check(c.use(func(etcd *clientv3.Client) error {
+		lease, err := etcd.Grant(ctx, 7200)
+		s.check(err)
+		for i := range 10 {
+			must(etcd.Put(ctx, fmt.Sprint("/data/", i%7), fmt.Sprint(i), clientv3.WithLease(choose(i == 5, lease.ID, 0))))
+		}
+		must(etcd.Compact(ctx, 4))
+		for range choose(s.has("aged"), 170, 0) { // these requests stay only in the WAL
+			must(etcd.Delete(ctx, strings.Repeat("x", 1<<20)))
+		}
+		if s.has("repaired") { // as after a restore without flags
+			must(etcd.MemberUpdate(ctx, lease.MemberId, []string{"http://localhost:2380"}))
+		}
+		if s.has("users") {
+			must(etcd.UserAdd(ctx, "root", password))
+			must(etcd.RoleAdd(ctx, "root"))
+			must(etcd.UserGrantRole(ctx, "root", "root"))
+			must(etcd.AuthEnable(ctx))
+		}
+		return nil
+	}))
+	if s.has("aged") {
+		s.await("etcd deletes its first WAL file", func(context.Context) error {
+			_, err := c.host.Run("! ls " + cmp.Or(s.wal, s.data+"/member/wal") + "/0000000000000000-*")
+			return err
+		})
+	}
+	if s.has("v2") {
+		web := http.Client{Transport: &http.Transport{DialContext: c.dial, TLSClientConfig: c.config, DisableKeepAlives: true}}
+		response, err := web.PostForm(c.url+"/v2/keys/queue", url.Values{"value": {"1"}})
+		s.check(err)
+		response.Body.Close()
+	}
+}
+
+// write puts new keys until the returned function is called, which returns those that were acknowledged.
+func (s *site) write(c client) (stop func() []string) {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var written []string
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for ; ctx.Err() == nil; <-time.After(time.Second) {
+			_ = c.use(func(etcd *clientv3.Client) error {
+				for ; ; <-time.After(100 * time.Millisecond) {
+					key := fmt.Sprint("/load/", time.Now().UnixNano())
+					call, end := context.WithTimeout(ctx, 3*time.Second)
+					_, err := etcd.Put(call, key, "")
+					if end(); err != nil {
+						return err
+					}
+					written = append(written, key)
+				}
+			})
+		}
+	})
+	return func() []string {
+		cancel()
+		writing.Wait()
+		if len(written) == 0 {
+			s.t.Errorf("nothing was written at %s", c.url)
+		}
+		return written
+	}
+}
+
+func (s *site) mustHave(c client, keys []string) {
+	s.check(c.use(func(etcd *clientv3.Client) error {
+		got, err := etcd.Get(s.t.Context(), "/load/", clientv3.WithPrefix())
+		s.check(err)
+		missing := slices.Clone(keys)
+		for _, kv := range got.Kvs {
+			missing = slices.DeleteFunc(missing, func(key string) bool { return key == string(kv.Key) })
+		}
+		if len(missing) > 0 {
+			s.t.Errorf("%s has lost %d of %d acknowledged writes", c.host.Name, len(missing), len(keys))
+		}
+		_, err = etcd.Put(s.t.Context(), "/last", "")
+		return err
+	}))
+}

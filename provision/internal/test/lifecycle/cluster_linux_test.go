@@ -1,0 +1,200 @@
+package lifecycle
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/kvserver/test/support/kubeworks"
+	"muster/provision/internal/test/testenv/realhost"
+)
+
+var (
+	files    = flag.String("kubeadm.files", "", "directory that testdata/prepare has filled")
+	programs = flag.String("kubeadm.programs", "", "directory with muster, musterd and musterctl")
+	hold     = flag.Duration("kubeadm.hold", 0, "keep the nodes for this time after a failure")
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *files != "" {
+		if err := realhost.Isolate(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+	}
+	os.Exit(m.Run())
+}
+
+const (
+	kubectl  = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s "
+	dataDisk = "/var/lib/fast"
+)
+
+// cluster is three nodes, their load balancer and the workstation.
+type cluster struct {
+	*realhost.Workstation
+	t       *testing.T
+	nodes   []*realhost.Host
+	stacked bool
+	writer  *writer
+	// api is the client of the administrator.
+	api     *http.Client
+	checker kubeworks.Checker
+}
+
+func newCluster(t *testing.T, stacked bool) *cluster {
+	w := realhost.NewWorkstation(t, *programs+"/muster", *programs+"/musterd", *programs+"/musterctl")
+	c := &cluster{Workstation: w, t: t, stacked: stacked}
+	c.checker = kubeworks.Checker{
+		Pod: `nodeName: cp1, hostNetwork: true, automountServiceAccountToken: false, terminationGracePeriodSeconds: 0, tolerations: [{operator: Exists}],
+  containers: [{name: c, image: "localhost:1/pause:sandbox"}]`,
+		Patience: 4 * time.Minute,
+	}
+	overlay, err := filepath.Abs("../testenv/realhost/testdata/node")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := 1; i <= 3; i++ {
+		n := w.NewHost(*files+"/rootfs", fmt.Sprint("cp", i), 10+i)
+		w.Must(`cp -r "$1/." "$2"`, overlay, n.Path("/"))
+		n.Mount(*files+"/kubernetes", "/opt/kubernetes", "ro")
+		for _, disk := range []string{"/var/lib/containerd", "/var/lib/kubelet", dataDisk} {
+			n.AddDisk(disk)
+		}
+		n.Boot()
+		n.Must("ln -s /opt/kubernetes/old/kube* /usr/bin; systemctl enable --now kubelet")
+		importImages(n, "pause etcd old")
+		c.nodes = append(c.nodes, n)
+	}
+	startBalancer(t, c.nodes)
+	t.Cleanup(c.explainFailure)
+	return c
+}
+
+func importImages(n *realhost.Host, names string) {
+	n.Must("systemctl start containerd; for name in " + names + "; do ctr -n k8s.io images import /opt/kubernetes/$name.tar; done")
+}
+
+func (c *cluster) explainFailure() {
+	if !c.t.Failed() {
+		return
+	}
+	for _, n := range c.nodes {
+		out, _ := n.Run("{ journalctl -u kubelet -u muster-image -n 15 -o cat; tail -n 5 /var/log/pods/*/{etcd,kube-apiserver}/*.log; } | cut -c-400")
+		c.t.Logf("%s:\n%s", n.Name, out)
+	}
+	<-time.After(*hold)
+}
+
+func (c *cluster) read(path string) string {
+	c.t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(text)
+}
+
+// block returns the first fenced block of a language below a heading of a page in docs.
+func (c *cluster) block(page, heading, language string) string {
+	c.t.Helper()
+	_, section, _ := strings.Cut(c.read("../../../../docs/"+page), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	found := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(section)
+	if found == nil {
+		c.t.Fatalf("%s has no %s block below %q", page, language, heading)
+	}
+	return found[1]
+}
+
+// follow runs the commands below a heading, with pairs of words replaced.
+func (c *cluster) follow(page, heading string, replace ...string) string {
+	c.t.Helper()
+	began := time.Now()
+	out := c.Must(strings.NewReplacer(replace...).Replace(c.block(page, heading, "sh")))
+	c.t.Logf("%s took %v\n%s", heading, time.Since(began).Round(time.Second), out)
+	return out
+}
+
+// await repeats a script until it succeeds.
+func (c *cluster) await(run func(string) (string, error), script string) string {
+	c.t.Helper()
+	for deadline := time.Now().Add(8 * time.Minute); ; <-time.After(3 * time.Second) {
+		out, err := run(script)
+		if err == nil {
+			return out
+		}
+		if time.Now().After(deadline) {
+			c.t.Fatalf("%s: %v", script, err)
+		}
+	}
+}
+
+func (c *cluster) contains(text string, wanted ...string) {
+	c.t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			c.t.Errorf("%q is missing in:\n%s", want, text)
+		}
+	}
+}
+
+// serves checks that Kubernetes works, on a store that muster does not operate.
+func (c *cluster) serves(nodes ...*realhost.Host) {
+	c.t.Helper()
+	c.works(nodes, nil)
+}
+
+func (c *cluster) works(nodes []*realhost.Host, store kubeworks.Store) {
+	c.t.Helper()
+	var servers []kubeworks.Server
+	for _, n := range nodes {
+		servers = append(servers, kubeworks.NewServer(c.api, n.Address+":6443", ""))
+	}
+	if err := c.checker.Check(servers, store); err != nil {
+		c.t.Fatal(err)
+	}
+	c.hasWrites(nodes...)
+}
+
+// hasWrites waits for the nodes, and finds every acknowledged object through each of them.
+func (c *cluster) hasWrites(nodes ...*realhost.Host) {
+	c.t.Helper()
+	for _, n := range nodes {
+		own := kubectl + "--server https://" + n.Address + ":6443 "
+		c.await(n.Run, own+"get --raw /readyz; "+own+"wait --for condition=Ready node/"+n.Name)
+		written := c.writer.acknowledged()
+		stored := c.await(n.Run, own+"get configmaps -o name")
+		for _, name := range written {
+			if !strings.Contains(stored, "/"+name+"\n") {
+				c.t.Fatalf("%s does not have the ConfigMap %s", n.Name, name)
+			}
+		}
+	}
+}
+
+// settled is serves for a cluster of muster, which must be healthy and need no change.
+func (c *cluster) settled(nodes ...*realhost.Host) {
+	c.t.Helper()
+	c.works(nodes, func(below string) ([]string, error) {
+		keys, err := c.Run("muster ctl -- get --prefix --keys-only 2>/dev/null /registry" + below)
+		return strings.Fields(keys), err
+	})
+	workstation := func(script string) (string, error) { return c.Run(script) }
+	c.await(workstation, "muster status >status; ! grep kube-apiserver status")
+	c.contains(c.await(workstation, `muster plan 2>&1 | tee plan || true; ! grep -q 'not checked' plan`), "nothing to do")
+}
+
+// doctor returns the findings and warnings. It ignores the exit code: the disk may be slow.
+func (c *cluster) doctor() string {
+	out, _ := c.Run("muster doctor -o json")
+	c.contains(out, `"findings"`)
+	return out
+}
