@@ -74,7 +74,8 @@ type simulation struct {
 	writes int
 	// every and keep, unless 0, are the settings of the next leader.
 	every, keep time.Duration
-	key         *age.X25519Identity // nil without encryption
+	key         *age.X25519Identity      // nil without encryption
+	role        *objectstore.Environment // nil with a credentials file
 	step        func(context.Context) error
 }
 
@@ -99,6 +100,13 @@ func (s *simulation) elect() {
 	}
 	writer, err := archive.NewWriter(config)
 	check(s.T, err)
+	if s.role != nil {
+		place := objectstore.BucketConfig(s.store.place)
+		place.Credentials = ""
+		store, err := s.role.OpenBucket(place)
+		check(s.T, err)
+		writer.Use(store)
+	}
 	step, resign := writer.Steps()
 	s.step = step
 	s.Cleanup(resign)

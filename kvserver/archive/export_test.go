@@ -1,6 +1,13 @@
 package archive
 
-import "context"
+import (
+	"context"
+
+	"muster/kvserver/internal/objectstore"
+)
+
+// Use replaces the store of a writer that does not run yet.
+func (w *Writer) Use(store objectstore.Store) { w.store = store }
 
 // Steps lets a test run the intervals of a new leader one by one. Each waits for its jobs.
 func (w *Writer) Steps() (step func(context.Context) error, resign func()) {

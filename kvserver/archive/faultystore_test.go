@@ -48,6 +48,7 @@ var faults = []fault{down, throttles, refusesDeletes, refusesRewrites, refusesSn
 // and refuses optional forms of a list.
 type faultyStore struct {
 	t          *testing.T
+	clock      clockwork.Clock
 	place      archive.Place
 	objects    *s3mem.Backend
 	s3         http.Handler
@@ -62,7 +63,7 @@ type faultyStore struct {
 const bucket = "backups"
 
 func newFaultyStore(t *testing.T, clock clockwork.Clock) *faultyStore {
-	s := &faultyStore{t: t, objects: s3mem.New(s3mem.WithTimeSource(clock))}
+	s := &faultyStore{t: t, clock: clock, objects: s3mem.New(s3mem.WithTimeSource(clock))}
 	check(t, s.objects.CreateBucket(bucket))
 	s.s3 = gofakes3.New(s.objects, gofakes3.WithTimeSource(clock), gofakes3.WithTimeSkewLimit(0)).Server()
 	s.fault.Store(healthy)
@@ -84,7 +85,12 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	query, name := r.URL.Query(), strings.TrimPrefix(r.URL.Path, "/"+bucket+"/")
 	completes := r.Method == http.MethodPost && query.Has("uploadId") || r.Method == http.MethodPut && !query.Has("uploadId")
 	deletes := r.Method == http.MethodDelete && !query.Has("uploadId")
+	keysEnd, _ := time.Parse(time.RFC3339, r.Header.Get("X-Amz-Security-Token"))
 	switch f := s.fault.Load(); {
+	case r.Header.Get("Authorization") == "":
+		refuse(http.StatusForbidden, "AccessDenied")
+	case !keysEnd.IsZero() && s.clock.Now().After(keysEnd):
+		refuse(http.StatusBadRequest, "ExpiredToken")
 	case f == down, f == throttles && s.requests.Add(1)%5 == 0:
 		refuse(http.StatusServiceUnavailable, "SlowDown")
 	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "",

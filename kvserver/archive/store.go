@@ -84,5 +84,5 @@ func (p Place) open(diskRecord string) (objectstore.Store, error) {
 	if filepath.IsAbs(p.URL) {
 		return objectstore.OpenDirectory(p.URL, diskRecord), nil
 	}
-	return objectstore.OpenBucket(objectstore.BucketConfig(p))
+	return objectstore.Environment{}.OpenBucket(objectstore.BucketConfig(p))
 }

@@ -1,9 +1,12 @@
 package objectstore
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 
@@ -11,6 +14,22 @@ import (
 
 	"muster/kvserver/hint"
 )
+
+// dialOnly keeps a test away from the real services of AWS.
+func dialOnly(t *testing.T, server *httptest.Server) func(context.Context, string, string) (net.Conn, error) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address != server.Listener.Addr().String() {
+			t.Errorf("the client dials %s", address)
+			return nil, net.ErrClosed
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+}
 
 func TestAnswersOfAWS(t *testing.T) {
 	const elsewhere = "IllegalLocationConstraintException"
@@ -37,11 +56,11 @@ func TestAnswersOfAWS(t *testing.T) {
 				fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", c.code, c.message)
 			}))
 			defer server.Close()
-			keys := credentials.NewStaticV4("id", "secret", "")
-			if c.noKeys { // a chain in which no source has keys; the real one would ask the metadata service
-				keys = credentials.NewChainCredentials(nil)
+			config := BucketConfig{URL: "s3://bucket/prod", Endpoint: server.URL}
+			if !c.noKeys {
+				config.Credentials = keysFile(t, idAndSecret+"secret")
 			}
-			store, err := BucketConfig{URL: "s3://bucket/prod", Endpoint: server.URL}.open(keys)
+			store, err := Environment{Role: credentials.IAM{Endpoint: server.URL}, Dial: dialOnly(t, server)}.OpenBucket(config)
 			check(t, err)
 			if _, err = store.List(t.Context()); (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
 				t.Errorf("%v; hint: %s", err, hint.Of(err))

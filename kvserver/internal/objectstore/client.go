@@ -2,8 +2,10 @@ package objectstore
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -27,17 +29,16 @@ const (
 	tries = 4
 )
 
-// OpenBucket returns the store in a bucket. It does not contact it.
-func OpenBucket(c BucketConfig) (Store, error) {
-	// The role of the machine comes from a local address, and never through the proxy of the store.
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.IAM{Client: &http.Client{Timeout: requestTimeout}}})
-	if c.Credentials != "" {
-		keys = credentials.New(&keyFile{credentials.FileAWSCredentials{Filename: c.Credentials}})
-	}
-	return c.open(keys)
+// Environment is what a bucket uses of its machine. Only tests need another one than the zero value.
+type Environment struct {
+	// Role says where the keys of the machine come from, unless the AWS variables do.
+	Role credentials.IAM
+	// Dial, unless nil, makes every connection: to the store, and for the keys.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-func (c BucketConfig) open(keys *credentials.Credentials) (Store, error) {
+// OpenBucket returns the store in a bucket. It does not contact it.
+func (e Environment) OpenBucket(c BucketConfig) (Store, error) {
 	place, err := url.Parse(c.URL)
 	if err != nil {
 		return nil, err
@@ -49,6 +50,13 @@ func (c BucketConfig) open(keys *credentials.Credentials) (Store, error) {
 	transport, err := c.transport()
 	if err != nil {
 		return nil, err
+	}
+	if e.Dial != nil {
+		transport.DialContext = e.Dial
+	}
+	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, e.role()})
+	if c.Credentials != "" {
+		keys = credentials.New(&keyFile{credentials.FileAWSCredentials{Filename: c.Credentials}})
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: keys, Secure: endpoint.Scheme == "https", Transport: unsignedRefusal{regionFinder{transport}}, Region: c.Region, MaxRetries: tries,

@@ -28,7 +28,7 @@ func TestSettingsReachTheRequest(t *testing.T) {
 	}))
 	defer proxy.Close()
 	for style, want := range map[string]string{"path": "localhost:1/bucket/prod/a", "virtual": "bucket.localhost:1/prod/a"} {
-		store, err := OpenBucket(BucketConfig{
+		store, err := Environment{}.OpenBucket(BucketConfig{
 			URL: "s3://bucket/prod", Endpoint: "http://localhost:1", Credentials: keysFile(t, idAndSecret+"s"), Region: "moon-1", Addressing: style, Proxy: proxy.URL,
 		})
 		check(t, err)
