@@ -343,3 +343,17 @@ func TestResetOfAClusterForEventsKeepsTheCertificates(t *testing.T) {
 	}
 	l.delivered(master, l.hosts[0])
 }
+
+// The removal of a host needs nothing from the machine of a kube-apiserver, which may even be off.
+func TestRemoveBesideAnAPIServerMachine(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.mustApply()
+	l.load(fmt.Sprintf("kubernetes:\n  apiservers: [{name: master, address: 127.0.0.1, ssh: {port: %d}}]\n", freePorts(t, 1)[0]))
+	if _, err := Remove(l.context(), l.cluster, l.opts, l.hosts[1].Name(), ResetOptions{}); err != nil {
+		l.fatal(err)
+	}
+	if exists(t, l.hosts[1].Path("/etc/systemd/system/musterd.service")) {
+		t.Error("the unit is still there")
+	}
+}

@@ -153,7 +153,9 @@ func (r *Removal) Preflight(context.Context) error {
 	if err != nil {
 		return err
 	}
-	more, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return a.Controller() != nil || a.OnlyCalls }), preflight.Privilege)
+	// The removal of one host neither connects to the machines of the kube-apiservers nor changes them.
+	changed := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return r.Host != "" || a.Controller() != nil || a.OnlyCalls })
+	more, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(changed, preflight.Privilege)
 	if err != nil {
 		return err
 	}
