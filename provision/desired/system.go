@@ -54,7 +54,7 @@ func (p Programs) directories() []Directory {
 func (s System) supported(unit []byte) []byte {
 	since := map[string]int{ // systemd.exec(5)
 		"ProtectHostname": 242, "RestrictSUIDSGID": 242, "ProtectKernelLogs": 244,
-		"ProtectClock": 245, "ProcSubset": 247, "ProtectProc": 247,
+		"ProtectClock": 245, "ProtectProc": 247,
 	}
 	var kept []byte
 	for line := range bytes.Lines(unit) {

@@ -60,10 +60,13 @@ func (d *diagnosis) lagging() {
 
 func (d *diagnosis) crashes() {
 	for _, h := range d.only(func(h host) bool { return h.Crash != "" && h.Member.Serves }) {
-		next := Command{Logs, h.Name}
+		next, when := Command{Logs, h.Name}, "within the last hour"
+		if h.CrashUndated {
+			when = "at an unknown time"
+		}
 		d.add(Finding{
 			Where: h.Name, Code: MemberRestarted, Warning: true, Needs: Inspection, Next: next, Remedy: next.run(),
-			What: fmt.Sprintf("%s was restarted within the last hour (%d in all): %s", h.Unit, h.Restarts, h.Crash),
+			What: fmt.Sprintf("%s was restarted %s (%d in all): %s", h.Unit, when, h.Restarts, h.Crash),
 		})
 	}
 }

@@ -176,7 +176,9 @@ type Host struct {
 	// Restarts counts the starts by systemd or the kubelet. Crash is the reason of the last one, if that was recent.
 	Restarts int
 	Crash    string
-	Settings Settings
+	// CrashUndated reports that its time is unknown.
+	CrashUndated bool `json:",omitzero"`
+	Settings     Settings
 
 	Member Member
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.

@@ -88,7 +88,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 		return h
 	}
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
-	h.Log, h.Crash = of.Log.Value.Lines, of.Log.Value.Crash
+	h.Log, h.Crash, h.CrashUndated = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Undated
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
 	}

@@ -21,6 +21,8 @@ type Log struct {
 	MissingProgram string `json:",omitzero"`
 	// Crash is the reason for a recent restart of a member that serves.
 	Crash string `json:",omitzero"`
+	// Undated reports that the restart may not be recent: under the unit of 0.5.0 a member does not know its start.
+	Undated bool `json:",omitzero"`
 }
 
 // logScript prints the program $1 if it is missing, and then $2 lines of the log.
@@ -29,8 +31,9 @@ unit_log "$2" || true`
 
 func readLog(ctx context.Context, h *Host, to *OfHost) {
 	facts, serves := to.Facts.Value, to.serves()
-	started := time.Unix(int64(to.Metrics.Value.Values[report.ProcessStart]), 0).Add(-facts.ClockOffset)
-	if !facts.Installed || facts.Unprivileged || serves && (facts.Restarts == 0 || time.Since(started) > time.Hour) {
+	start, dated := to.Metrics.Value.Values[report.ProcessStart]
+	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.ClockOffset)) > time.Hour
+	if !facts.Installed || facts.Unprivileged || serves && (facts.Restarts == 0 || longAgo) {
 		return
 	}
 	program, count := path.Join(h.Want.Programs.Dir, h.Want.Programs.Server), "20"
@@ -44,7 +47,7 @@ func readLog(ctx context.Context, h *Host, to *OfHost) {
 		log.MissingProgram = missing
 	}
 	if serves {
-		log = Log{Crash: crashIn(log.Lines)}
+		log = Log{Crash: crashIn(log.Lines), Undated: !dated}
 		if log.Crash == "" && !h.unit().IsPod() { // the kubelet also counts reboots, and restarts by muster
 			log.Crash = "the end of the log has no reason"
 		}

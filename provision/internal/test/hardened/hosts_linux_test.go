@@ -68,7 +68,7 @@ printf '%s\n' '#!/bin/sh' '[ "$1" = --version ] || exec /usr/bin/systemctl "$@"'
 chmod +x /opt/systemctl; prefer /opt/systemctl systemctl`,
 			inventory: "backup: {schedule: daily}",
 			check: `for file in $unit ${unit%.service}-backup.service; do
-	lacks '^(PrivateUsers|ProcSubset|Protect(Proc|Clock|KernelLogs|Hostname)|RestrictSUIDSGID)=' $file
+	lacks '^(PrivateUsers|Protect(Proc|Clock|KernelLogs|Hostname)|RestrictSUIDSGID)=' $file
 	grep ^ProtectSystem= $file
 done
 systemctl start musterd-backup`,
