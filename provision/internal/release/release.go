@@ -11,7 +11,7 @@ import (
 
 // testedDistance is from how many minor versions before this release TestRollingUpgrade upgrades a
 // cluster, and goes back.
-const testedDistance = 4
+const testedDistance = 5
 
 // Change is the replacement of the musterd of a member.
 type Change struct {
