@@ -15,7 +15,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/hint"
-	"muster/provision/internal/census"
+	"muster/provision/internal/keyusage"
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/serverflag"
@@ -23,15 +23,15 @@ import (
 
 type (
 	// Usage says what fills a store. Its JSON form is stable.
-	Usage = census.Report
+	Usage = keyusage.Report
 	// UsageGroup is a resource, a namespace or a prefix in a Usage.
-	UsageGroup = census.Group
+	UsageGroup = keyusage.Group
 	// UsageOptions say what a Usage counts.
-	UsageOptions = census.Options
+	UsageOptions = keyusage.Options
 	// UsageBackup is a snapshot to count.
-	UsageBackup = census.Backup
+	UsageBackup = keyusage.Backup
 	// UsageEndpoint is a member that the workstation reaches without an inventory.
-	UsageEndpoint = census.Member
+	UsageEndpoint = keyusage.Member
 )
 
 // TopOptions say how a running cluster is observed.
@@ -47,12 +47,12 @@ type TopOptions struct {
 
 // TopOfBackup counts what fills a snapshot.
 func TopOfBackup(ctx context.Context, backup UsageBackup, o UsageOptions) (*Usage, error) {
-	return census.OfBackup(ctx, backup, o)
+	return keyusage.OfBackup(ctx, backup, o)
 }
 
 // TopOfEndpoints counts what fills the store of any running cluster with etcd's API.
 func TopOfEndpoints(ctx context.Context, endpoints []UsageEndpoint, how TopOptions) error {
-	return how.run(ctx, "check --endpoints, --cacert, --cert and --key: they are those of etcdctl", func() ([]census.Member, error) { return endpoints, nil })
+	return how.run(ctx, "check --endpoints, --cacert, --cert and --key: they are those of etcdctl", func() ([]keyusage.Member, error) { return endpoints, nil })
 }
 
 // Top counts what fills the store of a running cluster. It changes nothing, and one member is
@@ -72,34 +72,34 @@ func Top(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOpti
 	if err != nil {
 		return err
 	}
-	return topOfHosts(ctx, cluster, o, how, func(h *engine.Host) (census.Member, error) {
+	return topOfHosts(ctx, cluster, o, how, func(h *engine.Host) (keyusage.Member, error) {
 		var flags map[string]string
 		for _, entry := range cluster.Hosts {
 			if entry.Name == h.Name {
 				flags = entry.Server.Flags
 			}
 		}
-		return census.Member{URL: h.Serving.ClientURL, TLS: config, Musterd: cluster.Server.Binary == "", Quota: serverflag.Quota(flags)}, nil
+		return keyusage.Member{URL: h.Serving.ClientURL, TLS: config, Musterd: cluster.Server.Binary == "", Quota: serverflag.Quota(flags)}, nil
 	})
 }
 
 // TopOfEtcd is Top for an etcd that muster did not install. Of the cluster it
 // uses only how the hosts are reached. The client certificate is read from a host, and stays in memory.
 func TopOfEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, how TopOptions) error {
-	return topOfHosts(ctx, hosts, o, how, func(h *engine.Host) (census.Member, error) {
+	return topOfHosts(ctx, hosts, o, how, func(h *engine.Host) (keyusage.Member, error) {
 		old, err := adoption.FindOld(ctx, h)
 		if err != nil {
-			return census.Member{}, hint.Add(err, "reach the etcd from this machine with --endpoints, or log in as a user who may become root")
+			return keyusage.Member{}, hint.Add(err, "reach the etcd from this machine with --endpoints, or log in as a user who may become root")
 		}
 		config, err := old.ClientTLS()
 		if err != nil {
-			return census.Member{}, hint.Add(err, "pass a certificate with --endpoints, --cert and --key")
+			return keyusage.Member{}, hint.Add(err, "pass a certificate with --endpoints, --cert and --key")
 		}
-		return census.Member{URL: old.ClientURL(), TLS: config, Quota: serverflag.Quota(old.Flags)}, nil
+		return keyusage.Member{URL: old.ClientURL(), TLS: config, Quota: serverflag.Quota(old.Flags)}, nil
 	})
 }
 
-func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions, describe func(*engine.Host) (census.Member, error)) error {
+func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions, describe func(*engine.Host) (keyusage.Member, error)) error {
 	o = o.withDefaults()
 	s, err := beginWithoutKeys("top", cluster, o)
 	if err != nil {
@@ -110,7 +110,7 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	if err := someReached(s.Run, unreachable); err != nil {
 		return diagnose(ctx, s.Run, err)
 	}
-	redials, known := make([]redial, len(s.Hosts)), map[string]census.Member{}
+	redials, known := make([]redial, len(s.Hosts)), map[string]keyusage.Member{}
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
@@ -118,7 +118,7 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 			redials[i].end()
 		}
 	}()
-	return how.run(ctx, "run muster status to see the state of each member; muster top FILE reads a snapshot instead", func() (members []census.Member, failed error) {
+	return how.run(ctx, "run muster status to see the state of each member; muster top FILE reads a snapshot instead", func() (members []keyusage.Member, failed error) {
 		for i, h := range s.Hosts {
 			if how.Retry != nil {
 				redials[i].keep(ctx, h, &unreachable[i])
@@ -143,8 +143,8 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 }
 
 // run makes the reports. fix is the hint for errors that have no better one.
-func (how TopOptions) run(ctx context.Context, fix string, members func() ([]census.Member, error)) error {
-	observer := census.Observer{Options: how.UsageOptions, Window: how.Window}
+func (how TopOptions) run(ctx context.Context, fix string, members func() ([]keyusage.Member, error)) error {
+	observer := keyusage.Observer{Options: how.UsageOptions, Window: how.Window}
 	for first := true; first || how.Retry != nil; first = false {
 		var report *Usage
 		reached, err := members()

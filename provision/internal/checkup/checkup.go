@@ -31,7 +31,7 @@ type Options struct {
 	Looked bool
 	// Compare is evidence.Options.Thorough, with the hashes unless NoHashes is set.
 	Compare, NoHashes bool
-	// EtcdPrefix is as in census.Options.
+	// EtcdPrefix is as in keyusage.Options.
 	EtcdPrefix string
 	// Tools, unless nil, has the data directories and the backup store read in any case, for an
 	// operation that rebuilds the cluster. That operation tidies up after the tools.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/internal/census"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/keyusage"
 )
 
 // consumerTimeout bounds the delay of a diagnosis that is useful without the largest consumer.
@@ -20,10 +20,10 @@ func (c *reader) findLargestConsumer(ctx context.Context, found diagnosis.Findin
 	if at < 0 {
 		return
 	}
-	var members []census.Member
+	var members []keyusage.Member
 	for i, h := range c.hosts {
 		if c.Hosts[i].Member.State == Present && h.Remote != nil {
-			members = append(members, census.Member{Name: h.Name, URL: h.Serving.ClientURL, TLS: c.client, Dial: h.Remote.DialContext})
+			members = append(members, keyusage.Member{Name: h.Name, URL: h.Serving.ClientURL, TLS: c.client, Dial: h.Remote.DialContext})
 		}
 	}
 	if len(members) == 0 {
@@ -31,7 +31,7 @@ func (c *reader) findLargestConsumer(ctx context.Context, found diagnosis.Findin
 	}
 	ctx, cancel := within(ctx, c.anyHost(nil).Remote.Limit(consumerTimeout))
 	defer cancel()
-	all, err := census.Sizes(ctx, members, c.o.EtcdPrefix, found[at].Code == diagnosis.NoSpace)
+	all, err := keyusage.Sizes(ctx, members, c.o.EtcdPrefix, found[at].Code == diagnosis.NoSpace)
 	if err != nil || all.LargestConsumer == nil {
 		c.Largest = readingOf(diagnosis.Consumer{}, cmp.Or(err, absent("no keys were counted")))
 		return

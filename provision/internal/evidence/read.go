@@ -50,7 +50,7 @@ type Options struct {
 	// IsCopy reports a cluster that was restored beside its original, and Spared that its backup place is the original's.
 	IsCopy, Spared bool
 	// Thorough waits until a new leader has read the continuous backup, and finds what fills a quota that
-	// is almost full. EtcdPrefix is as in census.Options.
+	// is almost full. EtcdPrefix is as in keyusage.Options.
 	Thorough   bool
 	EtcdPrefix string
 	// Hashes has the members hash their keys, which reads all of their data.

@@ -1,6 +1,6 @@
-// Package census counts what fills a store: keys, their bytes and their writes, by resource,
+// Package keyusage counts what fills a store: keys, their bytes and their writes, by resource,
 // namespace and prefix. It reads running members and snapshots, and reports no values.
-package census
+package keyusage
 
 import (
 	"cmp"
