@@ -146,7 +146,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		return nil, diagnose(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
 	report := &AdoptReport{Changes: s.Changes(), Elapsed: time.Since(begun), Pause: a.Pause}
 	if !how.Undo {

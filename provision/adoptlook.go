@@ -54,7 +54,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 		return problems.OrNil()
 	})
 	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing); err != nil {
-		return nil, diagnose(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != found.Kubeadm }
 	if topology == "" && !slices.ContainsFunc(hosts.Hosts, byOthers) {
@@ -250,7 +250,7 @@ func inspect(ctx context.Context, cluster *inventory.Cluster, o Options, a *adop
 		return wrong
 	}
 	if err != nil {
-		return diagnose(ctx, a.Run, err)
+		return withJournals(ctx, a.Run, err)
 	}
 	return nil
 }

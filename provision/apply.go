@@ -11,9 +11,9 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/controlplane"
 	"muster/provision/internal/doctor"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
@@ -188,11 +188,11 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		if errors.Is(err, engine.ErrDeclined) {
 			return nil, s.Changes(), ErrDeclined
 		}
-		return nil, s.Changes(), diagnose(ctx, s.Run, err)
+		return nil, s.Changes(), withJournals(ctx, s.Run, err)
 	}
-	if checkup.RememberVerified(ctx, s) {
+	if observe.RememberVerified(ctx, s) {
 		if err := s.Do(ctx, engine.Together("history", failOnLostWrites(s))); err != nil {
-			return nil, s.Changes(), diagnose(ctx, s.Run, err)
+			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
 	warnOfClearSnapshots(s)

@@ -57,7 +57,7 @@ func withReachable(ctx context.Context, operation string, cluster *inventory.Clu
 	defer finish(s, o)
 	unreachable := reach(ctx, s.Run)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return diagnose(ctx, s.Run, err)
+		return withJournals(ctx, s.Run, err)
 	}
 	for i, h := range s.Hosts {
 		if unreachable[i] != nil {
@@ -65,7 +65,7 @@ func withReachable(ctx context.Context, operation string, cluster *inventory.Clu
 		}
 	}
 	if err := s.DoWithin(ctx, engine.EachHost("look", converge.Look)); err != nil {
-		return diagnose(ctx, s.Run, err)
+		return withJournals(ctx, s.Run, err)
 	}
 	return do(s)
 }

@@ -24,7 +24,7 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 	}
 	defer finish(r, o)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, diagnose(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	tellUnreached(r.Run, unreachable)
 	var saved *snapshot.Saved
@@ -33,7 +33,7 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 		return err
 	})
 	if err := r.Do(ctx, save); err != nil {
-		return nil, diagnose(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	rememberSaved(ctx, r, saved)
 	return saved, nil

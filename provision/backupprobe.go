@@ -8,8 +8,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/observe"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -38,7 +38,7 @@ func backupSteps(s *converge.State) []engine.Step {
 			s.Report(engine.Warning, name, "", err.Error())
 			return nil
 		default:
-			checkup.RememberVerified(ctx, s) // the cluster exists, although the run fails
+			observe.RememberVerified(ctx, s) // the cluster exists, although the run fails
 		}
 		return err
 	})}

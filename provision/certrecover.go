@@ -39,7 +39,7 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	defer finish(r, o)
 	unreachable := reach(ctx, r.Run)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, diagnose(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	tellUnreached(r.Run, unreachable)
 	files := make([]map[string][]byte, len(r.Hosts))

@@ -254,7 +254,7 @@ func certificates(ctx context.Context, operation string, cluster *inventory.Clus
 	defer finish(s, o)
 	r := &rotation.Rotation{State: s}
 	if err := do(r); err != nil {
-		return nil, diagnose(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	if err := incomplete(ctx, s); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ func WithClients(ctx context.Context, cluster *inventory.Cluster, o Options, do 
 	}
 	defer finish(r, o)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return diagnose(ctx, r.Run, err)
+		return withJournals(ctx, r.Run, err)
 	}
 	c, err := r.Members.Converse()
 	if err != nil {

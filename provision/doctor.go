@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"muster/provision/converge"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/doctor"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 )
 
@@ -57,7 +57,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 		}
 	}
 	wg.Wait()
-	found := checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Looked: true, Compare: true, APIServers: true, EtcdPrefix: o.EtcdPrefix})
+	found := observe.Run(ctx, r, observe.Options{Unreachable: unreachable, Looked: true, Compare: true, APIServers: true, EtcdPrefix: o.EtcdPrefix})
 	status := doctor.Status{Result: *found, RenewalAdvice: RenewalAdvice(cluster)}
 	for _, m := range statusOf(r, found).Members {
 		status.Versions = append(status.Versions, doctor.Version{Etcd: m.Version, Release: m.ServerRelease})

@@ -53,7 +53,7 @@ func incomplete(ctx context.Context, s *converge.State) error {
 	if diagnosis.Verb(s.Operation) != diagnosis.Plan {
 		s.Report(engine.Note, step, "", "the cluster serves: verified "+strings.Join(engine.Names(s.Hosts), ", "))
 	}
-	return diagnose(ctx, s.Run, s.Do(ctx, engine.Together(step, func(context.Context) error {
+	return withJournals(ctx, s.Run, s.Do(ctx, engine.Together(step, func(context.Context) error {
 		return engine.Errors{{Step: step, Err: engine.Local(err)}}
 	})))
 }
@@ -123,11 +123,11 @@ func block(b *strings.Builder, title, text string) {
 }
 
 const (
-	journalLines    = 20
-	diagnoseTimeout = 5 * time.Second
+	journalLines   = 20
+	journalTimeout = 5 * time.Second
 )
 
-const diagnoseScript = `unit_facts | while read -r line; do
+const unitAndJournalScript = `unit_facts | while read -r line; do
 	case $line in
 	ActiveState=* | SubState=* | Result=* | NRestarts=*) printf '%s ' "$line" ;;
 	esac
@@ -135,10 +135,10 @@ done
 echo
 unit_log "$1"`
 
-// diagnose wraps the error of a run into a Failure, and asks the hosts that
+// withJournals wraps the error of a run into a Failure, and asks the hosts that
 // failed for their unit's state and journal. A failure that names no host is
 // everyone's.
-func diagnose(ctx context.Context, r *engine.Run, err error) error {
+func withJournals(ctx context.Context, r *engine.Run, err error) error {
 	f := &Failure{Operation: r.Operation}
 	if !errors.As(err, &f.Errors) {
 		return err
@@ -146,7 +146,7 @@ func diagnose(ctx context.Context, r *engine.Run, err error) error {
 	if ctx.Err() != nil { // interrupted: the operator wants the prompt back
 		return f
 	}
-	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	found := make([]*Diagnosis, len(r.Hosts))
 	var wg sync.WaitGroup
@@ -185,7 +185,7 @@ func (f *Failure) concerns(h *engine.Host) bool {
 func askHost(ctx context.Context, h *engine.Host) *Diagnosis {
 	result, err := h.Remote.Run(ctx, remote.Command{
 		Label:     "read the journal",
-		Functions: runner.Functions(h.Want), Script: diagnoseScript,
+		Functions: runner.Functions(h.Want), Script: unitAndJournalScript,
 		Args:    []string{fmt.Sprint(journalLines)},
 		AsLogin: h.Remote.Privilege().Problem != "",
 	})

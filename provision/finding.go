@@ -9,9 +9,9 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/observe"
 	"muster/provision/plan"
 	"muster/provision/preflight"
 )
@@ -52,7 +52,7 @@ func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
 		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
 	if begun || bare(s) { // otherwise the first apply was interrupted
-		found = checkup.Run(ctx, s, checkup.Options{Looked: true, Compare: len(s.Replaces) > 0})
+		found = observe.Run(ctx, s, observe.Options{Looked: true, Compare: len(s.Replaces) > 0})
 	}
 	if err := found.Evidence.Ledger.Err(); err != nil && begun {
 		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were set back")
@@ -96,7 +96,7 @@ func refuseOtherCluster(s *converge.State) error {
 // failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.
 func failOnLostWrites(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
-		seen := checkup.Run(ctx, s, checkup.Options{})
+		seen := observe.Run(ctx, s, observe.Options{})
 		f, found := seen.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.NotCompared).First()
 		switch {
 		case ctx.Err() != nil:
@@ -106,7 +106,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves }):
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were set back: none of them answers now"), "run muster status"))
 		}
-		checkup.Remember(s, seen)
+		observe.Remember(s, seen)
 		return nil
 	}
 }

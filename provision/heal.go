@@ -13,9 +13,9 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/datadir"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -109,9 +109,9 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	}
 	defer finish(s, o)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return "", diagnose(ctx, s.Run, err)
+		return "", withJournals(ctx, s.Run, err)
 	}
-	seen := checkup.Run(ctx, s, checkup.Options{Unreachable: unreachable, Compare: true})
+	seen := observe.Run(ctx, s, observe.Options{Unreachable: unreachable, Compare: true})
 	found := seen.Findings
 	if f, blocked := found.Blocking(); blocked {
 		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)

@@ -44,7 +44,7 @@ func Logs(ctx context.Context, cluster *inventory.Cluster, o Options, logs LogOp
 	defer finish(r, o)
 	unreachable := reach(ctx, r.Run)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return diagnose(ctx, r.Run, err)
+		return withJournals(ctx, r.Run, err)
 	}
 	reading, stop := context.WithCancel(ctx)
 	defer stop()

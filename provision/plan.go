@@ -55,7 +55,7 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	defer finish(s, o)
 	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.Look)...)
 	if err := s.Do(ctx, append(steps, planSteps(o, s)...)...); err != nil {
-		return nil, diagnose(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
 	if f, sick := s.Findings.With(diagnosis.MemberFailing, diagnosis.NotRead).First(); sick {
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)

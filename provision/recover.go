@@ -85,7 +85,7 @@ func saveCopy(ctx context.Context, cluster *inventory.Cluster, o Options, how Re
 		return nil, ErrDeclined
 	}
 	if err != nil {
-		return nil, diagnose(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	return r, nil
 }

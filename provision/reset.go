@@ -8,9 +8,9 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/removal"
 )
@@ -75,7 +75,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		if errors.Is(err, ErrDeclined) {
 			return 0, ErrDeclined
 		}
-		return r.Changes(), diagnose(ctx, r.Run, err)
+		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	if known := evidence.ReadLedger(cluster).Value; reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
 		ledger.Note(cluster, o.Log, (*ledger.Entry).Delete)
@@ -119,7 +119,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 			if err := r.Preflight(ctx); err != nil {
 				return err
 			}
-			s.Findings = checkup.Run(ctx, s, checkup.Options{Looked: true, Undecided: true}).Findings
+			s.Findings = observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true}).Findings
 			return refuseOtherCluster(s)
 		}),
 		engine.Together("look", r.Look),
@@ -138,7 +138,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		if errors.Is(err, ErrDeclined) {
 			return 0, ErrDeclined
 		}
-		return r.Changes(), diagnose(ctx, r.Run, err)
+		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	s.Note(func(e *ledger.Entry) {
 		e.Members = slices.DeleteFunc(e.Members, func(m ledger.Member) bool { return m.Name == host })

@@ -11,8 +11,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/controlplane"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -172,9 +172,9 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		return nil, diagnose(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
-	checkup.RememberVerified(ctx, s.State)
+	observe.RememberVerified(ctx, s.State)
 	encryptWorkingCopy(ctx, s.State, how.File)
 	return &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),

@@ -10,9 +10,9 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/member"
 )
@@ -97,13 +97,13 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	defer finish(s, o)
-	found := checkup.Run(ctx, s, checkup.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
+	found := observe.Run(ctx, s, observe.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
 	// A host that does not answer may be installed.
 	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.With(diagnosis.HostUnreachable, diagnosis.DataLost, diagnosis.MajorityLost, diagnosis.OtherCluster)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, err
 	}
-	checkup.Remember(s, found)
+	observe.Remember(s, found)
 	return statusOf(s, found), nil
 }
 

@@ -108,7 +108,7 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	defer finish(s, o)
 	unreachable := reach(ctx, s.Run)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return diagnose(ctx, s.Run, err)
+		return withJournals(ctx, s.Run, err)
 	}
 	redials, known := make([]redial, len(s.Hosts)), map[string]keyusage.Member{}
 	ctx, cancel := context.WithCancel(ctx)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/memberconn"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -37,7 +37,7 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		status := statusOf(r, checkup.Run(ctx, r, checkup.Options{Unreachable: unreachable, Undecided: true}))
+		status := statusOf(r, observe.Run(ctx, r, observe.Options{Unreachable: unreachable, Undecided: true}))
 		if ctx.Err() != nil {
 			return nil
 		}

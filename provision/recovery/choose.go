@@ -9,16 +9,16 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/observe"
 )
 
 // Choose decides which copy is used, and asks whether to go on with it.
 func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if r.seen == nil {
-			r.seen = checkup.Run(ctx, r.State, checkup.Options{Looked: true, Tools: &r.tools})
+			r.seen = observe.Run(ctx, r.State, observe.Options{Looked: true, Tools: &r.tools})
 		}
 		find, inMemory, err := r.decide()
 		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {

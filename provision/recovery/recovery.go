@@ -11,10 +11,10 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/observe"
 	"muster/provision/observed"
 	"muster/provision/restore"
 )
@@ -71,9 +71,9 @@ type Recovery struct {
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
 // host was named, Choose does it: that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
-	r.seen = checkup.Run(ctx, r.State, checkup.Options{Looked: true, Compare: r.From != "", Tools: &r.tools})
+	r.seen = observe.Run(ctx, r.State, observe.Options{Looked: true, Compare: r.From != "", Tools: &r.tools})
 	r.Findings = r.seen.Findings
-	if err := checkup.CheckHosts(r.State, r.seen); err != nil {
+	if err := observe.CheckHosts(r.State, r.seen); err != nil {
 		return err
 	}
 	if f, found := r.Findings.With(diagnosis.RestoredByHand).First(); found {

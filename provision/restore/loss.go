@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
+	"muster/provision/internal/observe"
 	"muster/provision/observed"
 	"muster/provision/preflight"
 	"muster/provision/snapshot"
@@ -103,7 +103,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		return err
 	}
-	if err := checkup.CheckHosts(s.State, s.evidence(ctx)); err != nil {
+	if err := observe.CheckHosts(s.State, s.evidence(ctx)); err != nil {
 		return err
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,

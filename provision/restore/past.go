@@ -9,9 +9,9 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/observe"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
@@ -56,7 +56,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy
 	if s.Seen == nil {
 		tools := &copies.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		checkup.Run(ctx, s, checkup.Options{Looked: true, Tools: tools})
+		observe.Run(ctx, s, observe.Options{Looked: true, Tools: tools})
 	}
 	known := s.Seen.Evidence.Ledger.Value
 	if s.Copy.Is && !ledger.IsSeparate(s.Cluster) { // it describes the original

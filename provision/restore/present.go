@@ -11,11 +11,11 @@ import (
 	"muster/provision/archive"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/checkup"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/ledger"
+	"muster/provision/internal/observe"
 	"muster/provision/observed"
 	"muster/provision/snapshot"
 )
@@ -115,7 +115,7 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFille
 // evidence reads the hosts and the backup store, once.
 func (s *Restore) evidence(ctx context.Context) *evidence.Result {
 	if s.seen().evidence == nil {
-		s.seen().evidence = checkup.Run(ctx, s.State, checkup.Options{Looked: true, Tools: &s.seen().tools})
+		s.seen().evidence = observe.Run(ctx, s.State, observe.Options{Looked: true, Tools: &s.seen().tools})
 	}
 	return s.seen().evidence
 }

@@ -1,4 +1,4 @@
-package checkup
+package observe
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"muster/provision/internal/subject"
 )
 
-// Remember notes in the ledger how far a cluster has come, so that a later checkup notices if all
+// Remember notes in the ledger how far a cluster has come, so that a later command notices if all
 // members are set back. It keeps the older state while a finding depends on it.
 func Remember(s *converge.State, r *evidence.Result) {
 	if r.Evidence.Ledger.State == evidence.Failed || len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted, diagnosis.OtherCluster)) > 0 {

@@ -1,6 +1,6 @@
-// Package checkup connects an operation with package evidence. It supplies the facts of the hosts and
+// Package observe connects an operation with package evidence. It supplies the facts of the hosts and
 // the tools, and takes the result over into the state of the operation and into the ledger.
-package checkup
+package observe
 
 import (
 	"cmp"
