@@ -13,8 +13,8 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/datadir"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -135,7 +135,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 // movedTodayScript prints the copies of the data directory $1 that were moved aside within a day.
 const movedTodayScript = `now=$(date +%s)
 list_aside "$1" | while read -r dir; do
-	case ${dir##*/} in *` + datadir.ReplacedMark + `*) ;; *) continue ;; esac
+	case ${dir##*/} in *` + hostdata.ReplacedMark + `*) ;; *) continue ;; esac
 	if [ $((now - $(stat -c %Z "$dir"))) -lt 86400 ]; then
 		printf '%s\n' "$dir"
 	fi
@@ -144,7 +144,7 @@ done`
 // notReplacedToday returns an error if the host had another member within the last day. The disk
 // itself is damaged then, and each replacement would keep a copy of the data.
 func notReplacedToday(ctx context.Context, h *engine.Host) error {
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for data that was moved aside", Functions: datadir.LookFunctions, Script: movedTodayScript, Args: []string{path.Clean(h.Want.Member.DataDir)}})
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for data that was moved aside", Functions: hostdata.LookFunctions, Script: movedTodayScript, Args: []string{path.Clean(h.Want.Member.DataDir)}})
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/found"
-	"muster/provision/internal/datadir"
 	"muster/provision/internal/etcdconfig"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/incumbent"
 	"muster/provision/internal/kubeadm"
 	"muster/provision/member"
@@ -73,7 +73,7 @@ func FindOld(ctx context.Context, h *engine.Host) (*Old, error) {
 		return nil, fmt.Errorf("%s: %w", h.Name, err)
 	}
 	o := &Old{Etcd: seen.Etcd, Unit: seen.Unit, seen: seen, namedDir: seen.DataDir()}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the data directory of etcd", Functions: datadir.LookFunctions, Script: oldScript, Args: []string{o.DataDir(), o.CA()}})
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the data directory of etcd", Functions: hostdata.LookFunctions, Script: oldScript, Args: []string{o.DataDir(), o.CA()}})
 	if err != nil {
 		return nil, err
 	}

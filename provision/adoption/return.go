@@ -13,7 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/hint"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/incumbent"
 	"muster/provision/internal/ledger"
 	"muster/provision/observed"
@@ -133,7 +133,7 @@ func (a *Adoption) startOldInTurn(ctx context.Context, h *engine.Host) error {
 // replaceDataScript moves the member in the directory $2 to $1, and its WAL to $5 if that is set. The
 // data that was there goes to $3. Other files stay, such as certificates, unless the directory has
 // become that of the new member ($6).
-const replaceDataScript = datadir.MoveFunctions + `dir=$1 new=$2 aside=$3 owner=$4 wal=$5
+const replaceDataScript = hostdata.MoveFunctions + `dir=$1 new=$2 aside=$3 owner=$4 wal=$5
 collect() (
 	into=$1
 	shift
@@ -177,7 +177,7 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return err
 	}
-	unpacked := old.Sibling(datadir.UnpackedSuffix)
+	unpacked := old.Sibling(hostdata.UnpackedSuffix)
 	older, err := restore.OlderEtcd(adoption.Version)
 	if err != nil {
 		return fmt.Errorf("%s: read the version of the old member: %w", h.Name, err)
@@ -185,7 +185,7 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 	if err := a.toMove.Unpack(ctx, h, unpacked, owner, oldName(h), strings.Join(members, ","), older); err != nil {
 		return err
 	}
-	aside := old.Sibling(datadir.RestoreMark + time.Now().UTC().Format(datadir.TimeFormat))
+	aside := old.Sibling(hostdata.RestoreMark + time.Now().UTC().Format(hostdata.TimeFormat))
 	if err := h.ChangeByScript(ctx, fmt.Sprintf("restored the data of the old member in %s; the previous content is in %s", dir, aside), remote.Command{
 		Label: "restore the data of the old member", Script: replaceDataScript, Args: []string{dir, unpacked, aside, owner, adoption.WALDir, h.Want.Member.DataDir},
 	}); err != nil {
@@ -196,12 +196,12 @@ func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
 }
 
 // oldDataDir looks at the data directory of the old member, of which the facts say nothing.
-func oldDataDir(ctx context.Context, h *engine.Host) (datadir.Dir, error) {
+func oldDataDir(ctx context.Context, h *engine.Host) (hostdata.Dir, error) {
 	dir := h.Facts.Adoption.DataDir
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for the disk of " + dir, Functions: datadir.LookFunctions, Script: `[ "$(mount_of "$1")" != "$(readlink -f "$1")" ] || echo yes`, Args: []string{dir},
+		Label: "look for the disk of " + dir, Functions: hostdata.LookFunctions, Script: `[ "$(mount_of "$1")" != "$(readlink -f "$1")" ] || echo yes`, Args: []string{dir},
 	})
-	return datadir.Dir{Path: dir, MountPoint: result.Stdout != ""}, err
+	return hostdata.Dir{Path: dir, MountPoint: result.Stdout != ""}, err
 }
 
 // oldName is the name of the host's old member.

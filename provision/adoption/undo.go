@@ -9,7 +9,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/seal"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -117,19 +117,19 @@ func bringDataBack(ctx context.Context, h *engine.Host) error {
 	if dir != h.Want.Member.DataDir || aside == "" {
 		return nil
 	}
-	return h.ChangeByScript(ctx, "moved the data of the old member back to "+dir, datadir.MoveBack(dir, aside, asideNow(dir)))
+	return h.ChangeByScript(ctx, "moved the data of the old member back to "+dir, hostdata.MoveBack(dir, aside, asideNow(dir)))
 }
 
 // asideNow returns a new name for the data in a directory.
 func asideNow(dir string) string {
-	return dir + datadir.RestoreMark + time.Now().UTC().Format(datadir.TimeFormat)
+	return dir + hostdata.RestoreMark + time.Now().UTC().Format(hostdata.TimeFormat)
 }
 
 // forgetAdoption removes what says that the host is being taken over, or is a
 // member of a cluster of ours. What the new member had for data is moved aside.
 func forgetAdoption(ctx context.Context, h *engine.Host) error {
 	if dir := h.Want.Member.DataDir; !h.Facts.Adoption.InPlace && h.Facts.Adoption.DataDir != dir {
-		if _, err := h.Remote.Run(ctx, datadir.Move(dir, asideNow(dir))); err != nil {
+		if _, err := h.Remote.Run(ctx, hostdata.Move(dir, asideNow(dir))); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
-	"muster/provision/internal/imagestore"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/olddata"
 	"muster/provision/remote"
 	"muster/provision/removal"
@@ -39,7 +39,7 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 		script += shellword.Join("remove_link", l.Path, l.Target) + "\n"
 	}
 	if h.Unit().IsPod() {
-		script += "systemctl stop " + path.Base(imagestore.UnitPath) + " 2>/dev/null\nimage_tidy ''\n"
+		script += "systemctl stop " + path.Base(hostdata.ImageUnitPath) + " 2>/dev/null\nimage_tidy ''\n"
 	}
 	return h.ChangeByScript(ctx, "removed the programs and units of muster", remote.Command{
 		Label: "remove the installed files", Functions: runner.ImageFunctions, Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,

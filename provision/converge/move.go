@@ -10,7 +10,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -90,10 +90,10 @@ func (s *State) move(ctx context.Context, h *engine.Host) error {
 	if err := service.Stop(ctx, h); err != nil {
 		return err
 	}
-	if err := h.ChangeByScript(ctx, "copied the data to "+to, datadir.Copy(from.Path, to, id, h.Want.Account.User, h.Want.Account.Group)); err != nil {
+	if err := h.ChangeByScript(ctx, "copied the data to "+to, hostdata.CopyData(from.Path, to, id, h.Want.Account.User, h.Want.Account.Group)); err != nil {
 		return hint.Add(errors.Join(err, service.Start(ctx, h)), "the member keeps its data in "+from.Path+"; correct the cause and run muster apply again")
 	}
-	former := from.Sibling(datadir.ReplacedMark + id + "-" + time.Now().UTC().Format(datadir.TimeFormat))
+	former := from.Sibling(hostdata.ReplacedMark + id + "-" + time.Now().UTC().Format(hostdata.TimeFormat))
 	left := []string{former}
 	for _, earlier := range h.Facts.Aside {
 		left = append(left, earlier.Path)
@@ -111,7 +111,7 @@ func (s *State) move(ctx context.Context, h *engine.Host) error {
 			return err
 		}
 	}
-	if err := h.ChangeByScript(ctx, "moved the former data aside, as "+former, datadir.EndCopy(from.Path, to, former)); err != nil {
+	if err := h.ChangeByScript(ctx, "moved the former data aside, as "+former, hostdata.EndCopy(from.Path, to, former)); err != nil {
 		return err
 	}
 	h.Note("to delete the former data: " + shellword.Join(append([]string{"muster", "exec", h.Name, "--", "rm", "-rf"}, left...)...))

@@ -10,8 +10,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
-	"muster/provision/internal/datadir"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -127,7 +127,7 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 	}
 	for range h.Take(plan.MoveDataAside) {
 		dir, to := h.Want.Member.DataDir, aside(h)
-		if err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(to)), datadir.Move(dir, to)); err != nil {
+		if err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(to)), hostdata.Move(dir, to)); err != nil {
 			return err
 		}
 		h.Facts.Data = observed.DataAbsent
@@ -149,5 +149,5 @@ func aside(h *engine.Host) string {
 	for _, earlier := range h.Facts.Aside {
 		taken = append(taken, earlier.Path)
 	}
-	return h.DataDir().Unused(datadir.ReplacedMark+h.Facts.Record.MemberID, taken)
+	return h.DataDir().Unused(hostdata.ReplacedMark+h.Facts.Record.MemberID, taken)
 }

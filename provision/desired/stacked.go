@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"muster/pki"
-	"muster/provision/internal/imagestore"
+	"muster/provision/internal/hostdata"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -71,7 +71,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 			{Path: manifestDir, Mode: 0o700, Owner: root, Group: root, Shared: true},
 			{Path: kubernetesPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
 			{Path: stackedPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
-			{Path: path.Dir(imagestore.DropInPath), Mode: 0o755, Owner: root, Group: root, Shared: true},
+			{Path: path.Dir(hostdata.ImageDropInPath), Mode: 0o755, Owner: root, Group: root, Shared: true},
 			{Path: h.Server.DataDir, Mode: 0o700, Owner: root, Group: root, Data: true},
 		}, programs.directories()...),
 		Binaries: []Binary{
@@ -97,9 +97,9 @@ func imageWatcherFiles() []File {
 		return File{Path: path, Mode: publicMode, Owner: root, Group: root, Content: []byte(content)}
 	}
 	return []File{
-		file(imagestore.WatcherPath, imagestore.Watcher),
-		file(imagestore.UnitPath, imagestore.Unit(manifestPath, imagePath)),
-		file(imagestore.DropInPath, imagestore.DropIn),
+		file(hostdata.ImageWatcherPath, hostdata.ImageWatcher),
+		file(hostdata.ImageUnitPath, hostdata.ImageUnit(manifestPath, imagePath)),
+		file(hostdata.ImageDropInPath, hostdata.ImageDropIn),
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"muster/provision/desired"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
 	"muster/provision/observed"
@@ -80,8 +80,8 @@ func Names(hosts []*Host) (names []string) {
 func (h *Host) Unit() desired.Unit { return h.Want.Units[0] }
 
 // DataDir returns the data directory of the member.
-func (h *Host) DataDir() datadir.Dir {
-	return datadir.Dir{Path: h.Want.Member.DataDir, MountPoint: h.Facts.DataIsMountPoint}
+func (h *Host) DataDir() hostdata.Dir {
+	return hostdata.Dir{Path: h.Want.Member.DataDir, MountPoint: h.Facts.DataIsMountPoint}
 }
 
 // Step returns the name of the step that the host is in.

@@ -6,7 +6,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
-	"muster/provision/internal/imagestore"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -30,10 +30,10 @@ func Files(ctx context.Context, h *engine.Host) error {
 	}
 	err := Write(ctx, h, files)
 	ofWatcher := func(f desired.File) bool {
-		return f.Path == imagestore.WatcherPath || f.Path == imagestore.UnitPath || f.Path == imagestore.DropInPath
+		return f.Path == hostdata.ImageWatcherPath || f.Path == hostdata.ImageUnitPath || f.Path == hostdata.ImageDropInPath
 	}
 	if err == nil && slices.ContainsFunc(files, ofWatcher) {
-		_, err = h.Remote.Run(ctx, remote.Command{Label: "start the service that imports a lost image", Script: imagestore.StartScript})
+		_, err = h.Remote.Run(ctx, remote.Command{Label: "start the service that imports a lost image", Script: hostdata.StartImageWatcherScript})
 	}
 	return err
 }

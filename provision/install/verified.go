@@ -8,7 +8,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/engine"
-	"muster/provision/internal/startguard"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -29,7 +29,7 @@ func guardSentence(h *engine.Host) string {
 }
 
 func setGuard(ctx context.Context, h *engine.Host) error {
-	_, err := h.Remote.Run(ctx, startguard.Set(h.Want.Member.DataDir, h.Want.Paths.Guard))
+	_, err := h.Remote.Run(ctx, hostdata.SetGuard(h.Want.Member.DataDir, h.Want.Paths.Guard))
 	return err
 }
 

@@ -5,8 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"muster/provision/internal/datadir"
-	"muster/provision/internal/startguard"
+	"muster/provision/internal/hostdata"
 )
 
 // AsideData is data that an operation has moved aside, beside or inside the data directory.
@@ -25,7 +24,7 @@ type GuardFact struct {
 }
 
 // dataScript tells of the data directory, its disk and the start guard.
-const dataScript = datadir.LookFunctions + startguard.Function + `if [ -L "$datadir" ]; then
+const dataScript = hostdata.LookFunctions + hostdata.GuardFunction + `if [ -L "$datadir" ]; then
 	say data link
 elif [ ! -d "$datadir" ]; then
 	say data absent
@@ -42,7 +41,7 @@ if [ "$probe" = probe ] && [ ! -L "$datadir" ] && ! has_data "$datadir" 2>/dev/n
 fi
 head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$line" ]; do say member "$line"; done
 [ -d "$datadir/member/snap" ] && say 'etcd data' yes
-say 'copy of' "$(cat "$datadir/` + datadir.CopyMark + `" 2>/dev/null)"
+say 'copy of' "$(cat "$datadir/` + hostdata.CopyMark + `" 2>/dev/null)"
 list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
 point=$(mount_of "$datadir" 2>/dev/null)
 say mount "$point"

@@ -11,8 +11,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
-	"muster/provision/internal/datadir"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -279,7 +279,7 @@ func removeEmptyDirectories(ctx context.Context, h *engine.Host) error {
 // protects it, and the account if it was created for the server.
 func (r *Removal) RemoveData(ctx context.Context, h *engine.Host) error {
 	if hasData(h) {
-		if err := h.ChangeByScript(ctx, "removed the data in "+h.Want.Member.DataDir, datadir.Delete(h.DataDir())); err != nil {
+		if err := h.ChangeByScript(ctx, "removed the data in "+h.Want.Member.DataDir, hostdata.Delete(h.DataDir())); err != nil {
 			return err
 		}
 	}

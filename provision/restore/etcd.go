@@ -12,7 +12,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/remote"
 )
 
@@ -31,7 +31,7 @@ sync "$new"
 
 // fillScript puts it in place. What a start in between has created is no
 // member's of this cluster; it is kept all the same.
-const fillScript = datadir.MoveFunctions + `dir=$1 new=$2 owner=$3 found=$4
+const fillScript = hostdata.MoveFunctions + `dir=$1 new=$2 owner=$3 found=$4
 if [ -e "$dir/member" ]; then put_aside "$dir" "$found"; fi
 mkdir -p "$dir"
 chown "$owner" "$dir"
@@ -82,7 +82,7 @@ func (s *Restore) prepareEtcd(ctx context.Context, h *engine.Host, version strin
 		return nil, fmt.Errorf("%s: read the version of the server: %w", h.Name, err)
 	}
 	dir, owner := h.Want.Member.DataDir, h.Want.Account.User+":"+h.Want.Account.Group
-	unpacked := h.DataDir().Sibling(datadir.UnpackedSuffix)
+	unpacked := h.DataDir().Sibling(hostdata.UnpackedSuffix)
 	if err := s.Unpack(ctx, h, unpacked, owner, h.Name, desired.Founding(s.Cluster).InitialCluster, older); err != nil {
 		return nil, err
 	}

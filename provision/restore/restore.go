@@ -18,7 +18,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/install"
 	"muster/provision/internal/copies"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/service"
@@ -80,7 +80,7 @@ func (s *Restore) Identify(context.Context) error {
 
 // Placed is where the snapshot lies on a host: on the disk of the data directory, where
 // there has to be room anyway.
-func Placed(h *engine.Host) string { return h.DataDir().Sibling(datadir.SnapshotSuffix) }
+func Placed(h *engine.Host) string { return h.DataDir().Sibling(hostdata.SnapshotSuffix) }
 
 // continues says that the host's data comes from this snapshot already, by a
 // run that was interrupted. Such a run may have come to an end on this host,
@@ -104,7 +104,7 @@ func (s *Restore) Stop(ctx context.Context) error {
 }
 
 // AsideFunction is the shell function put_aside, which moves the data in the directory $1 to $2, once.
-const AsideFunction = datadir.MoveFunctions
+const AsideFunction = hostdata.MoveFunctions
 
 // AsideScript is AsideFunction for its arguments.
 const AsideScript = AsideFunction + `put_aside "$1" "$2"`
@@ -112,8 +112,8 @@ const AsideScript = AsideFunction + `put_aside "$1" "$2"`
 // AsideMark is in the names of data that a restore has put aside, and AsideTime is how the time is
 // written behind it.
 const (
-	AsideMark = datadir.RestoreMark
-	AsideTime = datadir.TimeFormat
+	AsideMark = hostdata.RestoreMark
+	AsideTime = hostdata.TimeFormat
 )
 
 // PutAside records on the host that the restore is under way, has the member
@@ -153,7 +153,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	if state.Aside != "" {
-		err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", h.Want.Member.DataDir, path.Base(state.Aside)), datadir.Move(h.Want.Member.DataDir, state.Aside))
+		err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", h.Want.Member.DataDir, path.Base(state.Aside)), hostdata.Move(h.Want.Member.DataDir, state.Aside))
 		if err != nil {
 			return err
 		}
@@ -178,7 +178,7 @@ done`
 // have created a cluster since.
 func hasData(ctx context.Context, h *engine.Host) (bool, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for data", Functions: datadir.LookFunctions, Script: dataScript, Args: []string{h.Want.Member.DataDir},
+		Label: "look for data", Functions: hostdata.LookFunctions, Script: dataScript, Args: []string{h.Want.Member.DataDir},
 	})
 	return result.Stdout != "", err
 }

@@ -1,6 +1,6 @@
 package runner
 
-import "muster/provision/internal/imagestore"
+import "muster/provision/internal/hostdata"
 
 // ImageFunctions are the functions for container images. Those of the server are
 // told by the repository of their name.
@@ -10,4 +10,4 @@ import "muster/provision/internal/imagestore"
 //	image_import FILE NAME  has the runtime read an image from a tar archive
 //	image_run NAME COMMAND...  runs a command with the image's files
 //	image_tidy NAME       removes the server's images, but for this one
-const ImageFunctions = imagestore.Functions
+const ImageFunctions = hostdata.ImageFunctions

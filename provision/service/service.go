@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/provision/engine"
-	"muster/provision/internal/startguard"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -59,7 +59,7 @@ func liftGuard(h *engine.Host) string {
 	if h.Facts.Record.ClusterID != "" {
 		return ""
 	}
-	return startguard.Lift(h.Want.Paths.Guard)
+	return hostdata.LiftGuard(h.Want.Paths.Guard)
 }
 
 // started notes that the member runs with everything that is installed.

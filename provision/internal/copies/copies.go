@@ -15,7 +15,7 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/datadir"
+	"muster/provision/internal/hostdata"
 	"muster/provision/observed"
 	"muster/provision/remote"
 )
@@ -33,7 +33,7 @@ type Reader struct {
 // Temporary returns the files that a Reader creates on a host. The program is in a directory from
 // which programs can run.
 func Temporary(h *engine.Host) (program, snapshot string) {
-	return path.Join(path.Dir(converge.ProgramPath(h, converge.ClientProgram)), ".muster-salvage"), h.DataDir().Sibling(datadir.SalvagedSuffix)
+	return path.Join(path.Dir(converge.ProgramPath(h, converge.ClientProgram)), ".muster-salvage"), h.DataDir().Sibling(hostdata.SalvagedSuffix)
 }
 
 // Program returns the path of this release's musterd on a host, and uploads it if necessary.

@@ -1,7 +1,6 @@
-// Package imagestore keeps the image of a stacked member in the store of the container runtime.
-package imagestore
+package hostdata
 
-// Functions are the shell functions that runner.ImageFunctions lists.
+// ImageFunctions are the shell functions that runner.ImageFunctions lists.
 //
 // containerd keeps the images of Kubernetes in a name space of its own. It is
 // told to keep ours even when nothing uses it: no registry could send it again.
@@ -14,7 +13,7 @@ package imagestore
 //
 // The kubelet says which of them it uses, by its flag or in the files of kubeadm;
 // where it does not, the socket that is there tells.
-const Functions = `image_tool() (
+const ImageFunctions = `image_tool() (
 	kubelet=$(
 		ps -C kubelet -o pid=,args=
 		cat /var/lib/kubelet/kubeadm-flags.env /var/lib/kubelet/instance-config.yaml /var/lib/kubelet/config.yaml

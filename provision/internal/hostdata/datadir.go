@@ -1,7 +1,7 @@
-// Package datadir knows what is in and beside the data directory of a member, and moves data
+// Package hostdata knows what is in and beside the data directory of a member, and moves data
 // aside. A data directory that is a mount point cannot be renamed, and the disk beside it is
 // another one. What is otherwise beside the directory is inside it then, under the same name.
-package datadir
+package hostdata
 
 import (
 	"path"

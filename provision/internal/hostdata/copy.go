@@ -1,4 +1,4 @@
-package datadir
+package hostdata
 
 import "muster/provision/remote"
 
@@ -26,8 +26,8 @@ for entry in "$from"/* "$from"/.[!.]*; do
 done
 sync -f "$to"`
 
-// Copy returns the command that copies the data of a stopped member to another directory.
-func Copy(from, to, memberID, user, group string) remote.Command {
+// CopyData returns the command that copies the data of a stopped member to another directory.
+func CopyData(from, to, memberID, user, group string) remote.Command {
 	return remote.Command{Label: "copy the data", Functions: MoveFunctions, Script: copyScript, Args: []string{from, to, memberID, user, group}}
 }
 

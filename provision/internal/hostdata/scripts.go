@@ -1,4 +1,4 @@
-package datadir
+package hostdata
 
 import "muster/provision/remote"
 

@@ -1,0 +1,38 @@
+package hostdata
+
+import "muster/provision/remote"
+
+// GuardFunction is the shell function guard_target DIR LINK, which prints where the link should lead.
+// The files are those by which musterd and etcd decide that they are not new. If neither exists,
+// the link stays as it is: what is left of the data must not pass for all of it.
+const GuardFunction = `guard_target() (
+	for name in member.json member/wal; do
+		if [ -e "$1/$name" ]; then
+			printf '%s\n' "$1/$name"
+			exit 0
+		fi
+	done
+	target=$(readlink "$2") || :
+	case $target in
+	"$1"/member*) printf '%s\n' "$target" ;;
+	*) printf '%s\n' "$1/member" ;;
+	esac
+)
+`
+
+const setGuardScript = `set -eu
+new=${2%/*}/.muster-new-${2##*/}
+ln -sfn "$(guard_target "$1" "$2")" "$new"
+[ -L "$2" ] || [ ! -d "$2" ] || rmdir "$2"
+mv -fT "$new" "$2"
+sync "${2%/*}"`
+
+// SetGuard returns the command that creates the link. A running member is not disturbed.
+func SetGuard(dir, link string) remote.Command {
+	return remote.Command{Label: "create " + link, Functions: GuardFunction, Script: setGuardScript, Args: []string{dir, link}}
+}
+
+// LiftGuard returns a script that removes the link, and ends the shell if that fails.
+func LiftGuard(link string) string {
+	return `if [ -L ` + link + ` ]; then rm -f ` + link + ` || exit; fi` + "\n"
+}
