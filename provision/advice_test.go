@@ -13,7 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
@@ -84,7 +84,7 @@ func TestAdviceKnowsAutomaticSnapshots(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, 3)
 			l.mustApply()
-			l.mustBackup(snapshot.Place{Dir: ledger.Dir(l.cluster)})
+			l.mustBackup(snapshot.Place{Dir: workstation.Dir(l.cluster)})
 			l.put(0, "k1", "v")
 			l.sh(2, wipe)
 			operation(l)
@@ -202,7 +202,7 @@ func TestSnapshotOfAnInterruptedApplyIsSuggested(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
 	l.mustApply()
-	l.mustBackup(snapshot.Place{Dir: ledger.Dir(l.cluster)})
+	l.mustBackup(snapshot.Place{Dir: workstation.Dir(l.cluster)})
 	l.put(0, "k1", "v")
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()

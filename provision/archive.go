@@ -18,7 +18,7 @@ import (
 	"muster/provision/internal/backupstore"
 	"muster/provision/internal/copies"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/scratch"
 	"muster/provision/snapshot"
@@ -148,7 +148,7 @@ type ArchivedState struct {
 
 // ArchivedStatesDir is the directory in which SaveFromArchive saves states, without encryption.
 func ArchivedStatesDir(cluster *inventory.Cluster) string {
-	return filepath.Join(ledger.Dir(cluster), "continuous")
+	return filepath.Join(workstation.Dir(cluster), "continuous")
 }
 
 // SaveFromArchive saves a state of a continuous backup beside the other backups of the cluster.
@@ -158,7 +158,7 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := pki.KeepOutOfGit(ledger.Dir(cluster)); err != nil {
+	if err := pki.KeepOutOfGit(workstation.Dir(cluster)); err != nil {
 		return nil, err
 	}
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {

@@ -7,8 +7,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/subject"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
@@ -54,7 +54,7 @@ func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved
 		}
 	}
 	s.FindCopy()
-	s.Note(func(e *ledger.Entry) {
+	s.Note(func(e *workstation.Ledger) {
 		if !e.SawOn(subject.Of(s.Run).Records(), saved.ClusterID, saved.Revision, saved.Time) {
 			s.Report(engine.Warning, "snapshot", "", "the members were set back: the snapshot is of cluster "+saved.ClusterID+", which a restore has replaced; run muster status")
 		}

@@ -6,19 +6,19 @@ import (
 	"testing"
 
 	"muster/provision/engine"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/snapshot"
 )
 
 // asColleague runs operations of which the ledger of this workstation learns nothing.
 func (l *lab) asColleague(operations func()) {
 	l.t.Helper()
-	own, err := os.ReadFile(ledger.Path(l.cluster))
+	own, err := os.ReadFile(workstation.LedgerPath(l.cluster))
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	operations()
-	if err := os.WriteFile(ledger.Path(l.cluster), own, 0o600); err != nil {
+	if err := os.WriteFile(workstation.LedgerPath(l.cluster), own, 0o600); err != nil {
 		l.t.Fatal(err)
 	}
 }

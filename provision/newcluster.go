@@ -13,7 +13,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 )
 
@@ -62,7 +62,7 @@ func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
 func forgetEnded(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
 		if bare(s) && evidence.ReadLedger(s.Cluster).Value.ClusterID != "" {
-			ledger.Note(s.Cluster, s.Log, (*ledger.Entry).Delete)
+			workstation.NoteInLedger(s.Cluster, s.Log, (*workstation.Ledger).Delete)
 		}
 		return nil
 	}

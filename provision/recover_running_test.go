@@ -16,7 +16,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupdir"
+	"muster/provision/internal/workstation"
 	"muster/provision/recovery"
 	"muster/provision/snapshot"
 )
@@ -67,7 +67,7 @@ func TestRunningMembersAcceptWritesAfterAFailedSnapshot(t *testing.T) {
 	l := newLab(t, 3)
 	l.mustApply()
 	l.emptyDataDirs(0, 1)
-	dir := backupdir.BesidePKI(l.cluster)
+	dir := workstation.BackupsBesidePKI(l.cluster)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestInterruptedRecoverOfARunningMember(t *testing.T) {
 	l := newLab(t, 1)
 	l.mustApply()
 	l.put(0, "k1", "v")
-	l.mustBackup(snapshot.Place{Dir: backupdir.BesidePKI(l.cluster)})
+	l.mustBackup(snapshot.Place{Dir: workstation.BackupsBesidePKI(l.cluster)})
 	l.emptyDataDirs(0)
 	next := ""
 	for _, step := range []struct{ after, next string }{

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"muster/provision/hint"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/recovery"
 )
 
@@ -72,7 +72,7 @@ func TestRecoverFromTheLastMember(t *testing.T) {
 		t.Errorf("after a refusal temporary files remain:\n%s", left)
 	}
 	report := l.mustRecover(RecoverOptions{})
-	known, err := ledger.Read(l.cluster)
+	known, err := workstation.ReadLedger(l.cluster)
 	if len(found.LeftBehind) != 2 || len(found.Gone) != 2 || !reflect.DeepEqual(report.Moves, found.Moves) || !slices.Equal(known.LeftBehind, found.LeftBehind) {
 		t.Errorf("before %+v, afterwards %+v, in the ledger %+v (%v)", found.Moves, report.Moves, known, err)
 	}

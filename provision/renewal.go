@@ -10,13 +10,13 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
 )
 
 func noteRenewalRun(cluster *inventory.Cluster, o Options) {
-	ledger.Note(cluster, o.withDefaults().Log, func(e *ledger.Entry) { e.RenewalRun = time.Now().UTC().Truncate(time.Second) })
+	workstation.NoteInLedger(cluster, o.withDefaults().Log, func(e *workstation.Ledger) { e.RenewalRun = time.Now().UTC().Truncate(time.Second) })
 }
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.

@@ -9,8 +9,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/removal"
 )
@@ -78,15 +78,15 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	if known := evidence.ReadLedger(cluster).Value; reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
-		ledger.Note(cluster, o.Log, (*ledger.Entry).Delete)
+		workstation.NoteInLedger(cluster, o.Log, (*workstation.Ledger).Delete)
 	}
 	return r.Changes(), nil
 }
 
 // hasAll reports whether the inventory has a host for each member. A reset with an inventory of
 // some hosts does not end the cluster.
-func hasAll(cluster *inventory.Cluster, members []ledger.Member) bool {
-	return !slices.ContainsFunc(members, func(m ledger.Member) bool {
+func hasAll(cluster *inventory.Cluster, members []workstation.Member) bool {
+	return !slices.ContainsFunc(members, func(m workstation.Member) bool {
 		return !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.ClientURL() == m.ClientURL })
 	})
 }
@@ -140,8 +140,8 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		}
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
-	s.Note(func(e *ledger.Entry) {
-		e.Members = slices.DeleteFunc(e.Members, func(m ledger.Member) bool { return m.Name == host })
+	s.Note(func(e *workstation.Ledger) {
+		e.Members = slices.DeleteFunc(e.Members, func(m workstation.Member) bool { return m.Name == host })
 	})
 	return r.Changes(), nil
 }

@@ -19,7 +19,7 @@ import (
 	"muster/provision/archive"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/recovery"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -56,7 +56,7 @@ func (l *lab) mustHaveWarned(text string) {
 
 func (l *lab) forget() {
 	l.t.Helper()
-	if err := os.RemoveAll(ledger.Dir(l.cluster)); err != nil {
+	if err := os.RemoveAll(workstation.Dir(l.cluster)); err != nil {
 		l.t.Fatal(err)
 	}
 }
@@ -184,7 +184,7 @@ func TestInterruptedRestoreIsFoundAgain(t *testing.T) {
 	}
 	report, _ := l.restoreByDefault(found.File)
 	l.mustHaveKeys("k1", "k2")
-	if known, err := ledger.Read(l.cluster); err != nil || !slices.Equal(known.Replaced, []string{saved.ClusterID}) || report.Before == "" {
+	if known, err := workstation.ReadLedger(l.cluster); err != nil || !slices.Equal(known.Replaced, []string{saved.ClusterID}) || report.Before == "" {
 		t.Errorf("ledger %+v (%v), report %+v", known, err, report)
 	}
 }
@@ -229,7 +229,7 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	l.mustReset(ResetOptions{Data: true})
 	l.mustPlan() // this workstation knows of the reset
 	l.mustHaveWarned("has data from before the reset")
-	ledger.Note(l.cluster, l.opts.Log, func(e *ledger.Entry) { e.Deleted = time.Time{} })
+	workstation.NoteInLedger(l.cluster, l.opts.Log, func(e *workstation.Ledger) { e.Deleted = time.Time{} })
 	l.mustRefuseAnEmptyCluster("has a continuous backup")
 	l.opts.NewCluster = true
 	l.mustApply()

@@ -13,7 +13,7 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/backupdir"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
@@ -21,7 +21,7 @@ import (
 // BackupDir returns the default directory for the snapshots of Backup. It is beside the inventory,
 // and is a relative path if the name of the inventory is one.
 func BackupDir(cluster *inventory.Cluster) string {
-	return filepath.Join(filepath.Dir(cluster.File()), backupdir.Name(cluster))
+	return filepath.Join(filepath.Dir(cluster.File()), workstation.BackupsName(cluster))
 }
 
 // AutomaticSnapshot is a snapshot that an operation has saved before it changed the cluster.
@@ -38,7 +38,7 @@ type AutomaticSnapshot struct {
 // AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
 // saved on the workstation, the newest first.
 func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error) {
-	root := backupdir.BesidePKI(cluster)
+	root := workstation.BackupsBesidePKI(cluster)
 	entries, err := os.ReadDir(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the snapshots: %w", err)
@@ -48,7 +48,7 @@ func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error)
 		if !e.IsDir() || !strings.HasPrefix(e.Name(), "before-") && e.Name() != "recover" {
 			continue
 		}
-		found, err := backupdir.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
+		found, err := workstation.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func warnOfClearSnapshots(s *converge.State) {
 	if s.Cluster.Backup.EncryptTo() == "" {
 		return
 	}
-	for _, dir := range slices.Compact([]string{backupdir.BesideInventory(s.Cluster), backupdir.BesidePKI(s.Cluster)}) {
+	for _, dir := range slices.Compact([]string{workstation.BackupsBesideInventory(s.Cluster), workstation.BackupsBesidePKI(s.Cluster)}) {
 		saved, _ := fs.Glob(os.DirFS(dir), "*.db") // the patterns are valid
 		automatic, _ := fs.Glob(os.DirFS(dir), "*/*.db")
 		if all := append(saved, automatic...); len(all) > 0 {

@@ -11,7 +11,7 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/recovery"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
@@ -190,7 +190,7 @@ func TestAScheduledSnapshotBringsTheKeysBack(t *testing.T) {
 	l.restoreByDefault(fetched)
 	l.mustHaveKeys("k-late")
 
-	if err := os.Truncate(ledger.Path(l.cluster), 10); err != nil {
+	if err := os.Truncate(workstation.LedgerPath(l.cluster), 10); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the first run must not replace the ledger

@@ -15,7 +15,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/incumbent"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
@@ -72,7 +72,7 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 		engine.Together("unseal", func(ctx context.Context) error { return a.unseal(ctx, c, "old") }),
 		engine.EachHost("forget", remembers(leave)),
 		engine.Together("remember", func(context.Context) error {
-			a.State.Note((*ledger.Entry).Delete)
+			a.State.Note((*workstation.Ledger).Delete)
 			return nil
 		}),
 	)

@@ -6,7 +6,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 )
 
 // Copy describes a cluster that was restored beside its running original.
@@ -26,7 +26,7 @@ func (s *State) FindCopy() {
 	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record.CA != "" })
 	if len(recorded) == 0 {
 		known := evidence.ReadLedger(s.Cluster)
-		s.Copy = Copy{Is: ledger.IsSeparate(s.Cluster), Spares: known.Value.Spares}
+		s.Copy = Copy{Is: workstation.IsSeparate(s.Cluster), Spares: known.Value.Spares}
 		if b := s.Cluster.Backup; s.Copy.Is && known.State == evidence.Failed && b != nil { // the place may be that of the original
 			s.Copy.Spares = b.To
 		}

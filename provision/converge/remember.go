@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"time"
 
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/subject"
+	"muster/provision/internal/workstation"
 )
 
 // Note changes the ledger of the cluster, and never that of its original.
-func (s *State) Note(change func(*ledger.Entry)) {
+func (s *State) Note(change func(*workstation.Ledger)) {
 	if s.Copy.Is {
-		if err := ledger.Separate(s.Cluster); err != nil {
+		if err := workstation.Separate(s.Cluster); err != nil {
 			s.Log.Warn("the workstation cannot remember the copy of the cluster", "error", err)
 			return
 		}
 	}
-	ledger.Note(s.Cluster, s.Log, func(e *ledger.Entry) {
+	workstation.NoteInLedger(s.Cluster, s.Log, func(e *workstation.Ledger) {
 		change(e)
 		e.Spares = s.Copy.Spares
 	})
@@ -30,9 +30,9 @@ func (s *State) remember() {
 		clusterID, revision = fmt.Sprintf("%x", v.ClusterID), max(revision, v.Revision)
 	}
 	hosts := subject.Of(s.Run).Records()
-	s.Note(func(e *ledger.Entry) {
+	s.Note(func(e *workstation.Ledger) {
 		if e.SawOn(hosts, clusterID, revision, time.Now()) && !s.Members.KeepOthers {
-			e.Verified(ledger.MembersOf(hosts, clusterID))
+			e.Verified(workstation.MembersOf(hosts, clusterID))
 		}
 	})
 }

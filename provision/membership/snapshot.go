@@ -15,9 +15,8 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupdir"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/memberconn"
+	"muster/provision/internal/workstation"
 	"muster/provision/member"
 	"muster/provision/snapshot"
 )
@@ -31,17 +30,17 @@ var ErrNoMember = hint.Add(errors.New("there is no healthy member to save a snap
 // BackupDir returns a directory for snapshots of the cluster, beside the directory of its
 // certificates.
 func (c *Cluster) BackupDir(name string) string {
-	if ledger.IsSeparate(c.Run.Cluster) { // the original may have the same directory
+	if workstation.IsSeparate(c.Run.Cluster) { // the original may have the same directory
 		name += "-of-copy"
 	}
-	return filepath.Join(backupdir.BesidePKI(c.Run.Cluster), name)
+	return filepath.Join(workstation.BackupsBesidePKI(c.Run.Cluster), name)
 }
 
 // SaveBefore saves a snapshot that precedes the changes of the operation.
 func (c *Cluster) SaveBefore(ctx context.Context) error {
 	saved, err := c.Save(ctx, snapshot.Place{Dir: c.BackupDir("before-" + c.Operation), Keep: snapshotsKept})
 	if err == nil {
-		ledger.Note(c.Run.Cluster, c.Log, func(e *ledger.Entry) { e.Saved(saved.ClusterID, saved.Revision) })
+		workstation.NoteInLedger(c.Run.Cluster, c.Log, func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
 	}
 	return err
 }
@@ -104,7 +103,7 @@ func (c *Cluster) SaveFrom(ctx context.Context, place snapshot.Place, hosts ...*
 // snapshot has every secret of the cluster.
 func (c *Cluster) keepOutOfGit(snapshot string) error {
 	for dir := filepath.Dir(snapshot); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if filepath.Base(dir) == backupdir.Name(c.Run.Cluster) {
+		if filepath.Base(dir) == workstation.BackupsName(c.Run.Cluster) {
 			return pki.KeepOutOfGit(dir)
 		}
 	}

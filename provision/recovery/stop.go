@@ -9,8 +9,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/seal"
+	"muster/provision/internal/workstation"
 	"muster/provision/membership"
 	"muster/provision/rotation"
 	"muster/provision/service"
@@ -70,7 +70,7 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	}
 	r.File = saved.Path
 	if !clone {
-		r.Note(func(e *ledger.Entry) { e.Saved(saved.ClusterID, saved.Revision) })
+		r.Note(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
 	}
 	return ctx.Err()
 }

@@ -10,14 +10,14 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/copies"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
 
 // Member is a member of a cluster that a restore replaces.
-type Member = ledger.Member
+type Member = workstation.Member
 
 // Past is what is known of the clusters that a restore replaces.
 type Past struct {
@@ -59,8 +59,8 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy
 		observe.Run(ctx, s, observe.Options{Looked: true, Tools: tools})
 	}
 	known := s.Seen.Evidence.Ledger.Value
-	if s.Copy.Is && !ledger.IsSeparate(s.Cluster) { // it describes the original
-		known = ledger.Entry{}
+	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original
+		known = workstation.Ledger{}
 	}
 	p.addClusters(known.Replaced...)
 	for _, h := range s.Hosts {
@@ -150,7 +150,7 @@ func (s *Restore) Remember(context.Context) error {
 		return nil
 	}
 	s.replaces = strings.Join(s.seen().past.Clusters, ",")
-	s.Note(func(e *ledger.Entry) {
+	s.Note(func(e *workstation.Ledger) {
 		e.Replace(s.seen().past.Clusters, s.seen().moves.LeftBehind)
 		e.Revision = max(e.Revision, s.seen().past.Revision, s.Contents.Revision)
 	})

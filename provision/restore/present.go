@@ -14,8 +14,8 @@ import (
 	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/snapshot"
 )
@@ -131,7 +131,7 @@ func (s *Restore) decideCopy(seen *evidence.Result) {
 		if shared || seen.Backup != nil && seen.Backup.ReadError != "" {
 			s.Copy.Spares = s.Cluster.Backup.To
 		}
-	case !s.Recovers && !s.resumes() && !ledger.IsSeparate(s.Cluster):
+	case !s.Recovers && !s.resumes() && !workstation.IsSeparate(s.Cluster):
 		s.Copy = converge.Copy{}
 	}
 	s.Copy.Decided = true

@@ -13,7 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
@@ -85,12 +85,12 @@ func (s *Restore) begins() int64 {
 }
 
 // recall adds the revisions that hosts, backups and the workstation know of.
-func (s *Restore) recall(ctx context.Context, known ledger.Entry) {
+func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 	s.seen().past.saw(known.Revision)
 	for _, h := range s.Hosts {
 		s.seen().past.saw(h.Facts.Record.Began)
 	}
-	for _, dir := range []string{ledger.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
+	for _, dir := range []string{workstation.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
 		saved, _ := snapshot.List(dir, s.Cluster.Name) // most of them do not exist
 		for _, m := range saved {
 			s.seen().past.saw(m.Revision)

@@ -14,8 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/memberconn"
+	"muster/provision/internal/workstation"
 	"muster/provision/pemfile"
 )
 
@@ -122,7 +122,7 @@ func (r *Result) useOtherMembers() {
 
 // droppedOnPurpose reports whether the inventory was saved after this workstation had learned of a
 // member, by a command of its own or by the certificate of that member.
-func (c *reader) droppedOnPurpose(known ledger.Entry, name, clientURL string) bool {
+func (c *reader) droppedOnPurpose(known workstation.Ledger, name, clientURL string) bool {
 	saved := time.Now()
 	if info, err := os.Stat(filepath.Join(c.cluster.Dir(), filepath.Base(c.cluster.File()))); err == nil && info.Mode().IsRegular() {
 		saved = info.ModTime()

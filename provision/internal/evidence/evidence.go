@@ -9,7 +9,7 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/archive"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 )
 
 // Evidence is all that was read of a cluster. It is a plain value: the debug log has it as JSON, and
@@ -20,7 +20,7 @@ type Evidence struct {
 	Hosts        []OfHost
 	Callers      []OfCaller                  `json:",omitzero"`
 	Certificates Reading[Certificates]       `json:",omitzero"`
-	Ledger       Reading[ledger.Entry]       `json:",omitzero"`
+	Ledger       Reading[workstation.Ledger] `json:",omitzero"`
 	Snapshots    Reading[[]Snapshot]         `json:",omitzero"`
 	Store        Reading[[]archive.Span]     `json:",omitzero"`
 	Outsiders    []Outsider                  `json:",omitzero"`
@@ -76,7 +76,7 @@ type Result struct {
 	Evidence Evidence
 	Findings diagnosis.Findings
 	// Ledger is zero if it describes another cluster, or cannot be read.
-	Ledger ledger.Entry
+	Ledger workstation.Ledger
 }
 
 // Result is a pure function of the evidence.

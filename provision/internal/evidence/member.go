@@ -14,8 +14,8 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/memberconn"
+	"muster/provision/internal/workstation"
 	"muster/provision/member"
 )
 
@@ -162,7 +162,7 @@ func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
 type Contents struct {
 	ClusterID      string
 	Revision, Keys int64
-	Members        []ledger.Member
+	Members        []workstation.Member
 }
 
 func contentsOf(ctx context.Context, client *memberconn.Client) (Contents, error) {
@@ -177,7 +177,7 @@ func contentsOf(ctx context.Context, client *memberconn.Client) (Contents, error
 	}
 	for _, m := range list.Members {
 		if len(m.ClientURLs) > 0 {
-			found.Members = append(found.Members, ledger.Member{ClusterID: found.ClusterID, Name: m.Name, ClientURL: m.ClientURLs[0]})
+			found.Members = append(found.Members, workstation.Member{ClusterID: found.ClusterID, Name: m.Name, ClientURL: m.ClientURLs[0]})
 		}
 	}
 	return found, nil

@@ -12,7 +12,7 @@ import (
 	"muster/kvserver/report"
 	"muster/pki"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 )
@@ -43,7 +43,7 @@ func allCAs(dir string) ([]string, error) {
 	return observed.Fingerprints(slices.Concat(ca, []byte("\n"), pki.FormerCAs(dir)))
 }
 
-func (s Subject) owner(known ledger.Entry) Owner {
+func (s Subject) owner(known workstation.Ledger) Owner {
 	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).Value, remembered: known.ClusterID}, s.Hosts
 	votes, most := map[string]int{}, 0
 	for _, h := range hosts {

@@ -11,8 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/internal/backupdir"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
@@ -34,21 +33,21 @@ func manifests(all []Snapshot) (found []snapshot.Manifest) {
 
 // localSnapshots leaves out before-restore, whose states the operator has given up.
 func localSnapshots(cluster *inventory.Cluster) (found []Snapshot, err error) {
-	all, err := snapshot.List(ledger.Dir(cluster), cluster.Name)
+	all, err := snapshot.List(workstation.Dir(cluster), cluster.Name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	root := backupdir.BesidePKI(cluster)
+	root := workstation.BackupsBesidePKI(cluster)
 	entries, err := os.ReadDir(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	for _, e := range entries {
 		name, ofCopy := strings.CutSuffix(e.Name(), "-of-copy")
-		if e.Type().IsRegular() || ofCopy != ledger.IsSeparate(cluster) || name == "before-restore" || name != "recover" && !strings.HasPrefix(name, "before-") {
+		if e.Type().IsRegular() || ofCopy != workstation.IsSeparate(cluster) || name == "before-restore" || name != "recover" && !strings.HasPrefix(name, "before-") {
 			continue
 		}
-		automatic, err := backupdir.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
+		automatic, err := workstation.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
 		if err != nil {
 			return nil, err
 		}

@@ -10,7 +10,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/ledger"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/observed"
@@ -27,10 +27,10 @@ type Certificates struct {
 }
 
 // ReadLedger reads what the workstation remembers of a cluster.
-func ReadLedger(cluster *inventory.Cluster) Reading[ledger.Entry] {
-	r := readingOf(ledger.Read(cluster))
+func ReadLedger(cluster *inventory.Cluster) Reading[workstation.Ledger] {
+	r := readingOf(workstation.ReadLedger(cluster))
 	if r.State == Failed && r.Hint == "" {
-		r.Hint = "without it muster cannot tell whether the members were set back: put back a readable copy, or check the data and delete " + ledger.Path(cluster)
+		r.Hint = "without it muster cannot tell whether the members were set back: put back a readable copy, or check the data and delete " + workstation.LedgerPath(cluster)
 	}
 	return r
 }
@@ -39,7 +39,7 @@ func (c *reader) readWorkstation(s Subject) {
 	c.Setup = Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
 		KeyElsewhere: c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
-		Spared:       c.o.Spared, ForeignLedger: c.o.IsCopy && !ledger.IsSeparate(c.cluster),
+		Spared:       c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
 	}
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
@@ -49,9 +49,9 @@ func (c *reader) readWorkstation(s Subject) {
 }
 
 // Records returns the hosts as the ledger takes them.
-func (s Subject) Records() (hosts []ledger.Host) {
+func (s Subject) Records() (hosts []workstation.Host) {
 	for _, h := range s.Hosts {
-		hosts = append(hosts, ledger.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record})
+		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record})
 	}
 	return hosts
 }
@@ -108,12 +108,12 @@ func (r *Result) useWorkstation() {
 		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
 		for i, h := range e.Hosts {
 			r.Hosts[i].Relocated = !h.Facts.Value.Installed && h.Facts.Value.ClusterID == known.ClusterID &&
-				slices.ContainsFunc(known.Members, func(m ledger.Member) bool { return m.Name == h.Name && m.ClientURL != h.ClientURL })
+				slices.ContainsFunc(known.Members, func(m workstation.Member) bool { return m.Name == h.Name && m.ClientURL != h.ClientURL })
 		}
 	}
 }
 
-func endpoints(members []ledger.Member) (urls []string) {
+func endpoints(members []workstation.Member) (urls []string) {
 	for _, m := range members {
 		urls = append(urls, m.ClientURL)
 	}

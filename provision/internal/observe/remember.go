@@ -9,8 +9,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/ledger"
 	"muster/provision/internal/subject"
+	"muster/provision/internal/workstation"
 )
 
 // Remember notes in the ledger how far a cluster has come, so that a later command notices if all
@@ -54,7 +54,7 @@ func remember(s *converge.State, clusterID string, told report.History) (current
 	lineage, _ := told.Lineage.MarshalText() // it never fails
 	hasLineage := len(told.Lineage.Terms) > 0
 	current = true // also if the ledger cannot be opened
-	s.Note(func(e *ledger.Entry) {
+	s.Note(func(e *workstation.Ledger) {
 		if current = e.SawOn(subject.Of(s.Run).Records(), clusterID, told.Revision, time.Now()); !current {
 			return
 		}

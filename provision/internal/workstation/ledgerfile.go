@@ -1,4 +1,4 @@
-package ledger
+package workstation
 
 import (
 	"cmp"
@@ -15,7 +15,6 @@ import (
 
 	"muster/pki"
 	"muster/provision/hint"
-	"muster/provision/internal/backupdir"
 	"muster/provision/inventory"
 )
 
@@ -24,7 +23,7 @@ const format = 1
 
 type stored struct {
 	Format int `json:"format"`
-	Entry
+	Ledger
 }
 
 // errDamaged is wrapped for a file that is not a ledger.
@@ -32,12 +31,12 @@ var errDamaged = errors.New("it is damaged")
 
 // Dir returns the directory of the cluster's backups beside its inventory.
 func Dir(cluster *inventory.Cluster) string {
-	return backupdir.BesideInventory(cluster)
+	return BackupsBesideInventory(cluster)
 }
 
-// Path returns the file of the cluster's ledger. A copy of a cluster can have the same name and
+// LedgerPath returns the file of the cluster's ledger. A copy of a cluster can have the same name and
 // directory as the original, and has a file of its own.
-func Path(cluster *inventory.Cluster) string {
+func LedgerPath(cluster *inventory.Cluster) string {
 	return cmp.Or(ofCopy(cluster), filepath.Join(Dir(cluster), "ledger.json"))
 }
 
@@ -65,47 +64,47 @@ func Separate(cluster *inventory.Cluster) error {
 	if IsSeparate(cluster) {
 		return nil
 	}
-	return update(cluster, copyPath(cluster, cluster.Hosts[0]), func(e *Entry) { *e = Entry{} })
+	return update(cluster, copyPath(cluster, cluster.Hosts[0]), func(e *Ledger) { *e = Ledger{} })
 }
 
-// Read returns what is remembered of a cluster: the zero Entry if nothing is, and with an error.
-func Read(cluster *inventory.Cluster) (Entry, error) {
-	path := Path(cluster)
+// ReadLedger returns what is remembered of a cluster: the zero Entry if nothing is, and with an error.
+func ReadLedger(cluster *inventory.Cluster) (Ledger, error) {
+	path := LedgerPath(cluster)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Entry{}, nil
+		return Ledger{}, nil
 	}
 	if err != nil {
-		return Entry{}, fmt.Errorf("read the ledger: %w", err)
+		return Ledger{}, fmt.Errorf("read the ledger: %w", err)
 	}
 	var s stored
 	err = json.Unmarshal(text, &s)
 	switch {
 	case s.Format > format:
-		return Entry{}, hint.Add(fmt.Errorf("%s has format %d, but this muster version reads format %d", path, s.Format, format), "use the muster version that wrote it")
+		return Ledger{}, hint.Add(fmt.Errorf("%s has format %d, but this muster version reads format %d", path, s.Format, format), "use the muster version that wrote it")
 	case err != nil || s.Format != format:
-		return Entry{}, fmt.Errorf("read %s: %w", path, errDamaged)
+		return Ledger{}, fmt.Errorf("read %s: %w", path, errDamaged)
 	}
-	return s.Entry, nil
+	return s.Ledger, nil
 }
 
 // Update changes what is remembered of a cluster. Other processes see all of the change or
 // nothing. A damaged file is replaced; one of a newer format is left as it is.
-func Update(cluster *inventory.Cluster, change func(*Entry)) error {
-	if err := update(cluster, Path(cluster), change); err != nil {
+func Update(cluster *inventory.Cluster, change func(*Ledger)) error {
+	if err := update(cluster, LedgerPath(cluster), change); err != nil {
 		return fmt.Errorf("update the ledger of cluster %s: %w", cluster.Name, err)
 	}
 	return nil
 }
 
-// Note is Update for a command that has done its work: a failure is only a warning.
-func Note(cluster *inventory.Cluster, log *slog.Logger, change func(*Entry)) {
+// NoteInLedger is Update for a command that has done its work: a failure is only a warning.
+func NoteInLedger(cluster *inventory.Cluster, log *slog.Logger, change func(*Ledger)) {
 	if err := Update(cluster, change); err != nil {
 		log.Warn("the workstation cannot remember the state of the cluster", "error", err)
 	}
 }
 
-func update(cluster *inventory.Cluster, path string, change func(*Entry)) error {
+func update(cluster *inventory.Cluster, path string, change func(*Ledger)) error {
 	dir := Dir(cluster)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -118,7 +117,7 @@ func update(cluster *inventory.Cluster, path string, change func(*Entry)) error 
 		return err
 	}
 	defer lock.Close()
-	entry, err := Read(cluster)
+	entry, err := ReadLedger(cluster)
 	if err != nil && !errors.Is(err, errDamaged) {
 		return err
 	}

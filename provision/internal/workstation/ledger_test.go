@@ -1,4 +1,4 @@
-package ledger
+package workstation
 
 import (
 	"os"
@@ -28,14 +28,14 @@ func TestUpdatesDoNotLoseEachOther(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			if err := Update(one, func(e *Entry) { e.Revision++ }); err != nil {
+			if err := Update(one, func(e *Ledger) { e.Revision++ }); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
 	for cluster, want := range map[*inventory.Cluster]int64{one: 8, other: 0} {
-		if e, err := Read(cluster); err != nil || e.Revision != want {
+		if e, err := ReadLedger(cluster); err != nil || e.Revision != want {
 			t.Errorf("%s: %+v, %v; want revision %d", cluster.Name, e, err, want)
 		}
 	}
@@ -47,13 +47,13 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 		if err := os.Mkdir(Dir(cluster), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(Path(cluster), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(LedgerPath(cluster), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Read(cluster); err == nil {
+		if _, err := ReadLedger(cluster); err == nil {
 			t.Errorf("%s was read", text)
 		}
-		if err := Update(cluster, func(*Entry) {}); (err == nil) != replaced {
+		if err := Update(cluster, func(*Ledger) {}); (err == nil) != replaced {
 			t.Errorf("update of %s: %v", text, err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 func TestAnotherClusterKeepsOnlyWhatOutlivesOne(t *testing.T) {
 	now := time.Unix(100, 0).UTC()
 	gone, reused := Member{"a", "m0", "https://m0"}, Member{"a", "m1", "https://m1"}
-	e := Entry{ClusterID: "a", History: "1", Lineage: "text"}
+	e := Ledger{ClusterID: "a", History: "1", Lineage: "text"}
 	e.Saw("a", 50, now)
 	e.Saw("a", 40, now)
 	if e.Lineage != "text" || e.Reached != 50 {
@@ -72,7 +72,7 @@ func TestAnotherClusterKeepsOnlyWhatOutlivesOne(t *testing.T) {
 	e.Saw("b", 7, now)
 	members := []Member{{"b", "new", "https://m1"}}
 	e.Verified(members)
-	want := Entry{ClusterID: "b", Reached: 7, Seen: now, Since: now, Members: members, Revision: 50, Replaced: []string{"a"}, LeftBehind: []Member{gone}}
+	want := Ledger{ClusterID: "b", Reached: 7, Seen: now, Since: now, Members: members, Revision: 50, Replaced: []string{"a"}, LeftBehind: []Member{gone}}
 	if !reflect.DeepEqual(e, want) {
 		t.Errorf("%+v, want %+v", e, want)
 	}

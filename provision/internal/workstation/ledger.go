@@ -1,15 +1,15 @@
-// Package ledger is what the workstation remembers of a cluster. It outlives the hosts, so it can
+// Package workstation is what the workstation remembers of a cluster. It outlives the hosts, so it can
 // tell that a cluster existed, and which revisions clients may have seen. It may be lost or
 // outdated: a command must work without it.
-package ledger
+package workstation
 
 import (
 	"slices"
 	"time"
 )
 
-// Entry is what is remembered of one cluster. IDs are hexadecimal.
-type Entry struct {
+// Ledger is what is remembered of one cluster. IDs are hexadecimal.
+type Ledger struct {
 	// ClusterID is empty if no cluster was seen, or if it was deleted on purpose.
 	ClusterID string `json:"clusterID,omitempty"`
 	// History and Lineage are what a member of that cluster has last reported.
@@ -49,7 +49,7 @@ type Member struct {
 }
 
 // Saw notes that a cluster has answered with a revision.
-func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
+func (e *Ledger) Saw(clusterID string, revision int64, now time.Time) {
 	if e.ClusterID != clusterID {
 		e.End()
 		e.Since = now.UTC().Truncate(time.Second)
@@ -60,7 +60,7 @@ func (e *Entry) Saw(clusterID string, revision int64, now time.Time) {
 
 // Saved notes the revision of a snapshot, if it is of the cluster of the entry. A snapshot above
 // Reached counts only as a last resort, because it may be of a clone.
-func (e *Entry) Saved(clusterID string, revision int64) {
+func (e *Ledger) Saved(clusterID string, revision int64) {
 	if e.ClusterID == clusterID {
 		e.Saw(clusterID, revision, e.Seen)
 	}
@@ -68,26 +68,26 @@ func (e *Entry) Saved(clusterID string, revision int64) {
 
 // End notes that the cluster was ended on purpose. Its successor can have the same ID. The
 // highest revision stays: clients may remember it.
-func (e *Entry) End() {
-	*e = Entry{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, RenewalRun: e.RenewalRun, Spares: e.Spares}
+func (e *Ledger) End() {
+	*e = Ledger{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, RenewalRun: e.RenewalRun, Spares: e.Spares}
 }
 
 // Delete is End for a cluster whose data an operator has given up. A later restore replaces it, so
 // that its continuous backup does not compete with that of the restored cluster.
-func (e *Entry) Delete() {
+func (e *Ledger) Delete() {
 	e.Replace([]string{e.ClusterID}, nil)
 	e.End()
 	e.Deleted = time.Now().UTC()
 }
 
 // Replace notes that a restore replaces clusters and leaves members behind.
-func (e *Entry) Replace(clusterIDs []string, left []Member) {
+func (e *Ledger) Replace(clusterIDs []string, left []Member) {
 	e.Replaced, e.LeftBehind = union(e.Replaced, clusterIDs), union(e.LeftBehind, left)
 }
 
 // Verified notes the members of the cluster. An address that one of them uses is no longer that
 // of a member which was left behind.
-func (e *Entry) Verified(members []Member) {
+func (e *Ledger) Verified(members []Member) {
 	if len(e.Members) > 0 && slices.ContainsFunc(members, func(m Member) bool { return !e.Has(m.ClientURL) }) {
 		e.MembersChanged = time.Now().UTC()
 	}
@@ -100,12 +100,12 @@ func (e *Entry) Verified(members []Member) {
 }
 
 // Ended reports whether a cluster was replaced or deleted.
-func (e *Entry) Ended(clusterID string) bool {
+func (e *Ledger) Ended(clusterID string) bool {
 	return clusterID != e.ClusterID && slices.Contains(e.Replaced, clusterID)
 }
 
 // Has reports whether a member has a client URL.
-func (e *Entry) Has(clientURL string) bool {
+func (e *Ledger) Has(clientURL string) bool {
 	return slices.ContainsFunc(e.Members, func(m Member) bool { return m.ClientURL == clientURL })
 }
 

@@ -1,4 +1,4 @@
-package ledger
+package workstation
 
 import (
 	"slices"
@@ -16,7 +16,7 @@ type Host struct {
 
 // SawOn is Saw for a cluster on some hosts. It keeps the entry and returns false if the
 // hosts were set back to a cluster that a restore has replaced.
-func (e *Entry) SawOn(hosts []Host, clusterID string, revision int64, at time.Time) (current bool) {
+func (e *Ledger) SawOn(hosts []Host, clusterID string, revision int64, at time.Time) (current bool) {
 	e.FindNewCluster(hosts)
 	members := MembersOf(hosts, clusterID)
 	sameHosts := len(e.Members) == 0 || slices.ContainsFunc(members, func(m Member) bool { return e.Has(m.ClientURL) })
@@ -39,7 +39,7 @@ func (e *Entry) SawOn(hosts []Host, clusterID string, revision int64, at time.Ti
 
 // FindNewCluster updates the entry if the cluster was created again since. It then has the ID of the
 // first cluster, like hosts that were set back, but all of its records are new.
-func (e *Entry) FindNewCluster(hosts []Host) {
+func (e *Ledger) FindNewCluster(hosts []Host) {
 	recorded := slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return h.Record.ClusterID == "" })
 	if len(recorded) == 0 {
 		return

@@ -1,4 +1,4 @@
-package backupdir
+package workstation
 
 import (
 	"fmt"
