@@ -4,15 +4,15 @@ import (
 	"context"
 
 	"muster/provision/internal/controlplane"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/kubeadm"
-	"muster/provision/internal/kubeproc"
 	"muster/provision/plan"
 )
 
 // ControlPlane returns the components of Kubernetes that depend on the cluster.
 func (s *State) ControlPlane() controlplane.Plane {
 	return controlplane.Plane{
-		Run: s.Run, Owner: kubeproc.Owner{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Patience: kubeadm.Patience(s.Members.Ready.Timeout),
+		Run: s.Run, Owner: evidence.ControlPlane{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Patience: kubeadm.Patience(s.Members.Ready.Timeout),
 	}
 }
 

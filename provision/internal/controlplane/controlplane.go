@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
-	"muster/provision/internal/kubeproc"
+	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 )
 
@@ -20,7 +20,7 @@ const Step = "control plane"
 // Plane is the control plane of the cluster of a run.
 type Plane struct {
 	Run   *engine.Run
-	Owner kubeproc.Owner
+	Owner evidence.ControlPlane
 	// Patience is how long a component may take to become ready.
 	Patience time.Duration
 }
@@ -51,7 +51,7 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 
 // component is a process on a machine.
 type component struct {
-	kubeproc.Process
+	evidence.Component
 	host *engine.Host
 	// open reports that its health check has answered before.
 	open bool
@@ -59,7 +59,7 @@ type component struct {
 
 func (c component) String() string { return "the " + c.Name + " on " + c.host.Name }
 
-func (p Plane) readOne(ctx context.Context, h *engine.Host) ([]kubeproc.Process, error) {
+func (p Plane) readOne(ctx context.Context, h *engine.Host) ([]evidence.Component, error) {
 	if err := Connect(ctx, p.Run, h); err != nil {
 		return nil, err
 	}
@@ -69,17 +69,17 @@ func (p Plane) readOne(ctx context.Context, h *engine.Host) ([]kubeproc.Process,
 
 // read returns the components of the machines that can be read, and engine.Errors for the others.
 func (p Plane) read(ctx context.Context, machines []*engine.Host) (servers, controllers []component, err error) {
-	found := make([][]kubeproc.Process, len(machines))
+	found := make([][]evidence.Component, len(machines))
 	err = p.Run.On(machines, func(h *engine.Host) (err error) {
 		found[slices.Index(machines, h)], err = p.readOne(ctx, h)
 		return err
 	})
 	for i, h := range machines {
 		for _, process := range found[i] {
-			if process.Name == kubeproc.APIServer {
-				servers = append(servers, component{Process: process, host: h})
+			if process.Name == evidence.APIServer {
+				servers = append(servers, component{Component: process, host: h})
 			} else {
-				controllers = append(controllers, component{Process: process, host: h})
+				controllers = append(controllers, component{Component: process, host: h})
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/kubeproc"
+	"muster/provision/internal/evidence"
 	"muster/provision/remote"
 )
 
@@ -63,7 +63,7 @@ func (p Plane) await(ctx context.Context, c component, ended string) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, kubeproc.ErrPrivate) && !c.open:
+		case errors.Is(err, evidence.ErrPrivate) && !c.open:
 			c.host.Note(fmt.Sprintf("the %s runs, but %v", c.Name, err))
 			return nil
 		case time.Since(begun) > p.Patience || errors.Is(err, remote.ErrConnectionLost):
@@ -86,7 +86,7 @@ func (p Plane) await(ctx context.Context, c component, ended string) error {
 }
 
 func (p Plane) ask(ctx context.Context, c component, ended string) error {
-	machine, err := kubeproc.Read(ctx, c.host.Remote)
+	machine, err := evidence.ReadComponents(ctx, c.host.Remote)
 	if err != nil {
 		return err
 	}

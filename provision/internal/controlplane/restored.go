@@ -10,7 +10,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/kubeproc"
+	"muster/provision/internal/evidence"
 )
 
 // Outcome is what has become of the control plane after a restore. Its JSON form is stable.
@@ -38,7 +38,7 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 	var cutOff []*engine.Host
 	for _, c := range append(brokenFirst(ctx, servers), controllers...) {
 		switch {
-		case c.Name == kubeproc.APIServer && !p.reachesStore(ctx, c):
+		case c.Name == evidence.APIServer && !p.reachesStore(ctx, c):
 			cutOff = append(cutOff, c.host)
 			o.Left = append(o.Left, fmt.Sprintf("give %s the present members in --etcd-servers, and restart it", c))
 		case o.Failed || !c.Supervised() || slices.Contains(cutOff, c.host):
@@ -51,7 +51,7 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 			}
 		}
 	}
-	if len(p.Run.Cluster.Resources()) == 0 && !slices.ContainsFunc(controllers, func(c component) bool { return c.Name == kubeproc.ControllerManager }) {
+	if len(p.Run.Cluster.Resources()) == 0 && !slices.ContainsFunc(controllers, func(c component) bool { return c.Name == evidence.ControllerManager }) {
 		o.Left = append(o.Left, restartControllers)
 	}
 	return o
@@ -60,15 +60,15 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 // restartCurrent restarts the process that a controller has now. It ends by itself when it loses its
 // lease, and may have filled its cache again from a kube-apiserver that was still outdated.
 func (p Plane) restartCurrent(ctx context.Context, c component) error {
-	if c.Name == kubeproc.APIServer {
+	if c.Name == evidence.APIServer {
 		return p.restart(ctx, c)
 	}
 	all, err := p.readOne(ctx, c.host)
 	if err != nil {
 		return err
 	}
-	if at := slices.IndexFunc(all, func(now kubeproc.Process) bool { return now.Name == c.Name && now.Unit == c.Unit && now.Pod == c.Pod }); at >= 0 {
-		c.Process = all[at]
+	if at := slices.IndexFunc(all, func(now evidence.Component) bool { return now.Name == c.Name && now.Unit == c.Unit && now.Pod == c.Pod }); at >= 0 {
+		c.Component = all[at]
 	}
 	return p.restart(ctx, c)
 }

@@ -8,7 +8,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/kubeproc"
+	"muster/provision/internal/evidence"
 	"muster/provision/pemfile"
 	"muster/provision/plan"
 )
@@ -41,7 +41,7 @@ func (p Plane) readOrWarn(ctx context.Context, step string, machines []*engine.H
 func (p Plane) RestartPlanned(ctx context.Context, changes []plan.Change) error {
 	var planned []string
 	for _, c := range changes {
-		if c.Action == plan.Restart && c.Name == kubeproc.APIServer {
+		if c.Action == plan.Restart && c.Name == evidence.APIServer {
 			planned = append(planned, c.Host)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/kubeproc"
 	"muster/provision/remote"
 )
 
@@ -25,7 +24,7 @@ type OfCaller struct {
 }
 
 // ReadCallers reads the kube-apiservers of a cluster.
-func ReadCallers(ctx context.Context, owner kubeproc.Owner, callers []Caller) []OfCaller {
+func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []OfCaller {
 	read := make([]OfCaller, len(callers))
 	var all sync.WaitGroup
 	for i, c := range callers {
@@ -35,7 +34,7 @@ func ReadCallers(ctx context.Context, owner kubeproc.Owner, callers []Caller) []
 	return read
 }
 
-func (c Caller) read(ctx context.Context, owner kubeproc.Owner) (servers []diagnosis.APIServer, err error) {
+func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnosis.APIServer, err error) {
 	host, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -50,7 +49,7 @@ func (c Caller) read(ctx context.Context, owner kubeproc.Owner) (servers []diagn
 	waits := false
 	for _, p := range machine.Processes {
 		switch {
-		case p.Name != kubeproc.APIServer:
+		case p.Name != APIServer:
 		case p.PID == "":
 			waits = true
 		default:
@@ -68,7 +67,7 @@ func (c Caller) read(ctx context.Context, owner kubeproc.Owner) (servers []diagn
 	return []diagnosis.APIServer{next}, err
 }
 
-func (c Caller) running(ctx context.Context, host *remote.Host, owner kubeproc.Owner, p kubeproc.Process) diagnosis.APIServer {
+func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPlane, p Component) diagnosis.APIServer {
 	named, main := p.Endpoints(owner.Cluster, c.Name), len(owner.Cluster.Resources()) == 0
 	a := diagnosis.APIServer{
 		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(),
@@ -84,9 +83,9 @@ func (c Caller) running(ctx context.Context, host *remote.Host, owner kubeproc.O
 	switch err := p.Ask(ctx, host); {
 	case err == nil:
 		a.Ready = true
-	case errors.Is(err, kubeproc.ErrNoStore) && main:
+	case errors.Is(err, ErrNoStore) && main:
 		a.NoStore = true
-	case !errors.Is(err, kubeproc.ErrPrivate):
+	case !errors.Is(err, ErrPrivate):
 		a.NotReady = err.Error()
 	}
 	return a

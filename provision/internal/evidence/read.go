@@ -11,7 +11,6 @@ import (
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/kubeproc"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -91,7 +90,7 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 	c.readWorkstation(s)
 	callers := make(chan []OfCaller, 1)
 	go func() {
-		callers <- ReadCallers(ctx, kubeproc.Owner{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
+		callers <- ReadCallers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
 	}()
 	owner := s.owner(c.Ledger.Value)
 	c.each(func(h *Host, to *OfHost) { to.Facts = readingOf(c.factsOf(h, owner)) })

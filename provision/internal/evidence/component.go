@@ -1,5 +1,4 @@
-// Package kubeproc reads the processes of the Kubernetes control plane on a machine. It changes nothing.
-package kubeproc
+package evidence
 
 import (
 	"net"
@@ -19,8 +18,8 @@ const (
 	Scheduler         = "kube-scheduler"
 )
 
-// Process is a component that runs, or a static pod that waits for its next start.
-type Process struct {
+// Component is a component that runs, or a static pod that waits for its next start.
+type Component struct {
 	Name string
 	// PID is empty for a waiting pod, of which nothing else is known.
 	PID     string
@@ -29,19 +28,19 @@ type Process struct {
 	Pod  bool
 	Unit string
 	// CA and Client are the files with which a kube-apiserver connects to the members.
-	CA, Client File
+	CA, Client ComponentFile
 
 	args []string
 }
 
-// File has the certificates in a file, in PEM format.
-type File struct {
+// ComponentFile has the certificates in a file, in PEM format.
+type ComponentFile struct {
 	Path, Text string
 	Changed    time.Time
 }
 
 // values returns the values of a flag, which can be repeated or have commas.
-func (p Process) values(flag string) (all []string) {
+func (p Component) values(flag string) (all []string) {
 	for i, arg := range p.args {
 		name, value, joined := strings.Cut(arg, "=")
 		if !joined && i+1 < len(p.args) {
@@ -55,7 +54,7 @@ func (p Process) values(flag string) (all []string) {
 }
 
 // Flag returns the last value of a flag; empty if it is not set.
-func (p Process) Flag(name string) string {
+func (p Component) Flag(name string) string {
 	if all := p.values(name); len(all) > 0 {
 		return all[len(all)-1]
 	}
@@ -63,19 +62,19 @@ func (p Process) Flag(name string) string {
 }
 
 // Stale reports that the CA file has changed since a kube-apiserver read it, which it does only at its start.
-func (p Process) Stale() bool { return p.CA.Changed.After(p.Started) }
+func (p Component) Stale() bool { return p.CA.Changed.After(p.Started) }
 
 // Supervised reports whether muster can have the process started again.
-func (p Process) Supervised() bool { return p.Pod || p.Unit != "" }
+func (p Component) Supervised() bool { return p.Pod || p.Unit != "" }
 
-// Endpoints compares the stores in the flags of a kube-apiserver with the members of a cluster.
-type Endpoints struct {
+// ComponentEndpoints compares the stores in the flags of a kube-apiserver with the members of a cluster.
+type ComponentEndpoints struct {
 	// Members are the names of those that it uses, and Others the remaining addresses, as HOST:PORT.
 	Members, Others []string
 }
 
 // Endpoints needs the name of the machine in the inventory, to understand loopback addresses.
-func (p Process) Endpoints(cluster *inventory.Cluster, machine string) (e Endpoints) {
+func (p Component) Endpoints(cluster *inventory.Cluster, machine string) (e ComponentEndpoints) {
 	urls := p.values("etcd-servers")
 	if len(cluster.Resources()) > 0 {
 		urls = nil

@@ -1,4 +1,4 @@
-package kubeproc
+package evidence
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"muster/provision/remote"
 )
 
-// Owner tells the control plane of a cluster from others on the same machines.
-type Owner struct {
+// ControlPlane tells the control plane of a cluster from others on the same machines.
+type ControlPlane struct {
 	Cluster *inventory.Cluster
 	PKI     *pki.Store
 	// IsCopy reports a cluster that has the CA of its original, and may list the machines of that one.
@@ -19,8 +19,8 @@ type Owner struct {
 }
 
 // Read returns a machine with only the processes that depend on the cluster.
-func (o Owner) Read(ctx context.Context, host *remote.Host, name string) (Machine, error) {
-	m, err := Read(ctx, host)
+func (o ControlPlane) Read(ctx context.Context, host *remote.Host, name string) (ControlPlaneMachine, error) {
+	m, err := ReadComponents(ctx, host)
 	if err == nil {
 		m.Processes, err = o.own(name, m.Processes)
 	}
@@ -33,9 +33,9 @@ func (o Owner) Read(ctx context.Context, host *remote.Host, name string) (Machin
 	return m, err
 }
 
-func (o Owner) own(machine string, all []Process) (own []Process, err error) {
+func (o ControlPlane) own(machine string, all []Component) (own []Component, err error) {
 	sharesCA := o.IsCopy || len(o.Cluster.Resources()) > 0
-	var controllers []Process
+	var controllers []Component
 	foreign := false
 	for _, p := range all {
 		if p.Name != APIServer {

@@ -1,4 +1,4 @@
-package kubeproc
+package evidence
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 	"muster/provision/inventory"
 )
 
-func record(group, main, line string) string {
+func processRecord(group, main, line string) string {
 	return "7 (name)" + strings.Repeat(" 0", 19) + " 250 0\nbtime 1000\n0::" + group + "\n" + main + "\n" + strings.ReplaceAll(line, " ", "\x00")
 }
 
@@ -24,12 +24,12 @@ func TestSupervisorOfAProcess(t *testing.T) {
 		{"/user.slice/session-1.scope", "", "", false},
 		{"/kubepods.slice/cri-containerd-1.scope", "", "", true},
 	} {
-		p, ok := parseProcess(record(c.group, c.main, "/bin/kube-apiserver --etcd-cafile /ca.crt"))
+		p, ok := parseComponent(processRecord(c.group, c.main, "/bin/kube-apiserver --etcd-cafile /ca.crt"))
 		if !ok || p.Unit != c.unit || p.Pod != c.pod || p.CA.Path != "/ca.crt" || !p.Started.Equal(time.UnixMilli(1_002_500)) {
 			t.Errorf("%+v: got %+v", c, p)
 		}
 	}
-	if _, ok := parseProcess(record("/kubepods/1", "", "/usr/bin/kube-controllers")); ok {
+	if _, ok := parseComponent(processRecord("/kubepods/1", "", "/usr/bin/kube-controllers")); ok {
 		t.Error("the controllers of Calico were taken for those of Kubernetes")
 	}
 }
@@ -52,8 +52,8 @@ func TestOwnProcesses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		server, _ := parseProcess(record("/", "", "kube-apiserver "+c.flags))
-		own, err := Owner{Cluster: cluster, PKI: pki.Open(t.TempDir(), pki.Keys{})}.own("a", []Process{server, {Name: ControllerManager}})
+		server, _ := parseComponent(processRecord("/", "", "kube-apiserver "+c.flags))
+		own, err := ControlPlane{Cluster: cluster, PKI: pki.Open(t.TempDir(), pki.Keys{})}.own("a", []Component{server, {Name: ControllerManager}})
 		if err != nil || len(own) != c.own {
 			t.Errorf("%+v: got %+v, %v", c, own, err)
 		}

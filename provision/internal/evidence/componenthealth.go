@@ -1,4 +1,4 @@
-package kubeproc
+package evidence
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ var (
 var failedCheck = regexp.MustCompile(`\[-\](\S+)`)
 
 // Ask returns nil if the process is ready. The error of a kube-apiserver names the checks that fail.
-func (p Process) Ask(ctx context.Context, host *remote.Host) error {
+func (p Component) Ask(ctx context.Context, host *remote.Host) error {
 	port, route := map[string]string{APIServer: "6443", ControllerManager: "10257", Scheduler: "10259"}[p.Name], "/healthz"
 	if p.Name == APIServer {
 		route = "/readyz"

@@ -1,4 +1,4 @@
-package kubeproc
+package evidence
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"muster/provision/remote"
 )
 
-// readLimit ends the wait for a machine whose disk hangs.
-const readLimit = 20 * time.Second
+// componentsLimit ends the wait for a machine whose disk hangs.
+const componentsLimit = 20 * time.Second
 
 // printFile omits a key that is in the same file as a certificate.
 const printFile = `print_file() {
@@ -30,10 +30,10 @@ const printFile = `print_file() {
 }
 `
 
-// listScript prints records that begin with a line "@KIND". A process in another network namespace
+// componentsScript prints records that begin with a line "@KIND". A process in another network namespace
 // belongs to a nested cluster. The kernel cuts the name of a process at 15 characters.
 // With both versions of cgroups, the one that systemd does not use has only the root.
-const listScript = `print_file "$1" || exit
+const componentsScript = `print_file "$1" || exit
 for dir in /proc/[0-9]*; do
 	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
 	case $name in kube-apiserver | kube-controller | kube-scheduler) ;; *) continue ;; esac
@@ -50,20 +50,20 @@ for name in kube-apiserver kube-controller-manager kube-scheduler; do
 done
 true`
 
-// Machine is the control plane of one machine.
-type Machine struct {
-	Processes []Process
+// ControlPlaneMachine is the control plane of one machine.
+type ControlPlaneMachine struct {
+	Processes []Component
 	// Delivered is the client certificate at the path that muster manages.
-	Delivered File
+	Delivered ComponentFile
 }
 
-// Read needs root.
-func Read(ctx context.Context, host *remote.Host) (m Machine, err error) {
-	limit := host.Limit(readLimit)
+// ReadComponents needs root.
+func ReadComponents(ctx context.Context, host *remote.Host) (m ControlPlaneMachine, err error) {
+	limit := host.Limit(componentsLimit)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
 	m.Delivered.Path = desired.KubernetesCert
-	result, err := host.Run(ctx, remote.Command{Label: "list the processes of Kubernetes", Functions: printFile, Script: listScript, Args: []string{m.Delivered.Path}})
+	result, err := host.Run(ctx, remote.Command{Label: "list the processes of Kubernetes", Functions: printFile, Script: componentsScript, Args: []string{m.Delivered.Path}})
 	if err != nil {
 		return m, err
 	}
@@ -72,19 +72,19 @@ func Read(ctx context.Context, host *remote.Host) (m Machine, err error) {
 		case "file":
 			m.Delivered.fill(text)
 		case "process":
-			if p, ok := parseProcess(text); ok {
+			if p, ok := parseComponent(text); ok {
 				m.Processes = append(m.Processes, p)
 			}
 		case "pod":
-			if !slices.ContainsFunc(m.Processes, func(p Process) bool { return p.Name == text }) {
-				m.Processes = append(m.Processes, Process{Name: text, Pod: true})
+			if !slices.ContainsFunc(m.Processes, func(p Component) bool { return p.Name == text }) {
+				m.Processes = append(m.Processes, Component{Name: text, Pod: true})
 			}
 		}
 	}
 	return m, readFiles(ctx, host, m.Processes)
 }
 
-func (f *File) fill(record string) {
+func (f *ComponentFile) fill(record string) {
 	changed, text, _ := strings.Cut(record, "\n")
 	if seconds, err := strconv.ParseInt(changed, 10, 64); err == nil {
 		f.Text, f.Changed = text, time.Unix(seconds, 0)
@@ -93,8 +93,8 @@ func (f *File) fill(record string) {
 
 var podGroup = regexp.MustCompile(`kubepods|/k8s\.io/`)
 
-// parseProcess returns false for another program with a similar name, and for a process that has just ended.
-func parseProcess(record string) (p Process, ok bool) {
+// parseComponent returns false for another program with a similar name, and for a process that has just ended.
+func parseComponent(record string) (p Component, ok bool) {
 	const startField, ticksPerSecond = 21, 100 // proc(5)
 	lines := strings.SplitN(record, "\n", 5)
 	stat := strings.Fields(lines[0])
@@ -105,7 +105,7 @@ func parseProcess(record string) (p Process, ok bool) {
 	if _, err := fmt.Sscanf(lines[1]+" "+stat[startField], "btime %d %d", &boot, &ticks); err != nil {
 		return p, false
 	}
-	p = Process{PID: stat[0], Started: time.Unix(boot, 0).Add(time.Duration(ticks) * (time.Second / ticksPerSecond)), args: strings.Split(lines[4], "\x00")}
+	p = Component{PID: stat[0], Started: time.Unix(boot, 0).Add(time.Duration(ticks) * (time.Second / ticksPerSecond)), args: strings.Split(lines[4], "\x00")}
 	p.Name, p.Pod = path.Base(p.args[0]), podGroup.MatchString(lines[2])
 	// A process that was started by hand is in the unit of sshd or of a container runtime.
 	if unit := path.Base(lines[2]); lines[3] == "MainPID="+p.PID || lines[3] != "" && strings.Contains(unit, p.Name) {
@@ -116,11 +116,11 @@ func parseProcess(record string) (p Process, ok bool) {
 }
 
 // readFiles reads the files as the processes see them, which may be in containers.
-func readFiles(ctx context.Context, host *remote.Host, all []Process) error {
-	var files []*File
+func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
+	var files []*ComponentFile
 	var paths []string
 	for i, p := range all {
-		for _, f := range []*File{&all[i].CA, &all[i].Client} {
+		for _, f := range []*ComponentFile{&all[i].CA, &all[i].Client} {
 			base := "/cwd/"
 			if path.IsAbs(f.Path) {
 				base = "/root"
