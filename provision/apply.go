@@ -11,8 +11,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
-	"muster/provision/internal/controlplane"
 	"muster/provision/internal/doctor"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -101,10 +101,10 @@ func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
 
 // controlPlaneSteps has no step if the inventory knows no control plane.
 func controlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
-	if len(controlplane.Machines(s.Run)) == 0 {
+	if len(kube.Machines(s.Run)) == 0 {
 		return nil
 	}
-	return []engine.Step{engine.Together(controlplane.Step, do)}
+	return []engine.Step{engine.Together(kube.Step, do)}
 }
 
 // Report is the outcome of an Apply that succeeded.

@@ -1,9 +1,9 @@
 package provision
 
 import (
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/inventory"
 )
 
 // KubeadmEndpoints returns the URLs for etcd.external in kubeadm's ClusterConfiguration.
-func KubeadmEndpoints(cluster *inventory.Cluster) []string { return kubeadm.Endpoints(cluster) }
+func KubeadmEndpoints(cluster *inventory.Cluster) []string { return kube.Endpoints(cluster) }

@@ -16,7 +16,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/found"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/plan"
 	"muster/provision/simulated/oldetcd"
 )
@@ -64,7 +64,7 @@ func (a *adoptionLab) addControlPlane() *kubernetesAPI {
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	a.sh(0, fmt.Sprintf(`echo 'clusters: [{cluster: {server: %q, certificate-authority-data: %s}}]
 users: [{user: {client-certificate-data: %s, client-key-data: %s}}]' >/etc/kubernetes/admin.conf
-echo 'kind: Pod' >%s`, server.URL, encode(ca), encode(admin.Cert), encode(admin.Key), kubeadm.APIServerManifest))
+echo 'kind: Pod' >%s`, server.URL, encode(ca), encode(admin.Cert), encode(admin.Key), kube.APIServerManifest))
 	return api
 }
 

@@ -11,7 +11,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
-	"muster/provision/internal/controlplane"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/restore"
@@ -84,7 +84,7 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.EachHost("tidy images", install.TidyImages),
 		engine.Together("deliver", deliverIfPossible(s.State)),
 		// A component that fails must not leave the restore unfinished.
-		engine.Together(controlplane.Step, func(ctx context.Context) error {
+		engine.Together(kube.Step, func(ctx context.Context) error {
 			*restarts = ControlPlane(s.ControlPlane().DropCaches(ctx))
 			return ctx.Err()
 		}),
@@ -123,7 +123,7 @@ type RestoreReport struct {
 }
 
 // ControlPlane says which components of Kubernetes were restarted, and what is left to do.
-type ControlPlane controlplane.Outcome
+type ControlPlane kube.Outcome
 
 // InterruptedRestore returns the restore or recovery that the hosts are in, or nil. Unless request
 // is empty, it must be the Source.Request of that restore. Restore resumes it when it gets its

@@ -15,7 +15,7 @@ import (
 	"muster/provision/found"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -52,7 +52,7 @@ type Adoption struct {
 	toMove   *restore.Restore
 	sealedAt time.Time
 
-	kubeadm       kubeadm.Config
+	kubeadm       kube.Kubeadm
 	kubeadmChange string // empty if the configuration is right
 }
 

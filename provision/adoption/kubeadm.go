@@ -7,7 +7,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/hint"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 )
 
 // PlanKubeadm returns the step that determines the change of kubeadm's configuration, for an
@@ -15,9 +15,9 @@ import (
 func (a *Adoption) PlanKubeadm(undo bool) func(context.Context) error {
 	return func(ctx context.Context) error {
 		nodes := a.Only(func(h *engine.Host) bool { return a.adoption(h).Installer == string(found.Kubeadm) })
-		a.kubeadm = kubeadm.Adopted(a.Cluster, nodes)
+		a.kubeadm = kube.AdoptedKubeadm(a.Cluster, nodes)
 		if undo {
-			a.kubeadm = kubeadm.Returned(nodes)
+			a.kubeadm = kube.ReturnedKubeadm(nodes)
 		}
 		switch change, err := a.kubeadm.Compare(ctx); {
 		case err != nil:
@@ -35,7 +35,7 @@ func (a *Adoption) UpdateKubeadm(ctx context.Context) error {
 	if a.kubeadmChange == "" {
 		return nil
 	}
-	if err := a.kubeadm.Update(ctx, kubeadm.Patience(a.Members.Ready.Timeout)); err != nil {
+	if err := a.kubeadm.Update(ctx, kube.Patience(a.Members.Ready.Timeout)); err != nil {
 		return hint.Add(err, "the members serve with all data; run the same command again when Kubernetes answers, and before kubeadm upgrade or kubeadm join")
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 	"muster/provision/internal/etcdconfig"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/incumbent"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/member"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -61,7 +61,7 @@ printf 'mount|%s\n' "$(mount_of "$datadir")"
 [ -d "$datadir" ] && printf 'ids|%s\n' "$(stat -L -c '%u:%g' -- "$datadir" 2>/dev/null)"
 [ -d "$datadir/member" ] && [ -n "$(ls -A "$datadir/member")" ] && echo 'data|filled'
 [ -f "$2" ] && printf 'ca|%s\n' "$(readlink -f "$2")"
-[ -f ` + kubeadm.APIServerManifest + ` ] && echo 'control plane|yes'
+[ -f ` + kube.APIServerManifest + ` ] && echo 'control plane|yes'
 exit 0
 `
 

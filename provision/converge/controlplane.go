@@ -3,16 +3,15 @@ package converge
 import (
 	"context"
 
-	"muster/provision/internal/controlplane"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/plan"
 )
 
 // ControlPlane returns the components of Kubernetes that depend on the cluster.
-func (s *State) ControlPlane() controlplane.Plane {
-	return controlplane.Plane{
-		Run: s.Run, Owner: evidence.ControlPlane{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Patience: kubeadm.Patience(s.Members.Ready.Timeout),
+func (s *State) ControlPlane() kube.Plane {
+	return kube.Plane{
+		Run: s.Run, Owner: evidence.ControlPlane{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Patience: kube.Patience(s.Members.Ready.Timeout),
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/olddata"
 	"muster/provision/plan"
 )
@@ -18,14 +18,14 @@ func (s *State) planKubeadm(ctx context.Context) []plan.Change {
 	if len(s.Replaces) > 0 || s.Members.KeepOthers {
 		return nil
 	}
-	change, err := kubeadm.For(s.Run).Compare(ctx)
+	change, err := kube.KubeadmOf(s.Run).Compare(ctx)
 	if err != nil {
 		s.Report(engine.Warning, "plan", "", "kubeadm's configuration was not checked: "+err.Error()+"; run muster plan again when Kubernetes answers")
 	}
 	if change == nil {
 		return nil
 	}
-	return []plan.Change{{Action: plan.Update, Kind: plan.ConfigMap, Name: kubeadm.ConfigMap, Details: []string{change.Detail}}}
+	return []plan.Change{{Action: plan.Update, Kind: plan.ConfigMap, Name: kube.KubeadmConfigMap, Details: []string{change.Detail}}}
 }
 
 // planOldData plans the retirement of an old unit, and of old data, with which etcd could start.
@@ -63,7 +63,7 @@ func (s *State) ExcludeOldInstaller(ctx context.Context) error {
 	if !slices.ContainsFunc(s.Plan.Changes, func(c plan.Change) bool { return c.Kind == plan.ConfigMap }) {
 		return nil
 	}
-	if err := kubeadm.For(s.Run).Update(ctx, kubeadm.Patience(s.Members.Ready.Timeout)); err != nil {
+	if err := kube.KubeadmOf(s.Run).Update(ctx, kube.Patience(s.Members.Ready.Timeout)); err != nil {
 		return hint.Add(err, "the members are healthy; run muster apply again when Kubernetes answers, and before kubeadm upgrade or kubeadm join")
 	}
 	return nil

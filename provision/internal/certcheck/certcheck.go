@@ -21,9 +21,9 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/controlplane"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/subject"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
@@ -115,7 +115,7 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 func (c *Result) runningAPIServers(ctx context.Context, r *converge.State) {
 	r.FindCopy()
 	seen := diagnosis.Observation{Now: time.Now(), Workstation: diagnosis.Workstation{PKIDir: r.Cluster.PKI.Dir, CanSign: c.CAKey != "missing", ExternalCA: r.Cluster.PKI.External}}
-	machines := controlplane.Machines(r.Run)
+	machines := kube.Machines(r.Run)
 	reached := slices.DeleteFunc(subject.Callers(r.Run), func(c evidence.Caller) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})

@@ -7,17 +7,17 @@ import (
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/kubeadm"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/olddata"
 )
 
 // kubeadmConfiguration finds settings with which kubeadm can harm the cluster.
 func (d *doctor) kubeadmConfiguration(ctx context.Context) {
-	switch change, err := kubeadm.For(d.run.Run).Compare(ctx); {
+	switch change, err := kube.KubeadmOf(d.run.Run).Compare(ctx); {
 	case err != nil:
 		d.warn(diagnosis.NotChecked, "cluster", "kubeadm's configuration was not checked: "+err.Error(), "run muster doctor again when Kubernetes answers")
 	case change != nil:
-		d.find(diagnosis.OldInstaller, "cluster", "the ConfigMap "+kubeadm.ConfigMap+" "+change.Problem, apply)
+		d.find(diagnosis.OldInstaller, "cluster", "the ConfigMap "+kube.KubeadmConfigMap+" "+change.Problem, apply)
 	}
 }
 

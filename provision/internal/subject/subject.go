@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"muster/provision/engine"
-	"muster/provision/internal/controlplane"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/kube"
 	"muster/provision/remote"
 )
 
@@ -35,9 +35,9 @@ func Host(h *engine.Host) evidence.Host {
 
 // Callers returns the machines of a run on which a kube-apiserver is expected.
 func Callers(r *engine.Run) (callers []evidence.Caller) {
-	for _, h := range controlplane.Machines(r) {
+	for _, h := range kube.Machines(r) {
 		callers = append(callers, evidence.Caller{Name: h.Name, Connect: func(ctx context.Context) (*remote.Host, error) {
-			err := controlplane.Connect(ctx, r, h)
+			err := kube.Connect(ctx, r, h)
 			return h.Remote, err
 		}})
 	}

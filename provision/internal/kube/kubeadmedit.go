@@ -1,4 +1,4 @@
-package kubeadm
+package kube
 
 import (
 	"bytes"
@@ -49,19 +49,19 @@ type external struct {
 	Rest          map[string]any `yaml:",inline"`
 }
 
-// Change says how the configuration differs from what it should be.
-type Change struct {
+// KubeadmChange says how the configuration differs from what it should be.
+type KubeadmChange struct {
 	// Detail is the line in a plan, and Problem the consequence of leaving it.
 	Detail, Problem string
 }
 
 // edit changes the section and the annotations. It returns nil if they are right.
-type edit func(etcd *etcdSection, annotations map[string]*string) (*Change, error)
+type edit func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error)
 
 // useCluster makes kubeadm use the cluster as an external etcd. replacesLocal says that the cluster
 // has taken the place of kubeadm's etcd. Otherwise a local etcd is another cluster.
 func useCluster(c *inventory.Cluster, replacesLocal bool) edit {
-	return func(etcd *etcdSection, annotations map[string]*string) (*Change, error) {
+	return func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error) {
 		if etcd.External != nil {
 			return etcd.External.follow(c), nil
 		}
@@ -81,7 +81,7 @@ func useCluster(c *inventory.Cluster, replacesLocal bool) edit {
 		*etcd = etcdSection{External: &external{Endpoints: Endpoints(c), Rest: map[string]any{
 			"caFile": desired.KubernetesCA, "certFile": desired.KubernetesCert, "keyFile": desired.KubernetesKey,
 		}}}
-		return &Change{
+		return &KubeadmChange{
 			Detail:  "etcd: local -> external at " + strings.Join(etcd.External.Endpoints, ","),
 			Problem: "has etcd.local, so kubeadm upgrade and kubeadm join start their own etcd in the place of a member",
 		}, nil
@@ -89,7 +89,7 @@ func useCluster(c *inventory.Cluster, replacesLocal bool) edit {
 }
 
 // follow updates a list that names members. Other lists, such as a load balancer, are the user's.
-func (e *external) follow(c *inventory.Cluster) *Change {
+func (e *external) follow(c *inventory.Cluster) *KubeadmChange {
 	have, want := e.Endpoints, memberURLs(c)
 	switch {
 	case c.Topology == inventory.Stacked && len(have) == 1 && strings.HasPrefix(have[0], loopback):
@@ -104,7 +104,7 @@ func (e *external) follow(c *inventory.Cluster) *Change {
 		e.HTTPEndpoints = nil
 	}
 	e.Endpoints = want
-	return &Change{
+	return &KubeadmChange{
 		Detail: fmt.Sprintf("etcd.external.endpoints: %s -> %s; a kube-apiserver uses them after kubeadm upgrade node on its host",
 			strings.Join(have, ","), strings.Join(want, ",")),
 		Problem: fmt.Sprintf("has the endpoints %s, but the members are at %s", strings.Join(have, ","), strings.Join(want, ",")),
@@ -112,7 +112,7 @@ func (e *external) follow(c *inventory.Cluster) *Change {
 }
 
 // useLocal undoes useCluster.
-func useLocal(etcd *etcdSection, annotations map[string]*string) (*Change, error) {
+func useLocal(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error) {
 	saved := annotations[savedAnnotation]
 	if saved == nil {
 		return nil, nil
@@ -121,12 +121,12 @@ func useLocal(etcd *etcdSection, annotations map[string]*string) (*Change, error
 	if err := json.Unmarshal([]byte(*saved), &etcd.Local); err != nil {
 		return nil, fmt.Errorf("read the annotation %s: %w", savedAnnotation, err)
 	}
-	return &Change{Detail: "etcd: external -> local, as before the adoption"}, nil
+	return &KubeadmChange{Detail: "etcd: external -> local, as before the adoption"}, nil
 }
 
 // apply makes an edit. The other fields keep their text: kubeadm reads YAML 1.1, in which more
 // strings need quotes.
-func (cm *configMap) apply(change edit) (*Change, error) {
+func (cm *configMap) apply(change edit) (*KubeadmChange, error) {
 	var fields map[string]yaml.Node
 	var etcd etcdSection
 	err := yaml.Unmarshal([]byte(cm.Data.ClusterConfiguration), &fields)

@@ -1,4 +1,4 @@
-package kubeadm
+package kube
 
 import (
 	"strings"

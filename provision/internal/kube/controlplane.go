@@ -1,6 +1,6 @@
-// Package controlplane restarts the components of Kubernetes that an operation has made outdated, one
+// Package kube restarts the components of Kubernetes that an operation has made outdated, one
 // at a time, and keeps a replacement of the CA from locking out a kube-apiserver.
-package controlplane
+package kube
 
 import (
 	"cmp"
