@@ -9,7 +9,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
-	"muster/provision/internal/olddata"
+	"muster/provision/internal/takeover"
 	"muster/provision/inventory"
 )
 
@@ -133,7 +133,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 			err = a.Do(ctx, append(adoptSteps(a), engine.Together("look for its key", a.ReportKeys))...)
 		}
 		if err == nil {
-			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", olddata.Retire)}, backupSteps(s)...)...)
+			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", takeover.Retire)}, backupSteps(s)...)...)
 		}
 	}
 	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files

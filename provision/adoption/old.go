@@ -15,8 +15,8 @@ import (
 	"muster/provision/found"
 	"muster/provision/internal/etcdconfig"
 	"muster/provision/internal/hostdata"
-	"muster/provision/internal/incumbent"
 	"muster/provision/internal/kube"
+	"muster/provision/internal/takeover"
 	"muster/provision/member"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -42,7 +42,7 @@ type Old struct {
 	// ControlPlane says that kubeadm runs a kube-apiserver on the host.
 	ControlPlane bool
 
-	seen        *incumbent.Etcd
+	seen        *takeover.Etcd
 	client      pki.Pair
 	clientFiles found.Pair
 	serverCert  []byte
@@ -68,7 +68,7 @@ exit 0
 // FindOld finds the etcd of a host. Without one the error is, or wraps,
 // found.ErrNothing. It only reads.
 func FindOld(ctx context.Context, h *engine.Host) (*Old, error) {
-	seen, err := incumbent.Find(ctx, h)
+	seen, err := takeover.Find(ctx, h)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", h.Name, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"muster/provision/engine"
-	"muster/provision/internal/olddata"
+	"muster/provision/internal/takeover"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -95,5 +95,5 @@ func (a *Adoption) Prepare(ctx context.Context, h *engine.Host) error {
 	if old.Unit == "" {
 		return nil
 	}
-	return olddata.Guard(ctx, h, old.Unit)
+	return takeover.GuardOldData(ctx, h, old.Unit)
 }

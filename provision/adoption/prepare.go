@@ -13,7 +13,7 @@ import (
 	"muster/provision/etcdversion"
 	"muster/provision/found"
 	"muster/provision/hint"
-	"muster/provision/internal/olddata"
+	"muster/provision/internal/takeover"
 )
 
 // Takeover is what is about to happen, for the operator to agree to.
@@ -100,7 +100,7 @@ func (a *Adoption) Describe() Takeover {
 	}
 	t.Kubeadm, t.Warnings, t.Dropped, t.NewCA = a.kubeadmChange, a.changes(), a.dropped(), a.whyNewCA() != ""
 	if a.adoption(a.Hosts[0]).Installer == string(found.Kubespray) {
-		t.Warnings = append(t.Warnings, "kubespray installs and enables "+found.UnitName+" at each run; after the adoption "+olddata.KubesprayAdvice)
+		t.Warnings = append(t.Warnings, "kubespray installs and enables "+found.UnitName+" at each run; after the adoption "+takeover.KubesprayAdvice)
 	}
 	for _, h := range a.Hosts {
 		for _, loss := range a.losses(h) {

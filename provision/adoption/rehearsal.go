@@ -13,7 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/backupstore"
-	"muster/provision/internal/rehearsal"
+	"muster/provision/internal/takeover"
 	"muster/provision/scratch"
 	"muster/provision/serverflag"
 	"muster/provision/snapshot"
@@ -82,7 +82,7 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 		return nil, err
 	}
 	r := &Rehearsal{Takeover: a.Describe(), Dropped: a.dropped(), Revision: saved.Revision, Keys: int64(saved.Keys), SnapshotBytes: saved.Size, SaveSeconds: saving.Seconds()}
-	server := rehearsal.Server{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags), Client: a.Members.Client, RootPassword: a.RootPassword}
+	server := takeover.Rehearsal{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags), Client: a.Members.Client, RootPassword: a.RootPassword}
 	a.Report(engine.Note, "rehearsal", "", "loading the snapshot into musterd on this workstation")
 	started := time.Now()
 	err = server.Run(ctx, func(ctx context.Context, client *clientv3.Client) (err error) {

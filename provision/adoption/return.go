@@ -14,7 +14,7 @@ import (
 	"muster/provision/found"
 	"muster/provision/hint"
 	"muster/provision/internal/hostdata"
-	"muster/provision/internal/incumbent"
+	"muster/provision/internal/takeover"
 	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -99,7 +99,7 @@ func (a *Adoption) returning(ctx context.Context) error {
 func (a *Adoption) noteReturn(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
 	if adoption.ClientURL == "" { // an earlier release has not recorded the place of the WAL
-		old, err := incumbent.Stopped(ctx, h, adoption.Kept)
+		old, err := takeover.Stopped(ctx, h, adoption.Kept)
 		if err == nil {
 			adoption.WALDir = old.Flags["wal-dir"]
 		} else if !errors.Is(err, found.ErrNothing) {

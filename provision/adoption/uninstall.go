@@ -8,7 +8,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
-	"muster/provision/internal/olddata"
+	"muster/provision/internal/takeover"
 	"muster/provision/remote"
 	"muster/provision/removal"
 	"muster/provision/runner"
@@ -24,7 +24,7 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 	}
 	var paths []string
 	if oldUnit != "" {
-		paths = append(paths, olddata.GuardOf(oldUnit))
+		paths = append(paths, takeover.OldDataGuard(oldUnit))
 	}
 	for _, f := range h.Want.Files {
 		if !strings.HasPrefix(f.Path, path.Dir(desired.KubernetesCert)+"/") || path.Ext(f.Path) != ".crt" && path.Ext(f.Path) != ".key" {

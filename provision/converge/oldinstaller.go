@@ -7,7 +7,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/kube"
-	"muster/provision/internal/olddata"
+	"muster/provision/internal/takeover"
 	"muster/provision/plan"
 )
 
@@ -33,7 +33,7 @@ func (s *State) planOldData(ctx context.Context, h *engine.Host) error {
 	if len(s.Replaces) > 0 {
 		return nil
 	}
-	problem, err := olddata.UnitProblem(ctx, h)
+	problem, err := takeover.OldUnitProblem(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *State) planOldData(ctx context.Context, h *engine.Host) error {
 			Details: []string{"disables it and keeps it from starting: " + problem},
 		})
 	}
-	usable, err := olddata.Usable(ctx, h)
+	usable, err := takeover.OldDataUsable(ctx, h)
 	if usable {
 		h.Planned = append(h.Planned, plan.Change{
 			Host: h.Name, Task: plan.RetireOldData, Action: plan.Update, Kind: plan.Directory, Name: h.Facts.Adoption.DataDir,
@@ -57,7 +57,7 @@ func (s *State) planOldData(ctx context.Context, h *engine.Host) error {
 // starting its own etcd.
 func (s *State) ExcludeOldInstaller(ctx context.Context) error {
 	due := s.Only(func(h *engine.Host) bool { return len(h.Take(plan.RetireOldData)) > 0 })
-	if err := s.On(due, func(h *engine.Host) error { return olddata.Retire(ctx, h) }); err != nil {
+	if err := s.On(due, func(h *engine.Host) error { return takeover.Retire(ctx, h) }); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(s.Plan.Changes, func(c plan.Change) bool { return c.Kind == plan.ConfigMap }) {

@@ -8,7 +8,7 @@ import (
 	"muster/provision/found"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/kube"
-	"muster/provision/internal/olddata"
+	"muster/provision/internal/takeover"
 )
 
 // kubeadmConfiguration finds settings with which kubeadm can harm the cluster.
@@ -23,13 +23,13 @@ func (d *doctor) kubeadmConfiguration(ctx context.Context) {
 
 // oldInstaller finds the ways in which the installer of an adopted etcd can harm the cluster.
 func (d *doctor) oldInstaller(ctx context.Context, h *engine.Host) {
-	switch problem, err := olddata.UnitProblem(ctx, h); {
+	switch problem, err := takeover.OldUnitProblem(ctx, h); {
 	case err != nil:
 		d.findError(diagnosis.NotChecked, h.Name, "", err)
 	case problem != "":
-		d.find(diagnosis.OldInstaller, h.Name, problem, apply+"; from now on "+olddata.KubesprayAdvice)
+		d.find(diagnosis.OldInstaller, h.Name, problem, apply+"; from now on "+takeover.KubesprayAdvice)
 	}
-	switch usable, err := olddata.Usable(ctx, h); {
+	switch usable, err := takeover.OldDataUsable(ctx, h); {
 	case err != nil:
 		d.findError(diagnosis.NotChecked, h.Name, "", err)
 	case usable:

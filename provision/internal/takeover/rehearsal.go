@@ -1,6 +1,4 @@
-// Package rehearsal runs a musterd with a snapshot on the workstation. The server has every secret
-// of the cluster, so it listens only on Unix sockets in a private directory.
-package rehearsal
+package takeover
 
 import (
 	"bytes"
@@ -34,8 +32,8 @@ const (
 	address = "localhost:0"
 )
 
-// Server is a musterd that begins with a snapshot.
-type Server struct {
+// Rehearsal is a musterd that begins with a snapshot.
+type Rehearsal struct {
 	// Dir is a scratch directory for the data and the sockets.
 	Dir               string
 	Program, Snapshot string
@@ -47,7 +45,7 @@ type Server struct {
 }
 
 // Run starts the server, calls use when it is ready, and ends it.
-func (s Server) Run(ctx context.Context, use func(context.Context, *clientv3.Client) error) error {
+func (s Rehearsal) Run(ctx context.Context, use func(context.Context, *clientv3.Client) error) error {
 	flags, config, err := s.certificates()
 	if err != nil {
 		return fmt.Errorf("create a certificate for the rehearsal: %w", err)
@@ -78,7 +76,7 @@ func (s Server) Run(ctx context.Context, use func(context.Context, *clientv3.Cli
 	return err
 }
 
-func (s Server) certificates() (flags []string, config *tls.Config, err error) {
+func (s Rehearsal) certificates() (flags []string, config *tls.Config, err error) {
 	own, err := transport.SelfCert(zap.NewNop(), filepath.Join(s.Dir, "pki"), []string{address}, 1)
 	if err != nil {
 		return nil, nil, err
@@ -96,7 +94,7 @@ func (s Server) certificates() (flags []string, config *tls.Config, err error) {
 // socketPathLimit is that of macOS, and a little below that of Linux.
 const socketPathLimit = 103
 
-func (s Server) connect(ctx context.Context, config *tls.Config, use func(context.Context, *clientv3.Client) error) error {
+func (s Rehearsal) connect(ctx context.Context, config *tls.Config, use func(context.Context, *clientv3.Client) error) error {
 	if len(filepath.Join(s.Dir, "client:0")) > socketPathLimit {
 		return hint.Add(fmt.Errorf("the path %s is too long for a socket", s.Dir), "set TMPDIR to a shorter one")
 	}
@@ -115,14 +113,14 @@ func (s Server) connect(ctx context.Context, config *tls.Config, use func(contex
 	return use(ctx, client)
 }
 
-func (s Server) dialer(socket string) member.Dial {
+func (s Rehearsal) dialer(socket string) member.Dial {
 	return func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(s.Dir, socket))
 	}
 }
 
 // get returns nil unless the request succeeds.
-func (s Server) get(ctx context.Context, path string) []byte {
+func (s Rehearsal) get(ctx context.Context, path string) []byte {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
 		return nil
@@ -141,7 +139,7 @@ func (s Server) get(ctx context.Context, path string) []byte {
 
 // Memory returns the resident bytes of the running server. macOS does not report them, and gets the
 // bytes of the Go runtime.
-func (s Server) Memory(ctx context.Context) (int64, error) {
+func (s Rehearsal) Memory(ctx context.Context) (int64, error) {
 	metrics := s.get(ctx, "/metrics")
 	for _, name := range []string{"process_resident_memory_bytes", "go_memstats_sys_bytes"} {
 		if series := report.Series(metrics, name); len(series) > 0 {

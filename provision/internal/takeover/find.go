@@ -1,6 +1,6 @@
-// Package incumbent finds the etcd that a host runs before an adoption. It takes the settings from
+// Package takeover finds the etcd that a host runs before an adoption. It takes the settings from
 // the process, and the unit or the static pod from its cgroup. It changes nothing.
-package incumbent
+package takeover
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package olddata
+package takeover
 
 import (
 	"cmp"
@@ -21,23 +21,23 @@ enabled/* | */active | */activating) echo "kubespray, or somebody else, has enab
 *) [ -e "$3" ] || echo "the next run of kubespray can start $1 beside the member" ;;
 esac`
 
-// UnitProblem says how kubespray's unit endangers the member; empty if it does not.
-func UnitProblem(ctx context.Context, h *engine.Host) (string, error) {
+// OldUnitProblem says how kubespray's unit endangers the member; empty if it does not.
+func OldUnitProblem(ctx context.Context, h *engine.Host) (string, error) {
 	old := h.Facts.Adoption
 	if !old.Done || old.Returning != "" || old.Installer != string(found.Kubespray) {
 		return "", nil
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look at " + old.Unit, Script: unitScript, Args: []string{old.Unit, cmp.Or(old.PeerURL, h.Want.Member.PeerURL), GuardOf(old.Unit)}})
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "look at " + old.Unit, Script: unitScript, Args: []string{old.Unit, cmp.Or(old.PeerURL, h.Want.Member.PeerURL), OldDataGuard(old.Unit)}})
 	return strings.TrimSpace(result.Stdout), err
 }
 
 // guardUnit corrects a UnitProblem.
 func guardUnit(ctx context.Context, h *engine.Host) error {
-	if problem, err := UnitProblem(ctx, h); problem == "" || err != nil {
+	if problem, err := OldUnitProblem(ctx, h); problem == "" || err != nil {
 		return err
 	}
 	unit := h.Facts.Adoption.Unit
 	command := guardCommand(h, unit)
 	command.Script += `systemctl disable "$1" && systemctl stop --job-mode=ignore-dependencies "$1"`
-	return h.ChangeByScript(ctx, "disabled "+unit+" and wrote "+GuardOf(unit)+", so that kubespray cannot start it", command)
+	return h.ChangeByScript(ctx, "disabled "+unit+" and wrote "+OldDataGuard(unit)+", so that kubespray cannot start it", command)
 }

@@ -1,7 +1,4 @@
-// Package olddata keeps etcd from starting with the data that an adoption has left in another
-// directory than the member's. Moving the data away would not do: etcd creates a cluster in an empty
-// directory. It also keeps the old unit from starting.
-package olddata
+package takeover
 
 import (
 	"context"
@@ -30,8 +27,8 @@ else
 	sync "$1"
 fi`
 
-// Usable reports whether etcd could start on the host with its data from before the adoption.
-func Usable(ctx context.Context, h *engine.Host) (bool, error) {
+// OldDataUsable reports whether etcd could start on the host with its data from before the adoption.
+func OldDataUsable(ctx context.Context, h *engine.Host) (bool, error) {
 	old := h.Facts.Adoption
 	if !old.Done || old.InPlace || old.Returning != "" || old.DataDir == h.Want.Member.DataDir {
 		return false, nil
@@ -46,7 +43,7 @@ func Retire(ctx context.Context, h *engine.Host) error {
 	if err := guardUnit(ctx, h); err != nil {
 		return err
 	}
-	if usable, err := Usable(ctx, h); !usable {
+	if usable, err := OldDataUsable(ctx, h); !usable {
 		return err
 	}
 	dir := h.Facts.Adoption.DataDir
