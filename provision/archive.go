@@ -15,9 +15,8 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupstore"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/scratch"
@@ -26,22 +25,22 @@ import (
 
 // ArchivePlace returns where the leader writes the continuous backup of a cluster. The URL is
 // empty if there is none.
-func ArchivePlace(cluster *inventory.Cluster) archive.Place { return backupstore.Place(cluster) }
+func ArchivePlace(cluster *inventory.Cluster) archive.Place { return sources.BackupPlace(cluster) }
 
 // WithArchive calls do with a reader of a continuous backup that the workstation can reach.
 func WithArchive(ctx context.Context, o Options, place archive.Place, do func(archive.Reader) error) error {
-	return backupstore.Here(ctx, newPrograms(o.withDefaults()), nil, place, do)
+	return sources.Here(ctx, newPrograms(o.withDefaults()), nil, place, do)
 }
 
 // withArchiveOf is WithArchive that also reads a directory which only the hosts have.
 func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, do func(archive.Reader) error) error {
-	if !backupstore.OnHosts(cluster, place) {
-		return backupstore.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
+	if !sources.OnHosts(cluster, place) {
+		return sources.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
 	}
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
-		tools := copies.Reader{Unlocked: true}
+		tools := sources.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		return backupstore.With(ctx, s, &tools, place, do)
+		return sources.WithBackup(ctx, s, &tools, place, do)
 	})
 }
 
@@ -85,7 +84,7 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 		spans, err = listArchive(ctx, cluster, r)
 		return err
 	})
-	if errors.Is(err, backupstore.ErrEmpty) {
+	if errors.Is(err, sources.ErrEmpty) {
 		return nil, nil
 	}
 	return spans, err

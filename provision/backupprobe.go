@@ -7,9 +7,9 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupstore"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/sources"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -27,11 +27,11 @@ func backupSteps(s *converge.State) []engine.Step {
 			s.Report(engine.Warning, name, "", "the continuous backup was not checked: the leader, which writes it, is on a host that is left out")
 			return nil
 		}
-		err := backupstore.Verify(ctx, s)
+		err := sources.VerifyBackup(ctx, s)
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
-			if apart := backupstore.CheckShared(ctx, s, s.Hosts); apart != nil {
+			if apart := sources.CheckShared(ctx, s, s.Hosts); apart != nil {
 				s.Report(engine.Warning, name, "", apart.Error()+"; "+hint.Of(apart))
 			}
 		case diagnosis.Verb(s.Operation) != diagnosis.Apply:

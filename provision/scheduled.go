@@ -9,8 +9,8 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/subject"
 	"muster/provision/inventory"
 )
@@ -57,5 +57,5 @@ func FetchSnapshot(ctx context.Context, cluster *inventory.Cluster, o Options, h
 	if err := engine.Connect(ctx, s.Hosts[at]); err != nil {
 		return "", err
 	}
-	return copies.FetchScheduled(ctx, s.Hosts[at], file, s.Members.BackupDir("scheduled"))
+	return sources.FetchScheduled(ctx, s.Hosts[at], file, s.Members.BackupDir("scheduled"))
 }

@@ -12,7 +12,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupstore"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/takeover"
 	"muster/provision/scratch"
 	"muster/provision/serverflag"
@@ -67,7 +67,7 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, engine.Local(err)
 	}
-	program, err := backupstore.LocalServer(ctx, a.Programs.Source, dir)
+	program, err := sources.LocalServer(ctx, a.Programs.Source, dir)
 	if err != nil {
 		return nil, engine.Local(err)
 	}

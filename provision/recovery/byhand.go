@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"muster/provision/converge"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/sources"
 )
 
 // byHand reports whether the operator has named a member that serves data which was restored by hand.
@@ -32,7 +32,7 @@ func (r *Recovery) decide() (find *Find, inMemory bool, err error) {
 		case h.Member.Serves:
 			find.Copies = append(find.Copies, c)
 		case h.Data != nil:
-			find.Copies = append(find.Copies, Copy(copies.Of(h.Name, *h.Data)))
+			find.Copies = append(find.Copies, Copy(sources.CopyOf(h.Name, *h.Data)))
 		}
 	}
 	return find, true, nil

@@ -9,9 +9,9 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/sources"
 )
 
 // Choose decides which copy is used, and asks whether to go on with it.
@@ -32,7 +32,7 @@ func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) er
 				find.Without = append(find.Without, h.Name)
 			}
 		}
-		r.Past.Learn(ctx, r.State, copies.Found(r.seen.Observation))
+		r.Past.Learn(ctx, r.State, sources.Found(r.seen.Observation))
 		if r.seen.Original == nil {
 			find.Moves = r.Past.Moves(r.Hosts)
 		} else {
@@ -86,7 +86,7 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Find, error) {
 }
 
 func copyOf(s diagnosis.Source) Copy {
-	c := Copy(copies.Of(s.Name, s.Data))
+	c := Copy(sources.CopyOf(s.Name, s.Data))
 	c.Cluster, c.Index = s.Holds.Cluster, cmp.Or(c.Index, s.Holds.Index)
 	if !c.LogLost {
 		c.Revision = s.Holds.Revision

@@ -11,16 +11,16 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/restore"
 )
 
 // Copy is the data that a host has.
-type Copy copies.Copy
+type Copy sources.Copy
 
 // Find is what is there to rebuild a cluster from.
 type Find struct {
@@ -58,7 +58,7 @@ type Recovery struct {
 	// Past is what the members and their copies have told.
 	Past restore.Past
 
-	tools  copies.Reader
+	tools  sources.Reader
 	quorum error // the refusal that stands unless the histories differ
 	ask    func(Find) (bool, error)
 	chosen *Find

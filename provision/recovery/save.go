@@ -8,7 +8,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/copies"
+	"muster/provision/internal/sources"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
@@ -37,7 +37,7 @@ func (r *Recovery) Save(ctx context.Context) error {
 			return r.saveOtherHistory(ctx)
 		}
 		switch {
-		case !errors.Is(err, copies.ErrUnreadable):
+		case !errors.Is(err, sources.ErrUnreadable):
 			return err
 		case len(r.chosen.Copies) == 1:
 			return hint.Add(err, "correct the cause and run muster recover again; if the data is damaged, run muster restore")

@@ -9,8 +9,8 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -52,9 +52,9 @@ func (p *Past) addMember(m Member) {
 
 // Learn adds what the workstation, the records of the hosts, copies of the data and running
 // members tell.
-func (p *Past) Learn(ctx context.Context, s *converge.State, found []copies.Copy) {
+func (p *Past) Learn(ctx context.Context, s *converge.State, found []sources.Copy) {
 	if s.Seen == nil {
-		tools := &copies.Reader{Unlocked: true}
+		tools := &sources.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
 		observe.Run(ctx, s, observe.Options{Looked: true, Tools: tools})
 	}

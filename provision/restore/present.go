@@ -11,10 +11,10 @@ import (
 	"muster/provision/archive"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/snapshot"
@@ -61,7 +61,7 @@ type present struct {
 	now      *Current // nil if no member answers
 	live     bool     // that member has a leader
 	evidence *evidence.Result
-	tools    copies.Reader
+	tools    sources.Reader
 	// presentDone reports that SavePresent has done what it can.
 	presentDone bool
 }
@@ -97,7 +97,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 		s.seen().past.saw(s.seen().now.Revision)
 		s.seen().live = slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	}
-	s.seen().past.Learn(ctx, s.State, copies.Found(seen.Observation))
+	s.seen().past.Learn(ctx, s.State, sources.Found(seen.Observation))
 	s.recall(ctx, known)
 	if seen.Original != nil {
 		s.seen().past.spare(seen.Original.ClusterID)

@@ -17,8 +17,8 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/service"
@@ -279,7 +279,7 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 // Tidy removes what only the restore needed. The data that was put aside
 // stays. The record goes last: until then the restore is not over.
 func (s *Restore) Tidy(ctx context.Context, h *engine.Host) error {
-	program, salvaged := copies.Temporary(h) // a run that was killed may have left them
+	program, salvaged := sources.Temporary(h) // a run that was killed may have left them
 	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), remote.Command{
 		Label:  "remove the temporary files",
 		Script: `rm -rf -- "$1" "$2" "$3" "$5" "$6" && rm -f -- "$4"`,

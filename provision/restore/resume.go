@@ -10,7 +10,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/copies"
+	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/snapshot"
 )
@@ -51,7 +51,7 @@ func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request
 	}
 	for _, h := range s.Hosts {
 		for _, from := range []string{Placed(h), path.Join(stagedDir(h), "snapshot.db")} {
-			file, c, err := copies.FetchSnapshot(ctx, h, from, s.Members.BackupDir("resumed"))
+			file, c, err := sources.FetchSnapshot(ctx, h, from, s.Members.BackupDir("resumed"))
 			if err == nil && c.SHA256 == begun.Snapshot {
 				found.File = file
 				return found, nil

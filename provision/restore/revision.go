@@ -12,7 +12,7 @@ import (
 	"muster/provision/archive"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupstore"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/workstation"
 	"muster/provision/scratch"
 	"muster/provision/snapshot"
@@ -123,7 +123,7 @@ func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
 		return err
 	}
 	defer remove()
-	return backupstore.With(ctx, s.State, &s.seen().tools, backupstore.Place(s.Cluster), func(r archive.Reader) error {
+	return sources.WithBackup(ctx, s.State, &s.seen().tools, sources.BackupPlace(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {
 			s.seen().past.saw(state.Revision)

@@ -7,17 +7,16 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/backupstore"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/sources"
 )
 
 // probeStore tests the store of the continuous backup from every host.
 func (d *doctor) probeStore(ctx context.Context) {
-	if backupstore.Place(d.run.Cluster).URL == "" || d.run.SparesPlace() {
+	if sources.BackupPlace(d.run.Cluster).URL == "" || d.run.SparesPlace() {
 		return
 	}
-	tools := copies.Reader{Unlocked: true}
+	tools := sources.Reader{Unlocked: true}
 	defer tools.TidyAll(ctx, d.run.Run)
 	var wg sync.WaitGroup
 	var writers []*engine.Host
@@ -28,14 +27,14 @@ func (d *doctor) probeStore(ctx context.Context) {
 				writers = append(writers, h)
 			}
 			wg.Go(func() {
-				if err := backupstore.Probe(ctx, d.run, &tools, h); err != nil {
+				if err := sources.ProbeBackup(ctx, d.run, &tools, h); err != nil {
 					d.findError(diagnosis.BackupBroken, h.Name, "", err)
 				}
 			})
 		}
 	}
 	wg.Wait()
-	if err := backupstore.CheckShared(ctx, d.run, writers); err != nil {
+	if err := sources.CheckShared(ctx, d.run, writers); err != nil {
 		d.warn(diagnosis.BackupNotShared, diagnosis.Cluster, err.Error(), hint.Of(err))
 	}
 }

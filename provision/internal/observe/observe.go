@@ -15,10 +15,9 @@ import (
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
-	"muster/provision/internal/backupstore"
-	"muster/provision/internal/copies"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/subject"
 	"muster/provision/preflight"
 )
@@ -35,7 +34,7 @@ type Options struct {
 	EtcdPrefix string
 	// Tools, unless nil, has the data directories and the backup store read in any case, for an
 	// operation that rebuilds the cluster. That operation tidies up after the tools.
-	Tools *copies.Reader
+	Tools *sources.Reader
 	// Undecided never reads them.
 	Undecided bool
 	// APIServers also reads the kube-apiservers.
@@ -68,7 +67,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 	if o.APIServers {
 		cluster.Callers = subject.Callers(s.Run)
 	}
-	own := &copies.Reader{Unlocked: true}
+	own := &sources.Reader{Unlocked: true}
 	defer own.TidyAll(ctx, s.Run)
 	seen, serving := evidence.Read(ctx, cluster, o.forEvidence(s, own))
 	for i, h := range hosts {
@@ -80,7 +79,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 	return seen
 }
 
-func (o Options) forEvidence(s *converge.State, own *copies.Reader) evidence.Options {
+func (o Options) forEvidence(s *converge.State, own *sources.Reader) evidence.Options {
 	read := evidence.Options{
 		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.SparesPlace(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
 		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
@@ -98,11 +97,11 @@ func (o Options) forEvidence(s *converge.State, own *copies.Reader) evidence.Opt
 // tools implements evidence.Tools.
 type tools struct {
 	s      *converge.State
-	reader *copies.Reader
+	reader *sources.Reader
 }
 
 func (t tools) Spans(ctx context.Context) ([]archive.Span, error) {
-	return backupstore.Spans(ctx, t.s, t.reader)
+	return sources.Spans(ctx, t.s, t.reader)
 }
 
 // inspectTimeout allows for a large store. The upload of musterd does not count.
@@ -114,7 +113,7 @@ func (t tools) Inspect(ctx context.Context, name string) (evidence.Data, error) 
 	ctx, cancel := h.WhileProgressing(ctx, inspectTimeout)
 	defer cancel()
 	found, err := t.reader.Inspect(ctx, t.s, h)
-	if errors.Is(err, copies.ErrUnreadable) {
+	if errors.Is(err, sources.ErrUnreadable) {
 		return evidence.Data{Unusable: err.Error()}, nil
 	}
 	return evidence.Data{Found: found}, err

@@ -1,6 +1,6 @@
-// Package copies reads the data directories of members, without a quorum and without
+// Package sources reads the data directories of members, without a quorum and without
 // certificates. The program musterd does the work on each host.
-package copies
+package sources
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package backupstore
+package sources
 
 import (
 	"cmp"
@@ -17,7 +17,6 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/copies"
 	"muster/provision/member"
 	"muster/provision/remote"
 )
@@ -37,9 +36,9 @@ const (
 // errNoProbe is returned for a member of an earlier release, or without a continuous backup.
 var errNoProbe = errors.New("this member cannot test the store of the continuous backup")
 
-// Verify has every member write, read and list an object in the store, and waits until the leader
+// VerifyBackup has every member write, read and list an object in the store, and waits until the leader
 // has completed the backup.
-func Verify(ctx context.Context, s *converge.State) error {
+func VerifyBackup(ctx context.Context, s *converge.State) error {
 	ctx, cancel := context.WithTimeout(ctx, completeLimit)
 	defer cancel()
 	var done atomic.Bool
@@ -108,9 +107,9 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 	return result, err
 }
 
-// Probe returns why a host whose facts are known cannot use the store. It tests the settings of
+// ProbeBackup returns why a host whose facts are known cannot use the store. It tests the settings of
 // the inventory, which may not be installed yet, and those of a running member.
-func Probe(ctx context.Context, s *converge.State, tools *copies.Reader, h *engine.Host) error {
+func ProbeBackup(ctx context.Context, s *converge.State, tools *Reader, h *engine.Host) error {
 	inBucket := strings.HasPrefix(s.Cluster.Backup.To, "s3://")
 	// A test of a directory as root would prove nothing.
 	testsInventory := inBucket && s.Cluster.Backup.MissingKeys() == nil
@@ -143,7 +142,7 @@ while IFS= read -r line && [ -n "$line" ]; do printf '%s\n' "$line"; done >"$key
 cat >"$roots"
 "$@"`
 
-func probeInventory(ctx context.Context, s *converge.State, tools *copies.Reader, h *engine.Host) error {
+func probeInventory(ctx context.Context, s *converge.State, tools *Reader, h *engine.Host) error {
 	program, err := tools.Program(ctx, s, h)
 	if err != nil {
 		return fmt.Errorf("the store of the continuous backup cannot be tested: %w", err)

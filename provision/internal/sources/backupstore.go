@@ -1,6 +1,4 @@
-// Package backupstore finds a way to the continuous backup of a cluster. A directory may be
-// mounted only on the hosts; everything else is read on the workstation.
-package backupstore
+package sources
 
 import (
 	"cmp"
@@ -22,15 +20,14 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
-	"muster/provision/internal/copies"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/scratch"
 )
 
-// Place returns where the leader writes the continuous backup of a cluster. The URL is empty if
+// BackupPlace returns where the leader writes the continuous backup of a cluster. The URL is empty if
 // there is none.
-func Place(cluster *inventory.Cluster) archive.Place {
+func BackupPlace(cluster *inventory.Cluster) archive.Place {
 	b := cluster.Backup
 	if b == nil {
 		return archive.Place{}
@@ -41,7 +38,7 @@ func Place(cluster *inventory.Cluster) archive.Place {
 // OnHosts reports whether the place is the directory of the inventory, and the workstation has
 // nothing in it.
 func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
-	if place.URL != Place(cluster).URL || !path.IsAbs(place.URL) {
+	if place.URL != BackupPlace(cluster).URL || !path.IsAbs(place.URL) {
 		return false
 	}
 	entries, _ := os.ReadDir(place.URL) // the hosts may be able to read it
@@ -114,9 +111,9 @@ func platformOf(goos, goarch string) (string, error) {
 // ErrEmpty is returned when no host has a backup in the directory.
 var ErrEmpty = hint.Add(errors.New("there is no backup"), "check the place, that the hosts have mounted it, and that the cluster has written its first backup")
 
-// With calls do with a reader of the place. It uses the hosts that are connected; their facts
+// WithBackup calls do with a reader of the place. It uses the hosts that are connected; their facts
 // must be known. The caller tidies up after the tools.
-func With(ctx context.Context, s *converge.State, tools *copies.Reader, place archive.Place, do func(archive.Reader) error) error {
+func WithBackup(ctx context.Context, s *converge.State, tools *Reader, place archive.Place, do func(archive.Reader) error) error {
 	if !OnHosts(s.Cluster, place) {
 		return Here(ctx, s.Programs.Source, s.Cluster.Backup, place, do)
 	}
@@ -182,7 +179,7 @@ func (h host) Run(ctx context.Context, command []string, file string) (stdout, s
 	}()
 	stdout, stderr, err = h.run(ctx, `umask 077; mkdir "$1" && shift && exec "$@"`, append(append([]string{dir}, command...), saved)...)
 	if err == nil {
-		err = copies.Fetch(ctx, h.Host, saved, file)
+		err = Fetch(ctx, h.Host, saved, file)
 	}
 	return stdout, stderr, err
 }
@@ -201,8 +198,8 @@ const patience = 20 * time.Second
 
 // Spans returns the spans of the cluster's continuous backup, for an operation that can go on
 // without them.
-func Spans(ctx context.Context, s *converge.State, tools *copies.Reader) (spans []archive.Span, err error) {
-	err = With(ctx, s, tools, Place(s.Cluster), func(r archive.Reader) (err error) {
+func Spans(ctx context.Context, s *converge.State, tools *Reader) (spans []archive.Span, err error) {
+	err = WithBackup(ctx, s, tools, BackupPlace(s.Cluster), func(r archive.Reader) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		if spans, err = r.List(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {

@@ -1,4 +1,4 @@
-package copies
+package sources
 
 import (
 	"time"
@@ -32,8 +32,8 @@ type Copy struct {
 	Differs bool `json:"differs,omitempty"`
 }
 
-// Of returns the copy that musterd has described.
-func Of(host string, d report.Data) Copy {
+// CopyOf returns the copy that musterd has described.
+func CopyOf(host string, d report.Data) Copy {
 	return Copy{
 		Host: host, Server: d.Server, Cluster: d.Cluster, Member: d.Member, Term: d.Term, Index: d.Index, Time: d.Time, Voters: d.Voters, Votes: d.Votes,
 		History: d.History, Lineage: d.Lineage, Revision: d.Revision, LogLost: d.LogLost, Reached: d.Reached,
@@ -44,7 +44,7 @@ func Of(host string, d report.Data) Copy {
 func Found(seen diagnosis.Observation) (found []Copy) {
 	for _, h := range seen.Hosts {
 		if h.Data != nil {
-			found = append(found, Of(h.Name, *h.Data))
+			found = append(found, CopyOf(h.Name, *h.Data))
 		}
 	}
 	return found
