@@ -14,7 +14,6 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/release"
 	"muster/provision/internal/subject"
 	"muster/provision/remote"
 )
@@ -42,7 +41,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) error {
 		if from == nil {
 			continue
 		}
-		change := release.Change{
+		change := releaseChange{
 			From: *from, To: *to, Muster: *semver.New(report.Release()),
 			Alone: len(s.Cluster.Hosts) == 1 && len(s.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
 			Rebuilds: diagnosis.Verb(s.Operation).Rebuilds(),

@@ -1,4 +1,4 @@
-package release
+package provision
 
 import (
 	"strings"
@@ -10,7 +10,7 @@ import (
 	"muster/provision/hint"
 )
 
-func TestCheck(t *testing.T) {
+func TestReleaseChange(t *testing.T) {
 	for _, c := range []struct {
 		from, to               string
 		alone, allow, rebuilds bool
@@ -32,7 +32,7 @@ func TestCheck(t *testing.T) {
 		{from: "0.6.0", to: "0.4.0", rebuilds: true, allow: true},
 		{from: "1.4.0", to: "0.4.0", allow: true, hint: "of the newer release"},
 	} {
-		err := Change{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"), Alone: c.alone, Rebuilds: c.rebuilds, AllowDowngrade: c.allow}.Check()
+		err := releaseChange{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"), Alone: c.alone, Rebuilds: c.rebuilds, AllowDowngrade: c.allow}.Check()
 		if (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
 			t.Errorf("%+v: %v; %s", c, err, hint.Of(err))
 		}
@@ -41,10 +41,10 @@ func TestCheck(t *testing.T) {
 
 func TestThisReleaseReplacesEveryEarlierOne(t *testing.T) {
 	present := *semver.New(report.Release())
-	if err := (Change{From: *semver.New("0.1.0"), To: present, Muster: present}).Check(); err != nil {
+	if err := (releaseChange{From: *semver.New("0.1.0"), To: present, Muster: present}).Check(); err != nil {
 		t.Error(err)
 	}
-	if err := (Change{From: *semver.New("0.0.1"), To: present, Muster: present}).Check(); err == nil {
+	if err := (releaseChange{From: *semver.New("0.0.1"), To: present, Muster: present}).Check(); err == nil {
 		t.Error("a version before the first release is accepted")
 	}
 }

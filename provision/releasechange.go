@@ -1,5 +1,4 @@
-// Package release decides which release of musterd may replace another one.
-package release
+package provision
 
 import (
 	"fmt"
@@ -13,8 +12,8 @@ import (
 // cluster, and goes back.
 const testedDistance = 5
 
-// Change is the replacement of the musterd of a member.
-type Change struct {
+// releaseChange is the replacement of the musterd of a member.
+type releaseChange struct {
 	From, To semver.Version
 	// Muster is the release of the muster that makes the change.
 	Muster semver.Version
@@ -27,10 +26,10 @@ type Change struct {
 }
 
 // Downgrades reports whether the new musterd is the older one.
-func (c Change) Downgrades() bool { return c.To.LessThan(c.From) }
+func (c releaseChange) Downgrades() bool { return c.To.LessThan(c.From) }
 
 // Check returns why the change must not be made, or nil.
-func (c Change) Check() error {
+func (c releaseChange) Check() error {
 	// A muster that is as new as the member has an older musterd only if the operator has chosen it.
 	if c.Downgrades() && c.Muster.LessThan(c.From) && !c.AllowDowngrade {
 		return hint.Add(fmt.Errorf("the member has musterd %s, and this muster (%s) would downgrade it to %s", c.From, c.Muster, c.To),
@@ -53,10 +52,10 @@ func (c Change) Check() error {
 	return nil
 }
 
-func (c Change) unsupported() error {
+func (c releaseChange) unsupported() error {
 	return fmt.Errorf("a change from musterd %s to %s in one step is not supported", c.From, c.To)
 }
 
-func (c Change) through(minor int64) error {
+func (c releaseChange) through(minor int64) error {
 	return hint.Add(c.unsupported(), fmt.Sprintf("apply the inventory with release %d.%d.0 first; docs/upgrading.md lists the releases", c.From.Major, minor))
 }
