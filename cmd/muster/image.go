@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/atomicfile"
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/durable"
 )
 
 func newImageCommand(a *app) *cobra.Command {
@@ -45,7 +45,7 @@ func (a *app) image(ctx context.Context, path string, o provision.Options, archi
 		}
 	}
 	var name, digest string
-	err := atomicfile.Write(path, 0o644, func(w io.Writer) (err error) {
+	err := durable.WriteFile(path, 0o644, func(w io.Writer) (err error) {
 		name, digest, err = provision.Image(ctx, o, w, architectures)
 		return err
 	})

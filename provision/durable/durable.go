@@ -1,4 +1,4 @@
-// Package durable makes changes of a directory survive a power failure.
+// Package durable makes files and changes of a directory survive a power failure.
 package durable
 
 import (

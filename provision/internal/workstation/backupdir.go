@@ -6,6 +6,8 @@ import (
 	"muster/provision/inventory"
 )
 
+// Released versions have written to these paths: do not change them.
+
 // BackupsName is the name of the directory, in both places where it can be.
 func BackupsName(cluster *inventory.Cluster) string { return cluster.Name + "-backups" }
 

@@ -1,6 +1,6 @@
-// Package workstation is what the workstation remembers of a cluster. It outlives the hosts, so it can
-// tell that a cluster existed, and which revisions clients may have seen. It may be lost or
-// outdated: a command must work without it.
+// Package workstation has what the workstation keeps of a cluster: the ledger, and the directories
+// of the snapshots. The ledger outlives the hosts, so it can tell that a cluster existed, and which
+// revisions clients may have seen. It may be lost or outdated: a command must work without it.
 package workstation
 
 import (

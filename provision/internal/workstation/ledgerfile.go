@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"muster/pki"
+	"muster/provision/durable"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 )
@@ -126,13 +128,8 @@ func update(cluster *inventory.Cluster, path string, change func(*Ledger)) error
 	if err != nil {
 		return err
 	}
-	part, err := os.OpenFile(filepath.Join(dir, ".ledger.part"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
+	return durable.WriteFile(path, 0o600, func(w io.Writer) error {
+		_, err := w.Write(append(text, '\n'))
 		return err
-	}
-	_, err = part.Write(append(text, '\n'))
-	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
-		return err
-	}
-	return os.Rename(part.Name(), path)
+	})
 }

@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"muster/cmd/muster/internal/atomicfile"
 	"muster/provision"
+	"muster/provision/durable"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/remote"
@@ -78,7 +78,7 @@ func rewrite(path string, text []byte) error {
 	if err != nil {
 		return fmt.Errorf("write the inventory: %w", err)
 	}
-	return atomicfile.Write(target, info.Mode().Perm(), func(w io.Writer) error {
+	return durable.WriteFile(target, info.Mode().Perm(), func(w io.Writer) error {
 		_, err := io.Copy(w, bytes.NewReader(text))
 		return err
 	})

@@ -1,5 +1,4 @@
-// Package atomicfile writes files that are never seen incomplete.
-package atomicfile
+package durable
 
 import (
 	"errors"
@@ -9,9 +8,8 @@ import (
 	"path/filepath"
 )
 
-// Write creates a file, which appears under its name only when it is
-// complete.
-func Write(path string, mode os.FileMode, write func(io.Writer) error) (err error) {
+// WriteFile creates or replaces a file, which appears under its name only when it is complete.
+func WriteFile(path string, mode os.FileMode, write func(io.Writer) error) (err error) {
 	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
@@ -27,5 +25,8 @@ func Write(path string, mode os.FileMode, write func(io.Writer) error) (err erro
 	if err := errors.Join(file.Chmod(mode), file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return os.Rename(file.Name(), path)
+	if err := os.Rename(file.Name(), path); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
 }
