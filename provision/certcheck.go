@@ -5,19 +5,19 @@ import (
 
 	"muster/pki"
 	"muster/provision/desired"
-	"muster/provision/internal/certcheck"
+	"muster/provision/internal/doctor"
 	"muster/provision/inventory"
 )
 
 // The places where a certificate is found.
 const (
-	PlaceWorkstation = certcheck.PlaceWorkstation
-	PlaceHost        = certcheck.PlaceHost
-	PlaceServed      = certcheck.PlaceServed
+	PlaceWorkstation = doctor.PlaceWorkstation
+	PlaceHost        = doctor.PlaceHost
+	PlaceServed      = doctor.PlaceServed
 )
 
 // FoundCertificate is one certificate in one place.
-type FoundCertificate certcheck.FoundCertificate
+type FoundCertificate doctor.FoundCertificate
 
 // CertificateCheck is every certificate of a cluster, wherever it is. Its JSON
 // form is stable.
@@ -48,7 +48,7 @@ func CheckCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 	if err != nil {
 		return nil, err
 	}
-	found, err := certcheck.Run(ctx, r, in, reach(ctx, r.Run))
+	found, err := doctor.CheckCertificates(ctx, r, in, reach(ctx, r.Run))
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"muster/pki"
-	"muster/provision/internal/certcheck"
 	"muster/provision/internal/diagnosis"
 )
 
@@ -38,7 +37,7 @@ func (d *doctor) certificates(in *pki.Inspection) {
 					report(h.Name, file.Path, c, "run muster certs check")
 				}
 			default:
-				c, _ := certcheck.Judge(h, in, name, []byte(have.Text))
+				c, _ := judgeCertificate(h, in, name, []byte(have.Text))
 				report(h.Name, file.Path, c, "run muster certs renew")
 			}
 		}

@@ -1,4 +1,5 @@
-// Package doctor adds active measurements and a check of the installation to the findings of status.
+// Package doctor adds active measurements to the findings of status: of the disks, the network, the
+// backup store, and the certificates that the members serve.
 package doctor
 
 import (

@@ -1,6 +1,5 @@
-// Package hostdata knows what is in and beside the data directory of a member, and moves data
-// aside. A data directory that is a mount point cannot be renamed, and the disk beside it is
-// another one. What is otherwise beside the directory is inside it then, under the same name.
+// Package hostdata has the paths and the scripts for what a member keeps on its host: the data
+// directory, the start guard, and the image in the store of the container runtime.
 package hostdata
 
 import (
@@ -8,6 +7,9 @@ import (
 	"slices"
 	"strconv"
 )
+
+// A data directory that is a mount point cannot be renamed, and the disk beside it is another one.
+// What is otherwise beside the directory is inside it then, under the same name.
 
 // The marks in the names of data that was moved aside.
 const (

@@ -2,6 +2,16 @@ package hostdata
 
 import "muster/provision/remote"
 
+// The start guard keeps a member that has run from starting without its data.
+//
+// It is a symbolic link beside the record of the host. It leads to a file that the member
+// has for as long as it has data. While the link leads nowhere, the member does not start: its unit
+// tests the link before each start, and its pod has the link as a volume, for which no container
+// runtime creates a container. Both try again, so the member starts when its data is back.
+// Without the link the member may start empty; a container runtime creates a directory there.
+//
+// The server knows nothing of this, so it works for every musterd and for etcd.
+
 // GuardFunction is the shell function guard_target DIR LINK, which prints where the link should lead.
 // The files are those by which musterd and etcd decide that they are not new. If neither exists,
 // the link stays as it is: what is left of the data must not pass for all of it.

@@ -1,5 +1,6 @@
-// Package kube restarts the components of Kubernetes that an operation has made outdated, one
-// at a time, and keeps a replacement of the CA from locking out a kube-apiserver.
+// Package kube keeps Kubernetes working with the cluster. It restarts the components that an operation
+// has made outdated, one at a time, keeps a replacement of the CA from locking out a kube-apiserver,
+// and keeps kubeadm away from the members.
 package kube
 
 import (

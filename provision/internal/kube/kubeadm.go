@@ -12,6 +12,10 @@ import (
 	"muster/provision/inventory"
 )
 
+// With etcd.external in its ClusterConfiguration, kubeadm writes no manifest for etcd, adds no member
+// and pulls no image. The configuration is changed through the Kubernetes API, because the value in
+// the store can be encrypted.
+
 // KubeadmConfigMap is where kubeadm stores its configuration.
 const KubeadmConfigMap = "kube-system/kubeadm-config"
 

@@ -17,9 +17,11 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/subject"
 	"muster/provision/preflight"
+	"muster/provision/remote"
 )
 
 // Options say how much is observed.
@@ -65,7 +67,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 		}
 	}
 	if o.APIServers {
-		cluster.Callers = subject.Callers(s.Run)
+		cluster.Callers = Callers(s.Run)
 	}
 	own := &sources.Reader{Unlocked: true}
 	defer own.TidyAll(ctx, s.Run)
@@ -130,4 +132,15 @@ func CheckHosts(s *converge.State, r *evidence.Result) error {
 		found.Add(f.Where, f.What, f.Remedy)
 	}
 	return found.OrNil()
+}
+
+// Callers returns the machines of a run on which a kube-apiserver is expected.
+func Callers(r *engine.Run) (callers []evidence.Caller) {
+	for _, h := range kube.Machines(r) {
+		callers = append(callers, evidence.Caller{Name: h.Name, Connect: func(ctx context.Context) (*remote.Host, error) {
+			err := kube.Connect(ctx, r, h)
+			return h.Remote, err
+		}})
+	}
+	return callers
 }

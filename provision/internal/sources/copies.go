@@ -1,5 +1,6 @@
-// Package sources reads the data directories of members, without a quorum and without
-// certificates. The program musterd does the work on each host.
+// Package sources reads what a cluster can be rebuilt from: the data directories of members, without
+// a quorum and without certificates, and the continuous backup. musterd does the work on each host,
+// or on the workstation unless the backup is a directory that only the hosts have mounted.
 package sources
 
 import (

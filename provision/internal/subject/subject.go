@@ -2,14 +2,11 @@
 package subject
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/kube"
-	"muster/provision/remote"
 )
 
 // Of returns the cluster of a run, with the hosts that it leaves out at the end.
@@ -31,15 +28,4 @@ func Host(h *engine.Host) evidence.Host {
 		known.NewDataDir = h.Move.To
 	}
 	return known
-}
-
-// Callers returns the machines of a run on which a kube-apiserver is expected.
-func Callers(r *engine.Run) (callers []evidence.Caller) {
-	for _, h := range kube.Machines(r) {
-		callers = append(callers, evidence.Caller{Name: h.Name, Connect: func(ctx context.Context) (*remote.Host, error) {
-			err := kube.Connect(ctx, r, h)
-			return h.Remote, err
-		}})
-	}
-	return callers
 }

@@ -1,5 +1,5 @@
-// Package takeover finds the etcd that a host runs before an adoption. It takes the settings from
-// the process, and the unit or the static pod from its cgroup. It changes nothing.
+// Package takeover deals with the etcd that an adoption replaces: it finds that etcd by its process and
+// its cgroup, rehearses with its snapshot, and keeps it from starting again with its old data.
 package takeover
 
 import (

@@ -7,6 +7,9 @@ import (
 	"muster/provision/remote"
 )
 
+// An adoption can leave the old data in another directory than the member's. Moving that data away
+// would not do: etcd creates a cluster in an empty directory.
+
 // blocker is a directory that etcd takes for the last file of its log. etcd cannot read it, and exits.
 const blocker = "ffffffffffffffff-ffffffffffffffff.wal"
 

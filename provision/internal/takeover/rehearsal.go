@@ -26,6 +26,9 @@ import (
 	"muster/provision/scratch"
 )
 
+// The server of a rehearsal has every secret of the cluster, so it listens only on Unix sockets in a
+// private directory.
+
 const (
 	poll = 50 * time.Millisecond
 	// address is in the server's certificate. Connections go to a socket instead.

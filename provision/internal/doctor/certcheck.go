@@ -1,6 +1,4 @@
-// Package certcheck judges the certificates of a cluster on the workstation, on the hosts and in the
-// handshakes of the members.
-package certcheck
+package doctor
 
 import (
 	"bytes"
@@ -24,7 +22,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 	"muster/provision/rotation"
@@ -50,18 +48,18 @@ type FoundCertificate struct {
 	DaysLeft int `json:"daysLeft"`
 }
 
-// Result has the fields of provision.CertificateCheck.
-type Result struct {
+// CertificateCheck has the fields of provision.CertificateCheck.
+type CertificateCheck struct {
 	CAKey        string
 	Certificates []FoundCertificate
 	Problems     []string
 	OK           bool
 }
 
-// Run checks all certificates. unreachable says, in the order of the hosts, why one is not connected.
-func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable []error) (*Result, error) {
+// CheckCertificates checks all certificates. unreachable says, in the order of the hosts, why one is not connected.
+func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable []error) (*CertificateCheck, error) {
 	cluster := r.Cluster
-	c := &Result{CAKey: in.CAKey}
+	c := &CertificateCheck{CAKey: in.CAKey}
 	if cluster.PKI.External {
 		c.CAKey = "external"
 	}
@@ -112,11 +110,11 @@ func Run(ctx context.Context, r *converge.State, in *pki.Inspection, unreachable
 }
 
 // runningAPIServers adds what the delivered files do not show: a process can use other files, or earlier ones.
-func (c *Result) runningAPIServers(ctx context.Context, r *converge.State) {
+func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.State) {
 	r.FindCopy()
 	seen := diagnosis.Observation{Now: time.Now(), Workstation: diagnosis.Workstation{PKIDir: r.Cluster.PKI.Dir, CanSign: c.CAKey != "missing", ExternalCA: r.Cluster.PKI.External}}
 	machines := kube.Machines(r.Run)
-	reached := slices.DeleteFunc(subject.Callers(r.Run), func(c evidence.Caller) bool {
+	reached := slices.DeleteFunc(observe.Callers(r.Run), func(c evidence.Caller) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})
 	for _, read := range evidence.ReadCallers(ctx, r.ControlPlane().Owner, reached) {
@@ -129,7 +127,7 @@ func (c *Result) runningAPIServers(ctx context.Context, r *converge.State) {
 	}
 }
 
-func (c *Result) workstation(in *pki.Inspection, keyElsewhere bool) {
+func (c *CertificateCheck) workstation(in *pki.Inspection, keyElsewhere bool) {
 	for _, one := range in.Certificates {
 		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
 	}
@@ -190,7 +188,7 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, fix str
 			}
 			continue
 		}
-		one, renewed := Judge(h, in, name, text)
+		one, renewed := judgeCertificate(h, in, name, text)
 		if !renewed && text != nil && len(one.Problems) == 0 && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content)) {
 			one.Problems = append(one.Problems, "it differs from the certificate on the workstation; "+fix)
 		}
@@ -204,9 +202,9 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, fix str
 	return installed
 }
 
-// Judge describes a certificate of a host, such as "server". renewed reports that kubeadm has renewed
+// judgeCertificate describes a certificate of a host, such as "server". renewed reports that kubeadm has renewed
 // it, so that it may differ from that of the workstation, even in its key algorithm.
-func Judge(h *engine.Host, in *pki.Inspection, name string, text []byte) (c pki.Certificate, renewed bool) {
+func judgeCertificate(h *engine.Host, in *pki.Inspection, name string, text []byte) (c pki.Certificate, renewed bool) {
 	c = in.Judge(h.Name, name, text)
 	if renewed = len(h.Want.Units) > 0 && h.Want.Units[0].IsPod() && in.Succeeds(h.Name, name, text); renewed {
 		c.Problems = nil
@@ -246,7 +244,7 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 			c.problems = append(c.problems, fmt.Sprintf("%s: %v", h.Name, s.Err))
 			continue
 		}
-		one, _ := Judge(h, in, string(s.Role), s.PEM())
+		one, _ := judgeCertificate(h, in, string(s.Role), s.PEM())
 		if one.Serial != installed[string(s.Role)].Serial {
 			one.Problems = append(one.Problems, "it differs from the installed certificate; run muster certs renew to load that one")
 		}
