@@ -85,7 +85,7 @@ func advised(s *converge.State, step func(context.Context) error) func(context.C
 // refuseOtherCluster stops an operation whose inventory does not describe the cluster on its hosts.
 func refuseOtherCluster(s *converge.State) error {
 	found := &preflight.Error{}
-	for _, f := range s.Findings.With(diagnosis.OtherCluster, diagnosis.MembersDiffer, diagnosis.RestoredByHand) {
+	for _, f := range s.Findings.Having(diagnosis.WrongHosts) {
 		if f.Blocks {
 			found.Add(f.Where, f.What, f.Remedy)
 		}
@@ -97,7 +97,7 @@ func refuseOtherCluster(s *converge.State) error {
 func failOnLostWrites(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
 		seen := observe.Run(ctx, s, observe.Options{})
-		f, found := seen.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.NotCompared).First()
+		f, found := seen.Findings.Having(diagnosis.DoubtsHistory).First()
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

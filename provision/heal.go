@@ -118,7 +118,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	}
 	var first *engine.Host
 	for _, h := range s.Hosts {
-		if f, damaged := found.With(diagnosis.MemberDamaged, diagnosis.DataDiffers).About(h.Name); damaged {
+		if f, damaged := found.Having(diagnosis.Healed).About(h.Name); damaged {
 			h.Warn(f.What)
 			first = cmp.Or(first, h)
 		}

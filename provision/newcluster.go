@@ -40,7 +40,7 @@ func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
 	if b := seen.Backup; b != nil && b.ReadError != "" {
 		s.Report(engine.Warning, "history", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s)%s", s.Cluster.Backup.To, b.ReadError, unknown))
 	}
-	f, existed := seen.Findings.With(diagnosis.DataLost, diagnosis.OtherCluster).First()
+	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
 		if len(seen.Spans()) > 0 {
 			s.Report(engine.Warning, "history", "", fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back", s.Cluster.Backup.To))

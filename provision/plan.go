@@ -57,7 +57,7 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	if err := s.Do(ctx, append(steps, planSteps(o, s)...)...); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
-	if f, sick := s.Findings.With(diagnosis.MemberFailing, diagnosis.NotRead).First(); sick {
+	if f, sick := s.Findings.Having(diagnosis.Unexplained).First(); sick {
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
 	}
 	return s.Plan, incomplete(ctx, s)

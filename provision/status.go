@@ -99,7 +99,7 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	defer finish(s, o)
 	found := observe.Run(ctx, s, observe.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
 	// A host that does not answer may be installed.
-	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.With(diagnosis.HostUnreachable, diagnosis.DataLost, diagnosis.MajorityLost, diagnosis.OtherCluster)) == 0
+	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, err
 	}

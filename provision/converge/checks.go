@@ -122,7 +122,7 @@ func (s *State) checkData(e *preflight.Exam) error {
 	noData := f.Data == observed.DataAbsent || f.Data == observed.DataEmpty
 	// Where no member can be replaced, the diagnosis has the fix.
 	problem := func(text, fix string) {
-		if rebuild, found := s.Findings.With(diagnosis.MajorityLost, diagnosis.DataLost, diagnosis.SetBack, diagnosis.HistoryDiffers).First(); found {
+		if rebuild, found := s.Findings.Having(diagnosis.LostQuorum | diagnosis.LostWrites).First(); found {
 			fix = rebuild.Remedy
 		}
 		e.Problem(text, fix)

@@ -119,7 +119,7 @@ func (s *State) WithoutUnfit(checks ...preflight.Check) error {
 
 // checkFindings finds a member that no new file and no restart can help, unless another check has.
 func (s *State) checkFindings(found *preflight.Error) {
-	for _, f := range s.Findings.With(diagnosis.MemberEmptied, diagnosis.MemberDamaged, diagnosis.MemberForeign, diagnosis.DiskUnmounted, diagnosis.DiskHangs) {
+	for _, f := range s.Findings.Having(diagnosis.LeavesOut) {
 		known := slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
 		present := slices.Contains(engine.Names(s.Hosts), f.Where) && !slices.Contains(s.Replaces, f.Where)
 		if present && !known && !s.Seen.Of(f.Where).Member.Value.Led() {
@@ -136,7 +136,7 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	}
 	before := len(s.Hosts)
 	// A problem with the certificates concerns all hosts, and has its own command.
-	if _, all := s.Findings.With(diagnosis.CertificatesExpired, diagnosis.CAKeyMissing).First(); !all {
+	if _, all := s.Findings.Having(diagnosis.StopsSigning).First(); !all {
 		err := s.WithoutUnfit(
 			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkData),
 		)

@@ -21,7 +21,7 @@ import (
 // noQuorum returns the error of a replacement that the cluster cannot agree on.
 func (s *State) noQuorum() error {
 	err := errors.New("no member answers, and without a majority no member can be replaced")
-	f, found := s.Findings.With(diagnosis.MajorityLost, diagnosis.DataLost).First()
+	f, found := s.Findings.Having(diagnosis.LostQuorum).First()
 	if !found {
 		f, found = s.Findings.First()
 	}

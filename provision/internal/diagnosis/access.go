@@ -7,37 +7,31 @@ import (
 	"muster/pki"
 )
 
-// The kinds of findings about who can get in.
-const (
-	AccessRemains      Code = "access-remains"
-	RotationUnfinished Code = "rotation-unfinished"
-)
-
-// OfAccess reports removed recipients whose keys still work, and a replacement of the CA that has not ended.
-func OfAccess(e pki.Exposure, externalCA bool) (found Findings) {
+// access reports removed recipients whose keys still work, and a replacement of the CA that has not ended.
+func (d *diagnosis) access() {
+	e, externalCA := d.Workstation.Exposure, d.Workstation.ExternalCA
 	rotate := Command{Verb: RotateCA}
 	f := Finding{Where: Cluster, Code: AccessRemains, Warning: true}
 	switch {
 	case len(e.Readers) > 0:
 		f.What = strings.Join(e.Readers, ", ") + " can decrypt the certificate directory, but is not in pki.recipients"
 		f.Next, f.Remedy = apply, "if the inventory is current, run muster apply, and then replace the CA"
-		found = append(found, f)
+		d.add(f)
 	case len(e.Former) > 0:
 		f.What = strings.Join(e.Former, ", ") + " was removed from pki.recipients, but the keys in earlier copies of the certificate directory still work"
 		f.Next, f.Remedy = rotate, "replace "+Replacement(externalCA, e.NewCAKnown)
 		if externalCA {
 			f.Next, f.Needs = Command{Verb: RequestCerts}, PKI
 		}
-		found = append(found, f)
+		d.add(f)
 	}
-	if e.Phase != pki.Settled {
-		found = append(found, Finding{
+	if e.Phase != "" && e.Phase != pki.Settled {
+		d.add(Finding{
 			Where: Cluster, Code: RotationUnfinished, Warning: true, Next: rotate,
 			What:   fmt.Sprintf("the replacement of the CA has not ended (phase: %s)", e.Phase),
 			Remedy: "when all other clients have the files of this phase, run " + rotate.String(),
 		})
 	}
-	return found
 }
 
 // Replacement says what to replace to lock out a removed recipient, and how.

@@ -38,7 +38,7 @@ func isSeal(memberID string) bool { return memberID == strconv.FormatUint(SealID
 
 // sealed reports the block of writes that recover has left. An interrupted adoption ends its own.
 func (d *diagnosis) sealed() {
-	if !slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) || d.has(Interrupted) {
+	if !slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) {
 		return
 	}
 	d.add(Finding{
@@ -140,11 +140,8 @@ const quotaWarning = 80
 
 // quotaAlmostFull warns once, because all members have the same data.
 func (d *diagnosis) quotaAlmostFull() {
-	if d.growthLimited() {
-		return
-	}
 	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.InUse*100/m.Quota >= quotaWarning })
-	if len(full) == 0 || d.has(NoSpace) {
+	if len(full) == 0 {
 		return
 	}
 	m := full[0].Member

@@ -41,7 +41,7 @@ func OfAPIServerCertificates(o Observation) Findings {
 
 // apiServers blames a kube-apiserver only while the members have no problem that explains its failure.
 func (d *diagnosis) apiServers() {
-	if d.has(PKIMissing, PKIOutdated, CertificatesExpired) || len(d.serving()) == 0 {
+	if len(d.serving()) == 0 {
 		return
 	}
 	_, explained := d.found.First()

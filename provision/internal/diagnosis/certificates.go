@@ -38,7 +38,7 @@ func (d *diagnosis) workstation() {
 // behindHosts reports an outdated directory with which the members can still be asked. It hides no
 // other finding, but comes first: every command that repairs refuses that directory.
 func (d *diagnosis) behindHosts() {
-	if w := d.Workstation; w.Outdated != "" && !d.has(PKIMissing, PKIOutdated) {
+	if w := d.Workstation; w.Outdated != "" {
 		d.found = slices.Insert(d.found, 0, Finding{
 			Where: Cluster, Code: PKIOutdated, Warning: true, Needs: PKI, Next: Command{Verb: RecoverCerts}, What: w.Outdated, Remedy: w.OutdatedHint,
 		})
@@ -48,9 +48,6 @@ func (d *diagnosis) behindHosts() {
 func (d *diagnosis) expired(t time.Time) bool { return !t.IsZero() && d.Now.After(t) }
 
 func (d *diagnosis) certificates() {
-	if d.has(PKIMissing, PKIOutdated) {
-		return
-	}
 	w := d.Workstation
 	hosts := d.only(func(h host) bool {
 		return h.data.state == intact && (d.expired(h.CertificatesExpire) || d.expired(h.CAExpires))
@@ -103,9 +100,6 @@ func (d *diagnosis) until(end time.Time) string {
 
 // expiring warns before the end of the CA, or else of the certificates, which cannot outlast it.
 func (d *diagnosis) expiring() {
-	if d.has(PKIMissing, PKIOutdated, CertificatesExpired) {
-		return
-	}
 	f := Finding{Where: Cluster, Code: CertificatesExpire, Warning: true, Next: Command{Verb: RenewCerts}}
 	if ca := d.Workstation.Signer; d.endsSoon(ca) {
 		f.What, f.Next = "the CA expires "+d.until(ca.End)+", and all certificates with it", Command{Verb: RotateCA}
@@ -130,7 +124,7 @@ func (d *diagnosis) expiring() {
 
 // keyAway names no command: the key may be in a safe place.
 func (d *diagnosis) keyAway() {
-	if w := d.Workstation; len(w.CAs) > 0 && !w.CanSign && !w.ExternalCA && !w.KeyElsewhere && !d.has(CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire) {
+	if w := d.Workstation; len(w.CAs) > 0 && !w.CanSign && !w.ExternalCA && !w.KeyElsewhere {
 		d.add(Finding{
 			Where: Cluster, Code: CAKeyMissing, Warning: true,
 			What:   "the CA key is not in " + w.PKIDir + ", so no certificate can be renewed, and no host can be added",
@@ -142,7 +136,7 @@ func (d *diagnosis) keyAway() {
 // missingKey comes before the first command that would have to sign a certificate.
 func (d *diagnosis) missingKey() {
 	at := slices.IndexFunc(d.found, func(f Finding) bool { return f.Next.Verb == Apply || f.Next.Verb == Replace })
-	if at < 0 || !d.Workstation.NeedsKey || d.has(CertificatesExpired) {
+	if at < 0 || !d.Workstation.NeedsKey {
 		return
 	}
 	next := Command{Verb: RotateCA}
@@ -160,7 +154,7 @@ func (d *diagnosis) missingKey() {
 
 // distrusting reports the hosts that have missed a replacement of the CA.
 func (d *diagnosis) distrusting() {
-	if d.has(PKIMissing, PKIOutdated) || d.Workstation.Outdated != "" {
+	if d.Workstation.Outdated != "" {
 		return
 	}
 	for _, h := range d.only(func(h host) bool { return h.Distrusts && !d.explained(h) }) {

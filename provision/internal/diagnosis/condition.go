@@ -86,7 +86,7 @@ func (d *diagnosis) elections() {
 }
 
 func (d *diagnosis) settings() {
-	for _, h := range d.only(func(h host) bool { return len(h.Settings.Differences) > 0 && !d.has(Interrupted) }) {
+	for _, h := range d.only(func(h host) bool { return len(h.Settings.Differences) > 0 }) {
 		differences := strings.Join(h.Settings.Differences, "; ")
 		f := Finding{
 			Where: h.Name, Code: SettingsDiffer, Warning: true, Next: Command{Verb: Plan},

@@ -22,23 +22,16 @@ func Of(o Observation) Findings {
 	}
 	d.holdBack()
 	d.gaps()
+	d.access()
 	return d.found
 }
 
 // damage examines the cluster that the inventory describes.
 func (d *diagnosis) damage() {
-	inOrder(d.clocks, d.unreachable, d.closedRoutes, d.workstation, d.unmounted, d.fullDisks, d.hangingDisks, d.interrupted, d.leftBehind)
-	// The command that rebuilds a cluster also puts right whatever else is wrong with its members.
-	if !d.has(Interrupted) && !d.needsRebuild() {
-		inOrder(d.certificates, d.closedPorts, d.missingImages, d.stopped, d.strangers, d.wrongData, d.lostMembers, d.uninstalled, d.distrusting)
-		inOrder(d.addresses, d.noSpace, d.memberLists, d.failing, d.unreadHistory, d.missingKey, d.quorumFirst, d.apiServers, d.quotaAlmostFull)
-	}
-	inOrder(d.sealed, d.backups, d.slowDisks, d.lagging, d.crashes, d.elections, d.settings, d.newDataDirs, d.relatives, d.expiring, d.keyAway, d.behindHosts)
-}
-
-func inOrder(checks ...func()) {
-	for _, check := range checks {
-		check()
+	for _, r := range table() {
+		if r.find != nil && !d.has(r.hiddenBy...) && (!r.repair || !d.rebuilding && !d.has(Interrupted)) {
+			r.find(d)
+		}
 	}
 }
 
@@ -58,6 +51,8 @@ type diagnosis struct {
 	Observation
 	hosts []host
 	found Findings
+	// rebuilding reports that only recover or restore can help.
+	rebuilding bool
 }
 
 type host struct {
@@ -271,9 +266,6 @@ func (d *diagnosis) uninstalled() {
 
 // failing reports the members that do not serve for no known cause.
 func (d *diagnosis) failing() {
-	if d.has(PKIMissing, PKIOutdated, CertificatesExpired, PortClosed) {
-		return
-	}
 	_, cause := d.found.First()
 	for _, h := range d.only(func(h host) bool { return h.Member.Problem != "" && h.data.state != bare && !d.explained(h) }) {
 		exited := exitLine(h.Host)
@@ -301,9 +293,6 @@ func (d *diagnosis) failing() {
 }
 
 func (d *diagnosis) memberLists() {
-	if d.has(MemberEmptied, MemberDamaged, MemberForeign, AddressChanged, MembersDiffer) {
-		return
-	}
 	what := d.Disagreement
 	if added := d.only(func(h host) bool { return h.data.state == bare }); what == "" && len(added) > 0 {
 		what = "no member is installed on " + names(added, ", ")

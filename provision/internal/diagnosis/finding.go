@@ -23,79 +23,6 @@ type Finding struct {
 // Cluster is the place of a finding that is not about one host.
 const Cluster = "cluster"
 
-// Code names a kind of finding. Scripts depend on the values; docs/runbook.md lists them.
-type Code string
-
-// The kinds of findings.
-const (
-	NotInstalled        Code = "not-installed"
-	HostUnreachable     Code = "host-unreachable"
-	ClockDiffers        Code = "clock-differs"
-	Interrupted         Code = "interrupted"
-	PKIMissing          Code = "pki-missing"
-	PKIOutdated         Code = "pki-outdated"
-	CertificatesExpired Code = "certificates-expired"
-	DiskUnmounted       Code = "disk-unmounted"
-	DiskFull            Code = "disk-full"
-	MemberEmptied       Code = "member-emptied"
-	MemberDamaged       Code = "member-damaged"
-	MemberForeign       Code = "member-foreign"
-	MemberStopped       Code = "member-stopped"
-	MemberFailing       Code = "member-failing"
-	MajorityLost        Code = "majority-lost"
-	DataLost            Code = "data-lost"
-	HistoryDiffers      Code = "history-differs"
-	SetBack             Code = "set-back"
-	RestoredByHand      Code = "restored-by-hand"
-	DataDiffers         Code = "data-differs"
-	NotCompared         Code = "not-compared"
-	AddressChanged      Code = "address-changed"
-	PortClosed          Code = "port-closed"
-	MembersDiffer       Code = "members-differ"
-	NoSpace             Code = "no-space"
-	QuotaAlmostFull     Code = "quota-almost-full"
-	GrowthLimited       Code = "growth-limited"
-	LeftRunning         Code = "left-behind"
-	BackupBroken        Code = "backup-broken"
-	OtherCluster        Code = "other-cluster"
-	IsCopy              Code = "copy"
-	DataDirChanged      Code = "data-dir-changed"
-	CAKeyMissing        Code = "ca-key-missing"
-	CertificateWrong    Code = "certificate-wrong"
-	NotRead             Code = "not-read"
-	WritesBlocked       Code = "writes-blocked"
-	SlowDisk            Code = "slow-disk"
-	DiskHangs           Code = "disk-hangs"
-	MemberLags          Code = "member-lags"
-	MemberRestarted     Code = "member-restarted"
-	FrequentElections   Code = "frequent-elections"
-	SettingsDiffer      Code = "settings-differ"
-	CertificatesExpire  Code = "certificates-expire"
-	APIServerLockedOut  Code = "apiserver-locked-out"
-	APIServerOutdated   Code = "apiserver-outdated"
-	APIServerNotReady   Code = "apiserver-not-ready"
-)
-
-// The kinds of findings that only doctor looks for.
-const (
-	HostUnfit           Code = "host-unfit"
-	HostLocked          Code = "host-locked"
-	InstallationDiffers Code = "installation-differs"
-	NoRenewal           Code = "no-renewal"
-	NoRemoteBackup      Code = "no-remote-backup"
-	BackupNotShared     Code = "backup-not-shared"
-	CAKeyCopy           Code = "ca-key-copy"
-	NoAlerts            Code = "no-alerts"
-	NoGrowthLimit       Code = "no-growth-limit"
-	OldInstaller        Code = "old-installer"
-	SnapshotMissing     Code = "snapshot-missing"
-	SnapshotOld         Code = "snapshot-old"
-	ShortTimeouts       Code = "short-timeouts"
-	NotChecked          Code = "not-checked"
-	PacketsLost         Code = "packets-lost"
-	SlowNetwork         Code = "slow-network"
-)
-
 // Need is what only a person can provide. Scripts depend on the values.
 type Need string
 
@@ -146,7 +73,7 @@ func (all Findings) About(host string) (Finding, bool) {
 
 // Lost returns the finding that the member of a host cannot run with the data that it has.
 func (all Findings) Lost(host string) (Finding, bool) {
-	return all.With(MemberEmptied, MemberDamaged, MemberForeign).About(host)
+	return all.Having(LostMember).About(host)
 }
 
 func (all Findings) first(is func(Finding) bool) (Finding, bool) {

@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// growthLimited names the prefixes that any member limits, and reports whether there is one.
-func (d *diagnosis) growthLimited() bool {
+// growthLimited names the prefixes that any member limits.
+func (d *diagnosis) growthLimited() {
 	var limits []string
 	for _, h := range d.hosts {
 		limits = append(limits, h.Member.GrowthLimits...)
 	}
 	if len(limits) == 0 {
-		return false
+		return
 	}
 	slices.Sort(limits)
 	d.add(Finding{
@@ -21,7 +21,6 @@ func (d *diagnosis) growthLimited() bool {
 		What:   "the quota is almost full: " + strings.Join(slices.Compact(limits), ", and ") + d.consumer(),
 		Remedy: "stop the client that writes these keys and delete those that are not needed; the limit ends by itself after a compaction. To keep them, raise quota in the inventory and run muster apply",
 	})
-	return true
 }
 
 // usualOldPercent is the share of old versions that a busy cluster has between two compactions.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/pki"
 	"muster/provision/archive"
 	"muster/provision/snapshot"
 )
@@ -84,6 +85,8 @@ type Workstation struct {
 	// Signer is the CA that signs. KeyElsewhere reports that the inventory expects its key to be missing.
 	Signer       Certificate
 	KeyElsewhere bool
+	// Exposure says who else can read the keys.
+	Exposure pki.Exposure
 	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.
 	NeedsKey bool
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// needsRebuild adds a finding, and returns true, if only recover or restore can help.
-func (d *diagnosis) needsRebuild() bool {
+// rebuild adds a finding if only recover or restore can help.
+func (d *diagnosis) rebuild() {
 	before, serving := len(d.found), d.examined()
 	if len(serving) > 0 {
 		d.lostWrites()
@@ -22,7 +22,7 @@ func (d *diagnosis) needsRebuild() bool {
 	if len(d.found) == before && (len(d.serving()) == 0 || slices.ContainsFunc(serving, func(h host) bool { return h.data.state == emptied })) {
 		d.majority()
 	}
-	return len(d.found) > before
+	d.rebuilding = len(d.found) > before
 }
 
 // examined returns the serving members whose hosts were read. The others have shown no history.

@@ -9,20 +9,20 @@ import (
 	"muster/provision/archive"
 )
 
-// Kind is a kind of source.
-type Kind int
+// SourceKind is a kind of source.
+type SourceKind int
 
 // Of two sources with the same writes, the earlier kind is preferred.
 const (
-	Copy       Kind = iota // the data of a member
-	Continuous             // a history in the continuous backup
-	File                   // a snapshot
-	Witness                // a trace of writes, from which they cannot be restored
+	Copy       SourceKind = iota // the data of a member
+	Continuous                   // a history in the continuous backup
+	File                         // a snapshot
+	Witness                      // a trace of writes, from which they cannot be restored
 )
 
 // Source is a place that has writes of the cluster.
 type Source struct {
-	Kind Kind
+	Kind SourceKind
 	// Name is that of the host, the history or the file, or describes the witness.
 	Name string
 	// Holds is what a cluster has that is built from the source. A raft log can end with entries
@@ -49,11 +49,11 @@ func (s Source) String() string {
 	return text
 }
 
-func newSource(kind Kind, name string, at report.Position) Source {
+func newSource(kind SourceKind, name string, at report.Position) Source {
 	return Source{Kind: kind, Name: name, Holds: at, acknowledged: at}
 }
 
-func ofKind(all []Source, kinds ...Kind) []Source {
+func ofKind(all []Source, kinds ...SourceKind) []Source {
 	return slices.DeleteFunc(slices.Clone(all), func(s Source) bool { return !slices.Contains(kinds, s.Kind) })
 }
 

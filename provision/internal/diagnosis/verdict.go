@@ -144,7 +144,7 @@ const (
 // HealthOf returns the state of the member of a host.
 func HealthOf(h Host, found Findings) Health {
 	_, wrong := found.With(DataDiffers).About(h.Name)
-	_, weak := found.With(SlowDisk, DiskHangs, MemberLags, MemberRestarted, DiskFull).About(h.Name)
+	_, weak := found.Having(Degrades).About(h.Name)
 	switch m := h.Member; {
 	case wrong || len(m.Alarms) > 0 || m.Pending >= hangingDisk:
 		return Failing

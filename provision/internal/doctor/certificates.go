@@ -11,7 +11,7 @@ import (
 
 // certificates applies the rules of muster certs check to the CA and to the files of the hosts.
 func (d *doctor) certificates(in *pki.Inspection) {
-	if len(d.status.Findings.With(diagnosis.PKIOutdated, diagnosis.CertificatesExpired, diagnosis.CertificatesExpire)) > 0 {
+	if len(d.status.Findings.Having(diagnosis.CoversCertificates)) > 0 {
 		return
 	}
 	report := func(where, file string, c pki.Certificate, fix string) {

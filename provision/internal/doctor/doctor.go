@@ -34,11 +34,10 @@ const readLimit = 20 * time.Second
 
 // Examine checks the hosts that status has reached. Their facts must include the programs.
 func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
-	// doctor is also for the time before the installation.
-	r.Findings = slices.DeleteFunc(slices.Clone(status.Findings), func(f diagnosis.Finding) bool { return f.Code == diagnosis.NotInstalled || f.Code == diagnosis.IsCopy })
+	r.Findings = slices.DeleteFunc(slices.Clone(status.Findings), func(f diagnosis.Finding) bool { return f.Code.Has(diagnosis.NotForDoctor) })
 	d := &doctor{run: r, status: status}
 	for _, f := range r.Findings {
-		if f.Code == diagnosis.CAKeyMissing && f.Warning { // a key that is kept offline is no problem
+		if f.Warning && f.Code.Has(diagnosis.Ignorable) {
 			d.report.Warnings = append(d.report.Warnings, f)
 		} else {
 			d.report.Findings = append(d.report.Findings, f)
@@ -46,7 +45,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	}
 	d.listHosts()
 	d.mixedVersions()
-	if _, wrong := r.Findings.With(diagnosis.OtherCluster, diagnosis.RestoredByHand).Blocking(); wrong { // every further fix would be for the wrong hosts or data
+	if _, wrong := r.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data
 		return &d.report, ctx.Err()
 	}
 	if r.SparesPlace() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/pki"
 	"muster/provision/archive"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
@@ -39,8 +40,9 @@ type Setup struct {
 	BackupEvery time.Duration `json:",omitzero"`
 	Encrypted   bool          `json:",omitzero"`
 	// Spared reports that BackupTo belongs to the original of this cluster, and ForeignLedger that the ledger does.
-	Spared, ForeignLedger bool `json:",omitzero"`
-	Undecided             bool `json:",omitzero"`
+	Spared, ForeignLedger bool         `json:",omitzero"`
+	Undecided             bool         `json:",omitzero"`
+	Exposure              pki.Exposure `json:",omitzero"`
 }
 
 // OfHost are the readings of one host and its member.

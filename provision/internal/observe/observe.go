@@ -13,7 +13,6 @@ import (
 	"muster/pki"
 	"muster/provision/archive"
 	"muster/provision/converge"
-	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
@@ -75,7 +74,6 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 	for i, h := range hosts {
 		h.Serving = serving[i]
 	}
-	seen.Findings = append(seen.Findings, diagnosis.OfAccess(s.PKI.Exposure(desired.Certificates(s.Cluster)), s.Cluster.PKI.External)...)
 	s.Log.Debug("read the cluster", "evidence", seen.Evidence)
 	s.Seen = seen
 	return seen

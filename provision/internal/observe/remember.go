@@ -16,7 +16,7 @@ import (
 // Remember notes in the ledger how far a cluster has come, so that a later command notices if all
 // members are set back. It keeps the older state while a finding depends on it.
 func Remember(s *converge.State, r *evidence.Result) {
-	if r.Evidence.Ledger.State == evidence.Failed || len(r.Findings.With(diagnosis.SetBack, diagnosis.HistoryDiffers, diagnosis.Interrupted, diagnosis.OtherCluster)) > 0 {
+	if r.Evidence.Ledger.State == evidence.Failed || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
 		return
 	}
 	best := -1

@@ -1,0 +1,85 @@
+package diagnosis
+
+import "slices"
+
+// Kind is what all findings with one code have in common.
+type Kind struct {
+	Code Code
+	// Only is the command that alone reports it; empty if status does.
+	Only    Verb
+	Effects Effect
+	// Alerts are those of Prometheus that can have this cause.
+	Alerts []string
+	// Cause and Fix are its row in docs/runbook.md.
+	Cause, Fix string
+}
+
+// Effect is a consequence of a finding for the commands. They ask for an effect, and list no codes.
+type Effect uint
+
+const (
+	// Degrades makes a member that serves count as degraded.
+	Degrades Effect = 1 << iota
+	// LeavesOut is a member that no new file and no restart can help, so apply goes on without it.
+	LeavesOut
+	// LostMember is a member that cannot run with the data that it has.
+	LostMember
+	// Healed is a member that heal replaces.
+	Healed
+	// LostQuorum is a cluster in which no member can be replaced.
+	LostQuorum
+	// LostWrites is a cluster that lacks acknowledged writes.
+	LostWrites
+	// DoubtsHistory keeps an operation from calling members verified that it has started.
+	DoubtsHistory
+	// KeepsLedger keeps the older state in the ledger, because the finding depends on it.
+	KeepsLedger
+	// WrongHosts stops every operation if the finding blocks: the inventory does not describe the cluster.
+	WrongHosts
+	// WrongData also stops doctor then: each further fix would be for other hosts or other data.
+	WrongData
+	// Existed keeps apply from creating an empty cluster on hosts without data.
+	Existed
+	// MayHaveExisted keeps status from taking a missing certificate directory for that of a new cluster.
+	MayHaveExisted
+	// StopsSigning concerns the certificates of all hosts, so leaving out a host does not help.
+	StopsSigning
+	// CoversCertificates makes findings about single certificates redundant.
+	CoversCertificates
+	// Unexplained is a member that may not serve, for no known cause.
+	Unexplained
+	// NotForDoctor is no problem for doctor, which also runs before the installation and on copies.
+	NotForDoctor
+	// Ignorable is a warning that ignoreWarnings in the inventory turns off, and that does not fail doctor.
+	Ignorable
+)
+
+// rule is a check with the kinds of findings that it declares.
+type rule struct {
+	// find is nil for findings that do not come from the table's loop.
+	find func(*diagnosis)
+	// repair marks a rule that is skipped while a command has to rebuild the cluster, or to resume. That
+	// command also puts right whatever else is wrong with the members.
+	repair bool
+	// hiddenBy are the findings after which the rule is skipped.
+	hiddenBy []Code
+	kinds    []Kind
+}
+
+// Kinds returns all kinds of findings, by rank.
+func Kinds() (all []Kind) {
+	for _, r := range table() {
+		all = append(all, r.kinds...)
+	}
+	return all
+}
+
+// Has reports whether the findings with the code have one of some effects.
+func (c Code) Has(e Effect) bool {
+	return slices.ContainsFunc(Kinds(), func(k Kind) bool { return k.Code == c && k.Effects&e != 0 })
+}
+
+// Having returns the findings with one of some effects.
+func (all Findings) Having(e Effect) Findings {
+	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return !f.Code.Has(e) })
+}

@@ -1,0 +1,359 @@
+package diagnosis
+
+// Code names a kind of finding. Scripts depend on the values; docs/runbook.md lists them.
+type Code string
+
+// The codes. Each has a row in table.
+const (
+	NotInstalled        Code = "not-installed"
+	HostUnreachable     Code = "host-unreachable"
+	ClockDiffers        Code = "clock-differs"
+	Interrupted         Code = "interrupted"
+	PKIMissing          Code = "pki-missing"
+	PKIOutdated         Code = "pki-outdated"
+	CertificatesExpired Code = "certificates-expired"
+	DiskUnmounted       Code = "disk-unmounted"
+	DiskFull            Code = "disk-full"
+	MemberEmptied       Code = "member-emptied"
+	MemberDamaged       Code = "member-damaged"
+	MemberForeign       Code = "member-foreign"
+	MemberStopped       Code = "member-stopped"
+	MemberFailing       Code = "member-failing"
+	MajorityLost        Code = "majority-lost"
+	DataLost            Code = "data-lost"
+	HistoryDiffers      Code = "history-differs"
+	SetBack             Code = "set-back"
+	RestoredByHand      Code = "restored-by-hand"
+	DataDiffers         Code = "data-differs"
+	NotCompared         Code = "not-compared"
+	AddressChanged      Code = "address-changed"
+	PortClosed          Code = "port-closed"
+	MembersDiffer       Code = "members-differ"
+	NoSpace             Code = "no-space"
+	QuotaAlmostFull     Code = "quota-almost-full"
+	GrowthLimited       Code = "growth-limited"
+	LeftRunning         Code = "left-behind"
+	BackupBroken        Code = "backup-broken"
+	OtherCluster        Code = "other-cluster"
+	IsCopy              Code = "copy"
+	DataDirChanged      Code = "data-dir-changed"
+	CAKeyMissing        Code = "ca-key-missing"
+	CertificateWrong    Code = "certificate-wrong"
+	NotRead             Code = "not-read"
+	WritesBlocked       Code = "writes-blocked"
+	SlowDisk            Code = "slow-disk"
+	DiskHangs           Code = "disk-hangs"
+	MemberLags          Code = "member-lags"
+	MemberRestarted     Code = "member-restarted"
+	FrequentElections   Code = "frequent-elections"
+	SettingsDiffer      Code = "settings-differ"
+	CertificatesExpire  Code = "certificates-expire"
+	APIServerLockedOut  Code = "apiserver-locked-out"
+	APIServerOutdated   Code = "apiserver-outdated"
+	APIServerNotReady   Code = "apiserver-not-ready"
+	AccessRemains       Code = "access-remains"
+	RotationUnfinished  Code = "rotation-unfinished"
+	HostUnfit           Code = "host-unfit"
+	HostLocked          Code = "host-locked"
+	InstallationDiffers Code = "installation-differs"
+	NoRenewal           Code = "no-renewal"
+	NoRemoteBackup      Code = "no-remote-backup"
+	BackupNotShared     Code = "backup-not-shared"
+	CAKeyCopy           Code = "ca-key-copy"
+	NoAlerts            Code = "no-alerts"
+	NoGrowthLimit       Code = "no-growth-limit"
+	OldInstaller        Code = "old-installer"
+	SnapshotMissing     Code = "snapshot-missing"
+	SnapshotOld         Code = "snapshot-old"
+	ShortTimeouts       Code = "short-timeouts"
+	NotChecked          Code = "not-checked"
+	PacketsLost         Code = "packets-lost"
+	SlowNetwork         Code = "slow-network"
+)
+
+// table declares every kind of finding. Its order is the rank: the rules run, and the operator acts on
+// their findings, from top to bottom. A rule without kinds reports further causes with the codes of other rows.
+//
+// It is a function because the rules read it.
+func table() []rule {
+	noPKI := []Code{PKIMissing, PKIOutdated}
+	noCertificates := []Code{PKIMissing, PKIOutdated, CertificatesExpired}
+	return []rule{
+		// Of asks first whose cluster this is. These findings hide all that follow.
+		{kinds: []Kind{
+			{Code: OtherCluster, Effects: WrongHosts | WrongData | KeepsLedger | Existed | MayHaveExisted,
+				Cause: "A host belongs to [another cluster](hosts.md#an-inventory-that-does-not-fit), is a clone, or was renamed. Or the cluster runs on other machines.",
+				Fix:   "Correct the inventory."},
+			{Code: RestoredByHand, Effects: WrongHosts | WrongData,
+				Cause: "A person has [given a member other data](backup-restore.md#restore-by-hand).",
+				Fix:   "`recover --from HOST`"},
+			{Code: NotInstalled, Effects: NotForDoctor,
+				Cause: "No host has a member.",
+				Fix:   "`apply`; `adopt --rehearse` if another etcd runs there"},
+		}},
+		{find: (*diagnosis).clocks, kinds: []Kind{
+			{Code: ClockDiffers,
+				Cause: "A clock is wrong by more than a second. This is a warning.",
+				Fix:   "Set it."},
+		}},
+		{find: (*diagnosis).unreachable, kinds: []Kind{
+			{Code: HostUnreachable, Effects: MayHaveExisted, Alerts: []string{"MusterMemberDown"},
+				Cause: "SSH fails, or the host does not answer in time. [Work on the others goes on](hosts.md#while-a-host-is-away).",
+				Fix:   "Repair the access, start the machine, or enter a new one in the inventory."},
+		}},
+		{find: (*diagnosis).closedRoutes, kinds: []Kind{
+			{Code: NotRead, Effects: Unexplained,
+				Cause: "A reading has failed, which proves neither health nor damage. This is a warning unless it can hide a problem, as with a member, a backup or the ledger.",
+				Fix:   "Correct the cause, then `status`."},
+		}},
+		{find: (*diagnosis).workstation, kinds: []Kind{
+			{Code: PKIMissing,
+				Cause: "The certificate directory is gone.",
+				Fix:   "Get the current one, or `certs recover`."},
+			{Code: PKIOutdated, Effects: CoversCertificates,
+				Cause: "The certificate directory has another CA than the hosts. A warning: it is [behind the hosts](teams.md#an-outdated-copy).",
+				Fix:   "Get the current one, or `certs recover`."},
+		}},
+		{find: (*diagnosis).unmounted, kinds: []Kind{
+			{Code: DiskUnmounted, Effects: LeavesOut, Alerts: []string{"MusterMemberDown"},
+				Cause: "The disk of the data is missing.",
+				Fix:   "Mount it."},
+		}},
+		{find: (*diagnosis).fullDisks, kinds: []Kind{
+			{Code: DiskFull, Effects: Degrades, Alerts: []string{"MusterDiskAlmostFull"},
+				Cause: "Less than 512 MiB are free. This is a warning while writes work.",
+				Fix:   "Free space."},
+		}},
+		{find: (*diagnosis).hangingDisks, kinds: []Kind{
+			{Code: DiskHangs, Effects: Degrades | LeavesOut,
+				Cause: "A write to the disk has not ended for 3 s. This is a warning while the member serves.",
+				Fix:   "Check the disk."},
+		}},
+		{find: (*diagnosis).interrupted, kinds: []Kind{
+			{Code: Interrupted, Effects: KeepsLedger,
+				Cause: "A restore, recovery or adoption has not ended.",
+				Fix:   "the same command"},
+		}},
+		{find: (*diagnosis).leftBehind, kinds: []Kind{
+			{Code: LeftRunning,
+				Cause: "A member of a replaced cluster runs on a machine outside the inventory.",
+				Fix:   "Turn it off."},
+		}},
+		{find: (*diagnosis).rebuild, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+			{Code: HistoryDiffers, Effects: LostWrites | DoubtsHistory | KeepsLedger, Alerts: []string{"MusterHistoriesDiffer"},
+				Cause: "Members have different writes at the same position.",
+				Fix:   "`recover --from`, or `restore --history`"},
+			{Code: SetBack, Effects: LostWrites | DoubtsHistory | KeepsLedger, Alerts: []string{"MusterClusterBehindBackup"},
+				Cause: "All members lack writes that the continuous backup or the workstation has seen.",
+				Fix:   "`restore`, or `recover --from`"},
+			{Code: MajorityLost, Effects: LostQuorum | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
+				Cause: "Too few members have the data.",
+				Fix:   "Bring the machines back, or `recover`; `restore` if a backup has more. A backup store that does not answer comes first: it may have newer writes."},
+			{Code: DataLost, Effects: LostQuorum | Existed | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
+				Cause: "No host has usable data.",
+				Fix:   "`restore`"},
+		}},
+		{find: (*diagnosis).certificates, repair: true, hiddenBy: noPKI, kinds: []Kind{
+			{Code: CertificatesExpired, Effects: CoversCertificates | StopsSigning,
+				Cause: "Certificates have expired on hosts, or only on the workstation.",
+				Fix:   "`certs renew`; for the CA or without its key `certs rotate-ca`"},
+		}},
+		{find: (*diagnosis).closedPorts, repair: true, kinds: []Kind{
+			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
+				Cause: "A host cannot connect to the peer port of another one.",
+				Fix:   "Open the port."},
+		}},
+		{find: (*diagnosis).missingImages, repair: true},
+		{find: (*diagnosis).stopped, repair: true, kinds: []Kind{
+			{Code: MemberStopped, Alerts: []string{"MusterMemberDown"},
+				Cause: "The unit does not run.",
+				Fix:   "`apply`"},
+		}},
+		{find: (*diagnosis).strangers, repair: true},
+		{find: (*diagnosis).wrongData, repair: true, kinds: []Kind{
+			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm"},
+				Cause: "The keys of a member differ from those of the others, or the alarm CORRUPT is raised.",
+				Fix:   "`replace`"},
+			{Code: NotCompared, Effects: DoubtsHistory,
+				Cause: "A member's hash or history could not be read.",
+				Fix:   "`status`"},
+		}},
+		{find: (*diagnosis).lostMembers, repair: true, kinds: []Kind{
+			{Code: MemberEmptied, Effects: LostMember | LeavesOut, Alerts: []string{"MusterMemberDown"},
+				Cause: "The data of a member is gone.",
+				Fix:   "`replace`"},
+			{Code: MemberDamaged, Effects: LostMember | LeavesOut | Healed, Alerts: []string{"MusterMemberDown"},
+				Cause: "A file of a member is damaged.",
+				Fix:   "`replace`"},
+			{Code: MemberForeign, Effects: LostMember | LeavesOut, Alerts: []string{"MusterMemberDown"},
+				Cause: "The data is of another member, a removed one, or a replaced cluster.",
+				Fix:   "`replace`"},
+		}},
+		{find: (*diagnosis).uninstalled, repair: true},
+		{find: (*diagnosis).distrusting, repair: true, hiddenBy: noPKI, kinds: []Kind{
+			{Code: CertificateWrong,
+				Cause: "A host has missed a replacement of the CA. `doctor` and `certs check` also check each certificate.",
+				Fix:   "`apply`"},
+		}},
+		{find: (*diagnosis).addresses, repair: true, kinds: []Kind{
+			{Code: AddressChanged,
+				Cause: "A host has another address than the cluster knows.",
+				Fix:   "`apply`; for a majority `recover`"},
+		}},
+		{find: (*diagnosis).noSpace, repair: true, kinds: []Kind{
+			{Code: NoSpace, Alerts: []string{"MusterNoSpaceAlarm"},
+				Cause: "The alarm NOSPACE is raised.",
+				Fix:   "Make room. If the alarm remains, `ctl -- alarm disarm`."},
+		}},
+		{find: (*diagnosis).memberLists, repair: true, hiddenBy: []Code{MemberEmptied, MemberDamaged, MemberForeign, AddressChanged, MembersDiffer}, kinds: []Kind{
+			{Code: MembersDiffer, Effects: WrongHosts,
+				Cause: "The member list differs from the inventory.",
+				Fix:   "`apply`; if a member is missing in the inventory, get the current one"},
+		}},
+		{find: (*diagnosis).failing, repair: true, hiddenBy: append(noCertificates, PortClosed), kinds: []Kind{
+			{Code: MemberFailing, Effects: Unexplained, Alerts: []string{"MusterMemberDown", "MusterNoLeader"},
+				Cause: "The member does not serve, for none of these causes.",
+				Fix:   "`logs`; `apply` if systemd has not reloaded the unit"},
+		}},
+		{find: (*diagnosis).unreadHistory, repair: true},
+		{find: (*diagnosis).missingKey, repair: true, hiddenBy: []Code{CertificatesExpired}},
+		{find: (*diagnosis).quorumFirst, repair: true},
+		{find: (*diagnosis).apiServers, repair: true, hiddenBy: noCertificates, kinds: []Kind{
+			{Code: APIServerLockedOut,
+				Cause: "The members serve, but a kube-apiserver cannot use them.",
+				Fix:   "`certs renew`, `apply` or `doctor`, by the cause"},
+			{Code: APIServerOutdated,
+				Cause: "A kube-apiserver started before its CA file changed, or its `--etcd-servers` differs from the members. This is a warning.",
+				Fix:   "`apply`; correct the flag"},
+			{Code: APIServerNotReady,
+				Cause: "A kube-apiserver has no process, or is not ready for another reason. This is a warning.",
+				Fix:   "Read its log."},
+		}},
+		{find: (*diagnosis).growthLimited, repair: true, kinds: []Kind{
+			{Code: GrowthLimited, Alerts: []string{"MusterGrowthLimited"},
+				Cause: "The growth of one resource is refused. This is a warning.",
+				Fix:   "Stop its client, and delete objects."},
+		}},
+		{find: (*diagnosis).quotaAlmostFull, repair: true, hiddenBy: []Code{NoSpace, GrowthLimited}, kinds: []Kind{
+			{Code: QuotaAlmostFull, Alerts: []string{"MusterDatabaseAlmostFull"},
+				Cause: "At least 80% of the quota is in use. This is a warning.",
+				Fix:   "Compact, or raise the quota."},
+		}},
+		{find: (*diagnosis).sealed, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+			{Code: WritesBlocked, Alerts: []string{"MusterCorruptAlarm"},
+				Cause: "`recover` has blocked writes, and was killed.",
+				Fix:   "`recover` again, or `ctl -- alarm disarm`"},
+		}},
+		{find: (*diagnosis).backups, kinds: []Kind{
+			{Code: BackupBroken, Alerts: []string{"MusterContinuousBackupBehind", "MusterContinuousBackupDamaged"},
+				Cause: "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed. A warning: it has lost an object, lacks a recent snapshot, or cannot delete.",
+				Fix:   "`logs`"},
+		}},
+		{find: (*diagnosis).slowDisks, kinds: []Kind{
+			{Code: SlowDisk, Effects: Degrades, Alerts: []string{"MusterSlowDisk", "MusterSlowWrites"},
+				Cause: "The median of the latest syncs takes 100 ms, or 25 ms and ten times as long as on another member. This is a warning. If the others are fast, [they take over](slow-members.md).",
+				Fix:   "`doctor`"},
+		}},
+		{find: (*diagnosis).lagging, kinds: []Kind{
+			{Code: MemberLags, Effects: Degrades,
+				Cause: "The member is 5 s or more behind the leader. This is a warning.",
+				Fix:   "`doctor`"},
+		}},
+		{find: (*diagnosis).crashes, kinds: []Kind{
+			{Code: MemberRestarted, Effects: Degrades,
+				Cause: "The member has crashed within the last hour. This is a warning, with the reason from its log.",
+				Fix:   "`logs`"},
+		}},
+		{find: (*diagnosis).elections, kinds: []Kind{
+			{Code: FrequentElections, Alerts: []string{"MusterLeaderChanges"},
+				Cause: "The leader has changed 4 times in 15 minutes. This is a warning.",
+				Fix:   "`doctor`"},
+		}},
+		{find: (*diagnosis).settings, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+			{Code: SettingsDiffer,
+				Cause: "The flags in effect differ from the inventory. This is a warning. While a systemd drop-in overrides them, `apply` exits with 1.",
+				Fix:   "`plan`; move the settings of a drop-in to the inventory"},
+		}},
+		{find: (*diagnosis).newDataDirs, kinds: []Kind{
+			{Code: DataDirChanged,
+				Cause: "The inventory has a [new data directory](hosts.md#move-the-data). This is a warning.",
+				Fix:   "`apply`"},
+		}},
+		{find: (*diagnosis).relatives, kinds: []Kind{
+			{Code: IsCopy, Effects: NotForDoctor,
+				Cause: "The cluster is a [copy](backup-restore.md#copies-a-drill-or-staging) without a continuous backup. This is a warning.",
+				Fix:   "Set another `backup.to`."},
+		}},
+		{find: (*diagnosis).expiring, hiddenBy: noCertificates, kinds: []Kind{
+			{Code: CertificatesExpire, Effects: CoversCertificates, Alerts: []string{"MusterCertificateExpires"},
+				Cause: "A certificate [ends soon](certificates.md#check). This is a warning.",
+				Fix:   "`certs renew`; for the CA `certs rotate-ca`"},
+		}},
+		{find: (*diagnosis).keyAway, hiddenBy: []Code{CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire}, kinds: []Kind{
+			{Code: CAKeyMissing, Effects: StopsSigning | Ignorable,
+				Cause: "The CA key is not there. This is a warning until a repair needs a new certificate.",
+				Fix:   "Put it back, or `certs rotate-ca`."},
+		}},
+		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
+		// Of adds these in any case.
+		{kinds: []Kind{
+			{Code: AccessRemains,
+				Cause: "A [removed person](teams.md#remove-a-person) still has keys that work. This is a warning.",
+				Fix:   "`apply`, then `certs rotate-ca`"},
+			{Code: RotationUnfinished,
+				Cause: "A replacement of the CA has not ended. This is a warning.",
+				Fix:   "`certs rotate-ca`"},
+		}},
+		// The active measurements of doctor, and the open points after the first apply.
+		{kinds: []Kind{
+			{Code: HostUnfit, Only: Doctor,
+				Cause: "`apply` would refuse the host, as for a missing command or a port that is taken.",
+				Fix:   "as the finding says"},
+			{Code: HostLocked, Only: Doctor,
+				Cause: "Another command of muster works on the host.",
+				Fix:   "Wait for it."},
+			{Code: InstallationDiffers, Only: Doctor,
+				Cause: "A file or a timer of the installation is missing or outdated, or the members run different versions.",
+				Fix:   "`apply`"},
+			{Code: OldInstaller, Only: Doctor,
+				Cause: "kubeadm, or the installer of an adopted etcd, could start that etcd again.",
+				Fix:   "`apply`"},
+			{Code: SnapshotMissing, Only: Doctor, Alerts: []string{"MusterBackupOld"},
+				Cause: "A host has no scheduled snapshot, although one was due.",
+				Fix:   "Start the unit of the snapshots."},
+			{Code: SnapshotOld, Only: Doctor, Alerts: []string{"MusterBackupOld"},
+				Cause: "The newest scheduled snapshot of a host is overdue.",
+				Fix:   "Start the unit of the snapshots."},
+			{Code: BackupNotShared, Only: Doctor,
+				Cause: "The hosts do not see the same directory at `backup.to`. This is a warning.",
+				Fix:   "Mount one file server on all hosts."},
+			{Code: PacketsLost, Only: Doctor,
+				Cause: "The network loses large packets.",
+				Fix:   "Correct the MTU."},
+			{Code: SlowNetwork, Only: Doctor,
+				Cause: "A round trip between two hosts is too slow for the timeouts.",
+				Fix:   "as the finding says"},
+			{Code: ShortTimeouts, Only: Doctor,
+				Cause: "The timeouts are too short for the disks or the network.",
+				Fix:   "Set the proposed timeouts."},
+			{Code: NotChecked, Only: Doctor,
+				Cause: "A check or a measurement was not possible.",
+				Fix:   "Correct the cause, then `doctor`."},
+			{Code: NoGrowthLimit, Only: Doctor,
+				Cause: "The inventory does not decide on [`limitGrowth`](isolation.md#a-runaway-resource). This is a warning.",
+				Fix:   "Set it."},
+			{Code: NoRenewal, Only: Doctor, Effects: Ignorable,
+				Cause: "Nothing renews the certificates. This is a warning.",
+				Fix:   "[Schedule the renewal](certificates.md#renew-unattended)."},
+			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
+				Cause: "No backup is known to be off the hosts. This is a warning.",
+				Fix:   "Set `backup.to`."},
+			{Code: CAKeyCopy, Only: Apply, Effects: Ignorable,
+				Cause: "The only copy of the CA key is on this workstation.",
+				Fix:   "Copy the certificate directory."},
+			{Code: NoAlerts, Only: Apply, Effects: Ignorable,
+				Cause: "No alert reports a failed member.",
+				Fix:   "`monitoring`"},
+		}},
+	}
+}
