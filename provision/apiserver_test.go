@@ -350,7 +350,7 @@ func TestRemoveBesideAnAPIServerMachine(t *testing.T) {
 	l := newLab(t, 2)
 	l.mustApply()
 	l.load(fmt.Sprintf("kubernetes:\n  apiservers: [{name: master, address: 127.0.0.1, ssh: {port: %d}}]\n", freePorts(t, 1)[0]))
-	if _, err := Remove(l.context(), l.cluster, l.opts, l.hosts[1].Name(), ResetOptions{}); err != nil {
+	if _, err := Remove(l.context(), l.cluster, l.opts, l.hosts[1].Name(), ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
 		l.fatal(err)
 	}
 	if exists(t, l.hosts[1].Path("/etc/systemd/system/musterd.service")) {
