@@ -60,15 +60,9 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 	steps := []engine.Step{
 		engine.Together("authority", a.ImportCA),
 		engine.Together("certificates", a.MakeCertificates),
-		engine.Together("distribute", a.Programs.DistributePlanned(a.Run)),
-		engine.EachHost("account", install.Account),
-		engine.EachHost("directories", install.Directories),
-		engine.EachHost("programs", a.Programs.Install),
-		engine.EachHost("check the program", a.CheckProgram),
-		engine.EachHost("files", a.InstallFiles),
-		engine.EachHost("prepare", a.Prepare),
-		engine.Together("user", a.AddUser),
 	}
+	steps = append(steps, installSteps(a.State, engine.EachHost("check the program", a.CheckProgram))...)
+	steps = append(steps, engine.EachHost("prepare", a.Prepare), engine.Together("user", a.AddUser))
 	if a.InPlace() {
 		return append(steps,
 			engine.Together("take over", a.TakeOver),

@@ -221,7 +221,7 @@ func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options
 func RehearseAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (result *adoption.Rehearsal, err error) {
 	a := how.adoption()
 	err = inspect(ctx, cluster, o, a,
-		engine.Together("check", a.CheckRehearsal),
+		engine.Together("check/adoption", a.CheckRehearsal),
 		engine.Together("examine", a.Preflight),
 		engine.Together("plan", a.PlanKubeadm(false)),
 		engine.Together("rehearsal", func(ctx context.Context) (err error) {

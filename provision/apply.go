@@ -39,7 +39,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 	steps = append(steps, readSteps(s, "facts", converge.GatherFacts)...)
 	steps = append(steps, planSteps(o, s)...)
 	steps = append(steps,
-		engine.Together("compare", s.CheckApproved(o.Approved)),
+		engine.Together("compare/plan", s.CheckApproved(o.Approved)),
 		engine.Together("show", s.Show(o.Show)),
 		engine.Together("remember", forgetEnded(s)),
 		engine.Together("certificates", func(ctx context.Context) error {
@@ -48,11 +48,9 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 			}
 			return s.MakeCertificates(ctx)
 		}),
-		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
-		engine.EachHost("account", install.Account),
-		engine.EachHost("directories", install.Directories),
-		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
-		engine.EachHost("files", converge.ExceptRolling(s.InstallFiles)),
+	)
+	steps = append(steps, installSteps(s)...)
+	steps = append(steps,
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),
 		engine.Together("start", s.StartMembers),
 		engine.Together("isolate", s.Isolate),
@@ -68,6 +66,17 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 	)
 	restart := controlPlaneSteps(s, func(ctx context.Context) error { return s.ControlPlane().RestartPlanned(ctx, s.Plan.Changes) })
 	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
+}
+
+// installSteps give the hosts all that a member needs but its unit, for apply, restore and adopt. The
+// steps in between need the programs, and come before a host gets the certificates and its record.
+func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
+	return slices.Concat([]engine.Step{
+		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
+		engine.EachHost("account", install.Account),
+		engine.EachHost("directories", install.Directories),
+		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
+	}, between, []engine.Step{engine.EachHost("files", converge.ExceptRolling(s.InstallFiles))})
 }
 
 // connectStep connects to the hosts, and leaves out a minority that cannot be reached.
@@ -191,7 +200,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, s.Changes(), withJournals(ctx, s.Run, err)
 	}
 	if observe.RememberVerified(ctx, s) {
-		if err := s.Do(ctx, engine.Together("history", failOnLostWrites(s))); err != nil {
+		if err := s.Do(ctx, engine.Together("history/verified", failOnLostWrites(s))); err != nil {
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}

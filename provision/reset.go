@@ -40,9 +40,9 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 		engine.Together("look", r.Look),
 		engine.Together("survey", r.AskMembers),
 		engine.Together("confirm", r.Confirm(o.Confirm)),
-		engine.EachHost("backups", removal.RemoveBackup),
+		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
-		engine.EachHost("files", r.RemoveFiles),
+		engine.EachHost("files/remove", r.RemoveFiles),
 	)
 	if len(look) > 0 {
 		steps = append(steps, engine.Together("delivered files", apiserver.Remove(r.Run, r.PKI)))
@@ -127,9 +127,9 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		engine.Together("check", r.CheckLeaving(host)),
 		engine.Together("confirm", r.Confirm(reset.Confirm)),
 		engine.Together("leave", r.Leave(host)),
-		engine.EachHost("backups", removal.RemoveBackup),
+		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
-		engine.EachHost("files", r.RemoveFiles),
+		engine.EachHost("files/remove", r.RemoveFiles),
 	}
 	if reset.Data {
 		steps = append(steps, engine.EachHost("data", r.RemoveData))

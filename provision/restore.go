@@ -59,15 +59,14 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.Together("preflight", s.CheckCAKey),
 		engine.Together("confirm", s.Confirm(confirm)),
 		engine.Together("certificates", s.MakeCertificates),
-		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
-		engine.EachHost("account", install.Account),
-		engine.EachHost("directories", install.Directories),
-		engine.EachHost("programs", s.Programs.Install),
+	}
+	steps = append(steps, installSteps(s.State,
 		engine.Together("save", s.SaveUnserved),
 		engine.Together("revision", s.RaiseAboveKnown),
 		engine.Together("distribute", s.Distribute),
 		engine.EachHost("snapshot", s.Upload),
-		engine.EachHost("files", s.InstallFiles),
+	)...)
+	steps = append(steps,
 		engine.EachHost("unit", install.Unit),
 		engine.Together("identify", s.Identify),
 		engine.Together("save", s.SavePresent),
@@ -88,7 +87,7 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 			*restarts = ControlPlane(s.ControlPlane().DropCaches(ctx))
 			return ctx.Err()
 		}),
-	}
+	)
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
 

@@ -109,7 +109,7 @@ type eventsReporter struct {
 
 // Report implements engine.Reporter.
 func (t eventsReporter) Report(e engine.Event) {
-	t.events.write(eventLine{jsonEvent: jsonEvent(e)})
+	t.events.write(eventLine{jsonEvent: jsonEventOf(e)})
 	if t.next != nil {
 		t.next.Report(e)
 	}

@@ -54,7 +54,11 @@ type jsonEvent struct {
 	Text    string      `json:"text,omitempty"`
 }
 
-func (r jsonReporter) Report(e engine.Event) { _ = r.print.Notice(jsonEvent(e), nil) }
+func jsonEventOf(e engine.Event) jsonEvent {
+	return jsonEvent{Time: e.Time, Kind: e.Kind, Cluster: e.Cluster, Step: e.Step, Host: e.Host, Text: e.Text}
+}
+
+func (r jsonReporter) Report(e engine.Event) { _ = r.print.Notice(jsonEventOf(e), nil) }
 
 func (jsonReporter) stop(bool) {}
 
@@ -98,7 +102,7 @@ func (r *plainReporter) Report(e engine.Event) {
 	line, ok := plainLine(e)
 	switch {
 	case !ok, e.Kind == engine.Progress && !r.due(e):
-	case e.Kind == engine.Started && !silent(e.Step):
+	case e.Kind == engine.Started && !e.Display().Waits:
 		if r.headings == nil {
 			r.headings = map[string]string{}
 		}
@@ -130,9 +134,9 @@ type stepReporter struct {
 }
 
 func (r *stepReporter) Report(e engine.Event) {
-	if e.Kind == engine.Changed || e.Kind == engine.Started && silent(e.Step) {
+	if e.Kind == engine.Changed || e.Kind == engine.Started && e.Display().Waits {
 		if _, shown := r.shown.LoadOrStore(e.Step, true); !shown {
-			r.plainReporter.Report(engine.Event{Kind: engine.Note, Text: activity(e.Step)})
+			r.plainReporter.Report(engine.Event{Kind: engine.Note, Text: e.Display().Activity})
 		}
 	}
 	r.quietReporter.Report(e)
@@ -203,10 +207,10 @@ func plainLine(e engine.Event) (string, bool) {
 	case engine.Warning:
 		return host + ": warning: " + e.Text, true
 	case engine.Started:
-		return host + ": " + activity(e.Step), e.Host == ""
+		return host + ": " + e.Display().Activity, e.Host == ""
 	case engine.Failed:
 		// The step confirm ends with a refusal, which the error of the command explains.
-		return host + ": " + activity(e.Step) + " failed", e.Step != "confirm"
+		return host + ": " + e.Display().Activity + " failed", e.Step != "confirm"
 	}
 	return "", false
 }
@@ -233,6 +237,9 @@ func (w *quietWriter) Write(p []byte) (int, error) {
 	defer w.mu.Unlock()
 	return w.out.Write(p)
 }
+
+// activityWidth is the length of the longest activity of a step.
+const activityWidth = 36
 
 const liveUpdate = 100 * time.Millisecond
 
@@ -283,12 +290,12 @@ func (r *liveReporter) Report(e engine.Event) {
 	case engine.Started:
 		for _, h := range r.hosts {
 			if e.Host == "" || e.Host == h {
-				r.trackers[h].UpdateMessage(r.line(h, activity(e.Step)))
+				r.trackers[h].UpdateMessage(r.line(h, e.Display().Activity))
 			}
 		}
 	case engine.Failed:
 		if t := r.trackers[e.Host]; t != nil {
-			t.UpdateMessage(r.line(e.Host, activity(e.Step)+" failed"))
+			t.UpdateMessage(r.line(e.Host, e.Display().Activity+" failed"))
 			t.MarkAsErrored()
 		}
 	case engine.Progress:

@@ -27,7 +27,7 @@ func (s *State) Identify(bundle pki.Bundle) {
 // Created reports certificates that were created on the workstation, and uses the bundle.
 func (s *State) Created(bundle pki.Bundle, made []pki.Change) error {
 	for _, m := range made {
-		s.Changed("certificates", fmt.Sprintf("created %s (%s)", m.Path, m.Reason))
+		s.Changed("certificates/created", fmt.Sprintf("created %s (%s)", m.Path, m.Reason))
 	}
 	return s.Use(bundle)
 }

@@ -11,6 +11,12 @@ type Error struct {
 	Step string
 	Host string
 	Err  error
+
+	key string // of the step
+}
+
+func failure(step, host string, err error) *Error {
+	return &Error{Step: nameOf(step), Host: host, Err: err, key: step}
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s: %v", e.Attempted(), e.Err) }

@@ -25,6 +25,8 @@ type Event struct {
 	Step    string
 	Host    string // empty for the cluster as a whole
 	Text    string
+
+	key string // of the step, if it differs from Step
 }
 
 // Reporter receives events from several goroutines at once.

@@ -40,7 +40,7 @@ type Host struct {
 	// controller is the controller on the same machine as a kube-apiserver, or nil.
 	controller *Host
 	lock       *heldLock
-	step       string // the current one, for events
+	step       string // the key of the current one, for events
 	hooks      hostHooks
 }
 
@@ -85,7 +85,7 @@ func (h *Host) DataDir() hostdata.Dir {
 }
 
 // Step returns the name of the step that the host is in.
-func (h *Host) Step() string { return h.step }
+func (h *Host) Step() string { return nameOf(h.step) }
 
 // Controller returns the controller on the same machine as a kube-apiserver, or nil.
 func (h *Host) Controller() *Host { return h.controller }

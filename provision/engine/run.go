@@ -81,7 +81,11 @@ func (r *Run) Close() error {
 
 // Report reports an event of a step. The host is empty for the cluster as a whole.
 func (r *Run) Report(kind Kind, step, host, text string) {
-	r.Reporter.Report(Event{Time: time.Now(), Kind: kind, Step: step, Host: host, Text: text})
+	e := Event{Time: time.Now(), Kind: kind, Step: nameOf(step), Host: host, Text: text}
+	if e.Step != step {
+		e.key = step
+	}
+	r.Reporter.Report(e)
 }
 
 // Changed reports and counts a change that was not made on a host: on the

@@ -9,9 +9,10 @@ import (
 )
 
 // Step is one entry of an operation's list. Either each host takes it by itself, or
-// it is taken once for the cluster.
+// it is taken once for the cluster. Its name is a key of the table in steps.go.
 type Step struct {
 	Name    string
+	key     string // in the table of steps
 	host    func(context.Context, *Host) error
 	cluster func(context.Context) error
 	decide  func(context.Context, Errors) error
@@ -20,18 +21,18 @@ type Step struct {
 // EachHost is a step that every host takes by itself. Hosts do not wait for each
 // other between two such steps.
 func EachHost(name string, do func(context.Context, *Host) error) Step {
-	return Step{Name: name, host: do}
+	return Step{Name: nameOf(name), key: name, host: do}
 }
 
 // EachHostOr is EachHost for a step that some hosts may fail. All hosts take it. If any has failed,
 // decide returns the error that ends the run, or nil.
 func EachHostOr(name string, do func(context.Context, *Host) error, decide func(context.Context, Errors) error) Step {
-	return Step{Name: name, host: do, decide: decide}
+	return Step{Name: nameOf(name), key: name, host: do, decide: decide}
 }
 
 // Together is a step that is taken once, after every host has finished the steps before.
 func Together(name string, do func(context.Context) error) Step {
-	return Step{Name: name, cluster: do}
+	return Step{Name: nameOf(name), key: name, cluster: do}
 }
 
 // Do takes the steps in order. When a step fails on a host, the other hosts
@@ -71,23 +72,23 @@ func (r *Run) DoWithin(ctx context.Context, steps ...Step) error {
 
 func (r *Run) together(ctx context.Context, s Step) error {
 	for _, h := range slices.Concat(r.Hosts, r.APIServers) {
-		h.step = s.Name
+		h.step = s.key
 	}
-	r.Report(Started, s.Name, "", "")
+	r.Report(Started, s.key, "", "")
 	err := s.cluster(ctx)
 	if err == nil {
-		r.Report(Done, s.Name, "", "")
+		r.Report(Done, s.key, "", "")
 		return nil
 	}
 	var failed Errors
 	if !errors.As(err, &failed) {
-		failed = Errors{{Step: s.Name, Host: HostOf(err), Err: err}}
+		failed = Errors{failure(s.key, HostOf(err), err)}
 	}
 	if errors.Is(err, ErrDeclined) { // as the operator wishes
 		return failed
 	}
 	for _, e := range failed {
-		r.Report(Failed, s.Name, e.Host, e.Err.Error())
+		r.Report(Failed, s.key, e.Host, e.Err.Error())
 	}
 	return failed
 }
@@ -101,7 +102,7 @@ func (r *Run) eachHost(ctx context.Context, steps []Step) error {
 			}
 			if err := h.take(ctx, s); err != nil {
 				stop.Store(true)
-				return &Error{Step: s.Name, Host: h.Name, Err: err}
+				return failure(s.key, h.Name, err)
 			}
 		}
 		return nil
@@ -118,17 +119,17 @@ func (r *Run) eachHostOr(ctx context.Context, s Step) error {
 }
 
 func (h *Host) take(ctx context.Context, s Step) error {
-	h.step = s.Name
-	h.run.Report(Started, s.Name, h.Name, "")
+	h.step = s.key
+	h.run.Report(Started, s.key, h.Name, "")
 	err := ctx.Err()
 	if err == nil {
 		err = s.host(ctx, h)
 	}
 	if err != nil {
-		h.run.Report(Failed, s.Name, h.Name, err.Error())
+		h.run.Report(Failed, s.key, h.Name, err.Error())
 		return err
 	}
-	h.run.Report(Done, s.Name, h.Name, "")
+	h.run.Report(Done, s.key, h.Name, "")
 	return nil
 }
 
@@ -137,7 +138,7 @@ func (h *Host) take(ctx context.Context, s Step) error {
 func (r *Run) On(hosts []*Host, do func(*Host) error) error {
 	return each(r, hosts, func(h *Host) *Error {
 		if err := do(h); err != nil {
-			return &Error{Step: h.step, Host: h.Name, Err: err}
+			return failure(h.step, h.Name, err)
 		}
 		return nil
 	})

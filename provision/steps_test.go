@@ -1,0 +1,95 @@
+package provision
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"muster/provision/adoption"
+	"muster/provision/engine"
+	"muster/provision/internal/kube"
+	"muster/provision/inventory"
+	"muster/provision/plan"
+	"muster/provision/removal"
+	"muster/provision/restore"
+)
+
+func TestEveryStepIsDeclared(t *testing.T) {
+	const width = 36 // of the live display
+	used := []string{kube.Step, "continuous backup", "final check", "hook"}
+	step := regexp.MustCompile(`engine\.(?:Together|EachHost|EachHostOr)\("([^"]+)"`)
+	err := filepath.WalkDir(".", func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(file)
+		for _, match := range step.FindAllSubmatch(text, -1) {
+			used = append(used, string(match[1]))
+		}
+		return err
+	})
+	if err != nil || len(used) < 100 {
+		t.Fatalf("%d steps were found: %v", len(used), err)
+	}
+	for _, key := range used {
+		activity, attempt := engine.Event{Step: key}.Display().Activity, (&engine.Error{Step: key}).Attempted()
+		if activity == key || attempt == "" || len(activity) > width {
+			t.Errorf("the step %q needs a row in engine/steps.go, with an activity of up to %d characters", key, width)
+		}
+	}
+}
+
+// The names and their order appear in --events and in JSON output.
+func TestNamesOfTheSteps(t *testing.T) {
+	text := "cluster: a\ncontrollers: [{address: 192.0.2.1}]\nkubernetes: {apiservers: [{address: 192.0.2.2}]}\nbackup: {to: /srv/backup}\n"
+	cluster, _, err := inventory.Load(filepath.Join(t.TempDir(), "muster.yaml"), strings.NewReader(text), inventory.WithoutSSH())
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := Options{Fleet: &Fleet{}}.withDefaults()
+	s, err := beginWith(nil, "apply", cluster, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	for _, operation := range [][]engine.Step{
+		applySteps(o, s), restoreSteps(&restore.Restore{State: s}, o, nil, nil), resetSteps(ResetOptions{Data: true}, &removal.Removal{State: s}),
+		adoptSteps(&adoption.Adoption{State: s}),
+	} {
+		for _, step := range operation {
+			fmt.Fprintln(&got, step.Name)
+		}
+		got.WriteString("\n")
+	}
+	const golden = "testdata/steps.golden"
+	if want, err := os.ReadFile(golden); err != nil || string(want) != got.String() {
+		t.Errorf("the steps differ from %s (%v):\n%s", golden, err, &got)
+	}
+}
+
+// A change of the plan that no step takes would be reported as made.
+func TestApplyTakesEveryPlannedChange(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	for _, extra := range []string{"", "quota: 3GiB\nbackup: {schedule: daily}\n", ""} {
+		l.load(extra)
+		o := l.opts.withDefaults()
+		s, err := begin("apply", l.cluster, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = s.Do(l.context(), applySteps(o, s)...)
+		if finish(s, o); err != nil || s.Plan.Empty() {
+			t.Fatalf("with %q: error %v, or an empty plan", extra, err)
+		}
+		for _, c := range s.Hosts[0].Planned {
+			if c.Action != plan.Note {
+				t.Errorf("with %q no step has taken %+v", extra, c)
+			}
+		}
+	}
+}
