@@ -2,9 +2,11 @@ package provision
 
 import (
 	"context"
+	"strings"
 
 	"muster/pki"
 	"muster/provision/desired"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/doctor"
 	"muster/provision/inventory"
 )
@@ -30,6 +32,8 @@ type CertificateCheck struct {
 	// Problems are those that belong to no certificate, such as hosts that
 	// cannot be reached.
 	Problems []string `json:"problems,omitempty"`
+	// Findings are the same problems, with their codes.
+	Findings []Finding `json:"findings,omitempty"`
 	// OK says that nothing needs a person.
 	OK bool `json:"ok"`
 }
@@ -52,7 +56,14 @@ func CheckCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 	if err != nil {
 		return nil, err
 	}
-	c := &CertificateCheck{Cluster: cluster.Name, Phase: in.Phase, CAKey: found.CAKey, Problems: found.Problems, OK: found.OK}
+	c := &CertificateCheck{Cluster: cluster.Name, Phase: in.Phase, CAKey: found.CAKey, Findings: findingsOf(found.Findings), OK: found.OK}
+	for _, f := range found.Findings {
+		text := strings.TrimSuffix(f.What+"; "+f.Remedy, "; ")
+		if f.Where != diagnosis.Cluster {
+			text = f.Where + ": " + text
+		}
+		c.Problems = append(c.Problems, text)
+	}
 	for _, one := range found.Certificates {
 		c.Certificates = append(c.Certificates, FoundCertificate(one))
 	}

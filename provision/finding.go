@@ -61,25 +61,17 @@ func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
 	return found
 }
 
-// advised gives the refusal of a step the fix that status names, unless that is the running command.
-func advised(s *converge.State, step func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		err := step(ctx)
-		// The fix for a host that is left out does not end a refusal.
-		f, found := slices.DeleteFunc(slices.Clone(s.Findings), func(f diagnosis.Finding) bool {
-			return f.Code == diagnosis.HostUnreachable && len(s.Replaces) == 0
-		}).First()
-		running := f.Next.Verb == diagnosis.Apply && len(s.Replaces) == 0 || f.Next.Verb == diagnosis.Verb(s.Operation)
-		if err == nil || !found || running || bare(s) || f.Needs == diagnosis.Inspection || errors.Is(err, pki.ErrOutdated) {
-			return err
-		}
-		var refused *preflight.Error
-		named := errors.As(err, &refused) && slices.ContainsFunc(refused.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
-		if !named {
-			return hint.Add(err, f.Where+": "+f.What+"; "+f.Remedy)
-		}
+// withFindingFix gives a refusal the fix that status names.
+func withFindingFix(s *converge.State, err error) error {
+	f, found := s.Findings.Before(diagnosis.Verb(s.Operation), len(s.Replaces) > 0)
+	if err == nil || !found || bare(s) || errors.Is(err, pki.ErrOutdated) {
+		return err
+	}
+	var refused *preflight.Error
+	if errors.As(err, &refused) && slices.ContainsFunc(refused.Problems, func(p preflight.Problem) bool { return p.Host == f.Where }) {
 		return hint.Add(err, f.Remedy)
 	}
+	return hint.Add(err, f.Where+": "+f.What+"; "+f.Remedy)
 }
 
 // refuseOtherCluster stops an operation whose inventory does not describe the cluster on its hosts.
@@ -87,7 +79,7 @@ func refuseOtherCluster(s *converge.State) error {
 	found := &preflight.Error{}
 	for _, f := range s.Findings.Having(diagnosis.WrongHosts) {
 		if f.Blocks {
-			found.Add(f.Where, f.What, f.Remedy)
+			found.AddFinding(f)
 		}
 	}
 	return found.OrNil()

@@ -17,16 +17,16 @@ import (
 func planSteps(o Options, s *converge.State) []engine.Step {
 	var seen *evidence.Result
 	return []engine.Step{
-		engine.Together("survey", advised(s, func(ctx context.Context) error {
+		engine.Together("survey", func(ctx context.Context) error {
 			seen = findCauses(ctx, s)
 			if err := refuseOtherCluster(s); err != nil {
-				return err
+				return withFindingFix(s, err)
 			}
-			return s.SurveyFit(ctx)
-		})),
+			return withFindingFix(s, s.SurveyFit(ctx))
+		}),
 		engine.Together("preflight", func(ctx context.Context) error {
-			if err := advised(s, s.Preflight)(ctx); err != nil {
-				return err
+			if err := s.Preflight(ctx); err != nil {
+				return withFindingFix(s, err)
 			}
 			return checkReleases(ctx, s, o)
 		}),
@@ -34,7 +34,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("plan", func(ctx context.Context) error {
 			err := s.MakePlan(ctx)
 			if errors.As(err, new(*preflight.Error)) { // only the unfit hosts need changes
-				return engine.Errors{{Step: "preflight", Err: advised(s, func(context.Context) error { return err })(ctx)}}
+				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
 			}
 			return err
 		}),

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/provision/converge"
@@ -118,21 +117,16 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 		m.fill(views[i])
 		m.CertificateExpires, m.History, m.ServerRelease = read.Member.Value.Expires, h.Member.History, read.Metrics.Value.Release
 		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
-		switch f, wrong := found.Findings.With(diagnosis.DataDiffers).About(h.Name); {
-		case h.Unreachable != "":
-			m.Problem = "host unreachable: " + h.Unreachable
-		case h.Member.Problem != "":
-			m.Problem = h.Member.Problem
-		case wrong && m.Problem == "":
-			m.Problem = f.What
-		}
+		m.Problem = diagnosis.TroubleOf(h, found.Findings)
 		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
 	}
 	status.summarize(views, found.Disagreement)
 	status.Findings = findingsOf(found.Findings)
-	if f, failed := found.Findings.First(); failed && status.Healthy {
-		status.Healthy, status.Problem = false, f.What
+	f, failed := found.Findings.First()
+	if failed && status.Healthy { // the members alone do not show it
+		status.Problem = f.What
 	}
+	status.Healthy = !failed
 	v := diagnosis.Judge(s.Cluster.Name, found.Observation, found.Findings)
 	status.Verdict = &Verdict{Writes: string(v.Writes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
 	if s.Cluster.Backup != nil {
@@ -179,12 +173,7 @@ func (m *MemberStatus) fill(v member.View) {
 	m.DBInUse, m.Quota, m.Revision = v.DBInUse, v.Quota, v.Revision
 	m.RaftTerm, m.RaftIndex = v.RaftTerm, v.RaftIndex
 	m.Leader = v.Leader == v.MemberID
-	switch {
-	case len(v.Errors) > 0:
-		m.Problem = strings.Join(v.Errors, ", ")
-	case v.Leader == 0:
-		m.Problem = "no leader"
-	}
+	m.Problem = diagnosis.Complaint(v.Errors, v.Leader != 0)
 	m.Healthy = m.Problem == ""
 }
 

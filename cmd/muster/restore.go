@@ -257,18 +257,11 @@ func lossText(l restore.Loss) string {
 		fmt.Fprintf(&b, " (from cluster %s, %s)", l.Origin.Cluster, l.Origin.ClusterID)
 	}
 	b.WriteString("\n")
-	switch c := l.Current; {
-	case c == nil:
+	if c := l.Current; c == nil {
 		fmt.Fprintf(&b, "cluster %s does not respond: ALL WRITES SINCE THE SNAPSHOT WILL BE LOST, and their number is unknown\n", l.Cluster)
-	case l.Origin.ClusterID == "", l.Origin.ClusterID == c.ClusterID && c.Revision < l.Snapshot.Revision:
-		// Without the origin, or after the cluster has lost writes, the revisions cannot be compared.
-		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: EVERYTHING THAT IS NOT IN THE SNAPSHOT WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
-	case l.Origin.ClusterID != c.ClusterID:
-		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: the snapshot is from another cluster, or from before a restore; ALL THIS DATA WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
-	case c.Revision > l.Snapshot.Revision:
-		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s: %s since the snapshot WILL BE LOST\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"), count(int(c.Revision-l.Snapshot.Revision), "revision"))
-	default:
-		fmt.Fprintf(&b, "cluster %s (%s) is at revision %d and has %s\n", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
+	} else {
+		state := fmt.Sprintf("cluster %s (%s) is at revision %d and has %s", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
+		fmt.Fprintln(&b, strings.TrimSuffix(state+": "+l.Extent(), ": "))
 	}
 	if c := l.Current; c != nil && l.Begins > l.Snapshot.Revision && l.Begins <= c.Revision {
 		fmt.Fprintf(&b, "the new cluster would start at revision %d, which clients have already seen: pass --bump-revision %d, or restart all clients\n", l.Begins, c.Revision-l.Snapshot.Revision+defaultBump)

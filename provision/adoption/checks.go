@@ -43,7 +43,7 @@ func (a *Adoption) Examine(ctx context.Context) error {
 	closes := preflight.PortsExcept(func(s observed.Socket) bool { return strings.Contains(s.Process, "etcd") })
 	problems, err := preflight.Examiner{Run: a.Run, Store: a.PKI}.Examine(a.Hosts,
 		preflight.Returning, preflight.Privilege, preflight.Machine, preflight.Kubelet, preflight.Clock,
-		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.checkData, a.checkWayBack, a.checkIdentity)),
+		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.checkOldData, a.checkWayBack, a.checkIdentity)),
 	)
 	if err != nil {
 		return err
@@ -79,8 +79,8 @@ func (a *Adoption) checkHost(checks ...preflight.Check) preflight.Check {
 	}
 }
 
-// checkData examines whether the new member can use or receive the data.
-func (a *Adoption) checkData(e *preflight.Exam) error {
+// checkOldData examines whether the new member can use or receive the data.
+func (a *Adoption) checkOldData(e *preflight.Exam) error {
 	old, dir, first := a.olds[e.Name], e.Want.Member.DataDir, a.Hosts[0]
 	if a.inPlace(e.Host) != a.inPlace(first) {
 		e.Problem(fmt.Sprintf("this host and %s do not agree: one keeps its data directory, and the other moves its data", first.Name), "set the same dataDir for all hosts")

@@ -25,7 +25,7 @@ func (s *State) Preflight(ctx context.Context) error {
 		return err
 	}
 	if f, blocked := s.Findings.Blocking(); blocked && s.Seen.Of(f.Where).Facts.Value.Mismatch == nil {
-		found.Add(f.Where, f.What, f.Remedy)
+		found.AddFinding(f)
 	}
 	if err := s.Refuse(found); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (s *State) Refuse(found *preflight.Error) error {
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkQuota,
-		preflight.AsRoot(preflight.Ports, s.checkData, s.checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
+		preflight.AsRoot(preflight.Ports, s.checkPlacement, s.checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
 		return nil, err
@@ -113,45 +113,32 @@ func (s *State) ExamineAPIServers(found *preflight.Error) error {
 
 func (s *State) examiner() preflight.Examiner { return preflight.Examiner{Run: s.Run, Store: s.PKI} }
 
-// checkData refuses what would create a second cluster beside the existing one, or give data to a
-// cluster that it does not belong to.
-func (s *State) checkData(e *preflight.Exam) error {
-	f, dir, members := e.Facts, e.Want.Member.DataDir, s.Roster.Members
-	l, listed := members.Find(e.Want.Member)
-	cluster := fmt.Sprintf("%x", s.Roster.ClusterID)
-	noData := f.Data == observed.DataAbsent || f.Data == observed.DataEmpty
-	// Where no member can be replaced, the diagnosis has the fix.
-	problem := func(text, fix string) {
-		if rebuild, found := s.Findings.Having(diagnosis.LostQuorum | diagnosis.LostWrites).First(); found {
-			fix = rebuild.Remedy
-		}
-		e.Problem(text, fix)
+// checkPlacement describes the data of a host to the diagnosis, which decides whether its member may start.
+func (s *State) checkPlacement(e *preflight.Exam) error {
+	f := e.Facts
+	p := diagnosis.Placement{
+		Host: e.Name, DataDir: e.Want.Member.DataDir, Unit: e.Unit().Title(),
+		Removed: f.Removed, Runs: f.MemberRuns(), ClusterID: f.Record.ClusterID, MemberID: f.Record.MemberID,
 	}
-	damage, damaged := s.Findings.Lost(e.Name)
+	if f.Data == observed.DataAbsent || f.Data == observed.DataEmpty {
+		p.NoData = string(f.Data)
+	}
 	switch {
 	case f.Data == observed.DataLink || f.Data == observed.DataFilled && f.Record == (observed.Record{}):
 		return preflight.OwnData(e)
-	case f.DataUnmounted && (noData || e.Role == engine.Replaced):
+	case f.DataUnmounted && (p.NoData != "" || e.Role == engine.Replaced):
 		return preflight.Mounted(e)
-	case e.Role == engine.Replaced:
-	case f.Removed && len(members) == 0: // to start it would fail
-		problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster, and no other member answers", dir, f.Record.MemberID),
-			fmt.Sprintf("remove this host from the inventory and run muster apply to start the cluster, then enter it again and run muster replace %s", e.Name))
-	case noData && f.Record.ClusterID != "":
-		problem(fmt.Sprintf("%s is %s, but this host was member %s of cluster %s: its data is lost, and starting it without data would create a second cluster", dir, f.Data, f.Record.MemberID, f.Record.ClusterID),
-			fmt.Sprintf("restore the directory, or run muster replace %s to create the member again with the data of the others", e.Name))
-	case noData && !f.MemberRuns() && listed && len(l.ClientURLs) > 0:
-		problem(fmt.Sprintf("the cluster has a member %s (%x), but this host has no data", e.Name, l.ID), fmt.Sprintf("run muster replace %s if this host is to replace that member", e.Name))
-	case damaged && !noData && (listed || len(members) == 0): // to start it would fail
-		problem(damage.What, damage.Remedy)
-	case f.Data != observed.DataFilled || len(members) == 0 || listed:
-	case f.Record.ClusterID != "" && f.Record.ClusterID != cluster:
-		problem(fmt.Sprintf("this host is in cluster %s, but the members that answer are in cluster %s, and two clusters cannot be merged", f.Record.ClusterID, cluster),
-			"run muster status")
-	case f.Record.MemberID != "":
-		problem(fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster", dir, f.Record.MemberID), fmt.Sprintf("run muster replace %s to use the host for a new member and move that data aside", e.Name))
-	default:
-		problem(dir+" holds the data of a member that is not in the member list of the running cluster", fmt.Sprintf("if the data is not needed, stop %s on this host and move the directory away", e.Unit().Title()))
+	case e.Role == engine.Replaced || f.Data == "":
+		return nil
+	}
+	if len(s.Roster.Members) > 0 {
+		p.Answering = fmt.Sprintf("%x", s.Roster.ClusterID)
+	}
+	if l, listed := s.Roster.Members.Find(e.Want.Member); listed {
+		p.ListedID, p.Started = fmt.Sprintf("%x", l.ID), len(l.ClientURLs) > 0
+	}
+	if refusal, refused := p.Refusal(s.Findings); refused {
+		e.Found(refusal)
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (s *State) checkFindings(found *preflight.Error) {
 		known := slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
 		present := slices.Contains(engine.Names(s.Hosts), f.Where) && !slices.Contains(s.Replaces, f.Where)
 		if present && !known && !s.Seen.Of(f.Where).Member.Value.Led() {
-			found.Add(f.Where, f.What, f.Remedy)
+			found.AddFinding(f)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	// A problem with the certificates concerns all hosts, and has its own command.
 	if _, all := s.Findings.Having(diagnosis.StopsSigning).First(); !all {
 		err := s.WithoutUnfit(
-			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkData),
+			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkPlacement),
 		)
 		if err != nil {
 			return err

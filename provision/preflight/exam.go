@@ -9,6 +9,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/subject"
 	"muster/provision/observed"
@@ -70,6 +71,13 @@ func AsRoot(checks ...Check) Check {
 
 // Problem adds a problem of the host.
 func (e *Exam) Problem(text, hint string) { e.found.Add(e.Name, text, hint) }
+
+// Found adds a problem that has a code of its own.
+func (e *Exam) Found(f diagnosis.Finding) { e.found.AddFinding(f) }
+
+func (e *Exam) coded(code diagnosis.Code, text, hint string) {
+	e.Found(diagnosis.Finding{Where: e.Name, Code: code, What: text, Remedy: hint})
+}
 
 // trustedCAs returns the fingerprints of the CAs in the workstation's directory: none before
 // the first apply, one, or two during a rotation.

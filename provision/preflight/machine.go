@@ -8,6 +8,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 )
 
@@ -15,23 +16,18 @@ const (
 	// clockLimit is the clock offset that is refused. Certificates are valid from five minutes
 	// in the past, but leases and elections need closer clocks.
 	clockLimit = time.Second
-	// syncLimit is the time of one write with fsync that is warned about. etcd's hardware guide
-	// asks for 10 ms at the 99th percentile.
-	syncLimit = 10 * time.Millisecond
 	// systemdMinimum is the version in RHEL 8, the first with SystemCallFilter=@system-service.
 	systemdMinimum = 239
 	// DataMinimum is the free space in bytes that a new member needs for its log and its first
 	// data.
-	DataMinimum = 512 << 20
-	// programsMinimum is the free space for the programs twice: the new ones are beside the
-	// old ones until they are complete.
-	programsMinimum = 256 << 20
+	DataMinimum     = diagnosis.LowSpace
+	programsMinimum = diagnosis.LowSystemSpace
 )
 
 // Warnings reports what does not prevent the operation.
 func Warnings(h *engine.Host) {
-	if h.Facts.Sync > syncLimit {
-		h.Warn(fmt.Sprintf("fsync on the disk of %s takes %v; more than %v slows down the cluster", h.Want.Member.DataDir, h.Facts.Sync.Round(100*time.Microsecond), syncLimit))
+	if h.Facts.Sync > diagnosis.SyncTarget {
+		h.Warn(fmt.Sprintf("fsync on the disk of %s takes %v; more than %v slows down the cluster", h.Want.Member.DataDir, h.Facts.Sync.Round(100*time.Microsecond), diagnosis.SyncTarget))
 	}
 	if h.Facts.SocketsUnknown {
 		h.Warn("the command ss is missing (package iproute2), so muster cannot check that the ports are free")
@@ -125,7 +121,7 @@ func Space(e *Exam) error {
 	} {
 		free, known := e.Facts.Free[need.name]
 		if known && free < need.bytes && !need.fulfilled {
-			e.Problem(fmt.Sprintf("only %d MiB are free for %s", free>>20, need.path), fmt.Sprintf("free disk space until %d MiB are available", need.bytes>>20))
+			e.coded(diagnosis.DiskFull, fmt.Sprintf("only %d MiB are free for %s", free>>20, need.path), fmt.Sprintf("free disk space until %d MiB are available", need.bytes>>20))
 		}
 	}
 	return nil
@@ -156,7 +152,7 @@ func Clock(e *Exam) error {
 	if len(e.run.Hosts) > 1 && haveSameOffset(e.run.Hosts) {
 		fix = "all hosts have the same time, so set the workstation's clock"
 	}
-	e.Problem(fmt.Sprintf("the clock is %v %s the workstation's clock, more than %v", roundOffset(off.Abs()), direction, clockLimit), fix)
+	e.coded(diagnosis.ClockDiffers, fmt.Sprintf("the clock is %v %s the workstation's clock, more than %v", roundOffset(off.Abs()), direction, clockLimit), fix)
 	return nil
 }
 

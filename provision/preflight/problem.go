@@ -4,6 +4,8 @@ package preflight
 
 import (
 	"fmt"
+
+	"muster/provision/internal/diagnosis"
 )
 
 // Problem is one reason not to begin.
@@ -11,6 +13,8 @@ type Problem struct {
 	Host string
 	Text string // the cause
 	Hint string // the fix
+	// Code is that of a finding; docs/runbook.md lists the values.
+	Code string
 }
 
 // Error holds every problem that was found.
@@ -43,9 +47,14 @@ func (e *Error) Hint() string {
 	return "no host was changed; " + e.Problems[0].Host + ": " + e.Problems[0].Hint
 }
 
-// Add adds a problem.
+// Add adds a problem with the fitness of a host.
 func (e *Error) Add(host, text, hint string) {
-	e.Problems = append(e.Problems, Problem{host, text, hint})
+	e.AddFinding(diagnosis.Finding{Where: host, Code: diagnosis.HostUnfit, What: text, Remedy: hint})
+}
+
+// AddFinding adds a problem that has a code of its own.
+func (e *Error) AddFinding(f diagnosis.Finding) {
+	e.Problems = append(e.Problems, Problem{Host: f.Where, Text: f.What, Hint: f.Remedy, Code: string(f.Code)})
 }
 
 // OrNil returns the error if it has a problem.

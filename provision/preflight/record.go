@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 )
 
@@ -15,16 +16,16 @@ func Record(e *Exam) error {
 		return nil
 	}
 	if m := e.owner.Mismatch(e.Name, e.Facts); m != nil {
-		e.Problem(m.Text, m.Hint)
+		e.coded(diagnosis.OtherCluster, m.Text, m.Hint)
 		return nil
 	}
 	switch {
 	case e.owner.Trusts(e.Facts), record.Reclaimed(): // a host may have missed a rotation
 	case len(e.trusted) == 0:
-		e.Problem(fmt.Sprintf("the CA that this host trusts (SHA-256 %.16s...) is not in %s, which is empty", record.CA, cluster.PKI.Dir),
+		e.coded(diagnosis.PKIMissing, fmt.Sprintf("the CA that this host trusts (SHA-256 %.16s...) is not in %s, which is empty", record.CA, cluster.PKI.Dir),
 			"restore that directory, set pki.dir to the directory that has the CA, or run muster certs recover")
 	default:
-		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s (%.16s...)", record.CA, cluster.PKI.Dir, e.trusted[0]),
+		e.coded(diagnosis.PKIOutdated, fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s (%.16s...)", record.CA, cluster.PKI.Dir, e.trusted[0]),
 			"set pki.dir to the directory that this cluster was created with")
 	}
 	return nil
@@ -45,7 +46,7 @@ func OwnData(e *Exam) error {
 // Returning refuses to continue while adopt --undo is unfinished.
 func Returning(e *Exam) error {
 	if e.Facts.Adoption.Returning != "" {
-		e.Problem("the return to the old etcd on this host was interrupted", "run muster adopt --undo again")
+		e.coded(diagnosis.Interrupted, "the return to the old etcd on this host was interrupted", "run muster adopt --undo again")
 	}
 	return nil
 }
@@ -57,9 +58,9 @@ func Interrupted(e *Exam) error {
 	case e.Facts.Adoption.Returning != "":
 		return Returning(e)
 	case e.Facts.Adoption.Begun() || r.Adopts:
-		e.Problem("the adoption of the etcd on this host was interrupted", "run muster adopt again, or muster adopt --undo")
+		e.coded(diagnosis.Interrupted, "the adoption of the etcd on this host was interrupted", "run muster adopt again, or muster adopt --undo")
 	case r != (observed.Restoring{}):
-		e.Problem(fmt.Sprintf("a restore that started at %s was interrupted", r.Begun.Format(time.RFC3339)),
+		e.coded(diagnosis.Interrupted, fmt.Sprintf("a restore that started at %s was interrupted", r.Begun.Format(time.RFC3339)),
 			fmt.Sprintf("run muster restore again with the same file (SHA-256 %.16s...) and --bump-revision %d, or without an argument", cmp.Or(r.Saved, r.Snapshot), r.Bump))
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/templates"
@@ -70,7 +71,7 @@ func Program(found *Error, h *engine.Host, b desired.Binary, content *remote.Pay
 		return
 	}
 	add := func(text, fix string) {
-		if !slices.Contains(found.Problems, Problem{h.Name, text, fix}) {
+		if !slices.Contains(found.Problems, Problem{Host: h.Name, Text: text, Hint: fix, Code: string(diagnosis.HostUnfit)}) {
 			found.Add(h.Name, text, fix)
 		}
 	}

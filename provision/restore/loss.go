@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"muster/kvserver/report"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
 	"muster/provision/internal/observe"
@@ -33,6 +35,11 @@ type Loss struct {
 	Newer *Newer `json:"newer,omitempty"`
 	// Further describes the other places with writes that the snapshot lacks.
 	Further []string `json:"further,omitempty"`
+}
+
+// Extent says what the snapshot lacks of Current, which must not be nil; empty if it lacks nothing.
+func (l Loss) Extent() string {
+	return diagnosis.Extent(report.Position{Cluster: l.Origin.ClusterID, Revision: l.Snapshot.Revision}, report.Position{Cluster: l.Current.ClusterID, Revision: l.Current.Revision})
 }
 
 // Current is the state of a cluster as one of its members knows it.

@@ -88,13 +88,10 @@ func (d *diagnosis) wrongData() {
 	}
 }
 
-// lowSpace is the free space that a new member needs; with less the disk of a member is almost full.
-const lowSpace = 512 << 20
-
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
 
 func (d *diagnosis) fullDisks() {
-	for _, h := range d.only(func(h host) bool { return h.MissingMount == "" && h.DiskBytes > 0 && h.Free < lowSpace }) {
+	for _, h := range d.only(func(h host) bool { return h.MissingMount == "" && h.DiskBytes > 0 && h.Free < LowSpace }) {
 		d.add(Finding{
 			Where: h.Name, Code: DiskFull, Needs: DiskSpace, Next: status, Warning: h.Member.Serves && len(d.alarmed("NOSPACE")) == 0,
 			What:   fmt.Sprintf("only %d MiB are free for %s", h.Free>>20, h.DataDir),

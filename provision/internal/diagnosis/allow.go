@@ -106,3 +106,11 @@ func (d *diagnosis) maySalvage() error {
 	}
 	return &Refusal{serving[0].Name + " serves requests, so the cluster has a quorum", fix}
 }
+
+// Before returns the finding to act on before an operation that was refused can succeed. For a
+// replacement, every host counts. Otherwise one that cannot be reached is left out, and ends no refusal.
+func (all Findings) Before(operation Verb, replaces bool) (Finding, bool) {
+	f, found := all.first(func(f Finding) bool { return !f.Warning && (f.Code != HostUnreachable || replaces) })
+	running := f.Next.Verb == operation || f.Next.Verb == Apply && !replaces
+	return f, found && !running && f.Needs != Inspection
+}

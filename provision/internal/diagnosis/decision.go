@@ -175,3 +175,20 @@ func (s Source) Loss() string {
 	}
 	return fmt.Sprintf("%s has writes that this source lacks", s)
 }
+
+// Extent says what a snapshot lacks of the cluster that answers; empty if it lacks nothing. The cluster
+// of the snapshot is empty if that is not recorded.
+func Extent(snapshot, current report.Position) string {
+	switch since := current.Revision - snapshot.Revision; {
+	case snapshot.Cluster == "", snapshot.Cluster == current.Cluster && since < 0:
+		// Without the origin, or after the cluster has lost writes, the revisions cannot be compared.
+		return "EVERYTHING THAT IS NOT IN THE SNAPSHOT WILL BE LOST"
+	case snapshot.Cluster != current.Cluster:
+		return "the snapshot is from another cluster, or from before a restore; ALL THIS DATA WILL BE LOST"
+	case since == 1:
+		return "1 revision since the snapshot WILL BE LOST"
+	case since > 1:
+		return fmt.Sprintf("%d revisions since the snapshot WILL BE LOST", since)
+	}
+	return ""
+}

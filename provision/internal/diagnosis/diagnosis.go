@@ -22,6 +22,7 @@ func Of(o Observation) Findings {
 	}
 	d.holdBack()
 	d.gaps()
+	d.unexplained()
 	d.access()
 	return d.found
 }

@@ -51,6 +51,9 @@ func (g Gap) String() string {
 	return g.Where + ": " + g.cause()
 }
 
+// Finding returns the finding that consists of the gap alone.
+func (g Gap) Finding() Finding { return Finding{Where: g.Where, Code: NotRead, What: g.cause()} }
+
 func (g Gap) cause() string { return fmt.Sprintf("%s cannot be read: %s", g.Topic, g.Error) }
 
 func (d *diagnosis) named(name string) host {

@@ -1,6 +1,19 @@
 package diagnosis
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
+
+// The limits that the findings share with the checks before an operation.
+const (
+	// LowSpace is the free space that a new member needs; with less the disk of a member is almost full.
+	LowSpace = 512 << 20
+	// LowSystemSpace is room for the programs twice: the new ones are beside the old ones until they are complete.
+	LowSystemSpace = 256 << 20
+	// SyncTarget is the time of a write with fsync that etcd's hardware guide asks for, at the 99th percentile.
+	SyncTarget = 10 * time.Millisecond
+)
 
 // Kind is what all findings with one code have in common.
 type Kind struct {

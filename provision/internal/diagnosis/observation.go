@@ -217,6 +217,8 @@ type Member struct {
 	// Problem says why it does not serve; empty if it does, even with an alarm.
 	Problem string
 	Serves  bool
+	// Complaint has the errors that it reports of itself, such as alarms.
+	Complaint string
 	// Unknown reports that no reading shows whether it serves. Leaderless reports that it runs without a leader.
 	Unknown, Leaderless bool
 	// Untrusted reports that a certificate keeps muster from asking it.

@@ -157,3 +157,33 @@ func HealthOf(h Host, found Findings) Health {
 	}
 	return Healthy
 }
+
+// Complaint returns what a member that answers says is wrong with it; empty for nothing.
+func Complaint(errors []string, hasLeader bool) string {
+	if len(errors) == 0 && !hasLeader {
+		return "no leader"
+	}
+	return strings.Join(errors, ", ")
+}
+
+// TroubleOf says why the member of a host is not healthy; empty if it is.
+func TroubleOf(h Host, found Findings) string {
+	if h.Unreachable != "" {
+		return "host unreachable: " + h.Unreachable
+	}
+	wrong, _ := found.With(DataDiffers).About(h.Name)
+	return cmp.Or(h.Member.Problem, h.Member.Complaint, wrong.What)
+}
+
+// unexplained makes sure that a cluster without a problem among its findings is healthy.
+func (d *diagnosis) unexplained() {
+	if _, found := d.found.First(); found {
+		return
+	}
+	for _, h := range slices.Backward(d.hosts) {
+		if trouble, next := TroubleOf(h.Host, d.found), (Command{Logs, h.Name}); trouble != "" {
+			f := Finding{Where: h.Name, Code: MemberFailing, What: "the member is not healthy: " + trouble, Needs: Inspection, Next: next, Remedy: next.run()}
+			d.found = slices.Insert(d.found, 0, f)
+		}
+	}
+}

@@ -52,8 +52,9 @@ type FoundCertificate struct {
 type CertificateCheck struct {
 	CAKey        string
 	Certificates []FoundCertificate
-	Problems     []string
-	OK           bool
+	// Findings belong to no certificate.
+	Findings diagnosis.Findings
+	OK       bool
 }
 
 // CheckCertificates checks all certificates. unreachable says, in the order of the hosts, why one is not connected.
@@ -63,7 +64,9 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 	if cluster.PKI.External {
 		c.CAKey = "external"
 	}
-	c.workstation(in, cluster.Ignores(string(diagnosis.CAKeyMissing)))
+	for _, one := range in.Certificates {
+		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
+	}
 	want, err := desired.For(cluster, withAllHosts(in.Bundle, cluster))
 	if err != nil {
 		return nil, err
@@ -79,25 +82,29 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 		wg.Go(func() { found[len(r.Hosts)+i].readAPIServer(ctx, a) })
 	}
 	wg.Wait()
-	fix := "run muster apply to install that one"
-	if err := preflight.Outdated(r.Run, r.PKI); errors.Is(err, pki.ErrOutdated) {
-		c.Problems, fix = append(c.Problems, err.Error()+"; "+hint.Of(err)), "the directory on the workstation is outdated"
+	w := diagnosis.Workstation{
+		PKIDir: cluster.PKI.Dir, CanSign: c.CAKey != "missing", ExternalCA: cluster.PKI.External,
+		KeyElsewhere: cluster.Ignores(string(diagnosis.CAKeyMissing)), Exposure: pki.Exposure{Phase: in.Phase},
 	}
+	if err := preflight.Outdated(r.Run, r.PKI); errors.Is(err, pki.ErrOutdated) {
+		w.Outdated, w.OutdatedHint = err.Error(), hint.Of(err)
+	}
+	c.Findings = diagnosis.OfCertificateDirectory(w)
 	for i, h := range slices.Concat(r.Hosts, r.APIServers) {
 		if len(found[i].problems) > 0 {
 			continue
 		}
-		if installed := found[i].installed(h, in, fix); i < len(r.Hosts) {
+		if installed := found[i].installed(h, in, w); i < len(r.Hosts) {
 			wg.Go(func() { found[i].served(ctx, h, in, installed) })
 		}
 	}
 	wg.Wait()
 	for _, f := range found {
 		c.Certificates = append(c.Certificates, f.certificates...)
-		c.Problems = append(c.Problems, f.problems...)
+		c.Findings = append(c.Findings, f.problems...)
 	}
-	c.runningAPIServers(ctx, r)
-	c.OK = len(c.Problems) == 0
+	c.runningAPIServers(ctx, r, w)
+	c.OK = len(c.Findings) == 0
 	now := time.Now()
 	for i := range c.Certificates {
 		f := &c.Certificates[i]
@@ -110,33 +117,19 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 }
 
 // runningAPIServers adds what the delivered files do not show: a process can use other files, or earlier ones.
-func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.State) {
+func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.State, w diagnosis.Workstation) {
 	r.FindCopy()
-	seen := diagnosis.Observation{Now: time.Now(), Workstation: diagnosis.Workstation{PKIDir: r.Cluster.PKI.Dir, CanSign: c.CAKey != "missing", ExternalCA: r.Cluster.PKI.External}}
+	seen := diagnosis.Observation{Now: time.Now(), Workstation: w}
 	machines := kube.Machines(r.Run)
 	reached := slices.DeleteFunc(observe.Callers(r.Run), func(c evidence.Caller) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})
 	for _, read := range evidence.ReadCallers(ctx, r.ControlPlane().Owner, reached) {
 		if seen.APIServers = append(seen.APIServers, read.APIServers.Value...); read.APIServers.Err() != nil {
-			c.Problems = append(c.Problems, diagnosis.Gap{Where: read.Name, Topic: diagnosis.KubeAPIServer, Error: read.APIServers.Error}.String())
+			c.Findings = append(c.Findings, diagnosis.Gap{Where: read.Name, Topic: diagnosis.KubeAPIServer, Error: read.APIServers.Error}.Finding())
 		}
 	}
-	for _, f := range diagnosis.OfAPIServerCertificates(seen) {
-		c.Problems = append(c.Problems, f.Where+": "+f.What+"; "+f.Remedy)
-	}
-}
-
-func (c *CertificateCheck) workstation(in *pki.Inspection, keyElsewhere bool) {
-	for _, one := range in.Certificates {
-		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
-	}
-	if c.CAKey == "missing" && !keyElsewhere {
-		c.Problems = append(c.Problems, "the CA key is not on this workstation; put it back before you create certificates, or, if it is lost, run muster certs rotate-ca to create a new CA without downtime")
-	}
-	if in.Phase != pki.Settled {
-		c.Problems = append(c.Problems, fmt.Sprintf("a CA rotation is in progress (%s); run muster certs rotate-ca to resume it", in.Phase))
-	}
+	c.Findings = append(c.Findings, diagnosis.OfAPIServerCertificates(seen)...)
 }
 
 // withAllHosts lets a host without certificates have empty ones.
@@ -152,25 +145,29 @@ func withAllHosts(bundle pki.Bundle, cluster *inventory.Cluster) pki.Bundle {
 // hostCertificates is what was found on one host.
 type hostCertificates struct {
 	certificates []FoundCertificate
-	problems     []string
+	problems     diagnosis.Findings
+}
+
+func (c *hostCertificates) failed(h *engine.Host, code diagnosis.Code, what string) {
+	c.problems = append(c.problems, diagnosis.Finding{Where: h.Name, Code: code, What: what})
 }
 
 func (c *hostCertificates) read(ctx context.Context, h *engine.Host, unreachable error) {
 	if unreachable != nil {
-		c.problems = append(c.problems, fmt.Sprintf("%s: host unreachable: %v", h.Name, unreachable))
+		c.failed(h, diagnosis.HostUnreachable, "host unreachable: "+unreachable.Error())
 	} else if err := converge.Look(ctx, h); err != nil {
-		c.problems = append(c.problems, err.Error())
+		c.failed(h, diagnosis.NotRead, strings.TrimPrefix(err.Error(), h.Name+": "))
 	}
 }
 
 func (c *hostCertificates) readAPIServer(ctx context.Context, a *engine.Host) {
 	if err := apiserver.Look(ctx, a); err != nil {
-		c.problems = append(c.problems, fmt.Sprintf("%s: host unreachable: %v", a.Name, err))
+		c.failed(a, diagnosis.HostUnreachable, "host unreachable: "+err.Error())
 	}
 }
 
 // installed judges the files of a host. It returns them by name.
-func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, fix string) map[string]pki.Certificate {
+func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, w diagnosis.Workstation) map[string]pki.Certificate {
 	installed := map[string]pki.Certificate{}
 	for _, f := range h.Want.Files {
 		name, ext := strings.TrimSuffix(path.Base(f.Path), path.Ext(f.Path)), path.Ext(f.Path)
@@ -189,11 +186,10 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, fix str
 			continue
 		}
 		one, renewed := judgeCertificate(h, in, name, text)
-		if !renewed && text != nil && len(one.Problems) == 0 && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content)) {
-			one.Problems = append(one.Problems, "it differs from the certificate on the workstation; "+fix)
-		}
-		if !renewed && len(one.Problems) == 0 {
-			one.Problems = append(one.Problems, keyProblem(h, name, fix)...)
+		pair := installedKey(h, name)
+		pair.Differs = text != nil && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content))
+		if problem := pair.Problem(w); problem != "" && !renewed && len(one.Problems) == 0 {
+			one.Problems = append(one.Problems, problem)
 		}
 		one.Path = f.Path
 		installed[name] = one
@@ -212,25 +208,18 @@ func judgeCertificate(h *engine.Host, in *pki.Inspection, name string, text []by
 	return c, renewed
 }
 
-// keyProblem compares the key beside a certificate with the workstation's: by
-// its hash, for a key does not travel to be looked at.
-func keyProblem(h *engine.Host, name, fix string) []string {
+// installedKey compares the key beside a certificate with the workstation's by its hash, so that no key travels.
+func installedKey(h *engine.Host, name string) (p diagnosis.InstalledPair) {
 	for _, f := range h.Want.Files {
-		if path.Base(f.Path) != name+".key" {
-			continue
-		}
-		have, exists := h.Facts.Files[f.Path]
-		sum := sha256.Sum256(f.Content)
-		switch {
-		case !exists:
-			return []string{"its key is missing; run muster apply to install it"}
-		case have.SHA256 != hex.EncodeToString(sum[:]):
-			return []string{"its key differs from the key on the workstation; " + fix}
-		case have.Mode != f.Mode.Perm() || have.Owner != f.Owner || have.Group != f.Group:
-			return []string{fmt.Sprintf("its key has mode %04o and owner %s:%s instead of %04o and %s:%s; run muster apply to correct it", have.Mode, have.Owner, have.Group, f.Mode.Perm(), f.Owner, f.Group)}
+		if path.Base(f.Path) == name+".key" {
+			have, exists := h.Facts.Files[f.Path]
+			sum := sha256.Sum256(f.Content)
+			p.KeyMissing, p.KeyDiffers = !exists, have.SHA256 != hex.EncodeToString(sum[:])
+			p.KeyAccess = [2]string{fmt.Sprintf("%04o", have.Mode), have.Owner + ":" + have.Group}
+			p.WantedKeyAccess = [2]string{fmt.Sprintf("%04o", f.Mode.Perm()), f.Owner + ":" + f.Group}
 		}
 	}
-	return nil
+	return p
 }
 
 // served compares what the member shows with what is installed.
@@ -241,7 +230,7 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 	}
 	for _, s := range rotation.LookAtServed(ctx, h, client) {
 		if s.Err != nil {
-			c.problems = append(c.problems, fmt.Sprintf("%s: %v", h.Name, s.Err))
+			c.failed(h, diagnosis.NotRead, s.Err.Error())
 			continue
 		}
 		one, _ := judgeCertificate(h, in, string(s.Role), s.PEM())

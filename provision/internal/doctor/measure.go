@@ -13,9 +13,6 @@ import (
 	"muster/provision/probe"
 )
 
-// syncWarning is the 99th percentile that etcd's hardware guide asks for.
-const syncWarning = 10 * time.Millisecond
-
 // judgeMeasurements reports what the hosts have measured of each other and of their disks.
 func (d *doctor) judgeMeasurements() {
 	for i, h := range d.run.Hosts {
@@ -50,8 +47,8 @@ func (d *doctor) disk(host, dir string, s probe.Sync) {
 		d.find(diagnosis.DiskHangs, host, fmt.Sprintf("the disk of %s hangs: %s", dir, s.Error), "check the volume, and run muster exec "+host+" -- dmesg")
 	case s.Error != "":
 		d.find(diagnosis.NotChecked, host, "cannot measure the disk, so its speed is unknown: "+s.Error, "")
-	case s.P99 > syncWarning && !d.diagnosed(host, diagnosis.SlowDisk):
-		d.find(diagnosis.SlowDisk, host, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", dir, round(s.P99), syncWarning),
+	case s.P99 > diagnosis.SyncTarget && !d.diagnosed(host, diagnosis.SlowDisk):
+		d.find(diagnosis.SlowDisk, host, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", dir, round(s.P99), diagnosis.SyncTarget),
 			"remove other load from this disk, or put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
 	}
 }

@@ -55,7 +55,7 @@ func usualSync(hosts []HostCheck) (usual time.Duration) {
 		}
 	}
 	for _, took := range all {
-		if took <= max(syncWarning, sickFactor*slices.Min(all)) {
+		if took <= max(diagnosis.SyncTarget, sickFactor*slices.Min(all)) {
 			usual = max(usual, took)
 		}
 	}

@@ -117,6 +117,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	if v := answer.View; v.MemberID != 0 {
 		m.ID, m.ClusterID = hexID(v.MemberID), hexID(v.ClusterID)
 		m.InUse, m.Quota, m.Alarms = v.DBInUse, v.Quota, alarmsIn(v.Errors)
+		m.Complaint = diagnosis.Complaint(v.Errors, v.Leader != 0)
 	}
 	led, measured := metrics.Values[hasLeader]
 	m.Leaderless = !m.Serves && (measured && led == 0 || m.ID != "" && answer.View.Leader == 0)

@@ -127,7 +127,7 @@ func CheckHosts(s *converge.State, r *evidence.Result) error {
 		return err
 	}
 	if f, blocks := r.Findings.With(diagnosis.MembersDiffer).Blocking(); blocks {
-		found.Add(f.Where, f.What, f.Remedy)
+		found.AddFinding(f)
 	}
 	return found.OrNil()
 }
