@@ -2,7 +2,11 @@ package kvserver
 
 import (
 	"context"
+	"fmt"
+	"strings"
+	"unicode"
 
+	"muster/kvserver/hint"
 	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/report"
 )
@@ -16,5 +20,13 @@ func (s *Server) recordSlowPeriods(ctx context.Context) *slowperiod.Recorder {
 func (s *Server) condition() report.Condition {
 	condition := s.replica.Condition()
 	condition.Started, condition.SlowPeriods = s.started, s.slow.Periods()
+	if s.backupFailure == nil {
+		return condition
+	}
+	if err := s.backupFailure(); err != nil {
+		// The text is the store's, or an error page of a proxy.
+		words := strings.FieldsFunc(err.Error(), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+		condition.BackupError, condition.BackupHint = fmt.Sprintf("%.400s", strings.Join(words, " ")), hint.Of(err)
+	}
 	return condition
 }

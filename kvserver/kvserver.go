@@ -59,13 +59,14 @@ type Server struct {
 	sockets *sockets.Sockets
 	started time.Time
 	slow    *slowperiod.Recorder
-	// backupProbe is nil without a continuous backup.
-	backupProbe http.Handler
-	redirector  *redirect.Redirector // nil if it is off
-	trackClient func(*tls.Conn)
-	failed      chan error
-	serving     sync.WaitGroup
-	stop        context.CancelFunc // ends what Close does not end otherwise
+	// backupProbe and backupFailure are nil without a continuous backup.
+	backupProbe   http.Handler
+	backupFailure func() error
+	redirector    *redirect.Redirector // nil if it is off
+	trackClient   func(*tls.Conn)
+	failed        chan error
+	serving       sync.WaitGroup
+	stop          context.CancelFunc // ends what Close does not end otherwise
 }
 
 // Start is StartContext for a start that nobody interrupts.

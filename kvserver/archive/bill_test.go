@@ -36,6 +36,8 @@ type countedResponse struct {
 	bytes *atomic.Int64
 }
 
+func (c countedResponse) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+
 func (c countedResponse) Write(p []byte) (int, error) {
 	c.bytes.Add(int64(len(p)))
 	return c.ResponseWriter.Write(p)

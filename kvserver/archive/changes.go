@@ -64,15 +64,27 @@ func (p Point) Changes(ctx context.Context, store Store, key []byte, dir string,
 // ChangesBeside is Changes that also sets Change.Related for the other keys that match a pattern,
 // unless that is nil.
 func (p Point) ChangesBeside(ctx context.Context, store Store, key []byte, related *regexp.Regexp, dir string, identities []age.Identity) ([]KeyChanges, error) {
-	spans, err := History(ctx, store)
+	series, err := allSeries(ctx, store)
 	if err != nil {
-		return nil, err
-	}
-	if spans, err = p.named(spans); err != nil {
 		return nil, err
 	}
 	if err := os.RemoveAll(dir); err != nil { // an earlier run was killed
 		return nil, err
+	}
+	r := newReading(store, series, p, identities)
+	for {
+		all, err := r.changes(ctx, key, related, dir)
+		if !errors.Is(err, errOtherObjects) && !r.exclude(err) {
+			return all, err
+		}
+	}
+}
+
+func (r *reading) changes(ctx context.Context, key []byte, related *regexp.Regexp, dir string) ([]KeyChanges, error) {
+	p := r.point
+	spans, err := p.named(spansOf(r.all))
+	if err != nil {
+		return nil, cmp.Or(r.damage, err)
 	}
 	var all []KeyChanges
 	for i, s := range spans {
@@ -84,9 +96,14 @@ func (p Point) ChangesBeside(ctx context.Context, store Store, key []byte, relat
 		if p.At.After(s.From) {
 			objects = s.leadingTo(p.At)
 		}
+		if r.damage != nil { // reading is cheaper than another replay for each unreadable object
+			if excluded, err := r.sift(ctx, objects); excluded || err != nil {
+				return nil, cmp.Or(err, errOtherObjects)
+			}
+		}
 		found := KeyChanges{History: s.History, From: objects[0].time, To: s.To, related: related}
-		err := withSnapshot(ctx, store, objects[0], dir, identities, func(m *machine.Machine) error {
-			return found.replay(ctx, store, objects, identities, m, key)
+		err := withSnapshot(ctx, r.store, objects[0], dir, r.identities, func(m *machine.Machine) error {
+			return found.replay(ctx, r.store, objects, r.identities, m, key)
 		})
 		if err != nil {
 			return nil, err

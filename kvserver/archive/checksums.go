@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"filippo.io/age"
@@ -44,23 +45,31 @@ func fingerprint(recipient age.Recipient) string {
 // compare reads the object. If it differs, compare marks it as unusable, for the leader and for
 // restores, and the error wraps errDamaged.
 func (c checksum) compare(ctx context.Context, store Store) error {
-	content, err := store.Get(ctx, c.Name)
+	stored, err := measure(ctx, store, c.Name)
+	if err != nil || stored.SHA256 == c.SHA256 {
+		return err
+	}
+	damage := fmt.Errorf("%w: %s has %d bytes with the SHA-256 %s, and was written with %d and %s", errDamaged, c.Name, stored.Size, stored.SHA256, c.Size, c.SHA256)
+	return errors.Join(damage, store.Put(ctx, unusableName(c.Name), strings.NewReader(damage.Error()+"\n")))
+}
+
+// measure returns the size and the SHA-256 of a stored object.
+func measure(ctx context.Context, store Store, name string) (checksum, error) {
+	content, err := store.Get(ctx, name)
 	sum := newSummer()
 	if err == nil {
 		_, err = io.Copy(sum, content)
 		err = errors.Join(err, content.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("read %s: %w", c.Name, err)
+		return checksum{}, fmt.Errorf("read %s: %w", name, err)
 	}
-	if sum.hex() == c.SHA256 {
-		return nil
-	}
-	damage := fmt.Errorf("%w: %s has %d bytes with the SHA-256 %s, and was written with %d and %s", errDamaged, c.Name, sum.size, sum.hex(), c.Size, c.SHA256)
-	return errors.Join(damage, store.Put(ctx, unusableName(c.Name), strings.NewReader(damage.Error()+"\n")))
+	return sum.checksum(name), nil
 }
 
+// summer has a lock, because an abandoned upload may still write to it.
 type summer struct {
+	mu   sync.Mutex
 	hash hash.Hash
 	size int64
 }
@@ -68,11 +77,17 @@ type summer struct {
 func newSummer() *summer { return &summer{hash: sha256.New()} }
 
 func (s *summer) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.size += int64(len(p))
 	return s.hash.Write(p)
 }
 
-func (s *summer) hex() string { return hex.EncodeToString(s.hash.Sum(nil)) }
+func (s *summer) checksum(name string) checksum {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return checksum{Name: name, Size: s.size, SHA256: hex.EncodeToString(s.hash.Sum(nil))}
+}
 
 const (
 	pageFormat = 1

@@ -63,7 +63,7 @@ func (p Point) resolve(all []Span) (Span, time.Time, error) {
 	if span := last[i]; !span.Broken || !at.IsZero() && !at.After(span.To) {
 		return span, at, nil
 	}
-	return Span{}, at, gapError(last[i], last[i+1:])
+	return Span{}, at, gapAfter(last[i], last[i+1:])
 }
 
 // listed returns the beginning or the end of a span for a time that is how lists show them, in
@@ -85,13 +85,19 @@ func listed(all []Span, at time.Time) time.Time {
 	return at
 }
 
-func gapError(before Span, after []Span) error {
+// gapError is returned for a time behind the end of a broken span.
+type gapError struct {
+	error
+	before Span
+}
+
+func gapAfter(before Span, after []Span) error {
 	end := before.To.UTC().Format(time.RFC3339Nano)
 	if len(after) == 0 {
-		return hint.Add(fmt.Errorf("the backup lacks the writes after %s: an object is missing", end), "pass --at %s to restore the state before them", end)
+		return hint.Add(gapError{fmt.Errorf("the backup lacks the writes after %s: an object is missing or damaged", end), before}, "pass --at %s to restore the state before them", end)
 	}
 	next := after[0].From.UTC().Format(time.RFC3339Nano)
-	return hint.Add(fmt.Errorf("the backup has no states between %s and %s", end, next), "pass --at %s or --at %s", end, next)
+	return hint.Add(gapError{fmt.Errorf("the backup has no states between %s and %s", end, next), before}, "pass --at %s or --at %s", end, next)
 }
 
 // histories returns the spans of each history in the order of the log, the history that began

@@ -6,11 +6,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -62,6 +64,23 @@ func (s datedSource) Committed(after uint64, bytes int) ([]*raft.Log, error) {
 	return logs, err
 }
 
+type testLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *testLog) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *testLog) has(text string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Contains(l.text.String(), text)
+}
+
 // simulation is one member whose backup runs interval by interval, in simulated time.
 type simulation struct {
 	*testing.T
@@ -74,9 +93,12 @@ type simulation struct {
 	writes int
 	// every and keep, unless 0, are the settings of the next leader.
 	every, keep time.Duration
-	key         *age.X25519Identity      // nil without encryption
-	role        *objectstore.Environment // nil with a credentials file
-	step        func(context.Context) error
+	// stall, unless 0, is how long a round of the next leader may make no progress.
+	stall time.Duration
+	log   testLog
+	key   *age.X25519Identity      // nil without encryption
+	role  *objectstore.Environment // nil with a credentials file
+	step  func(context.Context) error
 }
 
 func newSimulation(t *testing.T) *simulation {
@@ -93,7 +115,7 @@ func newSimulation(t *testing.T) *simulation {
 func (s *simulation) elect() {
 	config := archive.Config{
 		Place: s.store.place, Source: s.source, Export: etcdsnap.Write, Every: cmp.Or(s.every, time.Second), Keep: cmp.Or(s.keep, reach), Clock: s.clock,
-		Metrics: archive.NewMetrics(prometheus.NewRegistry()), Logger: slog.New(slog.NewTextHandler(s.Output(), nil)),
+		Metrics: archive.NewMetrics(prometheus.NewRegistry()), Logger: slog.New(slog.NewTextHandler(io.MultiWriter(s.Output(), &s.log), nil)),
 	}
 	if s.key != nil {
 		config.Recipient = s.key.Recipient()
@@ -107,6 +129,7 @@ func (s *simulation) elect() {
 		check(s.T, err)
 		writer.Use(store)
 	}
+	writer.StallAfter(cmp.Or(s.stall, time.Minute))
 	step, resign := writer.Steps()
 	s.step = step
 	s.Cleanup(resign)
@@ -139,8 +162,7 @@ func (s *simulation) run(intervals int, pause time.Duration) {
 	}
 }
 
-func (s *simulation) mustRestore(at time.Time, want map[string]string) {
-	s.Helper()
+func (s *simulation) restore(at time.Time) (map[string]string, error) {
 	store, err := s.store.place.Open()
 	check(s.T, err)
 	var identities []age.Identity
@@ -155,9 +177,14 @@ func (s *simulation) mustRestore(at time.Time, want map[string]string) {
 		}
 		return err
 	})
-	if err != nil || !maps.Equal(got, want) {
+	return got, err
+}
+
+func (s *simulation) mustRestore(at time.Time, want map[string]string) {
+	s.Helper()
+	if got, err := s.restore(at); err != nil || !maps.Equal(got, want) {
 		for _, o := range s.store.find("") {
-			s.Log(o.Key)
+			s.Log(o.Key, o.Size)
 		}
 		s.Fatalf("the state at %v is %v (%v), want %v", at, got, err, want)
 	}
@@ -173,9 +200,10 @@ func (s *simulation) mustHave(n int, text string) {
 // disturb changes the store, its objects, the clock or the leader.
 func (s *simulation) disturb(random *rand.Rand) string {
 	objects := s.store.find([]string{"/log-", "/snapshot-", "/head"}[random.IntN(3)])
-	switch n := random.IntN(16); {
-	case n < 4:
+	switch n := random.IntN(18); {
+	case n < 4 || n > 15:
 		f := faults[random.IntN(len(faults))]
+		s.store.soundAnswers.Store(random.Int64N(5))
 		s.store.fault.Store(f)
 		return "the store " + string(f)
 	case n == 4:
@@ -216,16 +244,26 @@ func TestCompleteMeansRestorable(t *testing.T) {
 					t.Errorf("%s was deleted after %v", name, s.truth.Since(stored))
 				}
 			}
+			s.stall = 200 * time.Millisecond
+			role := s.useRole(roleKinds[seed%3], 12*time.Hour) // three intervals
 			for range 60 {
+				role.down.Store(random.IntN(10) == 0)
 				t.Log(s.disturb(random))
 				s.truth.Advance(checkPause + time.Duration(random.Int64N(int64(8*time.Hour))))
 				for range random.IntN(4) {
 					s.write()
 				}
 				if s.step(t.Context()) == nil {
+					// The leader has not met these faults, and a restore would wait a minute.
+					s.store.fault.CompareAndSwap(stallsAnswer, healthy)
+					s.store.fault.CompareAndSwap(withholdsAnswer, healthy)
 					s.mustRestore(time.Time{}, s.model)
 				}
 			}
+			if n := role.issued.Load(); n < 10 {
+				t.Errorf("keys were issued %d times", n)
+			}
+			role.down.Store(false)
 			s.store.fault.Store(healthy)
 			for i := 0; s.step(t.Context()) != nil; i++ {
 				if i > 32 {

@@ -68,8 +68,14 @@ func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadClos
 		if len(identities) == 0 {
 			return nil, hint.Add(fmt.Errorf("%s is encrypted", o.name), "pass the age identity file that decrypts it with --identity")
 		}
+		buffered := bufio.NewReader(content)
+		if _, err := buffered.Peek(1); err != nil {
+			return nil, noEOF(err)
+		}
 		var err error
-		if content, err = age.Decrypt(content, identities...); err != nil {
+		if content, err = age.Decrypt(buffered, identities...); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil, io.ErrUnexpectedEOF
+		} else if err != nil {
 			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "%s", cmp.Or(hint.Of(err), "pass one identity file with the keys of all recipients around that time"))
 		}
 	}

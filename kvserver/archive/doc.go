@@ -16,6 +16,9 @@
 // in .age. Only the head is ever written again. Only snapshots and logs have keys and values,
 // and only they are encrypted.
 //
+// In some stores a failed upload leaves an empty or a half object. It has no checksum, and a later
+// object has the same entries. Readers take any chain of objects that they can read.
+//
 // SERIES is the cluster ID, a dot and a number that is higher for each new series. A leader
 // continues a series only if its own data has everything that is in it. A cluster that was
 // created again, set back or cut down to one member therefore begins another series.

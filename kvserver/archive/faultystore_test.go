@@ -5,11 +5,13 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,6 +31,7 @@ const (
 	down            fault = "down"
 	throttles       fault = "throttles"
 	refusesDeletes  fault = "refuses deletes"
+	refusesReads    fault = "refuses reads"
 	refusesWrites   fault = "refuses writes"
 	refusesRewrites fault = "refuses to overwrite"
 	refusesSnapshot fault = "refuses snapshots"
@@ -40,23 +43,36 @@ const (
 	leavesUploads   fault = "neither completes nor aborts uploads"
 	emptyObjects    fault = "returns empty objects"
 	emptyOnce       fault = "returns one empty object"
+	full            fault = "is full"
+	leavesEmpty     fault = "is full and leaves empty objects"
+	leavesHalf      fault = "is full and leaves half objects"
+	cutsAnswer      fault = "cuts off one answer"
+	stallsAnswer    fault = "stops in the middle of one answer"
+	withholdsAnswer fault = "withholds one answer"
+	refusesKeys     fault = "takes the keys for expired"
 )
 
-var faults = []fault{down, throttles, refusesDeletes, refusesRewrites, refusesSnapshot, shortLists, emptyLists, losesAnswers, losesObjects, refusesWrites, smallPages}
+var faults = []fault{
+	down, throttles, refusesDeletes, refusesRewrites, refusesSnapshot, shortLists, emptyLists, losesAnswers, losesObjects, refusesWrites, smallPages,
+	full, leavesEmpty, leavesHalf, cutsAnswer, stallsAnswer, withholdsAnswer, refusesKeys,
+}
 
 // faultyStore is a bucket behind https with a private CA. It demands checksums, as with object lock,
 // and refuses optional forms of a list.
 type faultyStore struct {
-	t          *testing.T
-	clock      clockwork.Clock
-	place      archive.Place
-	objects    *s3mem.Backend
-	s3         http.Handler
-	fault      atomic.Value
-	requests   atomic.Int64
-	bill       bill
-	disconnect func()
-	// onDelete, unless nil, receives each deleted object with the time of its upload.
+	t        *testing.T
+	clock    clockwork.Clock
+	place    archive.Place
+	objects  *s3mem.Backend
+	s3       http.Handler
+	fault    atomic.Value
+	requests atomic.Int64
+	// soundAnswers is how many answers come before the one that is cut off, stopped or withheld.
+	soundAnswers atomic.Int64
+	acknowledged sync.Map // the names of objects
+	bill         bill
+	disconnect   func()
+	// onDelete, unless nil, receives each deleted object whose upload has succeeded, with the time of that.
 	onDelete func(name string, stored time.Time)
 }
 
@@ -89,7 +105,7 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch f := s.fault.Load(); {
 	case r.Header.Get("Authorization") == "":
 		refuse(http.StatusForbidden, "AccessDenied")
-	case !keysEnd.IsZero() && s.clock.Now().After(keysEnd):
+	case f == refusesKeys, !keysEnd.IsZero() && s.clock.Now().After(keysEnd):
 		refuse(http.StatusBadRequest, "ExpiredToken")
 	case f == down, f == throttles && s.requests.Add(1)%5 == 0:
 		refuse(http.StatusServiceUnavailable, "SlowDown")
@@ -98,8 +114,18 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(http.StatusBadRequest, "InvalidRequest")
 	case f == refusesDeletes && deletes, f == refusesWrites && completes, f == refusesRewrites && completes && len(s.find(name)) > 0,
 		f == refusesSnapshot && completes && strings.Contains(name, "/snapshot-"),
+		f == refusesReads && r.Method == http.MethodGet && len(query) == 0,
 		f == leavesUploads && query.Has("uploadId") && r.Method != http.MethodPut:
 		refuse(http.StatusForbidden, "AccessDenied")
+	case (f == full || f == leavesEmpty || f == leavesHalf) && completes:
+		if content, _ := io.ReadAll(r.Body); f != full {
+			content = content[:map[any]int{leavesHalf: len(content) / 2}[f]]
+			_, err := s.objects.PutObject(bucket, name, map[string]string{"Last-Modified": s.clock.Now().UTC().Format(http.TimeFormat)}, bytes.NewReader(content), int64(len(content)), nil)
+			check(s.t, err)
+		}
+		refuse(http.StatusInsufficientStorage, "StorageFull")
+	case (f == cutsAnswer || f == stallsAnswer || f == withholdsAnswer) && s.soundAnswers.Add(-1) < 0 && s.fault.CompareAndSwap(f, healthy):
+		s.breakOff(w, r, f.(fault))
 	case f == emptyLists && query.Has("list-type"):
 		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
 	case (f == emptyObjects || f == emptyOnce) && r.Method == http.MethodGet && len(query) == 0:
@@ -119,13 +145,33 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case f == losesObjects && completes:
 		fmt.Fprintf(w, "<CompleteMultipartUploadResult><Bucket>%s</Bucket></CompleteMultipartUploadResult>", bucket)
 	default:
-		if deletes && s.onDelete != nil {
+		if completes {
+			s.acknowledged.Store(name, true)
+		}
+		if _, stored := s.acknowledged.Load(name); deletes && stored && s.onDelete != nil {
 			for _, o := range s.find(name) {
 				s.onDelete(o.Key, o.LastModified.Time)
 			}
 		}
 		s.s3.ServeHTTP(w, r)
 	}
+}
+
+// breakOff carries out a request, and does not finish its answer.
+func (s *faultyStore) breakOff(w http.ResponseWriter, r *http.Request, f fault) {
+	answer := httptest.NewRecorder()
+	s.s3.ServeHTTP(answer, r)
+	if body := answer.Body.Bytes(); f != withholdsAnswer && len(body) > 0 {
+		maps.Copy(w.Header(), answer.Header())
+		w.Header().Set("Content-Length", fmt.Sprint(len(body)))
+		w.WriteHeader(answer.Code)
+		w.Write(body[:len(body)/2])
+		http.NewResponseController(w).Flush()
+	}
+	if f != cutsAnswer {
+		<-r.Context().Done()
+	}
+	panic(http.ErrAbortHandler)
 }
 
 // find returns the objects whose names contain a text.

@@ -39,7 +39,7 @@ func (f *follower) look(ctx context.Context) int {
 	}
 	names, all, _ := survey(ctx, f.store)
 	if own, _ := ownSeries(f.Source, all); own != nil {
-		f.series, f.archived = own.name, own.tip().last
+		f.series, f.archived = own.name, own.stored()
 		f.Archived(f.archived)
 	}
 	return urgentPace.pause(len(names))

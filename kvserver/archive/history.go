@@ -46,6 +46,11 @@ type Span struct {
 // cluster was restored or created again, if objects are missing, or if the store was unreachable
 // for so long that the log did not reach back.
 func History(ctx context.Context, store Store) ([]Span, error) {
+	all, err := allSeries(ctx, store)
+	return spansOf(all), err
+}
+
+func allSeries(ctx context.Context, store Store) ([]*series, error) {
 	_, all, err := survey(ctx, store)
 	if err != nil {
 		return nil, err
@@ -61,7 +66,7 @@ func History(ctx context.Context, store Store) ([]Span, error) {
 			s.objects = slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return o.cluster != s.name })
 		}
 	}
-	return spansOf(all), nil
+	return all, nil
 }
 
 // spansOf returns the spans of all series, and relates them to each other.
@@ -114,11 +119,12 @@ func replacedAt(history []Span, all [][]Span) (at time.Time) {
 
 // spans returns the parts of the series that can be restored, in the order of the log.
 func (s *series) spans() []Span {
-	logs := slices.DeleteFunc(slices.Clone(s.objects), func(o object) bool { return o.snapshot })
-	slices.SortStableFunc(logs, func(a, b object) int { return cmp.Compare(a.first, b.first) })
+	logs := slices.DeleteFunc(slices.Clone(s.objects), func(o object) bool { return o.snapshot || o.unreadable })
+	// Of the logs that begin at one entry, the longest is the upload that has succeeded.
+	slices.SortStableFunc(logs, func(a, b object) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.last, a.last)) })
 	var all []Span
 	for _, o := range s.objects {
-		if !o.snapshot {
+		if !o.snapshot || o.unreadable {
 			continue
 		}
 		if len(all) == 0 || o.last > all[len(all)-1].Index {

@@ -193,3 +193,13 @@ func TestOutdated(t *testing.T) {
 		}
 	}
 }
+
+// A follower deletes its entries up to there.
+func TestLastUploadIsNotTakenForStored(t *testing.T) {
+	s := headed(named(t, "a s10@10", "a 11-20@20", "a 21-30@30"), nil)[0]
+	for head, want := range map[uint64]uint64{0: 20, 20: 20, 30: 30, 40: 30} {
+		if s.head.Index = head; s.stored() != want {
+			t.Errorf("with the head at %d: %d, want %d", head, s.stored(), want)
+		}
+	}
+}

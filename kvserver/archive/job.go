@@ -10,8 +10,9 @@ type job[T any] struct {
 	err    error
 }
 
+// start runs a function until it returns or is stopped, also beyond the end of the context.
 func (j *job[T]) start(ctx context.Context, run func(context.Context) (T, error)) {
-	ctx, j.cancel = context.WithCancel(ctx)
+	ctx, j.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	j.done = make(chan struct{})
 	go func() {
 		defer close(j.done)

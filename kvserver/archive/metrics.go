@@ -18,6 +18,8 @@ type Metrics struct {
 	objectLost, snapshotFailed, pruneFailed prometheus.Gauge
 	// The leader and the verifier each know of a damage.
 	brokenChain, failedVerification atomic.Bool
+	// failure is the result of the leader's last round.
+	failure atomic.Pointer[error]
 }
 
 // NewMetrics registers the metrics.
@@ -64,6 +66,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 // resign resets what only a leader knows.
 func (m *Metrics) resign() {
 	m.brokenChain.Store(false)
+	m.failure.Store(nil)
 	for _, gauge := range []prometheus.Gauge{m.missing, m.snapshotFailed, m.pruneFailed} {
 		gauge.Set(0)
 	}

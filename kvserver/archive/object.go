@@ -21,6 +21,8 @@ type object struct {
 	first, last, term uint64
 	snapshot          bool
 	time              time.Time
+	// unreadable is set when its content has turned out to be damaged or missing.
+	unreadable bool
 }
 
 const (

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"muster/kvserver/internal/objectstore"
 )
 
 // position is how far the archive goes.
@@ -14,6 +16,9 @@ type position struct {
 	series string
 	last   uint64 // entry
 	head   uint64 // the Index of the head, as this member has last read or written it
+	// tried is how far the objects of failed uploads may go, and failed the last such log.
+	tried  uint64
+	failed checksum
 	// chain restores the entry last: a snapshot and the logs behind it. It is empty while the
 	// series needs a snapshot.
 	chain []object
@@ -57,7 +62,7 @@ func (u *uploader) find(ctx context.Context, term uint64) error {
 
 // overtakenIn reports whether a series is that of the position, and another writer has added to it.
 func (p *position) overtakenIn(s *series) bool {
-	return s.name == p.series && (s.tip().last > p.last || s.head != nil && s.head.Index != p.head)
+	return s.name == p.series && (s.tip().last > max(p.last, p.tried) || s.head != nil && s.head.Index != p.head)
 }
 
 // resume returns the end of what can be restored from the member's series, or a new series.
@@ -69,24 +74,33 @@ func (u *uploader) resume(ctx context.Context, names []string, all []*series) (*
 	if own == nil {
 		own = &series{name: newSeries(all, clusterName(u.Source), u.Clock.Now())}
 	}
-	p := &position{series: own.name, last: own.tip().last}
+	p := &position{series: own.name, tried: own.tip().last}
 	if own.head != nil {
 		p.head = own.head.Index
 	}
+	r := newReading(u.store, []*series{own}, Point{}, nil)
+	if p.sums, err = r.dropUnfinished(ctx, names, own); err != nil {
+		return nil, err
+	}
+	doubtful := func(o object) bool { return p.sums.byName[o.name].Name == "" && !r.sound[o.name] }
+	p.last = own.tip().last
 	if spans := own.spans(); len(spans) > 0 {
 		newest := spans[len(spans)-1]
 		if p.last = newest.Index; !newest.Broken {
 			p.chain = newest.leadingTo(time.Time{})
 		}
 	}
-	if p.sums, err = readChecksums(ctx, u.store, names, own, p.chain); err != nil {
-		return nil, err
+	if n := len(p.chain); n > 1 && doubtful(p.chain[n-1]) {
+		p.last = p.chain[n-1].first - 1 // that upload may have failed
 	}
 	switch {
 	case len(p.chain) == 0 && p.last+p.head > 0:
 		u.reportDamage(errors.New("an object is missing in " + own.name))
 	case !p.sums.allFor(p.chain, fingerprint(u.Recipient)):
 		u.Logger.Info("the continuous backup may have another recipient; writing a new snapshot")
+		p.chain = nil
+	case slices.ContainsFunc(p.chain, doubtful):
+		u.Logger.Info("an object of the continuous backup cannot be checked; writing a new snapshot")
 		p.chain = nil
 	}
 	for _, o := range p.chain {
@@ -95,6 +109,34 @@ func (u *uploader) resume(ctx context.Context, names []string, all []*series) (*
 		}
 	}
 	return p, nil
+}
+
+// dropUnfinished takes out of a series what failed uploads have left at its end, and returns the checksums of its
+// newest chain. It reads the objects that have no checksum, unless they are encrypted or the store forbids it.
+func (r *reading) dropUnfinished(ctx context.Context, names []string, s *series) (sums *checksums, err error) {
+	for base := ""; ; {
+		var chain []object
+		if spans := s.spans(); len(spans) > 0 {
+			chain = spans[len(spans)-1].leadingTo(time.Time{})
+		}
+		if len(chain) == 0 {
+			return readChecksums(ctx, r.store, names, s, nil)
+		}
+		if chain[0].name != base {
+			if sums, err = readChecksums(ctx, r.store, names, s, chain); err != nil {
+				return nil, err
+			}
+			base = chain[0].name
+		}
+		excluded, err := r.sift(ctx, slices.DeleteFunc(chain, func(o object) bool { return o.encrypted() || sums.byName[o.name].Name != "" }))
+		if errors.Is(err, objectstore.ErrUnavailable) {
+			return nil, err
+		}
+		if !excluded {
+			return sums, nil
+		}
+		s.objects = slices.DeleteFunc(s.objects, func(o object) bool { return o.unreadable })
+	}
 }
 
 func (u *uploader) confirm(ctx context.Context, term uint64) error {

@@ -13,7 +13,7 @@ import (
 
 // pruneAndReport only warns of a failure: many keys are not allowed to delete.
 func (u *uploader) pruneAndReport(ctx context.Context, series string) {
-	switch err := u.prune(ctx, series); {
+	switch err := u.inBackground(ctx, "the deletion of old objects", func(ctx context.Context) error { return u.prune(ctx, series) }); {
 	case ctx.Err() != nil:
 	case err != nil:
 		u.Metrics.pruneFailed.Set(1)
@@ -30,16 +30,18 @@ func (u *uploader) prune(ctx context.Context, own string) error {
 	if err != nil {
 		return err
 	}
-	names, stored := objectstore.Names(found), map[string]time.Time{}
+	names, stored, empty := objectstore.Names(found), map[string]time.Time{}, map[string]bool{}
 	for _, e := range found {
-		stored[e.Name] = e.Modified
+		stored[e.Name], empty[e.Name] = e.Modified, e.Size == 0 && !e.Modified.IsZero()
 	}
 	all, err := readSeries(ctx, u.store, names)
 	at := slices.IndexFunc(all, func(s *series) bool { return s.name == own })
 	if at < 0 {
 		return err
 	}
-	base, ok := horizon(all[at].objects, stored, u.Clock.Now(), u.Keep)
+	// What a failed upload has left cannot replace older objects.
+	filled := slices.DeleteFunc(slices.Clone(all[at].objects), func(o object) bool { return empty[o.name] })
+	base, ok := horizon(filled, stored, u.Clock.Now(), u.Keep)
 	if !ok {
 		return nil
 	}

@@ -49,49 +49,75 @@ func Restore(ctx context.Context, store Store, at time.Time, dir string, identit
 }
 
 func (p Point) restore(ctx context.Context, store Store, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
-	all, err := History(ctx, store)
+	all, err := allSeries(ctx, store)
 	if err != nil {
 		return nil, err
 	}
-	span, at, err := p.resolve(all)
-	if err != nil {
-		return nil, err
-	}
-	return span.restore(ctx, store, at, dir, identities, use)
+	return newReading(store, all, p, identities).restore(ctx, dir, use)
 }
 
-func (s Span) restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
-	objects := s.leadingTo(at)
-	state := &State{Cluster: s.Cluster, History: s.History, Time: objects[0].time, Index: objects[0].last}
-	err := withSnapshot(ctx, store, objects[0], dir, identities, func(m *machine.Machine) error {
-		anchor := s.anchor(at)
-		for _, o := range objects[1:] {
-			logs, err := readEntries(ctx, store, o, identities, state.Index)
-			partly := !at.IsZero() && o.last > anchor.last
-			if err != nil && partly && s.beginsAfter(ctx, store, o, at) {
-				break
+// errOtherObjects is returned when the work must begin again without an unreadable object.
+var errOtherObjects = errors.New("the state needs other objects")
+
+func (r *reading) restore(ctx context.Context, dir string, use func(*machine.Machine) error) (*State, error) {
+	for {
+		span, at, err := r.resolve(ctx)
+		if err != nil {
+			return nil, err
+		}
+		snapshot := span.leadingTo(at)[0]
+		state := &State{Cluster: span.Cluster, History: span.History, Time: snapshot.time, Index: snapshot.last}
+		err = withSnapshot(ctx, r.store, snapshot, dir, r.identities, func(m *machine.Machine) error {
+			r.sound[snapshot.name] = true
+			err := r.replay(ctx, span, at, state, m)
+			for ; r.exclude(err); err = r.replay(ctx, span, at, state, m) {
+				if span, at, err = r.resolve(ctx); err != nil {
+					return err
+				}
+				if span.leadingTo(at)[0].name != snapshot.name {
+					return errOtherObjects
+				}
 			}
 			if err != nil {
 				return err
 			}
-			wanted := len(logs)
-			if partly {
-				wanted = entriesUntil(logs, anchor.time, at)
-			}
-			if err := state.apply(m, logs[:wanted]); err != nil {
-				return err
-			}
-			if wanted < len(logs) {
-				break
-			}
+			state.Revision = m.Revision()
+			return use(m)
+		})
+		if err == nil {
+			return state, nil
 		}
-		state.Revision = m.Revision()
-		return use(m)
-	})
-	if err != nil {
-		return nil, err
+		if !errors.Is(err, errOtherObjects) && !r.exclude(err) {
+			return nil, err
+		}
 	}
-	return state, nil
+}
+
+// replay applies the entries of a span that are behind a state, up to a time.
+func (r *reading) replay(ctx context.Context, s Span, at time.Time, state *State, m *machine.Machine) error {
+	anchor := s.anchor(at)
+	for _, o := range s.leadingTo(at)[1:] {
+		if o.last <= state.Index {
+			continue
+		}
+		logs, err := readEntries(ctx, r.store, o, r.identities, state.Index)
+		partly := !at.IsZero() && o.last > anchor.last
+		if err != nil && partly && (at.Equal(anchor.time) && errors.As(err, new(unreadableError)) || s.beginsAfter(ctx, r.store, o, at)) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		r.sound[o.name] = true
+		wanted := len(logs)
+		if partly {
+			wanted = entriesUntil(logs, anchor.time, at)
+		}
+		if err := state.apply(m, logs[:wanted]); err != nil || wanted < len(logs) {
+			return err
+		}
+	}
+	return nil
 }
 
 // withSnapshot calls use with a state machine that has a snapshot. It creates and deletes dir.
@@ -125,16 +151,19 @@ func (s Span) beginsAfter(ctx context.Context, store Store, o object, at time.Ti
 // readEntries returns the entries of a log object behind an index.
 func readEntries(ctx context.Context, store Store, o object, identities []age.Identity, after uint64) (logs []*raft.Log, err error) {
 	err = read(ctx, store, o, identities, func(r io.Reader) error {
-		return readLog(r, func(l *raft.Log) error {
-			if l.Index == after+1 {
-				logs, after = append(logs, l), l.Index
+		logs = nil
+		next := after + 1
+		err := readLog(r, func(l *raft.Log) error {
+			if l.Index == next {
+				logs, next = append(logs, l), next+1
 			}
 			return nil
 		})
+		if err == nil && next <= o.last {
+			return fmt.Errorf("entry %d is missing", next)
+		}
+		return err
 	})
-	if err == nil && after < o.last {
-		err = fmt.Errorf("read %s: entry %d is missing", o.name, after+1)
-	}
 	return logs, err
 }
 
@@ -154,22 +183,6 @@ func (s *State) apply(m *machine.Machine, logs []*raft.Log) error {
 	return nil
 }
 
-func read(ctx context.Context, store Store, o object, identities []age.Identity, do func(io.Reader) error) error {
-	content, err := store.Get(ctx, o.name)
-	if err != nil {
-		return fmt.Errorf("read %s: %w", o.name, err)
-	}
-	defer content.Close() //nolint:errcheck // it was only read
-	plain, err := unpack(o, content, identities)
-	if err == nil {
-		err = errors.Join(do(plain), plain.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", o.name, err)
-	}
-	return nil
-}
-
 func restoreSnapshot(ctx context.Context, store Store, o object, dir string, identities []age.Identity, m *machine.Machine) error {
 	path := filepath.Join(dir, "snapshot.db")
 	err := read(ctx, store, o, identities, func(r io.Reader) error {
@@ -177,13 +190,15 @@ func restoreSnapshot(ctx context.Context, store Store, o object, dir string, ide
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(file, r)
-		return errors.Join(err, file.Close())
+		return errors.Join(copySnapshot(file, r), file.Close())
 	})
 	if err != nil {
 		return err
 	}
 	snapshot, err := etcdsnap.Open(ctx, path)
+	if errors.Is(err, etcdsnap.ErrIncomplete) || errors.Is(err, etcdsnap.ErrChecksum) {
+		return unreadableError{fmt.Errorf("read %s: %w", o.name, etcdsnap.ErrChecksum), o.name}
+	}
 	if err != nil {
 		return err
 	}

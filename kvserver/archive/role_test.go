@@ -30,12 +30,15 @@ type roleService struct {
 	clock    clockwork.Clock
 	lifetime time.Duration
 	issued   atomic.Int64
+	down     atomic.Bool
 }
 
 func (s *roleService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	end := s.clock.Now().Add(s.lifetime).UTC().Format(time.RFC3339)
 	hasSession := r.Header.Get(credentials.TokenRequestHeader) == roleToken
 	switch {
+	case s.down.Load():
+		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.URL.Path == credentials.TokenPath:
 		fmt.Fprint(w, roleToken)
 	case r.URL.Path == credentials.DefaultIAMSecurityCredsPath && hasSession:
@@ -106,4 +109,19 @@ func TestKeysAreRenewedDuringAnUpload(t *testing.T) {
 			s.mustRestore(time.Time{}, s.model)
 		})
 	}
+}
+
+func TestKeysAreUsedUntilTheyExpire(t *testing.T) {
+	s := newSimulation(t)
+	service := s.useRole("container", time.Hour)
+	s.run(1, 0)
+	service.down.Store(true)
+	s.run(1, 55*time.Minute)
+	s.truth.Advance(10 * time.Minute)
+	s.write()
+	if err := s.step(t.Context()); err == nil || !strings.Contains(err.Error(), "have expired, and cannot be renewed: 503") {
+		t.Errorf("with expired keys: %v", err)
+	}
+	service.down.Store(false)
+	s.run(1, 0)
 }

@@ -33,6 +33,15 @@ func (s *series) tip() object {
 	return s.objects[len(s.objects)-1]
 }
 
+// stored returns an entry up to which the uploads are known to have succeeded. The last object may be what a failed
+// one has left, but a leader begins a log only behind entries that are stored.
+func (s *series) stored() (index uint64) {
+	if s.head != nil {
+		index = s.head.Index
+	}
+	return min(s.tip().last, max(index+1, s.tip().first)-1)
+}
+
 // group returns the series of objects, without their heads.
 func group(objects []object) []*series {
 	var all []*series

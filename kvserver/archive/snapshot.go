@@ -19,6 +19,8 @@ const (
 	snapshotsInReach = 4
 	// abandonedAge is the age at which an unfinished upload is that of a killed member.
 	abandonedAge = time.Hour
+	// tidyTimeout keeps a store that never lists such uploads from preventing every snapshot.
+	tidyTimeout = 15 * time.Second
 )
 
 var errPaused = errors.New("the last snapshot has failed, and the next one is not due yet")
@@ -42,18 +44,33 @@ func (u *uploader) snapshotIfDue(ctx context.Context, image *machine.Image, take
 		return errors.Join(errPaused, image.Close())
 	}
 	name := snapshotName(u.next.series, image.Position().Index, image.Position().Term, taken)
-	u.snapshot.start(ctx, func(ctx context.Context) (checksum, error) {
-		// First, because the snapshot may need the space.
-		if err := u.store.RemoveUnfinished(ctx, time.Now().Add(-abandonedAge), isOwnName); err != nil && ctx.Err() == nil {
-			u.Logger.Warn("cannot remove unfinished uploads of the continuous backup", "in", u.Place.URL, "error", err, "hint", hint.Of(err))
-		}
-		sum, err := u.put(ctx, name, func(ctx context.Context, w io.Writer) error { return u.Export(ctx, image, w) })
+	u.snapshot.start(ctx, func(ctx context.Context) (sum checksum, err error) {
+		err = u.inBackground(ctx, "a snapshot", func(ctx context.Context) error {
+			sum, err = u.putSnapshot(ctx, name, image)
+			return err
+		})
 		return sum, errors.Join(err, image.Close())
 	})
 	if needed {
+		defer context.AfterFunc(ctx, u.snapshot.cancel)()
 		return u.awaitSnapshot(ctx)
 	}
 	return nil
+}
+
+func (u *uploader) putSnapshot(ctx context.Context, name string, image *machine.Image) (checksum, error) {
+	// First, because the snapshot may need the space.
+	tidying, cancel := context.WithTimeout(ctx, tidyTimeout)
+	defer cancel()
+	if err := u.store.RemoveUnfinished(tidying, time.Now().Add(-abandonedAge), isOwnName); err != nil && ctx.Err() == nil {
+		u.Logger.Warn("cannot remove unfinished uploads of the continuous backup", "in", u.Place.URL, "error", err, "hint", hint.Of(err))
+	}
+	sum, err := u.put(ctx, name, func(ctx context.Context, w io.Writer) error { return u.Export(ctx, image, w) })
+	if err != nil && ctx.Err() == nil {
+		// A full store may have kept a part, which would keep it full. No other upload has this name.
+		_ = u.store.Delete(ctx, sum.Name) // a restore passes over it
+	}
+	return sum, err
 }
 
 // collectSnapshot reports whether a snapshot was added to the chain.

@@ -36,7 +36,10 @@ var errDeposed = errors.New("this member does not lead")
 // uploader writes the archive while its member leads.
 type uploader struct {
 	Config
-	store objectstore.Store
+	store    objectstore.Store
+	watchdog objectstore.Watchdog
+	// term is that of the last step as the leader.
+	term uint64
 	// next is nil until the archive was read in this term.
 	next *position
 	// snapshot and pruning run beside the uploads of the log.
@@ -75,7 +78,8 @@ func (u *uploader) attempt(ctx context.Context, term uint64, thorough bool) erro
 		return err
 	}
 	finished := u.collectSnapshot(ctx)
-	if applied, _ := u.Source.Machine().Applied(); finished || applied != u.next.last || len(u.next.chain) == 0 || u.snapshotDue() {
+	headLost := u.headFails && u.next.justListed // a failed upload may have emptied it
+	if applied, _ := u.Source.Machine().Applied(); finished || headLost || applied != u.next.last || len(u.next.chain) == 0 || u.snapshotDue() {
 		if err := u.write(ctx); err != nil {
 			return err
 		}
@@ -100,6 +104,11 @@ func (u *uploader) write(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	defer func(index uint64) {
+		if err != nil && !errors.Is(err, errOvertaken) {
+			u.next.tried = max(u.next.tried, index)
+		}
+	}(image.Position().Index)
 	taken, present := u.Clock.Now(), u.headOf(ctx, image)
 	if u.next.last == 0 { // no object of a series is ever without its identity
 		err = u.writeHead(ctx, present)
@@ -139,8 +148,7 @@ func (u *uploader) writeLogs(ctx context.Context, target uint64) error {
 			return err
 		}
 		logs = logs[:min(uint64(len(logs)), target-p.last)]
-		last := logs[len(logs)-1]
-		sum, err := u.put(ctx, logName(p.series, logs[0].Index, last.Index, last.Term, last.AppendedAt), func(_ context.Context, w io.Writer) error { return writeLog(w, logs) })
+		sum, err := u.putLog(ctx, logs)
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -151,6 +159,22 @@ func (u *uploader) writeLogs(ctx context.Context, target uint64) error {
 		}
 	}
 	return nil
+}
+
+// putLog does not repeat an upload whose answer alone was lost: some stores refuse to overwrite an object.
+func (u *uploader) putLog(ctx context.Context, logs []*raft.Log) (checksum, error) {
+	p, last := u.next, logs[len(logs)-1]
+	name := logName(p.series, logs[0].Index, last.Index, last.Term, last.AppendedAt)
+	if strings.HasPrefix(p.failed.Name, name) {
+		if stored, err := measure(ctx, u.store, p.failed.Name); err == nil && stored.Size > 0 && stored.SHA256 == p.failed.SHA256 {
+			return p.failed, nil
+		}
+	}
+	sum, err := u.put(ctx, name, func(_ context.Context, w io.Writer) error { return writeLog(w, logs) })
+	if err != nil {
+		p.failed = sum
+	}
+	return sum, err
 }
 
 func (u *uploader) headOf(ctx context.Context, image *machine.Image) head {
@@ -187,6 +211,7 @@ func (u *uploader) writeHead(ctx context.Context, h head) error {
 }
 
 // put uploads a log or a snapshot. Jobs call it too, so it uses no state of the uploader.
+// After a failure the checksum is that of what the store was given.
 func (u *uploader) put(ctx context.Context, name string, write func(context.Context, io.Writer) error) (checksum, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	content := pack(u.Recipient, func(w io.Writer) error { return write(ctx, w) })
@@ -195,9 +220,12 @@ func (u *uploader) put(ctx context.Context, name string, write func(context.Cont
 	if u.Recipient != nil {
 		name += encryptedSuffix
 	}
-	sum := newSummer()
-	if err := u.store.Put(ctx, name, io.TeeReader(content, sum)); err != nil {
-		return checksum{}, fmt.Errorf("write %s: %w", name, err)
+	sent := newSummer()
+	err := u.store.Put(ctx, name, io.TeeReader(content, sent))
+	sum := sent.checksum(name)
+	sum.Recipient = fingerprint(u.Recipient)
+	if err != nil {
+		return sum, fmt.Errorf("write %s: %w", name, err)
 	}
-	return checksum{Name: name, Size: sum.size, SHA256: sum.hex(), Recipient: fingerprint(u.Recipient)}, nil
+	return sum, nil
 }

@@ -103,14 +103,24 @@ func (v *verifier) verifyIfDue(ctx context.Context, names []string, all []*serie
 	chain := newest.leadingTo(time.Time{})
 	if slices.ContainsFunc(chain, object.encrypted) {
 		equal, err = v.compareChecksums(ctx, names, series, chain)
-	} else if equal, err = v.compareState(ctx, newest); err != nil {
-		_, cause := v.compareChecksums(ctx, names, series, chain) // it marks the object for the leader
-		err = cmp.Or(cause, err)
+	} else {
+		equal, err = v.verifyState(ctx, names, series, chain)
 	}
 	if !equal {
 		return time.Time{}, err
 	}
 	return now, markVerified(ctx, v.store, names, series.name, now)
+}
+
+// verifyState also fails for a damaged object that the restore can do without, unless a failed upload has left it.
+func (v *verifier) verifyState(ctx context.Context, names []string, s *series, chain []object) (bool, error) {
+	r := newReading(v.store, []*series{s}, Point{}, nil)
+	equal, err := v.compareState(ctx, r)
+	if err != nil || r.damage != nil {
+		_, cause := v.compareChecksums(ctx, names, s, chain) // it marks the object for the leader
+		err = cmp.Or(cause, err)
+	}
+	return equal && err == nil, err
 }
 
 // compareChecksums is false without an error if the snapshot has no checksum yet.
@@ -133,13 +143,13 @@ func (v *verifier) compareChecksums(ctx context.Context, names []string, s *seri
 }
 
 // compareState is false without an error if a later attempt has to compare again.
-func (v *verifier) compareState(ctx context.Context, span Span) (bool, error) {
+func (v *verifier) compareState(ctx context.Context, r *reading) (bool, error) {
 	if err := v.checkRoom(); err != nil {
 		v.Logger.Warn("the continuous backup is not verified", "reason", err)
 		return false, nil
 	}
 	var restored mvcc.KVHash
-	_, err := span.restore(ctx, v.store, time.Time{}, v.Dir, nil, func(m *machine.Machine) (err error) {
+	_, err := r.restore(ctx, v.Dir, func(m *machine.Machine) (err error) {
 		restored, err = m.History().HashKV(ctx, m.Revision())
 		return err
 	})

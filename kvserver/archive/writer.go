@@ -63,7 +63,17 @@ type Writer struct {
 	store  objectstore.Store
 	// requests ask for an attempt at once, and receive its result.
 	requests chan chan<- error
+	// stall is how long a round may make no progress.
+	stall time.Duration
 }
+
+const (
+	shortestStall, longestStall = 5 * time.Second, 10 * time.Second
+	// stalledTries is how often a round is begun in one interval.
+	stalledTries = 3
+	// electionCheck is how soon a new leader begins, if the interval is longer.
+	electionCheck = 10 * time.Second
+)
 
 // NewWriter opens the store, without contacting it.
 func NewWriter(c Config) (*Writer, error) {
@@ -74,7 +84,19 @@ func NewWriter(c Config) (*Writer, error) {
 	if c.Archived == nil {
 		c.Archived = func(uint64) {}
 	}
-	return &Writer{config: c, store: store, requests: make(chan chan<- error)}, nil
+	return &Writer{config: c, store: store, requests: make(chan chan<- error), stall: min(max(c.Every, shortestStall), longestStall)}, nil
+}
+
+// Failure returns why the last round of this member has failed; nil if it has not, or if the member does not lead.
+func (w *Writer) Failure() error {
+	if err := w.config.Metrics.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (w *Writer) uploader() *uploader {
+	return &uploader{Config: w.config, store: w.store, watchdog: objectstore.Watchdog{Pause: w.stall}}
 }
 
 // Run is NewWriter and Writer.Run.
@@ -92,16 +114,22 @@ func (w *Writer) Run(ctx context.Context) {
 	defer others.Wait()
 	others.Go(func() { (&verifier{w.config, w.store}).run(ctx) })
 	others.Go(func() { (&follower{Config: w.config, store: w.store}).run(ctx) })
-	u := &uploader{Config: w.config, store: w.store}
+	u := w.uploader()
 	defer u.resign()
 	ticker := w.config.Clock.NewTicker(w.config.Every)
 	defer ticker.Stop()
+	elections := w.config.Clock.NewTicker(electionCheck)
+	defer elections.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.Chan():
 			_ = u.step(ctx) // it is logged and counted
+		case <-elections.Chan():
+			if term, leads := u.Source.Leading(); !leads || term != u.term {
+				_ = u.step(ctx)
+			}
 		case result := <-w.requests:
 			if u.pause = (backoff{}); u.next != nil {
 				u.next.checkPause = 0
@@ -118,12 +146,10 @@ func (u *uploader) step(ctx context.Context) error {
 		u.resign()
 		return errDeposed
 	}
-	err := u.attempt(ctx, term, u.failure != nil)
-	if errors.Is(err, errOvertaken) {
-		err = u.attempt(ctx, term, true)
-	}
-	if errors.Is(err, errDamaged) {
-		err = u.attempt(ctx, term, false)
+	u.term = term
+	err := u.round(ctx, term, u.failure != nil)
+	for try := 1; try < stalledTries && errors.Is(err, objectstore.ErrStalled); try++ {
+		err = u.round(ctx, term, true)
 	}
 	switch {
 	case ctx.Err() != nil || errors.Is(err, errDeposed):
@@ -136,6 +162,33 @@ func (u *uploader) step(ctx context.Context) error {
 	case u.failure != nil:
 		u.Logger.Info("the continuous backup is complete again", "to", u.Place.URL)
 	}
-	u.failure = err
+	if u.failure = err; !errors.Is(err, errPaused) {
+		u.Metrics.failure.Store(&err)
+	}
 	return err
+}
+
+func (u *uploader) round(ctx context.Context, term uint64, thorough bool) error {
+	stalled := func(err error) {
+		u.Metrics.failure.Store(&err)
+		u.Logger.Warn("the continuous backup is stuck; beginning again", "to", u.Place.URL, "error", err, "hint", hint.Of(err))
+	}
+	return u.watchdog.Run(ctx, stalled, func(ctx context.Context) error {
+		err := u.attempt(ctx, term, thorough)
+		if errors.Is(err, errOvertaken) {
+			err = u.attempt(ctx, term, true)
+		}
+		if errors.Is(err, errDamaged) {
+			err = u.attempt(ctx, term, false)
+		}
+		return err
+	})
+}
+
+// inBackground runs a job, which outlasts the round that has started it. No write waits for it, so it may pause longer.
+func (u *uploader) inBackground(ctx context.Context, what string, work func(context.Context) error) error {
+	watchdog := objectstore.Watchdog{Pause: objectstore.LongestPause * u.watchdog.Pause}
+	return watchdog.Run(ctx, func(err error) {
+		u.Logger.Warn(what+" of the continuous backup is stuck, and is abandoned", "in", u.Place.URL, "error", err, "hint", hint.Of(err))
+	}, work)
 }

@@ -30,6 +30,10 @@ type Condition struct {
 	LeaderChanges []time.Time `json:"leaderChanges,omitempty"`
 	// SlowPeriods are the latest 100 of the last day, oldest first.
 	SlowPeriods []SlowPeriod `json:"slowPeriods,omitempty"`
+	// BackupError says in one line why the leader's last attempt to write the continuous backup has
+	// failed, and BackupHint how to correct that. Both are empty if it has not, and before release 0.6.0.
+	BackupError string `json:"backupError,omitempty"`
+	BackupHint  string `json:"backupHint,omitempty"`
 }
 
 // PeerCondition is the leader's view of another member.

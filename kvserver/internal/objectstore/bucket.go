@@ -36,6 +36,7 @@ type bucket struct {
 // Client would allocate a whole part for it, and would complete an object whose content ends with io.ErrUnexpectedEOF.
 func (b *bucket) Put(ctx context.Context, name string, content io.Reader) error {
 	key, first := b.prefix+name, &part{}
+	content = produced{content, activityOf(ctx)}
 	if err := first.read(content); err != nil {
 		return err
 	}

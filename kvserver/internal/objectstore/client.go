@@ -54,12 +54,12 @@ func (e Environment) OpenBucket(c BucketConfig) (Store, error) {
 	if e.Dial != nil {
 		transport.DialContext = e.Dial
 	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, e.role()})
+	keys := credentials.New(e.role())
 	if c.Credentials != "" {
 		keys = credentials.New(&keyFile{credentials.FileAWSCredentials{Filename: c.Credentials}})
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: keys, Secure: endpoint.Scheme == "https", Transport: unsignedRefusal{regionFinder{transport}}, Region: c.Region, MaxRetries: tries,
+		Creds: keys, Secure: endpoint.Scheme == "https", Transport: unsignedRefusal{regionFinder{watchedTransport{transport}}}, Region: c.Region, MaxRetries: tries,
 		BucketLookup: map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}[c.Addressing],
 	})
 	if err != nil {

@@ -29,7 +29,7 @@ type directory struct {
 // OpenDirectory returns the store in a directory, which the first Put creates. The file record,
 // unless empty, remembers on which disk the directory is.
 func OpenDirectory(root, record string) Store {
-	return directory{root, &mounts{table: "/etc/fstab", record: record, isMounted: isMountPoint}}
+	return detached{directory{root, &mounts{table: "/etc/fstab", record: record, isMounted: isMountPoint}}}
 }
 
 // partSuffix matches the end of the name of a file that is not complete.
@@ -61,8 +61,8 @@ func writeFile(ctx context.Context, path string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(file, content)
-	if err = errors.Join(err, ctx.Err(), file.Sync(), file.Close()); err == nil {
+	_, err = io.Copy(file, produced{content, activityOf(ctx)})
+	if err = errors.Join(err, file.Sync(), file.Close(), ctx.Err()); err == nil {
 		err = os.Rename(file.Name(), path)
 	}
 	if err != nil {
@@ -95,6 +95,7 @@ func (d directory) files(ctx context.Context, accept func(name string) bool) (en
 		return nil, err
 	}
 	err = fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		activityOf(ctx).advance(0)
 		if err == nil && entry.IsDir() && name != "." && (name == "lost+found" || name[0] == '.') {
 			return fs.SkipDir // directories of the file system itself, which only root can read
 		}

@@ -34,14 +34,19 @@ func explain(err error) error {
 		return fs.ErrNotExist
 	case "NoSuchBucket":
 		return hint.Add(err, "create the bucket, or correct its name and the endpoint")
-	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
-		return hint.Add(err, "correct the keys in the credentials file")
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken":
+		return hint.Add(unavailable{err}, "correct the keys in the credentials file")
+	case "ExpiredToken":
+		return hint.Add(unavailable{err}, "put new keys into the credentials file and run muster apply; without such a file, check the role and the clock of the machine")
 	case "AccessDenied":
 		return hint.Add(err, "check the keys, and give them the bucket policy of docs/backup-restore.md")
 	case "RequestTimeTooSkewed":
-		return hint.Add(err, "correct the clock of this machine")
+		return hint.Add(unavailable{err}, "correct the clock of this machine")
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":
 		return hint.Add(err, "name the region of the bucket in backup.region (musterd: --backup-region)")
+	}
+	if answer.StatusCode == http.StatusInsufficientStorage || strings.Contains(answer.Code, "QuotaExceeded") {
+		return hint.Add(unavailable{err}, "free space in the store, or raise its quota")
 	}
 	if status := answer.StatusCode; status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
 		return hint.Add(fmt.Errorf("%w: %w", ErrUnavailable, err), "check that the store runs, and the endpoint, proxy and firewall")

@@ -35,8 +35,13 @@ type Entry struct {
 }
 
 // ErrUnavailable is wrapped by errors that say nothing about an object: the store is unreachable
-// or overloaded.
+// or overloaded, or does not accept the keys.
 var ErrUnavailable = errors.New("the store is unavailable")
+
+// unavailable is an ErrUnavailable with a text of its own.
+type unavailable struct{ error }
+
+func (u unavailable) Unwrap() []error { return []error{u.error, ErrUnavailable} }
 
 // Names returns the names of entries.
 func Names(entries []Entry) (names []string) {
