@@ -129,7 +129,20 @@ func backupText(s provision.Status) string {
 		// One member verifies, and its metrics, which also have its release, may be the missing ones.
 		verified = "last verification unknown"
 	}
-	return fmt.Sprintf("continuous backup: complete %s, %s", b.Complete.Local().Format(timeFormat), verified)
+	return fmt.Sprintf("continuous backup: complete %s%s, %s", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)), verified)
+}
+
+// agoText is empty for less than a minute.
+func agoText(age time.Duration) string {
+	switch {
+	case age < time.Minute:
+		return ""
+	case age < 2*time.Hour:
+		return fmt.Sprintf(" (%d min ago)", age/time.Minute)
+	case age < 48*time.Hour:
+		return fmt.Sprintf(" (%d h ago)", age/time.Hour)
+	}
+	return fmt.Sprintf(" (%d days ago)", age/(24*time.Hour))
 }
 
 // clearScreen moves the cursor to the upper left corner and clears the screen.

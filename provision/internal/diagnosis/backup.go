@@ -1,10 +1,15 @@
 package diagnosis
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
-	// lateBackup is after how many intervals the continuous backup is late.
+	// lateBackup is after how many intervals the continuous backup is late. With long intervals it is
+	// after two of them and lateMargin.
 	lateBackup = 30
+	lateMargin = 15 * time.Minute
 	// unverified is after how much time its last verification is too old.
 	unverified = 3 * 24 * time.Hour
 	// lossShown is how long a lost object is reported after the repair.
@@ -20,13 +25,18 @@ func (d *diagnosis) backups() {
 	if b == nil || d.SparedPlace != "" || len(d.serving()) == 0 { // only a leader writes it
 		return
 	}
-	broken := func(what string, warning bool) {
-		d.add(Finding{
-			Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs},
-			Remedy: "check the store; muster logs has the reason",
-		})
+	add := func(what, remedy string, warning bool) {
+		d.add(Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
 	}
-	late := func(since time.Time) bool { return d.Now.Sub(since) > lateBackup*b.Every }
+	broken := func(what string, warning bool) { add(what, "check the store; muster logs has the reason", warning) }
+	behind := func(what string, warning bool) {
+		if b.Error == "" {
+			broken(what, warning)
+		} else {
+			add(what+": "+b.Error, cmp.Or(b.Hint, "check the store"), warning)
+		}
+	}
+	late := func(since time.Time) bool { return d.Now.Sub(since) > min(lateBackup*b.Every, 2*b.Every+lateMargin) }
 	switch {
 	case b.LeaderUnread:
 		d.add(Finding{
@@ -35,9 +45,11 @@ func (d *diagnosis) backups() {
 			Remedy: "check the metrics port of the leader, and " + status.run(),
 		})
 	case b.Complete.IsZero() && (b.Failed || late(b.Started)):
-		broken("has not been complete since the leader started", false)
+		behind("has not been complete since the leader started", false)
 	case !b.Complete.IsZero() && late(b.Complete):
-		broken("lacks the newest writes", false)
+		behind("lacks the newest writes", false)
+	case b.Error != "":
+		behind("has failed in its last attempt", true)
 	}
 	switch {
 	case b.Damaged:

@@ -259,6 +259,8 @@ type Backup struct {
 	Complete, Verified, Started time.Time
 	// Failed reports that an attempt to write it has failed since then.
 	Failed, Damaged bool
+	// Error says why the leader's last attempt has failed, and Hint how to correct that.
+	Error, Hint string
 	// Spans are what it can restore, if it was read.
 	Spans     []archive.Span
 	Encrypted bool

@@ -63,6 +63,9 @@ func (r *Result) useBackup() {
 		b.PruneFailed = b.PruneFailed || metrics[report.BackupPruneFailed] > 0
 		b.Damaged = b.Damaged || metrics[report.BackupDamaged] > 0
 		b.Failed = b.Failed || metrics[report.BackupFailures] > 0
+		if c := h.Condition.Value; c.BackupError != "" && c.Leader == c.Member {
+			b.Error, b.Hint = c.BackupError, c.BackupHint
+		}
 		b.Missing = max(b.Missing, int64(metrics[report.BackupMissing]))
 	}
 	r.Backup = b
