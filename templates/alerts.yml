@@ -136,5 +136,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The continuous backup of cluster {{ $labels.cluster }} lacks the newest writes
-          description: The log of the leader has the reason. Run muster logs.
+          description: Run muster status to see the error of the store.
           runbook_url: docs/runbook.md#mustercontinuousbackupbehind

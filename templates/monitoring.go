@@ -3,8 +3,12 @@ package templates
 import (
 	_ "embed" // of the alert rules
 	"encoding/json"
+	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 	"text/template"
+	"time"
 )
 
 // Monitoring is the clusters that Prometheus is to watch.
@@ -18,6 +22,9 @@ type MonitoredCluster struct {
 	Name          string
 	Targets       []string // host:port of the client ports
 	CA, Cert, Key string
+	// SnapshotEvery is the longest time between two scheduled snapshots, and BackupEvery the interval of the
+	// continuous backup. 0 stands for the default, and a negative SnapshotEvery for a time that is unknown.
+	SnapshotEvery, BackupEvery time.Duration
 }
 
 // ScrapeConfig returns the configuration of Prometheus.
@@ -25,10 +32,48 @@ func (m Monitoring) ScrapeConfig() ([]byte, error) {
 	return render("prometheus.yml.tmpl", template.FuncMap{"quote": strconv.Quote}, m)
 }
 
-// AlertRules are the alert rules, which are the same for every cluster.
+// AlertRules are the alert rules for clusters with the default times of backups. See Monitoring.Alerts.
 //
 //go:embed alerts.yml
 var AlertRules []byte
+
+const day = 24 * time.Hour
+
+// Alerts returns AlertRules with the limits for the age of backups that fit each cluster.
+func (m Monitoring) Alerts() []byte {
+	rules := m.limitAge(AlertRules, "muster_last_snapshot_timestamp_seconds", func(c MonitoredCluster) time.Duration {
+		if c.SnapshotEvery < 0 {
+			return -1
+		}
+		if c.SnapshotEvery == 0 || c.SnapshotEvery == day {
+			return 0
+		}
+		return c.SnapshotEvery + min(max(c.SnapshotEvery, 2*time.Hour), day)
+	})
+	return m.limitAge(rules, "muster_backup_complete_timestamp_seconds", func(c MonitoredCluster) time.Duration {
+		if c.BackupEvery <= 5*time.Minute {
+			return 0
+		}
+		return 2 * c.BackupEvery
+	})
+}
+
+// limitAge gives clusters their own limit in the rule for the age of a metric. With the limit 0 a cluster
+// keeps that of the rule, and with a negative one it has no alert.
+func (m Monitoring) limitAge(rules []byte, metric string, limitOf func(MonitoredCluster) time.Duration) []byte {
+	rule := regexp.MustCompile(`(time\(\) - max by \(cluster\) \(` + metric + `\{[^}]*)\}\) > (.*)`)
+	var others, own strings.Builder
+	for _, c := range m.Clusters {
+		limit := limitOf(c)
+		if limit != 0 {
+			fmt.Fprintf(&others, ", cluster!=%q", c.Name)
+		}
+		if limit > 0 {
+			fmt.Fprintf(&own, "\n          or ${1}, cluster=%q}) > %d", c.Name, limit/time.Second)
+		}
+	}
+	return rule.ReplaceAll(rules, []byte("${1}"+others.String()+"}) > ${2}"+own.String()))
+}
 
 // Panel is one graph of the dashboard.
 type Panel struct {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"debug/buildinfo"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
+	"muster/provision/calendar"
 	"muster/provision/desired"
 	"muster/provision/inventory"
 	"muster/templates"
@@ -37,8 +39,8 @@ func newMonitoringCommand(a *app) *cobra.Command {
     CLUSTER/         the CA certificate, and a client certificate for Prometheus
 
 Copy the directory to the Prometheus server, and import dashboard.json into Grafana.
-Run the command again after you have added hosts or renewed certificates. It replaces
-these files.
+Run the command again after you have added hosts, renewed certificates or changed the
+times of backups. It replaces these files.
 
 The key of Prometheus gives access to metrics and health only. Members of older releases
 refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
@@ -70,7 +72,11 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 		if _, err := store.Export(filepath.Join(dir, cluster.Name), files); err != nil {
 			return fmt.Errorf("write the certificates for Prometheus: %w", err)
 		}
-		watched.Clusters = append(watched.Clusters, monitored(cluster))
+		m := monitored(cluster)
+		if m.SnapshotEvery < 0 {
+			fmt.Fprintf(a.err, "warning: cluster %s has no alert for old snapshots, because muster cannot tell when one is overdue with the schedule %q\n", cluster.Name, cluster.Backup.Schedule)
+		}
+		watched.Clusters = append(watched.Clusters, m)
 	}
 	config, err := watched.ScrapeConfig()
 	if err != nil {
@@ -80,7 +86,7 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	for name, content := range map[string][]byte{"prometheus.yml": config, "alerts.yml": templates.AlertRules, "dashboard.json": dashboard} {
+	for name, content := range map[string][]byte{"prometheus.yml": config, "alerts.yml": watched.Alerts(), "dashboard.json": dashboard} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
 			return fmt.Errorf("write the monitoring files: %w", err)
 		}
@@ -129,6 +135,9 @@ func monitored(cluster *inventory.Cluster) templates.MonitoredCluster {
 	m := templates.MonitoredCluster{
 		Name: cluster.Name, CA: cluster.Name + "/ca.crt",
 		Cert: cluster.Name + "/" + monitoringClient + ".crt", Key: cluster.Name + "/" + monitoringClient + ".key",
+	}
+	if b := cluster.Backup; b != nil {
+		m.SnapshotEvery, m.BackupEvery = cmp.Or(calendar.MaxGap(b.Schedule), -1), b.Every.Duration()
 	}
 	for _, h := range cluster.Hosts {
 		m.Targets = append(m.Targets, net.JoinHostPort(h.InternalAddress, strconv.Itoa(h.Server.ClientPort)))

@@ -119,7 +119,7 @@ tests:
           - exp_labels: {severity: warning, cluster: prod}
             exp_annotations:
               summary: The continuous backup of cluster prod lacks the newest writes
-              description: The log of the leader has the reason. Run muster logs.
+              description: Run muster status to see the error of the store.
               runbook_url: docs/runbook.md#mustercontinuousbackupbehind
   - interval: 1m
     input_series:
