@@ -2,6 +2,9 @@ package provision
 
 import (
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -74,5 +77,55 @@ func TestAuthIsOn(t *testing.T) {
 	l.mustRestore(snapshot.Path, agree)
 	if keys := l.keys(0); keys["k1"] != "old" {
 		t.Errorf("restored %v", keys)
+	}
+}
+
+// backup verify restores in the same way, without a bump.
+func TestSnapshotWithItsOwnUsersIsRestored(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.put(0, "k1", "old")
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	client, ctx := l.client(0), l.context()
+	must(client.UserAdd(ctx, "root", "secret"))
+	must(client.UserGrantRole(ctx, "root", "root"))
+	must(client.AuthEnable(ctx))
+	ca, pair, err := pki.OpenClient(l.cluster.PKI.Dir)
+	must(ca, err)
+	config, err := member.TLS(ca, pair)
+	must(config, err)
+	asRoot := func() *clientv3.Client {
+		root, err := clientv3.New(clientv3.Config{Endpoints: client.Endpoints(), TLS: config, Username: "root", Password: "secret", Logger: zap.NewNop()})
+		must(root, err)
+		t.Cleanup(func() { root.Close() })
+		return root
+	}
+	stream, err := asRoot().Snapshot(ctx)
+	must(stream, err)
+	content, err := io.ReadAll(stream)
+	file := filepath.Join(t.TempDir(), "foreign.db")
+	must(nil, errors.Join(err, stream.Close(), os.WriteFile(file, content, 0o600)))
+
+	for _, bump := range []int64{0, bumpRevision} {
+		l.events.reset()
+		report, err := Restore(ctx, l.cluster, l.opts, RestoreOptions{File: file, BumpRevision: bump, AboveKnown: bump > 0, Confirm: agree})
+		if err != nil {
+			l.fatal(err)
+		}
+		if keys := l.keys(0); !report.Status.Healthy || keys["k1"] != "old" {
+			t.Errorf("restored %v: %+v", keys, report.Status)
+		}
+		if notes := strings.Join(l.events.texts(engine.Note), "\n"); !strings.Contains(notes, "gets the role root") || !strings.Contains(notes, "user add kube-apiserver-etcd-client") {
+			t.Errorf("notes: %s", notes)
+		}
+		if status, err := asRoot().AuthStatus(ctx); err != nil || !status.Enabled {
+			t.Errorf("authentication: %v, %v", status, err)
+		}
 	}
 }

@@ -62,6 +62,7 @@ type Restore struct {
 	id       string             // of this restore
 	replaces string             // as in observed.Record
 	begun    observed.Restoring // by the run that this one resumes
+	admitted bool               // Raise has given muster's user the role root
 	scratch  *func()            // removes a File that Raise has made
 	known    *present           // see seen; a pointer, so that the released type stays comparable
 }

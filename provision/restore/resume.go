@@ -79,7 +79,10 @@ func (s *Restore) Resume(ctx context.Context) error {
 		s.begun, s.Before, s.NewCA, s.replaces = begun, begun.Before, begun.NewCA, begun.Replaces
 		s.Report(engine.Note, "resume", "", "resuming the restore that started at "+begun.Begun.Local().Format(time.DateTime))
 	}
-	return nil
+	if s.Adopts { // adopt has added the user to the running cluster
+		return nil
+	}
+	return s.noteUsers()
 }
 
 func (s *Restore) resumes() bool { return s.begun.Snapshot != "" }

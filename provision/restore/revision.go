@@ -19,14 +19,19 @@ import (
 )
 
 // Raise settles the file that is restored: the snapshot with a revision that is higher by so
-// many, and without alarms, which are about members of the old cluster.
+// many, and without alarms, which are about members of the old cluster. If it has authentication,
+// muster's user gets the role root: without it no step could verify the new cluster.
 func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 	s.Margin = nil
 	alarms, err := snapshot.HasAlarms(s.File)
 	if err != nil {
 		return err
 	}
-	if by != 0 || alarms {
+	lockedOut, err := lockoutsIn(s.File)
+	if err != nil {
+		return err
+	}
+	if s.admitted = lockedOut.muster; by != 0 || alarms || s.admitted {
 		if err := s.rewrite(ctx, by); err != nil {
 			return fmt.Errorf("bump the revision of %s: %w", s.Source.File, err)
 		}
@@ -46,6 +51,9 @@ func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
 		err = snapshot.Disarm(ctx, s.File, s.Saved, to)
 	} else {
 		err = snapshot.Bump(ctx, s.File, s.Saved, by, to)
+	}
+	if err == nil && s.admitted {
+		err = admitMuster(to)
 	}
 	if errors.Is(err, syscall.ENOSPC) {
 		err = hint.Add(err, fmt.Sprintf("set TMPDIR to a directory with %s of free space", humanize.IBytes(uint64(s.Saved.Size))))
