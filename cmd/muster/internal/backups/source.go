@@ -15,9 +15,11 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/archive"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/scratch"
+	"muster/provision/shellword"
 	"muster/provision/snapshot"
 )
 
@@ -121,6 +123,9 @@ func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provisio
 		return Opened{}, err
 	}
 	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
+	if command := s.restoreBefore(err); command != "" && s.At == "" { // the command may have no flag --at
+		return Opened{}, hint.Add(err, "muster status shows whether the leader repairs the backup; if the cluster is lost, run: "+command)
+	}
 	if err != nil {
 		return Opened{}, err
 	}
@@ -130,6 +135,24 @@ func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provisio
 		opened.File, opened.Close, err = scratch.Take(state.File)
 	}
 	return opened, err
+}
+
+// lastState matches musterd's hint for a backup whose last objects are missing or damaged.
+var lastState = regexp.MustCompile(`^pass --at (\S+) to restore`)
+
+// restoreBefore returns the command that restores the newest state which an error names; empty if it names none.
+func (s Source) restoreBefore(err error) string {
+	named := lastState.FindStringSubmatch(hint.Of(err))
+	if named == nil {
+		return ""
+	}
+	words := []string{"muster", "restore", "--at", named[1]}
+	for _, given := range [][]string{{"--history", s.History}, {"--identity", s.Identity}, {s.File}} {
+		if given[len(given)-1] != "" {
+			words = append(words, given...)
+		}
+	}
+	return shellword.Join(words...)
 }
 
 func (s Source) encrypted(cluster *inventory.Cluster) bool {
@@ -198,6 +221,9 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 	}
 	want.Choose = choose
 	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
+	if command := s.restoreBefore(err); command != "" {
+		return nil, hint.Add(err, "to restore the newest state before them, run: "+command)
+	}
 	if err != nil {
 		return nil, err
 	}
