@@ -36,8 +36,9 @@ func (a *Adoption) Preflight(ctx context.Context) error {
 // Examine refuses to begin when the members cannot be taken over. It only reads.
 func (a *Adoption) Examine(ctx context.Context) error {
 	for _, h := range a.withOld() {
-		if closed := &h.Facts.Restrictions.Data.Closed; *closed != "" && !h.Unit().IsPod() && isWithin(a.olds[h.Name].DataDir(), *closed) {
-			a.olds[h.Name].closedDir, *closed = *closed, "" // Prepare opens it
+		if closed := h.Facts.Restrictions.Data.Closed; closed != "" && !h.Unit().IsPod() && isWithin(a.olds[h.Name].DataDir(), closed) {
+			a.olds[h.Name].closedDir = closed
+			h.MarkDataOpened() // Prepare opens it
 		}
 	}
 	closes := preflight.PortsExcept(func(s observed.Socket) bool { return strings.Contains(s.Process, "etcd") })

@@ -131,7 +131,7 @@ func writeAdoption(ctx context.Context, h *engine.Host, want observed.Adoption, 
 		return h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Adoption, Mode: 0o644, Owner: "root", Group: "root"}, append(line, '\n'))
 	})
 	if err == nil {
-		h.Facts.Adoption = want
+		h.MarkAdoption(want)
 	}
 	return err
 }

@@ -137,7 +137,9 @@ func forgetAdoption(ctx context.Context, h *engine.Host) error {
 		Label: "remove the records of the adoption", Script: `rm -rf -- "$@"`, Args: []string{h.Want.Paths.Guard, h.Want.Paths.Environment, h.Want.Paths.Restoring, h.Want.Paths.Record, restore.Placed(h), h.Want.Paths.Adoption},
 	})
 	if err == nil {
-		h.Facts.Adoption, h.Facts.Restoring, h.Facts.Record = observed.Adoption{}, observed.Restoring{}, observed.Record{}
+		h.MarkAdoption(observed.Adoption{})
+		h.MarkRestoring(observed.Restoring{})
+		h.MarkRecord(observed.Record{})
 	}
 	return err
 }

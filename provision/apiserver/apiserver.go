@@ -49,7 +49,8 @@ func Look(ctx context.Context, a *engine.Host) (err error) {
 	if a.OnlyCalls {
 		return nil
 	}
-	a.Facts, err = observed.GatherFiles(ctx, a.Remote, a.Want)
+	facts, err := observed.GatherFiles(ctx, a.Remote, a.Want)
+	a.MarkRead(facts)
 	return err
 }
 

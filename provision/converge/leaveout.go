@@ -186,7 +186,8 @@ func (s *State) postponeRestart(h *engine.Host) {
 	}
 	if err := members.MayStop(s.Roster.ID(h), "the restart for its changes"); err != nil {
 		s.postpone(h.Name, err)
-		h.Planned, h.Role, h.Facts.RestartPending = nil, engine.Stays, false
+		h.Planned, h.Role = nil, engine.Stays
+		h.MarkRestartDue(false)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"muster/provision/engine"
@@ -104,8 +103,7 @@ func (s *State) move(ctx context.Context, h *engine.Host) error {
 	if err := observe(ctx, h, h.Want, false); err != nil {
 		return err
 	}
-	h.Facts.DataUnmounted = false // the record still has the former disk
-	h.Facts.Record.LeftAside += strings.Join(left, "\n") + "\n"
+	h.MarkDataMoved(left)
 	for _, do := range []func(context.Context, *engine.Host) error{s.Compare, install.Unit, s.InstallFiles, install.Backup, service.Start, s.Members.Ready.Await} {
 		if err := do(ctx, h); err != nil {
 			return err

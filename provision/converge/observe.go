@@ -64,7 +64,7 @@ func locate(h *engine.Host, look func() error) error {
 	if f.Data == observed.DataFilled || move.Facts.CopyOf != "" || f.DataUnmounted && move.Facts.Data != observed.DataFilled {
 		return nil
 	}
-	h.Facts = move.Facts // the data is lost, or a person has moved it
+	h.MarkRead(move.Facts) // the data is lost, or a person has moved it
 	return useDataDir(h, to, nil)
 }
 
@@ -80,7 +80,8 @@ func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool)
 	if err != nil {
 		return err
 	}
-	h.Facts, h.Serving = facts, serving(h.Want, facts)
+	h.MarkRead(facts)
+	h.Serving = serving(h.Want, facts)
 	if h.Adapt == nil || facts.System == h.Want.System {
 		return nil
 	}

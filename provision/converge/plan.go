@@ -27,7 +27,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 	}
 	for _, h := range s.Hosts {
 		if s.Seen.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
-			h.Facts.RestartPending = true
+			h.MarkRestartDue(true)
 		}
 		if err := s.Compare(ctx, h); err != nil {
 			return err

@@ -130,12 +130,12 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 		if err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(to)), hostdata.Move(dir, to)); err != nil {
 			return err
 		}
-		h.Facts.Data = observed.DataAbsent
+		h.MarkData(observed.DataAbsent)
 	}
 	if err := install.PlannedDataDirectory(ctx, h); err != nil {
 		return err
 	}
-	h.Facts.Unit.Active = "inactive"
+	h.MarkStopped()
 	h.Take(plan.ClearIDs)
 	record := h.Facts.Record
 	record.ClusterID, record.MemberID = "", ""

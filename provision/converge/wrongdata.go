@@ -23,7 +23,7 @@ func (s *State) Isolate(ctx context.Context) error {
 		if err != nil {
 			return engine.OnHost(h.Name, err)
 		}
-		h.Facts.Unit.Active = "inactive"
+		h.MarkStopped()
 		if err := s.disarm(ctx, h); err != nil {
 			return err
 		}

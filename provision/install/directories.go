@@ -40,7 +40,7 @@ func directories(ctx context.Context, h *engine.Host, changes []plan.Change) err
 	}
 	err := h.ChangeByScripts(ctx, scripts)
 	if err == nil && data && h.Facts.Data == observed.DataAbsent {
-		h.Facts.Data = observed.DataEmpty
+		h.MarkData(observed.DataEmpty)
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func markRestart(ctx context.Context, h *engine.Host, path string) error {
 	_, err := h.Remote.Run(ctx, remote.Command{
 		Label: "record that the member must be restarted", Script: `printf '%s\n' "$2" >"$1"`, Args: []string{h.Want.Paths.RestartMark, serving.String()},
 	})
-	h.Facts.RestartPending = err == nil
+	h.MarkRestartDue(err == nil)
 	return err
 }
 

@@ -106,7 +106,7 @@ func importImage(ctx context.Context, h *engine.Host, image string) error {
 		Label: "import the image", Functions: runner.ImageFunctions, Script: `image_import "$1" "$2"`, Args: []string{h.Want.Binaries[i].Path, image},
 	})
 	if err == nil {
-		h.Facts.Images = append(h.Facts.Images, image)
+		h.MarkImage(image)
 	}
 	return err
 }

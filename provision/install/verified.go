@@ -75,6 +75,6 @@ func writeRecord(ctx context.Context, h *engine.Host, want observed.Record) erro
 	if err := h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Record, Mode: 0o644, Owner: "root", Group: "root"}, append(line, '\n')); err != nil {
 		return err
 	}
-	h.Facts.Record = want
+	h.MarkRecord(want)
 	return nil
 }

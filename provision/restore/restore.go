@@ -163,7 +163,7 @@ func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	if state.Aside != "" {
-		h.Facts.Data = observed.DataAbsent
+		h.MarkData(observed.DataAbsent)
 	}
 	state.Moved = true
 	return writeRestoring(ctx, h, state)
@@ -242,7 +242,7 @@ func writeRestoring(ctx context.Context, h *engine.Host, state observed.Restorin
 	if err := h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Restoring, Mode: 0o644, Owner: "root", Group: "root"}, append(line, '\n')); err != nil {
 		return err
 	}
-	h.Facts.Restoring = state
+	h.MarkRestoring(state)
 	return nil
 }
 

@@ -27,11 +27,11 @@ func Start(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return err
 	}
-	started(h)
+	h.MarkStarted()
 	if h.Unit().IsPod() { // the kubelet continues its count
 		countRestarts(ctx, h)
 	} else {
-		h.Facts.Unit.Restarts = 0
+		h.MarkRestarts(0)
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func Restart(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return err
 	}
-	started(h)
+	h.MarkStarted()
 	countRestarts(ctx, h)
 	return nil
 }
@@ -62,17 +62,11 @@ func liftGuard(h *engine.Host) string {
 	return hostdata.LiftGuard(h.Want.Paths.Guard)
 }
 
-// started notes that the member runs with everything that is installed.
-func started(h *engine.Host) {
-	h.Facts.RestartPending, h.Serving = false, h.Want.Member
-	h.Facts.Guard.Refuses = false
-}
-
 // countRestarts remembers how often the member was restarted before, which does not count
 // as a failure of what comes next.
 func countRestarts(ctx context.Context, h *engine.Host) {
 	if now, err := State(ctx, h); err == nil {
-		h.Facts.Unit.Restarts = now.Restarts
+		h.MarkRestarts(now.Restarts)
 	}
 }
 
@@ -91,7 +85,7 @@ func Stop(ctx context.Context, h *engine.Host) error {
 		Label: "stop " + unit, Functions: runner.Functions(h.Want), Script: "unit_stop",
 	})
 	if err == nil {
-		h.Facts.Unit.Active = "inactive"
+		h.MarkStopped()
 	}
 	return err
 }

@@ -57,7 +57,7 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 	s.FindCopy()
 	owner := subject.Of(s.Run).Owner()
 	for _, h := range s.Hosts {
-		h.Facts.Record = owner.Record(subject.Host(h))
+		h.MarkRecord(owner.Record(subject.Host(h)))
 	}
 	cluster := subject.Of(s.Run)
 	for i, err := range failed {
