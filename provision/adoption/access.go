@@ -28,7 +28,7 @@ type access struct {
 }
 
 // readAccess reads the files that the old members use, whether they run or not.
-func (a *Adoption) readAccess(ctx context.Context) (err error) {
+func (a oldCluster) readAccess(ctx context.Context) (err error) {
 	a.access = access{certs: map[string][]byte{}}
 	for _, h := range a.Only(func(h *engine.Host) bool { return a.adoption(h).Cert != "" }) {
 		old := a.adoption(h)
@@ -45,30 +45,30 @@ func (a *Adoption) readAccess(ctx context.Context) (err error) {
 	if a.access.temporary, err = a.PKI.ValidClient(); err == nil {
 		return nil
 	}
-	if a.access.temporary, err = pki.TemporaryClient(a.oldCA(), a.CAKey); err != nil { // checkKey reports it
+	if a.access.temporary, err = pki.TemporaryClient(a.examination().oldCA(), a.CAKey); err != nil { // checkKey reports it
 		a.access.temporary, err = pki.TemporaryClient(nil, nil)
 	}
 	return err
 }
 
-func (a *Adoption) ownClient() pki.Pair {
+func (a oldCluster) ownClient() pki.Pair {
 	if own := a.Bundle.HealthcheckClient; len(own.Cert) > 0 {
 		return own
 	}
 	return a.access.temporary
 }
 
-func (a *Adoption) oldAcceptsOwn() bool {
+func (a oldCluster) oldAcceptsOwn() bool {
 	return len(a.access.ca) == 0 || accepts(a.access.ca, a.access.names, a.ownClient().Cert)
 }
 
 // byCertificate reports whether the old members take the user from muster's certificate.
-func (a *Adoption) byCertificate() bool {
+func (a oldCluster) byCertificate() bool {
 	return a.oldAcceptsOwn() && !a.adoption(a.Hosts[0]).NoCertUsers
 }
 
 // askOld directs later conversations to the old members.
-func (a *Adoption) askOld() {
+func (a oldCluster) askOld() {
 	a.askNew()
 	if !a.oldAcceptsOwn() && len(a.access.ofHost.Cert) > 0 {
 		a.Members.Client = a.access.ofHost
@@ -80,7 +80,7 @@ func (a *Adoption) askOld() {
 }
 
 // askNew directs later conversations to the new members.
-func (a *Adoption) askNew() {
+func (a oldCluster) askNew() {
 	a.Members.CA, a.Members.Client, a.Members.RootPassword = a.Bundle.CA, a.ownClient(), ""
 	if len(a.Members.CA) == 0 { // a configuration needs a root, also for members without TLS
 		a.Members.CA = a.Members.Client.Cert
@@ -96,7 +96,7 @@ func runsNew(h *engine.Host) bool {
 }
 
 // askRunning chooses between askOld and askNew. In a move the two kinds never run at the same time.
-func (a *Adoption) askRunning() {
+func (a oldCluster) askRunning() {
 	if slices.ContainsFunc(a.Hosts, runsNew) && !a.InPlace() {
 		a.askNew()
 	} else {
@@ -105,14 +105,14 @@ func (a *Adoption) askRunning() {
 }
 
 // lacksUser reports whether the new members would refuse muster.
-func (a *Adoption) lacksUser() bool {
+func (a oldCluster) lacksUser() bool {
 	proved := a.byCertificate() && a.RootPassword == ""
 	return a.rights.Authenticates && !a.rights.MusterIsRoot && !proved
 }
 
 // AddUser gives muster's certificate the role root, if the cluster has authentication.
 func (a *Adoption) AddUser(ctx context.Context) error {
-	if !a.lacksUser() {
+	if !a.oldCluster().lacksUser() {
 		return nil
 	}
 	c, err := a.Members.Converse()
@@ -120,7 +120,7 @@ func (a *Adoption) AddUser(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	client, err := c.ClientOf(a.answering()[0])
+	client, err := c.ClientOf(a.oldCluster().answering()[0])
 	if err != nil {
 		return err
 	}
@@ -138,6 +138,6 @@ func (a *Adoption) AddUser(ctx context.Context) error {
 }
 
 // answering returns the hosts whose members had a leader in the survey.
-func (a *Adoption) answering() []*engine.Host {
+func (a oldCluster) answering() []*engine.Host {
 	return a.Only(func(h *engine.Host) bool { return a.Roster.Views[h.Name].Leader != 0 })
 }

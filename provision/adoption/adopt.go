@@ -86,7 +86,7 @@ func (a *Adoption) Look(ctx context.Context, h *engine.Host) error {
 }
 
 // inPlace says that the host's new member uses the old one's data.
-func (a *Adoption) inPlace(h *engine.Host) bool {
+func (a oldCluster) inPlace(h *engine.Host) bool {
 	if h.Facts.Adoption != (observed.Adoption{}) {
 		return h.Facts.Adoption.InPlace
 	}
@@ -101,7 +101,7 @@ func (a *Adoption) inPlace(h *engine.Host) bool {
 
 // InPlace says that all of them do.
 func (a *Adoption) InPlace() bool {
-	return !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return !a.inPlace(h) })
+	return !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return !a.oldCluster().inPlace(h) })
 }
 
 // IsOver reports whether all hosts were taken over already, and nothing is left to do.
@@ -112,7 +112,7 @@ func (a *Adoption) IsOver() bool {
 }
 
 // begun reports whether an earlier run has stopped members, or may have.
-func (a *Adoption) begun() bool {
+func (a oldCluster) begun() bool {
 	return slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Adoption != (observed.Adoption{}) })
 }
 
@@ -125,23 +125,23 @@ func (a *Adoption) Survey(ctx context.Context) error {
 	if err != nil {
 		return engine.Local(err)
 	}
-	if err := a.checkCA(bundle.CA); err != nil {
+	if err := a.examination().checkCA(bundle.CA); err != nil {
 		return err
 	}
 	a.Identify(bundle)
-	if err := a.findKey(ctx); err != nil {
+	if err := a.examination().findKey(ctx); err != nil {
 		return err
 	}
-	if err := a.readAccess(ctx); err != nil {
+	if err := a.oldCluster().readAccess(ctx); err != nil {
 		return err
 	}
-	a.askRunning()
+	a.oldCluster().askRunning()
 	if err := a.Ask(ctx, a.Hosts); err != nil {
 		return err
 	}
 	bootstraps := map[string]desired.Bootstrap{}
 	for _, h := range a.Hosts {
-		if !a.inPlace(h) {
+		if !a.oldCluster().inPlace(h) {
 			continue // it creates a cluster, whatever a run that was undone has told it
 		}
 		own, known := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
@@ -159,7 +159,7 @@ func (a *Adoption) MakeCertificates(ctx context.Context) error {
 	if err := a.State.MakeCertificates(ctx); err != nil {
 		return err
 	}
-	a.askRunning()
+	a.oldCluster().askRunning()
 	if err := a.CompareAll(ctx); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (a *Adoption) MakeCertificates(ctx context.Context) error {
 }
 
 // adoption is what the host remembers, or will, of its old member.
-func (a *Adoption) adoption(h *engine.Host) observed.Adoption {
+func (a oldCluster) adoption(h *engine.Host) observed.Adoption {
 	if h.Facts.Adoption != (observed.Adoption{}) {
 		return h.Facts.Adoption
 	}
@@ -193,16 +193,30 @@ func (a *Adoption) adoption(h *engine.Host) observed.Adoption {
 }
 
 // withOld returns the hosts on which an etcd was found.
-func (a *Adoption) withOld() []*engine.Host {
+func (a oldCluster) withOld() []*engine.Host {
 	return a.Only(func(h *engine.Host) bool { return a.olds[h.Name] != nil })
 }
 
 // isMember reports whether an entry of the member list is that of a host. After a restore by hand
 // it can have any peer URL.
-func (a *Adoption) isMember(h *engine.Host, l plan.Listed) bool {
+func (a oldCluster) isMember(h *engine.Host, l plan.Listed) bool {
 	if slices.Contains(l.PeerURLs, h.Want.Member.PeerURL) {
 		return true
 	}
 	old := a.olds[h.Name]
 	return !a.inPlace(h) && (a.Roster.Views[h.Name].MemberID == l.ID || slices.Contains(l.PeerURLs, h.Facts.Adoption.PeerURL) || old != nil && slices.Contains(l.PeerURLs, old.PeerURL()))
 }
+
+// The parts of Adoption behind its exported methods.
+type (
+	// oldCluster knows the old members, and asks them.
+	oldCluster struct{ *Adoption }
+	// examination finds what stands against the adoption or its undo.
+	examination struct{ *Adoption }
+	// transfer hands the data from the old members to the new ones, or back.
+	transfer struct{ *Adoption }
+)
+
+func (a *Adoption) oldCluster() oldCluster   { return oldCluster{a} }
+func (a *Adoption) examination() examination { return examination{a} }
+func (a *Adoption) transfer() transfer       { return transfer{a} }

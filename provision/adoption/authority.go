@@ -13,8 +13,8 @@ import (
 )
 
 // whyNewCA says why the clients cannot keep their settings; empty if they can.
-func (a *Adoption) whyNewCA() string {
-	for _, h := range a.withOld() {
+func (a examination) whyNewCA() string {
+	for _, h := range a.oldCluster().withOld() {
 		switch old := a.olds[h.Name]; {
 		case !strings.HasPrefix(old.ClientURL(), "https:"):
 			return "etcd serves its clients without TLS, and muster installs only TLS"
@@ -31,33 +31,33 @@ func (a *Adoption) whyNewCA() string {
 }
 
 // clientsChange is the consequence of whyNewCA.
-func (a *Adoption) clientsChange() string {
+func (a examination) clientsChange() string {
 	return fmt.Sprintf("%s: each client stops working until it has the URL %s and new certificates", a.whyNewCA(), a.Hosts[0].ClientURL())
 }
 
 // CheckConsent refuses to lock the clients out unless the operator has allowed it.
 func (a *Adoption) CheckConsent(context.Context) error {
 	problems := &preflight.Error{}
-	if a.whyNewCA() != "" && !a.NewCA && !a.begun() {
-		problems.Add(a.Cluster.Name, a.clientsChange(), "pass --new-ca to accept that")
+	if a.examination().whyNewCA() != "" && !a.NewCA && !a.oldCluster().begun() {
+		problems.Add(a.Cluster.Name, a.examination().clientsChange(), "pass --new-ca to accept that")
 	}
 	return problems.OrNil()
 }
 
 // checkCA makes sure that the hosts, and the workstation if it has a CA, trust the same CA:
 // with two of them there are two clusters.
-func (a *Adoption) checkCA(own []byte) error {
+func (a examination) checkCA(own []byte) error {
 	if a.whyNewCA() != "" {
 		return nil
 	}
 	first, whose := own, a.Cluster.PKI.Dir
 	problems := &preflight.Error{}
-	for _, h := range a.withOld() {
+	for _, h := range a.oldCluster().withOld() {
 		ca := a.olds[h.Name].CACert
 		if len(first) == 0 {
 			first, whose = ca, h.Name
 		}
-		if !sharesCA(first, ca) && !a.begun() && !a.Undoes {
+		if !sharesCA(first, ca) && !a.oldCluster().begun() && !a.Undoes {
 			problems.Add(h.Name, fmt.Sprintf("etcd on this host trusts a different CA than %s, so they belong to different clusters", whose), "adopt each cluster with its own inventory and pki.dir")
 		}
 	}
@@ -65,11 +65,11 @@ func (a *Adoption) checkCA(own []byte) error {
 }
 
 // findKey looks on the hosts for the key that belongs to the CA.
-func (a *Adoption) findKey(ctx context.Context) error {
+func (a examination) findKey(ctx context.Context) error {
 	if a.whyNewCA() != "" || a.IsOver() {
 		return nil
 	}
-	for _, h := range a.withOld() {
+	for _, h := range a.oldCluster().withOld() {
 		old := a.olds[h.Name]
 		files, err := h.ReadSecret(ctx, "look for the CA key", old.keyFiles)
 		if err != nil {
@@ -89,7 +89,7 @@ func (a *Adoption) findKey(ctx context.Context) error {
 }
 
 // checkKey examines whether muster can create the certificates.
-func (a *Adoption) checkKey(problems *preflight.Error) {
+func (a examination) checkKey(problems *preflight.Error) {
 	const fix = "pass the key with --ca-key; if it is lost, pass --new-ca, with which each client needs new certificates"
 	switch key, err := a.PKI.HasKey(); {
 	case err != nil:
@@ -104,8 +104,8 @@ func (a *Adoption) checkKey(problems *preflight.Error) {
 	}
 }
 
-func (a *Adoption) oldCA() []byte {
-	if hosts := a.withOld(); len(hosts) > 0 {
+func (a examination) oldCA() []byte {
+	if hosts := a.oldCluster().withOld(); len(hosts) > 0 {
 		return a.olds[hosts[0].Name].CACert
 	}
 	return nil
@@ -121,10 +121,10 @@ func (a *Adoption) ImportCA(ctx context.Context) error {
 	if there || a.Cluster.PKI.External {
 		return nil
 	}
-	if err := a.Share(ctx); err != nil || a.whyNewCA() != "" {
+	if err := a.Share(ctx); err != nil || a.examination().whyNewCA() != "" {
 		return err
 	}
-	made, err := a.PKI.Import(ctx, a.oldCA(), a.CAKey)
+	made, err := a.PKI.Import(ctx, a.examination().oldCA(), a.CAKey)
 	if err != nil {
 		return engine.Local(err)
 	}

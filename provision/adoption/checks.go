@@ -35,7 +35,7 @@ func (a *Adoption) Preflight(ctx context.Context) error {
 
 // Examine refuses to begin when the members cannot be taken over. It only reads.
 func (a *Adoption) Examine(ctx context.Context) error {
-	for _, h := range a.withOld() {
+	for _, h := range a.oldCluster().withOld() {
 		if closed := h.Facts.Restrictions.Data.Closed; closed != "" && !h.Unit().IsPod() && isWithin(a.olds[h.Name].DataDir(), closed) {
 			a.olds[h.Name].closedDir = closed
 			h.MarkDataOpened() // Prepare opens it
@@ -44,20 +44,20 @@ func (a *Adoption) Examine(ctx context.Context) error {
 	closes := preflight.PortsExcept(func(s observed.Socket) bool { return strings.Contains(s.Process, "etcd") })
 	problems, err := preflight.Examiner{Run: a.Run, Store: a.PKI}.Examine(a.Hosts,
 		preflight.Returning, preflight.Privilege, preflight.Machine, preflight.Kubelet, preflight.Clock,
-		preflight.AsRoot(a.checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.checkOldData, a.checkWayBack, a.checkIdentity)),
+		preflight.AsRoot(a.examination().checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.examination().checkOldData, a.examination().checkWayBack, a.examination().checkIdentity)),
 	)
 	if err != nil {
 		return err
 	}
 	if len(problems.Problems) == 0 {
-		a.checkMembers(problems)
+		a.examination().checkMembers(problems)
 	}
-	if len(problems.Problems) == 0 && !a.begun() {
-		a.checkKey(problems)
-		a.checkClient(problems)
+	if len(problems.Problems) == 0 && !a.oldCluster().begun() {
+		a.examination().checkKey(problems)
+		a.examination().checkClient(problems)
 	}
-	if len(problems.Problems) == 0 && !a.begun() {
-		if err := a.checkHandover(ctx, problems); err != nil {
+	if len(problems.Problems) == 0 && !a.oldCluster().begun() {
+		if err := a.examination().checkHandover(ctx, problems); err != nil {
 			return err
 		}
 	}
@@ -65,7 +65,7 @@ func (a *Adoption) Examine(ctx context.Context) error {
 }
 
 // checkHost makes checks on hosts that have an etcd, or a record of one.
-func (a *Adoption) checkHost(checks ...preflight.Check) preflight.Check {
+func (a examination) checkHost(checks ...preflight.Check) preflight.Check {
 	return func(e *preflight.Exam) error {
 		moved := func(h *engine.Host) bool { return h.Facts.Adoption.Done && !h.Facts.Adoption.InPlace }
 		if e.Facts.Adoption == (observed.Adoption{}) && slices.ContainsFunc(a.Hosts, moved) {
@@ -81,12 +81,12 @@ func (a *Adoption) checkHost(checks ...preflight.Check) preflight.Check {
 }
 
 // checkOldData examines whether the new member can use or receive the data.
-func (a *Adoption) checkOldData(e *preflight.Exam) error {
+func (a examination) checkOldData(e *preflight.Exam) error {
 	old, dir, first := a.olds[e.Name], e.Want.Member.DataDir, a.Hosts[0]
-	if a.inPlace(e.Host) != a.inPlace(first) {
+	if a.oldCluster().inPlace(e.Host) != a.oldCluster().inPlace(first) {
 		e.Problem(fmt.Sprintf("this host and %s do not agree: one keeps its data directory, and the other moves its data", first.Name), "set the same dataDir for all hosts")
 	}
-	if !a.inPlace(e.Host) {
+	if !a.oldCluster().inPlace(e.Host) {
 		if old == nil || old.DataDir() != dir {
 			_, _ = preflight.Mounted(e), preflight.OwnData(e)
 		}
@@ -120,9 +120,9 @@ func (a *Adoption) checkOldData(e *preflight.Exam) error {
 
 // checkIdentity examines whether the host's member is the one of the inventory and belongs to the
 // cluster.
-func (a *Adoption) checkIdentity(e *preflight.Exam) error {
+func (a examination) checkIdentity(e *preflight.Exam) error {
 	old, now, want := a.olds[e.Name], a.Roster, e.Want.Member
-	if old != nil && !e.Facts.Adoption.Done && !old.fits(e.Host.Host, a.inPlace(e.Host)) {
+	if old != nil && !e.Facts.Adoption.Done && !old.fits(e.Host.Host, a.oldCluster().inPlace(e.Host)) {
 		e.Problem(fmt.Sprintf("etcd on this host uses %s and %s, but the inventory says %s and %s", old.ClientURL(), old.PeerURL(), want.ClientURL, want.PeerURL),
 			fmt.Sprintf("set internalAddress: %s and server: {clientPort: %d, peerPort: %d}", old.InternalAddress(e.Address), old.ClientPort(), old.PeerPort()))
 		return nil
@@ -141,7 +141,7 @@ func (a *Adoption) checkIdentity(e *preflight.Exam) error {
 			}
 		}
 	}
-	isListed := slices.ContainsFunc(now.Members, func(l plan.Listed) bool { return a.isMember(e.Host, l) })
+	isListed := slices.ContainsFunc(now.Members, func(l plan.Listed) bool { return a.oldCluster().isMember(e.Host, l) })
 	if len(now.Members) > 0 && !isListed {
 		e.Problem(fmt.Sprintf("the cluster has no member at %s: the member on this host was removed, or belongs to another cluster", want.PeerURL), "remove the host from the inventory")
 	}
@@ -149,9 +149,9 @@ func (a *Adoption) checkIdentity(e *preflight.Exam) error {
 }
 
 // checkMembers examines the cluster as a whole.
-func (a *Adoption) checkMembers(problems *preflight.Error) {
+func (a examination) checkMembers(problems *preflight.Error) {
 	for _, l := range a.Roster.Members {
-		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.isMember(h, l) }) {
+		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.oldCluster().isMember(h, l) }) {
 			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")), "add it to the inventory, or remove the member first")
 		}
 		if l.Learner {
@@ -161,10 +161,10 @@ func (a *Adoption) checkMembers(problems *preflight.Error) {
 }
 
 // checkHandover examines whether the members give muster all their data.
-func (a *Adoption) checkHandover(ctx context.Context, problems *preflight.Error) error {
+func (a examination) checkHandover(ctx context.Context, problems *preflight.Error) error {
 	seen, err := a.readHandover(ctx)
 	a.rights = seen.Rights
-	alive, members := len(a.answering()), max(len(a.Roster.Members), len(a.Hosts))
+	alive, members := len(a.oldCluster().answering()), max(len(a.Roster.Members), len(a.Hosts))
 	if alive <= members/2 && !seen.Denied && !seen.WrongPassword {
 		problems.Add(a.Cluster.Name, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, so the cluster cannot be taken over", alive, members), "start etcd on the other hosts first")
 	} else if refusal := seen.Refusal(); refusal != nil {
@@ -174,12 +174,12 @@ func (a *Adoption) checkHandover(ctx context.Context, problems *preflight.Error)
 }
 
 // checkWayBack examines whether the old member could be started again.
-func (a *Adoption) checkWayBack(e *preflight.Exam) error {
+func (a examination) checkWayBack(e *preflight.Exam) error {
 	overwrites := func(name string) bool {
 		return slices.ContainsFunc(e.Want.Files, func(f desired.File) bool { return f.Path == name })
 	}
 	switch old := a.olds[e.Name]; {
-	case old == nil || a.begun():
+	case old == nil || a.oldCluster().begun():
 	case old.on("force-new-cluster") && len(a.Hosts) > 1:
 		e.Problem("etcd has force-new-cluster, so it would leave the cluster if muster had to start it again", "remove that setting from "+old.Source+", and restart this member")
 	case a.whyNewCA() != "" && (overwrites(old.CA()) || overwrites(old.Flags["cert-file"])),

@@ -19,8 +19,8 @@ import (
 )
 
 // readHandover asks the running members for what a snapshot would need, or leave behind.
-func (a *Adoption) readHandover(ctx context.Context) (diagnosis.Handover, error) {
-	seen := diagnosis.Handover{Returns: a.Undoes, HasPassword: a.RootPassword != "", ByCertificate: a.byCertificate()}
+func (a examination) readHandover(ctx context.Context) (diagnosis.Handover, error) {
+	seen := diagnosis.Handover{Returns: a.Undoes, HasPassword: a.RootPassword != "", ByCertificate: a.oldCluster().byCertificate()}
 	members := *a.Members
 	members.RootPassword = a.RootPassword // an undo must know that it is right before it needs it
 	c, err := members.Converse()
@@ -28,7 +28,7 @@ func (a *Adoption) readHandover(ctx context.Context) (diagnosis.Handover, error)
 		return seen, err
 	}
 	defer c.Close()
-	hosts := a.answering()
+	hosts := a.oldCluster().answering()
 	if len(hosts) == 0 { // newer members tell their status only to a user
 		hosts = a.Only(func(h *engine.Host) bool { return membership.IsListening(ctx, h, h.Serving.ClientURL) })
 	}
@@ -45,12 +45,12 @@ func (a *Adoption) readHandover(ctx context.Context) (diagnosis.Handover, error)
 	return seen, a.readV2(ctx, &seen)
 }
 
-func (a *Adoption) readV2(ctx context.Context, into *diagnosis.Handover) error {
+func (a examination) readV2(ctx context.Context, into *diagnosis.Handover) error {
 	config, err := member.TLS(a.Members.CA, a.Members.Client)
 	if err != nil || a.DropV2 || a.InPlace() {
 		return err
 	}
-	for _, h := range a.answering() {
+	for _, h := range a.oldCluster().answering() {
 		flags, address := h.Server.Flags, h.Serving.ClientURL
 		if old := a.olds[h.Name]; old != nil && !runsNew(h) {
 			flags, address = old.Flags, old.httpURL()
@@ -70,7 +70,7 @@ func (a *Adoption) readV2(ctx context.Context, into *diagnosis.Handover) error {
 }
 
 // recheckV2 finds v2 keys that were written since the checks. The seal does not block those.
-func (a *Adoption) recheckV2(ctx context.Context) error {
+func (a examination) recheckV2(ctx context.Context) error {
 	var seen diagnosis.Handover
 	if err := a.readV2(ctx, &seen); err != nil {
 		return err
@@ -105,8 +105,8 @@ func (a *Adoption) CheckReturn(ctx context.Context) error {
 			problems.Add(h.Name, "the certificate "+old.Cert+" of the old etcd has expired", "renew it with the tool that has created it")
 		}
 	}
-	a.checkClient(problems)
-	seen, err := a.readHandover(ctx)
+	a.examination().checkClient(problems)
+	seen, err := a.examination().readHandover(ctx)
 	if err != nil {
 		return err
 	}
@@ -116,9 +116,9 @@ func (a *Adoption) CheckReturn(ctx context.Context) error {
 	return problems.OrNil()
 }
 
-func (a *Adoption) checkClient(problems *preflight.Error) {
-	if len(problems.Problems) == 0 && !a.oldAcceptsOwn() && len(a.access.ofHost.Cert) == 0 {
-		old := a.adoption(a.Hosts[0])
+func (a examination) checkClient(problems *preflight.Error) {
+	if len(problems.Problems) == 0 && !a.oldCluster().oldAcceptsOwn() && len(a.access.ofHost.Cert) == 0 {
+		old := a.oldCluster().adoption(a.Hosts[0])
 		problems.Add(a.Hosts[0].Name, errNoClient.Error(), "put one at "+old.ClientCert+", and its key at "+old.ClientKey)
 	}
 }

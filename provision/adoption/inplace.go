@@ -37,7 +37,7 @@ func (a *Adoption) TakeOver(ctx context.Context) error {
 	now := c.Ask(ctx, a.Hosts)
 	slices.SortStableFunc(order, func(x, y *engine.Host) int { return down(now, y) - down(now, x) })
 	for i, h := range order {
-		if err := a.takeOver(ctx, c, h); err != nil {
+		if err := a.transfer().takeOver(ctx, c, h); err != nil {
 			if i > 0 {
 				err = converge.Stopped(err, i, len(order)-i)
 			}
@@ -54,11 +54,11 @@ func down(now membership.Roster, h *engine.Host) int {
 	return 0
 }
 
-func (a *Adoption) takeOver(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
+func (a transfer) takeOver(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
 	if _, err := c.PrepareStop(ctx, h); err != nil {
 		return err
 	}
-	adoption := a.adoption(h)
+	adoption := a.oldCluster().adoption(h)
 	if err := writeAdoption(ctx, h, adoption, "recorded how to start the old etcd in "+h.Want.Paths.Adoption); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (a *Adoption) takeOver(ctx context.Context, c *membership.Conversation, h *
 }
 
 // succeed stops the old member and starts the new one with its data.
-func (a *Adoption) succeed(ctx context.Context, h *engine.Host, old observed.Adoption) error {
+func (a transfer) succeed(ctx context.Context, h *engine.Host, old observed.Adoption) error {
 	if err := stopOld(ctx, h, old); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func writeAdoption(ctx context.Context, h *engine.Host, want observed.Adoption, 
 }
 
 // awaitOld waits until the old members that were started again have a leader.
-func (a *Adoption) awaitOld(ctx context.Context, c *membership.Conversation) error {
+func (a transfer) awaitOld(ctx context.Context, c *membership.Conversation) error {
 	return c.Until(ctx, "wait for the old members", func(ctx context.Context) error {
 		now := c.Ask(ctx, a.Hosts)
 		var missing []string

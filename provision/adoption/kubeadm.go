@@ -14,7 +14,7 @@ import (
 // adoption or for its undoing. It only reads.
 func (a *Adoption) PlanKubeadm(undo bool) func(context.Context) error {
 	return func(ctx context.Context) error {
-		nodes := a.Only(func(h *engine.Host) bool { return a.adoption(h).Installer == string(found.Kubeadm) })
+		nodes := a.Only(func(h *engine.Host) bool { return a.oldCluster().adoption(h).Installer == string(found.Kubeadm) })
 		a.kubeadm = kube.AdoptedKubeadm(a.Cluster, nodes)
 		if undo {
 			a.kubeadm = kube.ReturnedKubeadm(nodes)

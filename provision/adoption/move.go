@@ -23,7 +23,7 @@ import (
 func isSealed(alarms []string) bool { return slices.ContainsFunc(alarms, seal.Is) }
 
 // moveDir is where the snapshots of a move are kept on the workstation.
-func (a *Adoption) moveDir() string { return a.Members.BackupDir("adopt") }
+func (a transfer) moveDir() string { return a.Members.BackupDir("adopt") }
 
 // Resume finds the snapshot of an earlier run that has stopped members, or was
 // about to. When the old members serve again and take writes, that snapshot is
@@ -42,14 +42,14 @@ func (a *Adoption) Resume(ctx context.Context) error {
 	if sum == "" {
 		return nil
 	}
-	if a.moved() == 0 {
+	if a.transfer().moved() == 0 {
 		for _, v := range a.Roster.Views {
 			if !isSealed(v.Errors) {
-				return a.forget(ctx)
+				return a.transfer().forget(ctx)
 			}
 		}
 	}
-	path := filepath.Join(a.moveDir(), sum+".db")
+	path := filepath.Join(a.transfer().moveDir(), sum+".db")
 	contents, err := snapshot.Check(ctx, path)
 	if err != nil {
 		return engine.Local(hint.Add(fmt.Errorf("cannot resume the adoption without its snapshot: %w", err), undoHint))
@@ -57,18 +57,18 @@ func (a *Adoption) Resume(ctx context.Context) error {
 	if contents.SHA256 != sum {
 		return engine.Local(hint.Add(fmt.Errorf("cannot resume the adoption: %s is not its snapshot", path), undoHint))
 	}
-	return a.moves(path, contents)
+	return a.transfer().moves(path, contents)
 }
 
 const undoHint = "put the file back, or run muster adopt --undo to return to the old members"
 
 // moved is how many hosts have begun with the snapshot.
-func (a *Adoption) moved() int {
+func (a transfer) moved() int {
 	return len(a.Only(func(h *engine.Host) bool { return h.Facts.Restoring.Moved || h.Facts.Adoption.Done }))
 }
 
 // forget drops the snapshot of an earlier run from the records of the hosts.
-func (a *Adoption) forget(ctx context.Context) error {
+func (a transfer) forget(ctx context.Context) error {
 	return a.On(a.Hosts, func(h *engine.Host) error {
 		adoption := h.Facts.Adoption
 		adoption.Snapshot, adoption.Revision = "", 0
@@ -82,7 +82,7 @@ func (a *Adoption) forget(ctx context.Context) error {
 	})
 }
 
-func (a *Adoption) moves(path string, contents snapshot.Contents) error {
+func (a transfer) moves(path string, contents snapshot.Contents) error {
 	sum, err := snapshot.FileSum(path)
 	if err != nil {
 		return engine.Local(err)
@@ -111,17 +111,17 @@ func (a *Adoption) Seal(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	path, contents, err := a.sealAndSave(ctx, c)
+	path, contents, err := a.transfer().sealAndSave(ctx, c)
 	if err != nil {
 		return err
 	}
-	return a.moves(path, contents)
+	return a.transfer().moves(path, contents)
 }
 
 // sealAndSave has all members refuse writes and saves a snapshot that has every
 // write; the file is named by its checksum, by which an interrupted run finds it
 // again.
-func (a *Adoption) sealAndSave(ctx context.Context, c *membership.Conversation) (path string, contents snapshot.Contents, err error) {
+func (a transfer) sealAndSave(ctx context.Context, c *membership.Conversation) (path string, contents snapshot.Contents, err error) {
 	a.sealedAt = time.Now()
 	if err := seal.Raise(ctx, c, a.Hosts...); err != nil {
 		return "", contents, fmt.Errorf("block writes on the members: %w", err)
@@ -148,7 +148,7 @@ func (a *Adoption) sealAndSave(ctx context.Context, c *membership.Conversation) 
 // Note records on the host what its new member begins with, before the old one
 // is stopped.
 func (a *Adoption) Note(ctx context.Context, h *engine.Host) error {
-	adoption := a.adoption(h)
+	adoption := a.oldCluster().adoption(h)
 	if adoption.Done {
 		return nil
 	}
@@ -174,11 +174,11 @@ func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error { return a.to
 func (a *Adoption) Stop(ctx context.Context) error {
 	old := a.Only(func(h *engine.Host) bool { return !h.Facts.Adoption.Done && !h.Facts.Restoring.Moved })
 	if len(old) == len(a.Hosts) {
-		if err := a.recheckV2(ctx); err != nil {
+		if err := a.examination().recheckV2(ctx); err != nil {
 			return err
 		}
 	}
-	a.askNew()
+	a.oldCluster().askNew()
 	return a.On(old, func(h *engine.Host) error { return stopOld(ctx, h, h.Facts.Adoption) })
 }
 
@@ -189,10 +189,10 @@ func (a *Adoption) Compare(ctx context.Context) error {
 	if slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Adoption.Done }) {
 		return nil // an earlier run has, and writes are taken since
 	}
-	return a.compare(ctx, "the new members have the same data as the old ones: revision %d, %d keys")
+	return a.transfer().compare(ctx, "the new members have the same data as the old ones: revision %d, %d keys")
 }
 
-func (a *Adoption) compare(ctx context.Context, outcome string) error {
+func (a transfer) compare(ctx context.Context, outcome string) error {
 	c, err := a.Members.Converse()
 	if err != nil {
 		return err
@@ -224,7 +224,7 @@ type state struct {
 }
 
 // stateOf asks the first of some hosts whose member answers. Writes must be blocked.
-func (a *Adoption) stateOf(ctx context.Context, c *membership.Conversation, hosts ...*engine.Host) (s state, err error) {
+func (a transfer) stateOf(ctx context.Context, c *membership.Conversation, hosts ...*engine.Host) (s state, err error) {
 	err = c.Until(ctx, "read the revision and the number of keys", func(ctx context.Context) error {
 		failed := membership.ErrNoMember
 		for _, h := range hosts {
@@ -259,15 +259,15 @@ func (a *Adoption) Unseal(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	if sealed, err := a.anySealed(ctx); err == nil && !sealed {
+	if sealed, err := a.transfer().anySealed(ctx); err == nil && !sealed {
 		a.Members.Ready.Blocked = false
 		return nil
 	}
-	return a.unseal(ctx, c, "new")
+	return a.transfer().unseal(ctx, c, "new")
 }
 
 // unseal lets the members take writes, the old or the new ones as is said.
-func (a *Adoption) unseal(ctx context.Context, c *membership.Conversation, which string) error {
+func (a transfer) unseal(ctx context.Context, c *membership.Conversation, which string) error {
 	if err := seal.Lift(ctx, c, a.Hosts...); err != nil {
 		return fmt.Errorf("allow writes on the %s members: %w", which, err)
 	}
@@ -292,7 +292,7 @@ func (a *Adoption) unseal(ctx context.Context, c *membership.Conversation, which
 
 // anySealed says whether a member refuses writes; the error, that one does not
 // answer.
-func (a *Adoption) anySealed(ctx context.Context) (bool, error) {
+func (a transfer) anySealed(ctx context.Context) (bool, error) {
 	for _, h := range a.Hosts {
 		status, err := a.Members.Status(ctx, h)
 		if err != nil {

@@ -78,7 +78,7 @@ func (a *Adoption) ConfirmReturn(ask func(context.Context, Takeover) (bool, erro
 		}
 		t := a.Describe()
 		t.Returns, t.Warnings, t.Dropped, t.NewCA = true, nil, nil, false
-		if old := a.adoption(a.Hosts[0]); old.ClientURL != "" && !sharesCA(a.access.ca, a.Bundle.CA) {
+		if old := a.oldCluster().adoption(a.Hosts[0]); old.ClientURL != "" && !sharesCA(a.access.ca, a.Bundle.CA) {
 			t.Warnings = []string{"each client needs its URL and its certificates from before the adoption again"}
 		}
 		ok, err := ask(ctx, t)
@@ -98,17 +98,17 @@ func (a *Adoption) Describe() Takeover {
 	if a.Hosts[0].Server.Binary != "" {
 		t.Server = "etcd"
 	}
-	t.Kubeadm, t.Warnings, t.Dropped, t.NewCA = a.kubeadmChange, a.changes(), a.dropped(), a.whyNewCA() != ""
-	if a.adoption(a.Hosts[0]).Installer == string(found.Kubespray) {
+	t.Kubeadm, t.Warnings, t.Dropped, t.NewCA = a.kubeadmChange, a.examination().changes(), a.examination().dropped(), a.examination().whyNewCA() != ""
+	if a.oldCluster().adoption(a.Hosts[0]).Installer == string(found.Kubespray) {
 		t.Warnings = append(t.Warnings, "kubespray installs and enables "+found.UnitName+" at each run; after the adoption "+takeover.KubesprayAdvice)
 	}
 	for _, h := range a.Hosts {
-		for _, loss := range a.losses(h) {
+		for _, loss := range a.examination().losses(h) {
 			t.Warnings = append(t.Warnings, h.Name+": "+loss)
 		}
 		v := a.Roster.Views[h.Name]
 		t.Bytes = max(t.Bytes, v.DBSize)
-		adoption := a.adoption(h)
+		adoption := a.oldCluster().adoption(h)
 		source := adoption.Unit
 		if source == "" {
 			source = adoption.Manifest
@@ -129,7 +129,7 @@ func (a *Adoption) CheckProgram(ctx context.Context, h *engine.Host) error {
 	}
 	v, known := a.Roster.Views[h.Name]
 	_, text, isEtcd := strings.Cut(result.Stdout, "etcd Version: ")
-	if !isEtcd || !known || !a.inPlace(h) {
+	if !isEtcd || !known || !a.oldCluster().inPlace(h) {
 		return nil
 	}
 	fresh, err := semver.NewVersion(strings.Fields(text)[0])

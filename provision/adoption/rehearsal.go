@@ -48,7 +48,7 @@ const (
 // CheckRehearsal refuses a cluster that has no move to musterd ahead of it.
 func (a *Adoption) CheckRehearsal(context.Context) error {
 	switch {
-	case a.begun() || len(a.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) > 0:
+	case a.oldCluster().begun() || len(a.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) > 0:
 		return engine.Local(hint.Add(errors.New("there is nothing to rehearse: muster operates this cluster, or has begun to adopt it"), "run muster status"))
 	case len(a.Only(func(h *engine.Host) bool { return h.Server.Binary != "" })) > 0:
 		return engine.Local(hint.Add(errors.New("a rehearsal tries the move to musterd, but the inventory names another server"), "remove server.binary, or pass the hosts to muster adopt --rehearse"))
@@ -77,11 +77,11 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 		return nil, err
 	}
 	saving := time.Since(begun)
-	old, err := a.hashOfSource(ctx, saved)
+	old, err := a.examination().hashOfSource(ctx, saved)
 	if err != nil {
 		return nil, err
 	}
-	r := &Rehearsal{Takeover: a.Describe(), Dropped: a.dropped(), Revision: saved.Revision, Keys: int64(saved.Keys), SnapshotBytes: saved.Size, SaveSeconds: saving.Seconds()}
+	r := &Rehearsal{Takeover: a.Describe(), Dropped: a.examination().dropped(), Revision: saved.Revision, Keys: int64(saved.Keys), SnapshotBytes: saved.Size, SaveSeconds: saving.Seconds()}
 	server := takeover.Rehearsal{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags), Client: a.Members.Client, RootPassword: a.RootPassword}
 	a.Report(engine.Note, "rehearsal", "", "loading the snapshot into musterd on this workstation")
 	started := time.Now()
@@ -107,7 +107,7 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 
 // hashOfSource asks the member that has sent a snapshot for its hash at that revision. It returns
 // nil if the revision is compacted.
-func (a *Adoption) hashOfSource(ctx context.Context, saved *snapshot.Saved) (*clientv3.HashKVResponse, error) {
+func (a examination) hashOfSource(ctx context.Context, saved *snapshot.Saved) (*clientv3.HashKVResponse, error) {
 	c, err := a.Members.Converse()
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ import (
 // over from, with every write that the new ones have taken: the same move, the
 // other way round. Each host records how far it has come, so that a run that was
 // killed is repeated.
-func (a *Adoption) returnAll(ctx context.Context) error {
+func (a transfer) returnAll(ctx context.Context) error {
 	returned := slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Adoption.Returned })
 	forgotten := func(h *engine.Host) bool { return returned && h.Facts.Adoption == (observed.Adoption{}) }
 	if i := slices.IndexFunc(a.Hosts, func(h *engine.Host) bool { return !h.Facts.Adoption.Done && !forgotten(h) }); i >= 0 {
@@ -38,7 +38,7 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 	if err := a.returning(ctx); err != nil {
 		return err
 	}
-	a.askOld()
+	a.oldCluster().askOld()
 	c, err := a.Members.Converse()
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (a *Adoption) returnAll(ctx context.Context) error {
 
 // returning finds the snapshot that goes back: that of an earlier run which has
 // begun to, or a new one, for which writes are refused from here on.
-func (a *Adoption) returning(ctx context.Context) error {
+func (a transfer) returning(ctx context.Context) error {
 	for _, h := range a.Hosts {
 		sum := h.Facts.Adoption.Returning
 		if sum == "" {
@@ -96,7 +96,7 @@ func (a *Adoption) returning(ctx context.Context) error {
 	return a.Seal(ctx)
 }
 
-func (a *Adoption) noteReturn(ctx context.Context, h *engine.Host) error {
+func (a transfer) noteReturn(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
 	if adoption.ClientURL == "" { // an earlier release has not recorded the place of the WAL
 		old, err := takeover.Stopped(ctx, h, adoption.Kept)
@@ -111,7 +111,7 @@ func (a *Adoption) noteReturn(ctx context.Context, h *engine.Host) error {
 }
 
 // stopAllNew stops the new members, all at once: none leads on.
-func (a *Adoption) stopAllNew(ctx context.Context) error {
+func (a transfer) stopAllNew(ctx context.Context) error {
 	return a.On(a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Done && !h.Facts.Adoption.Returned }), func(h *engine.Host) error { return stopNew(ctx, h) })
 }
 
@@ -119,7 +119,7 @@ func (a *Adoption) stopAllNew(ctx context.Context) error {
 // answers them, so those that start together wait 7 s for every peer.
 const startInterval = 1500 * time.Millisecond
 
-func (a *Adoption) startOldInTurn(ctx context.Context, h *engine.Host) error {
+func (a transfer) startOldInTurn(ctx context.Context, h *engine.Host) error {
 	if h.Facts.Adoption.Manifest != "" {
 		select {
 		case <-time.After(time.Duration(slices.Index(a.Hosts, h)) * startInterval):
@@ -166,7 +166,7 @@ sync "$dir"
 // restoreOldData gives the old member the data of the snapshot. What it had when it
 // was taken over, or the new member has where that is in the same directory, is
 // put aside.
-func (a *Adoption) restoreOldData(ctx context.Context, h *engine.Host) error {
+func (a transfer) restoreOldData(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
 	var members []string
 	for _, other := range a.Hosts {
@@ -214,7 +214,7 @@ func oldName(h *engine.Host) string {
 
 // compareReturned proves, while writes are still refused, that every old member
 // has what the snapshot has.
-func (a *Adoption) compareReturned(ctx context.Context) error {
+func (a transfer) compareReturned(ctx context.Context) error {
 	if sealed, err := a.anySealed(ctx); err == nil && !sealed {
 		return nil // an earlier run has, and writes are taken since
 	}

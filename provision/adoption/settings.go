@@ -29,7 +29,7 @@ func without(all, some []string) []string {
 }
 
 // losses names the settings of the old member that the new one will not have.
-func (a *Adoption) losses(h *engine.Host) (lost []string) {
+func (a examination) losses(h *engine.Host) (lost []string) {
 	old := a.olds[h.Name]
 	if old == nil {
 		return nil
@@ -59,7 +59,7 @@ func (a *Adoption) losses(h *engine.Host) (lost []string) {
 var tuning = regexp.MustCompile(`(?m)^(?:Nice|OOMScoreAdjust|Slice|(?:CPU|IO|BlockIO|IPAddress)\w+|Memory(?:Max|High|Low|Min|Limit)|Exec(?:StartPre|StartPost|StopPost)|OnFailure)=|\bGO(?:MAXPROCS|GC|MEMLIMIT)=`)
 
 // surroundings names what else on the host depends on the old member.
-func (a *Adoption) surroundings(h *engine.Host, old *Old) (notes []string) {
+func (a examination) surroundings(h *engine.Host, old *Old) (notes []string) {
 	process := old.seen.Process
 	if set := slices.Compact(tuning.FindAllString(process.UnitText, -1)); len(set) > 0 {
 		notes = append(notes, fmt.Sprintf("%s has %s; repeat what you need in a drop-in of %s", old.Unit, strings.Join(set, " "), h.Unit().Title()))
@@ -89,17 +89,17 @@ func (a *Adoption) surroundings(h *engine.Host, old *Old) (notes []string) {
 }
 
 // changes names what changes for the cluster as a whole.
-func (a *Adoption) changes() (notes []string) {
+func (a examination) changes() (notes []string) {
 	switch {
 	case a.whyNewCA() != "":
 		notes = append(notes, a.clientsChange())
-	case slices.ContainsFunc(a.withOld(), func(h *engine.Host) bool { return a.olds[h.Name].sharedCA }):
+	case slices.ContainsFunc(a.oldCluster().withOld(), func(h *engine.Host) bool { return a.olds[h.Name].sharedCA }):
 		notes = append(notes, "the CA is also that of Kubernetes: etcd accepts every certificate of Kubernetes, and "+a.Cluster.PKI.Dir+" gets the key that signs them")
 	}
-	if a.lacksUser() {
+	if a.oldCluster().lacksUser() {
 		notes = append(notes, "the cluster gets the user "+pki.HealthcheckUser+" with the role root, for muster's certificate")
 	}
-	if a.rights.Authenticates && a.adoption(a.Hosts[0]).NoCertUsers {
+	if a.rights.Authenticates && a.oldCluster().adoption(a.Hosts[0]).NoCertUsers {
 		notes = append(notes, "client-cert-auth is turned on: the common name of a client certificate counts as a user, and the JSON gateway, which Patroni uses, refuses certificates that have one")
 	}
 	if a.DropV2 && !a.InPlace() {
@@ -131,9 +131,9 @@ func (o *Old) Carried() (carried, left map[string]string) {
 }
 
 // dropped returns the flags of the old members that the new ones would not have, with the reason.
-func (a *Adoption) dropped() map[string]string {
+func (a examination) dropped() map[string]string {
 	all := map[string]string{}
-	for _, h := range a.withOld() {
+	for _, h := range a.oldCluster().withOld() {
 		flags, left := a.olds[h.Name].Carried()
 		for name := range flags {
 			left[name] = "the inventory does not have it"

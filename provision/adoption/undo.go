@@ -56,13 +56,13 @@ func (e *UndoneError) Hint() string {
 func (a *Adoption) Undo(ctx context.Context) error {
 	done := a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Done })
 	if len(done) > 0 && !a.InPlace() {
-		return a.returnAll(ctx)
+		return a.transfer().returnAll(ctx)
 	}
 	if a.IsOver() {
 		return hint.Add(errors.New("the members have kept their etcd and its data, and muster cannot undo such an adoption after it has ended"),
 			"keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer")
 	}
-	a.askOld()
+	a.oldCluster().askOld()
 	c, err := a.Members.Converse()
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	if err := a.On(begun, func(h *engine.Host) error { return undo(ctx, h) }); err != nil {
 		return err
 	}
-	if err := a.awaitOld(ctx, c); err != nil {
+	if err := a.transfer().awaitOld(ctx, c); err != nil {
 		return err
 	}
 	if !a.InPlace() {
@@ -82,7 +82,7 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		a.Members.Ready.Blocked = false
 		a.Changed("undo", "the old members accept writes again")
 	}
-	if err := a.On(a.Only(a.onlyPrepared), func(h *engine.Host) error { return uninstall(ctx, h, a.adoption(h).Unit) }); err != nil {
+	if err := a.On(a.Only(a.examination().onlyPrepared), func(h *engine.Host) error { return uninstall(ctx, h, a.oldCluster().adoption(h).Unit) }); err != nil {
 		return err
 	}
 	return a.On(begun, func(h *engine.Host) error { return leave(ctx, h) })

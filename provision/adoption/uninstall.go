@@ -48,7 +48,7 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 
 // onlyPrepared reports whether an adoption has installed files on a host, and ended before it
 // touched the old member. An earlier release has left the same files after its undo.
-func (a *Adoption) onlyPrepared(h *engine.Host) bool {
+func (a examination) onlyPrepared(h *engine.Host) bool {
 	old := a.olds[h.Name]
 	_, installed := h.Facts.Files[h.Want.Binaries[0].Path]
 	return old != nil && old.Active && h.Facts.Adoption.Installer == "" && h.Facts.Record.ClusterID == "" && !h.Facts.Unit.Running() &&

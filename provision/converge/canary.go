@@ -109,7 +109,7 @@ func (e *RolledBackError) Hint() string {
 
 // rollBack restores the old files of the canary, which answered at was before, and returns the
 // cause.
-func (s *State) rollBack(ctx context.Context, c *membership.Conversation, h *engine.Host, was desired.Member, cause error) error {
+func (s roller) rollBack(ctx context.Context, c *membership.Conversation, h *engine.Host, was desired.Member, cause error) error {
 	failure := &RolledBackError{Host: h.Name, Cause: cause, Journal: service.Journal(ctx, h)}
 	// The member needs its former entry to catch up, and a single member must run to change that entry.
 	announce := func() {

@@ -37,10 +37,10 @@ func (s *State) MakeCertificates(ctx context.Context) error {
 	if s.Plan == nil {
 		s.WarnOfTrust()
 	}
-	spec := s.certificateSpec()
+	spec := s.surveyor().certificateSpec()
 	bundle, made, err := s.PKI.Ensure(ctx, spec)
 	if err == nil && spec.PostponeRenewal {
-		err = s.warnOfPostponed()
+		err = s.surveyor().warnOfPostponed()
 	}
 	if err != nil {
 		return engine.Local(err)
@@ -50,14 +50,14 @@ func (s *State) MakeCertificates(ctx context.Context) error {
 
 // certificateSpec returns the certificates that the operation needs. A replacement postpones
 // their renewal: that would restart members while the quorum depends on each of them.
-func (s *State) certificateSpec() pki.Spec {
+func (s surveyor) certificateSpec() pki.Spec {
 	spec := desired.Certificates(s.Cluster)
 	spec.PostponeRenewal = len(s.Replaces) > 0
 	return spec
 }
 
 // warnOfPostponed reports the certificates that are still due for renewal.
-func (s *State) warnOfPostponed() error {
+func (s surveyor) warnOfPostponed() error {
 	_, due, err := s.PKI.Examine(desired.Certificates(s.Cluster))
 	if len(due) > 0 {
 		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("certificates are due for renewal (%s %s); run muster certs renew after the replacement", due[0].Path, due[0].Reason))
@@ -67,7 +67,7 @@ func (s *State) warnOfPostponed() error {
 
 // keepRenewed keeps the certificates that kubeadm has renewed: it has the CA key of a cluster that
 // it created, and uses it with a configuration that has etcd.local.
-func (s *State) keepRenewed(h *engine.Host) {
+func (s surveyor) keepRenewed(h *engine.Host) {
 	spec := desired.Certificates(s.Cluster)
 	kept := map[string]bool{}
 	for _, f := range h.Want.Files {

@@ -39,7 +39,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
-	if err := s.checkUpgrades(ctx); err != nil {
+	if err := s.surveyor().checkUpgrades(ctx); err != nil {
 		return err
 	}
 	isNew := func(h *engine.Host) bool {
@@ -47,11 +47,11 @@ func (s *State) Preflight(ctx context.Context) error {
 	}
 	// A member that is cut off must not keep another one from joining the rest.
 	members := s.Only(func(h *engine.Host) bool { return isNew(h) || s.Roster.Views[h.Name].Leader != 0 })
-	return s.unlessHookOpens(firewall.Check(ctx, members, s.APIServers, isNew))
+	return s.surveyor().unlessHookOpens(firewall.Check(ctx, members, s.APIServers, isNew))
 }
 
 // unlessHookOpens turns closed ports into warnings if a hook that has not run yet may open them.
-func (s *State) unlessHookOpens(err error) error {
+func (s surveyor) unlessHookOpens(err error) error {
 	pending := func(h inventory.Hook) bool {
 		return h.On == "before-host" || h.On == "before-apply" && diagnosis.Verb(s.Operation) == diagnosis.Plan
 	}
@@ -75,9 +75,9 @@ func (s *State) Refuse(found *preflight.Error) error {
 
 // Examine returns every reason not to begin, for hosts whose facts are known.
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
-	found, err := s.examiner().Examine(hosts,
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkQuota,
-		preflight.AsRoot(preflight.Ports, s.checkPlacement, s.checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
+	found, err := s.surveyor().examiner().Examine(hosts,
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.surveyor().checkQuota,
+		preflight.AsRoot(preflight.Ports, s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
 	if !unhealthy && len(s.Findings.With(diagnosis.ClockDiffers)) == 0 {
 		return s.Examine(hosts)
 	}
-	found, err := s.examiner().Examine(hosts,
+	found, err := s.surveyor().examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space,
 		preflight.AsRoot(preflight.Ports, preflight.OwnData, preflight.Record),
 	)
@@ -111,10 +111,10 @@ func (s *State) ExamineAPIServers(found *preflight.Error) error {
 	return nil
 }
 
-func (s *State) examiner() preflight.Examiner { return preflight.Examiner{Run: s.Run, Store: s.PKI} }
+func (s surveyor) examiner() preflight.Examiner { return preflight.Examiner{Run: s.Run, Store: s.PKI} }
 
 // checkPlacement describes the data of a host to the diagnosis, which decides whether its member may start.
-func (s *State) checkPlacement(e *preflight.Exam) error {
+func (s surveyor) checkPlacement(e *preflight.Exam) error {
 	f := e.Facts
 	p := diagnosis.Placement{
 		Host: e.Name, DataDir: e.Want.Member.DataDir, Unit: e.Unit().Title(),

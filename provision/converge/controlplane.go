@@ -16,7 +16,7 @@ func (s *State) ControlPlane() kube.Plane {
 }
 
 // planControlPlane leaves restarts to an apply of the main cluster that reaches all machines.
-func (s *State) planControlPlane(ctx context.Context, changes []plan.Change) []plan.Change {
+func (s planner) planControlPlane(ctx context.Context, changes []plan.Change) []plan.Change {
 	if len(s.Replaces) > 0 || len(s.leftOut) > 0 || len(s.Cluster.Resources()) > 0 {
 		return nil
 	}

@@ -49,7 +49,7 @@ func (s *State) Incomplete() error {
 }
 
 // mayLeaveOut reports whether the operation can go on without some more hosts.
-func (s *State) mayLeaveOut(names []string) bool {
+func (s surveyor) mayLeaveOut(names []string) bool {
 	var seen diagnosis.Observation
 	for _, h := range slices.Concat(s.Hosts, s.Absent) {
 		seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: h.Name, ClusterID: h.Facts.Record.ClusterID})
@@ -67,7 +67,7 @@ func hostsOf(failed engine.Errors) (names []string) {
 }
 
 // leaveOut goes on without a host. Only a replacement still changes the member list then.
-func (s *State) leaveOut(e *engine.Error) *engine.Host {
+func (s surveyor) leaveOut(e *engine.Error) *engine.Host {
 	h := s.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
 	s.LeaveOut(h, fmt.Sprintf("this host is left out: %v", e.Err))
 	s.APIServers = slices.DeleteFunc(s.APIServers, func(a *engine.Host) bool { return a.Controller() == h })
@@ -80,11 +80,11 @@ func (s *State) leaveOut(e *engine.Error) *engine.Host {
 func (s *State) WithoutFailed(ctx context.Context, failed engine.Errors) error {
 	names := hostsOf(failed)
 	unread := s.Only(func(h *engine.Host) bool { return h.Facts.Kernel == "" && !slices.Contains(names, h.Name) })
-	if errors.Is(failed, engine.ErrLocal) || s.On(unread, func(h *engine.Host) error { return Glance(ctx, h) }) != nil || !s.mayLeaveOut(names) {
+	if errors.Is(failed, engine.ErrLocal) || s.On(unread, func(h *engine.Host) error { return Glance(ctx, h) }) != nil || !s.surveyor().mayLeaveOut(names) {
 		return failed
 	}
 	for _, e := range failed {
-		if err := s.leaveOut(e).Disconnect(); err != nil {
+		if err := s.surveyor().leaveOut(e).Disconnect(); err != nil {
 			s.Log.Debug("close the connection", "host", e.Host, "error", err)
 		}
 	}
@@ -94,11 +94,11 @@ func (s *State) WithoutFailed(ctx context.Context, failed engine.Errors) error {
 // WithoutUnfit leaves out the hosts that fail some checks, if they are a minority of an installed
 // cluster.
 func (s *State) WithoutUnfit(checks ...preflight.Check) error {
-	found, err := s.examiner().Examine(s.Hosts, checks...)
+	found, err := s.surveyor().examiner().Examine(s.Hosts, checks...)
 	if err != nil {
 		return err
 	}
-	s.checkFindings(found)
+	s.surveyor().checkFindings(found)
 	var unfit engine.Errors
 	for _, p := range found.Problems {
 		if !slices.Contains(hostsOf(unfit), p.Host) {
@@ -107,18 +107,18 @@ func (s *State) WithoutUnfit(checks ...preflight.Check) error {
 		}
 	}
 	whole := slices.ContainsFunc(s.Findings, func(f diagnosis.Finding) bool { return f.Blocks || f.Rebuilds || f.Code == diagnosis.Interrupted })
-	if len(unfit) == 0 || whole || len(found.InternalAddresses) > 0 || !s.mayLeaveOut(hostsOf(unfit)) {
+	if len(unfit) == 0 || whole || len(found.InternalAddresses) > 0 || !s.surveyor().mayLeaveOut(hostsOf(unfit)) {
 		return nil
 	}
 	for _, e := range unfit {
-		s.leaveOut(e)
+		s.surveyor().leaveOut(e)
 	}
 	s.unfit = found
 	return nil
 }
 
 // checkFindings finds a member that no new file and no restart can help, unless another check has.
-func (s *State) checkFindings(found *preflight.Error) {
+func (s surveyor) checkFindings(found *preflight.Error) {
 	for _, f := range s.Findings.Having(diagnosis.LeavesOut) {
 		known := slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
 		present := slices.Contains(engine.Names(s.Hosts), f.Where) && !slices.Contains(s.Replaces, f.Where)
@@ -138,14 +138,14 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	// A problem with the certificates concerns all hosts, and has its own command.
 	if _, all := s.Findings.Having(diagnosis.StopsSigning).First(); !all {
 		err := s.WithoutUnfit(
-			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.checkPlacement),
+			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.surveyor().checkPlacement),
 		)
 		if err != nil {
 			return err
 		}
 	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Joins && s.Members.KeepOthers }) {
-		s.leaveOut(&engine.Error{Step: "plan", Host: h.Name, Err: errors.New("no member is added while a host is left out")})
+		s.surveyor().leaveOut(&engine.Error{Step: "plan", Host: h.Name, Err: errors.New("no member is added while a host is left out")})
 	}
 	if len(s.Hosts) == before {
 		return nil
@@ -158,7 +158,7 @@ func (s *State) SurveyFit(ctx context.Context) error {
 func (s *State) LookAtAPIServers(ctx context.Context) error {
 	err := apiserver.LookAll(s.Run)(ctx)
 	var failed engine.Errors
-	if !errors.As(err, &failed) || ctx.Err() != nil || errors.Is(err, engine.ErrLocal) || !s.mayLeaveOut(nil) {
+	if !errors.As(err, &failed) || ctx.Err() != nil || errors.Is(err, engine.ErrLocal) || !s.surveyor().mayLeaveOut(nil) {
 		return err
 	}
 	for _, e := range failed {
@@ -170,12 +170,12 @@ func (s *State) LookAtAPIServers(ctx context.Context) error {
 	return nil
 }
 
-func (s *State) postpone(name string, cause error) {
+func (s planner) postpone(name string, cause error) {
 	s.postponed = append(s.postponed, &engine.Error{Step: "plan", Host: name, Err: cause})
 }
 
 // postponeRestart drops the changes of a member that the quorum needs while another host is left out.
-func (s *State) postponeRestart(h *engine.Host) {
+func (s planner) postponeRestart(h *engine.Host) {
 	if len(s.Absent) == 0 || h.Role != engine.Rolls && !s.moves(h) {
 		return
 	}
@@ -192,7 +192,7 @@ func (s *State) postponeRestart(h *engine.Host) {
 }
 
 // planOmissions returns a note for each host and each member that the plan leaves as it is.
-func (s *State) planOmissions() (notes []plan.Change) {
+func (s planner) planOmissions() (notes []plan.Change) {
 	for _, l := range s.Roster.Members {
 		listed := slices.ContainsFunc(s.Cluster.Hosts, func(h inventory.Host) bool { return h.Name == l.Name })
 		if s.Members.KeepOthers && !listed && l.Name != "" {

@@ -16,7 +16,7 @@ import (
 	"muster/provision/service"
 )
 
-func (s *State) changer() membership.Changer {
+func (s roller) changer() membership.Changer {
 	return membership.Changer{Cluster: s.Members, Allow: s.allow, Start: s.startNew}
 }
 
@@ -26,12 +26,12 @@ func (s *State) Prune(ctx context.Context) error {
 	if err != nil || dead == nil {
 		return err
 	}
-	return s.changer().Prune(ctx)
+	return s.roller().changer().Prune(ctx)
 }
 
 // checkPruned asks for a new plan if a dead member is to be removed that the plan did not know.
 // It counts towards the quorum, and can block every restart.
-func (s *State) checkPruned(members plan.Members) error {
+func (s roller) checkPruned(members plan.Members) error {
 	dead, _ := members.Prune(s.Members.Wanted()) // the new plan checks the quorum
 	if dead == nil {
 		return nil
@@ -42,7 +42,7 @@ func (s *State) checkPruned(members plan.Members) error {
 // ChangeMembers makes the changes of the members that the plan lists, and then the restarts that Roll
 // has left until a new member votes.
 func (s *State) ChangeMembers(ctx context.Context) error {
-	if err := s.changer().Complete(ctx); err != nil || !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Role == engine.Rolls }) {
+	if err := s.roller().changer().Complete(ctx); err != nil || !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Role == engine.Rolls }) {
 		return err
 	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role.New() }) { // it has joined in an earlier run
@@ -53,7 +53,7 @@ func (s *State) ChangeMembers(ctx context.Context) error {
 
 // announceMoved changes the peer URLs of members that do not serve at their old addresses. They
 // cannot become ready at the new ones until the leader connects to them there.
-func (s *State) announceMoved(ctx context.Context) error {
+func (s roller) announceMoved(ctx context.Context) error {
 	moved := s.Only(func(h *engine.Host) bool {
 		l, listed := s.Roster.Members.Find(h.Want.Member)
 		return h.Role == engine.Stays && listed && !slices.Contains(l.PeerURLs, h.Want.Member.PeerURL)
@@ -79,7 +79,7 @@ func (s *State) announceMoved(ctx context.Context) error {
 }
 
 // allow refuses a change of the members that the plan does not list.
-func (s *State) allow(move plan.Move) error {
+func (s roller) allow(move plan.Move) error {
 	if s.Plan == nil || s.Plan.Lists(move) {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *State) allow(move plan.Move) error {
 }
 
 // startNew installs and starts a new member that joins with a member list.
-func (s *State) startNew(ctx context.Context, h *engine.Host, members plan.Members) error {
+func (s roller) startNew(ctx context.Context, h *engine.Host, members plan.Members) error {
 	planned := unitContent(h)
 	s.bootstraps[h.Name] = members.Joining(s.Members.Wanted())
 	if err := s.UpdateWant(); err != nil {
@@ -123,7 +123,7 @@ func (s *State) Verify(ctx context.Context) error {
 	if err := s.On(s.Hosts, func(h *engine.Host) error { return recordIDs(ctx, h, views[h.Name]) }); err != nil {
 		return err
 	}
-	s.remember()
+	s.roller().remember()
 	return nil
 }
 
@@ -151,9 +151,9 @@ func (s *State) InstallFiles(ctx context.Context, h *engine.Host) error {
 
 // Record records on a host which cluster it belongs to.
 func (s *State) Record(ctx context.Context, h *engine.Host) error {
-	ca, err := s.caFingerprint()
+	ca, err := s.planner().caFingerprint()
 	if err != nil {
 		return err
 	}
-	return install.Record(ctx, h, s.record(h, ca), "recorded the cluster in "+h.Want.Paths.Record)
+	return install.Record(ctx, h, s.planner().record(h, ca), "recorded the cluster in "+h.Want.Paths.Record)
 }

@@ -18,9 +18,9 @@ import (
 )
 
 // moves reports whether the operation moves the data of a host. A replacement restarts no other member.
-func (s *State) moves(h *engine.Host) bool { return h.Move != nil && len(s.Replaces) == 0 }
+func (s planner) moves(h *engine.Host) bool { return h.Move != nil && len(s.Replaces) == 0 }
 
-func (s *State) planDataMove(h *engine.Host) {
+func (s planner) planDataMove(h *engine.Host) {
 	if s.moves(h) {
 		h.Planned = append(h.Planned, plan.Change{
 			Host: h.Name, Task: plan.MoveData, Action: plan.Update, Kind: plan.Directory, Name: h.Move.To,
@@ -30,8 +30,8 @@ func (s *State) planDataMove(h *engine.Host) {
 }
 
 // checkMove refuses a new data directory that cannot take the data.
-func (s *State) checkMove(e *preflight.Exam) error {
-	if !s.moves(e.Host) {
+func (s surveyor) checkMove(e *preflight.Exam) error {
+	if !s.planner().moves(e.Host) {
 		return nil
 	}
 	from, to, target := e.Want.Member.DataDir, e.Move.To, e.Move.Facts
@@ -73,7 +73,7 @@ func (s *State) MoveData(ctx context.Context) error {
 	}
 	for _, h := range c.LeaderLast(ctx, due) {
 		if _, err = c.PrepareStop(ctx, h); err == nil {
-			err = s.move(ctx, h)
+			err = s.roller().move(ctx, h)
 		}
 		if err != nil {
 			return engine.OnHost(h.Name, err)
@@ -84,7 +84,7 @@ func (s *State) MoveData(ctx context.Context) error {
 
 // move can be interrupted at any point. The unit decides which directory counts: until it is written
 // the next run makes a new copy, and afterwards the former directory is never used.
-func (s *State) move(ctx context.Context, h *engine.Host) error {
+func (s roller) move(ctx context.Context, h *engine.Host) error {
 	from, to, id := h.DataDir(), h.Move.To, h.Facts.Record.MemberID
 	if err := service.Stop(ctx, h); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 // planKubeadm returns the change of kubeadm's configuration. Kubernetes may be down for the reason
 // that apply repairs, so a silent API is only a warning. A replacement changes only members,
 // and with a host left out the members may not be those of the inventory yet.
-func (s *State) planKubeadm(ctx context.Context) []plan.Change {
+func (s planner) planKubeadm(ctx context.Context) []plan.Change {
 	if len(s.Replaces) > 0 || s.Members.KeepOthers {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (s *State) planKubeadm(ctx context.Context) []plan.Change {
 }
 
 // planOldData plans the retirement of an old unit, and of old data, with which etcd could start.
-func (s *State) planOldData(ctx context.Context, h *engine.Host) error {
+func (s planner) planOldData(ctx context.Context, h *engine.Host) error {
 	if len(s.Replaces) > 0 {
 		return nil
 	}

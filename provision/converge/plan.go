@@ -19,7 +19,7 @@ import (
 func (s *State) MakePlan(ctx context.Context) error {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Changes: []plan.Change{}}
 	s.postponed = nil
-	if err := s.planSharing(p); err != nil {
+	if err := s.planner().planSharing(p); err != nil {
 		return err
 	}
 	for _, c := range s.toMake {
@@ -32,14 +32,14 @@ func (s *State) MakePlan(ctx context.Context) error {
 		if err := s.Compare(ctx, h); err != nil {
 			return err
 		}
-		if err := s.planOldData(ctx, h); err != nil {
+		if err := s.planner().planOldData(ctx, h); err != nil {
 			return err
 		}
-		s.planDataMove(h)
+		s.planner().planDataMove(h)
 		if plan.Restarts(h.Planned) && s.Roster.Views[h.Name].Leader != 0 {
 			h.Role = engine.Rolls
 		}
-		s.postponeRestart(h)
+		s.planner().postponeRestart(h)
 		p.Hosts = append(p.Hosts, h.Name)
 		p.Changes = append(p.Changes, h.Planned...)
 	}
@@ -50,24 +50,24 @@ func (s *State) MakePlan(ctx context.Context) error {
 		a.Planned = append([]plan.Change{}, apiserver.Plan(a)...)
 		p.Changes = append(p.Changes, a.Planned...)
 	}
-	p.Changes = append(p.Changes, s.planControlPlane(ctx, p.Changes)...)
-	s.markShared(p)
-	moves, err := s.planMoves()
+	p.Changes = append(p.Changes, s.planner().planControlPlane(ctx, p.Changes)...)
+	s.planner().markShared(p)
+	moves, err := s.planner().planMoves()
 	if err != nil {
 		return err
 	}
 	p.Changes = append(p.Changes, moves...)
-	p.Changes = append(p.Changes, s.planKubeadm(ctx)...)
-	p.Changes = append(p.Changes, s.planOmissions()...)
+	p.Changes = append(p.Changes, s.planner().planKubeadm(ctx)...)
+	p.Changes = append(p.Changes, s.planner().planOmissions()...)
 	if s.unfit != nil && !slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Host != "" && c.Action != plan.Note }) {
 		return s.unfit // no other host needs a change
 	}
 	s.Plan = p
-	return s.checkEvidence(moves)
+	return s.planner().checkEvidence(moves)
 }
 
 // checkEvidence refuses the parts of a plan that rest on a member which has not answered.
-func (s *State) checkEvidence(moves []plan.Change) error {
+func (s planner) checkEvidence(moves []plan.Change) error {
 	if s.Seen == nil {
 		return nil
 	}
@@ -89,11 +89,11 @@ func (s *State) checkEvidence(moves []plan.Change) error {
 
 // Compare determines the changes of one host.
 func (s *State) Compare(ctx context.Context, h *engine.Host) error {
-	ca, err := s.caFingerprint()
+	ca, err := s.planner().caFingerprint()
 	if err != nil {
 		return engine.Local(err)
 	}
-	compared := plan.Host{Want: h.Want, Have: h.Facts, Programs: map[string]plan.Content{}, Record: s.record(h, ca), Joins: h.Role.New(), Undecided: h.Role.New() && len(s.Roster.Members) == 0}
+	compared := plan.Host{Want: h.Want, Have: h.Facts, Programs: map[string]plan.Content{}, Record: s.planner().record(h, ca), Joins: h.Role.New(), Undecided: h.Role.New() && len(s.Roster.Members) == 0}
 	if s.Roster.ClusterID != 0 {
 		compared.Record.ClusterID = fmt.Sprintf("%x", s.Roster.ClusterID)
 		if id := s.Roster.ID(h); id != 0 {
@@ -125,14 +125,14 @@ func (s *State) CompareAll(ctx context.Context) error {
 }
 
 // planMoves returns the changes of the members.
-func (s *State) planMoves() ([]plan.Change, error) {
+func (s planner) planMoves() ([]plan.Change, error) {
 	var changes []plan.Change
 	moves, err := s.Roster.Members.Moves(s.Members.Wanted())
 	if err != nil {
 		return nil, err
 	}
 	if len(s.Roster.Members) == 0 { // no member could be asked: who joins is added in any case
-		if _, begun := s.founding(); begun {
+		if _, begun := s.surveyor().founding(); begun {
 			changes = append(changes, plan.Change{
 				Action: plan.Note, Kind: plan.Member, Name: s.Cluster.Name,
 				Details: []string{"no member answers, so the member list is unknown; muster asks again before it changes a member that this plan does not list"},
@@ -152,7 +152,7 @@ func (s *State) planMoves() ([]plan.Change, error) {
 
 // markShared marks the certificates that other clusters with the same CA have, too: all but
 // those of the hosts.
-func (s *State) markShared(p *plan.Plan) {
+func (s planner) markShared(p *plan.Plan) {
 	if len(s.Cluster.Siblings()) == 0 {
 		return
 	}
@@ -164,7 +164,7 @@ func (s *State) markShared(p *plan.Plan) {
 }
 
 // record returns what the host should remember. It keeps the IDs that it has.
-func (s *State) record(h *engine.Host, ca string) observed.Record {
+func (s planner) record(h *engine.Host, ca string) observed.Record {
 	want := h.Facts.Record
 	if want.DataDir != h.Want.Member.DataDir {
 		want.DataMount = ""
@@ -176,7 +176,7 @@ func (s *State) record(h *engine.Host, ca string) observed.Record {
 }
 
 // caFingerprint returns the fingerprint of the CA; empty when there is none yet.
-func (s *State) caFingerprint() (string, error) {
+func (s planner) caFingerprint() (string, error) {
 	if len(s.Bundle.CA) == 0 {
 		return "", nil
 	}

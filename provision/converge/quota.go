@@ -10,7 +10,7 @@ import (
 )
 
 // checkQuota refuses to lower the quota below the data of a member: the cluster would refuse writes.
-func (s *State) checkQuota(e *preflight.Exam) error {
+func (s surveyor) checkQuota(e *preflight.Exam) error {
 	view, wanted := s.Roster.Views[e.Name], serverflag.Quota(e.Server.Flags)
 	lowered := wanted < view.Quota || view.Quota < 0
 	if wanted > 0 && lowered && view.DBInUse > wanted {

@@ -13,7 +13,7 @@ import (
 )
 
 // planSharing adds the changes of the recipients to a plan.
-func (s *State) planSharing(p *plan.Plan) error {
+func (s planner) planSharing(p *plan.Plan) error {
 	change, err := s.PKI.Sharing(desired.Certificates(s.Cluster))
 	if err != nil {
 		return engine.Local(err)
@@ -34,7 +34,7 @@ func (s *State) planSharing(p *plan.Plan) error {
 	return nil
 }
 
-func (s *State) afterRemoval() string {
+func (s planner) afterRemoval() string {
 	begun := s.PKI.Exposure(desired.Certificates(s.Cluster)).Phase != pki.Settled
 	return "this key can still decrypt earlier copies of the directory, so replace " + diagnosis.Replacement(s.Cluster.PKI.External, begun)
 }
@@ -50,7 +50,7 @@ func (s *State) Share(ctx context.Context) error {
 	}
 	for _, r := range change.Removed {
 		s.Changed("certificates", fmt.Sprintf("removed the recipient %s", r))
-		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s: %s", r, s.afterRemoval()))
+		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s: %s", r, s.planner().afterRemoval()))
 	}
 	if change.Pending {
 		s.Changed("certificates", fmt.Sprintf("encrypted the keys in %s for pki.recipients; commit the directory", s.Cluster.PKI.Dir))

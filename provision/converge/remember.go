@@ -23,7 +23,7 @@ func (s *State) Note(change func(*workstation.Ledger)) {
 }
 
 // remember notes the cluster that was just verified in the ledger of the workstation.
-func (s *State) remember() {
+func (s roller) remember() {
 	var clusterID string
 	var revision int64
 	for _, v := range s.Roster.Views {

@@ -19,7 +19,7 @@ import (
 )
 
 // noQuorum returns the error of a replacement that the cluster cannot agree on.
-func (s *State) noQuorum() error {
+func (s surveyor) noQuorum() error {
 	err := errors.New("no member answers, and without a majority no member can be replaced")
 	f, found := s.Findings.Having(diagnosis.LostQuorum).First()
 	if !found {
@@ -32,7 +32,7 @@ func (s *State) noQuorum() error {
 }
 
 // cannotAsk returns the error of a replacement without a valid client certificate.
-func (s *State) cannotAsk(cause error) error {
+func (s surveyor) cannotAsk(cause error) error {
 	err := fmt.Errorf("ask the members: %w", cause)
 	if len(s.Bundle.CA) == 0 {
 		return hint.Add(err, "set pki.dir to the directory that the cluster was created with, or run muster certs recover")
@@ -42,7 +42,7 @@ func (s *State) cannotAsk(cause error) error {
 
 // markReplaced finds the members to replace, whose data is lost, useless or wrong. It finds none
 // where the member is healthy or is the new one already.
-func (s *State) markReplaced() error {
+func (s surveyor) markReplaced() error {
 	if len(s.Replaces) > 0 && len(s.Roster.Members) == 0 {
 		return s.noQuorum()
 	}
@@ -99,7 +99,7 @@ func (s *State) ConnectPresent(ctx context.Context) error {
 }
 
 // leaveOutLost leaves out the hosts that have lost their data and are not to be replaced now.
-func (s *State) leaveOutLost() {
+func (s surveyor) leaveOutLost() {
 	if len(s.Replaces) == 0 {
 		return
 	}

@@ -54,14 +54,14 @@ func (s *State) StartStopped(ctx context.Context) error {
 // Members that are not ready cannot be disturbed and have everything already: they are restarted
 // first.
 func (s *State) Roll(ctx context.Context) error {
-	if err := s.announceMoved(ctx); err != nil {
+	if err := s.roller().announceMoved(ctx); err != nil {
 		return err
 	}
-	if err := s.restartUnhealthy(ctx); err != nil {
+	if err := s.roller().restartUnhealthy(ctx); err != nil {
 		return err
 	}
 	due := s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls })
-	if len(due) == 0 || s.joinsFirst(due) {
+	if len(due) == 0 || s.roller().joinsFirst(due) {
 		return nil
 	}
 	c, err := s.Members.Converse()
@@ -73,7 +73,7 @@ func (s *State) Roll(ctx context.Context) error {
 		return err
 	}
 	for i, h := range c.LeaderLast(ctx, due) {
-		if err := s.roll(ctx, c, h, i == 0); err != nil {
+		if err := s.roller().roll(ctx, c, h, i == 0); err != nil {
 			if i > 0 {
 				err = &StoppedError{error: err, Done: i, Left: len(due) - i}
 			}
@@ -86,7 +86,7 @@ func (s *State) Roll(ctx context.Context) error {
 
 // joinsFirst reports whether the restarts wait for a third member: each restart of one of two voters
 // stops the cluster. A new member cannot join members that have other CAs, addresses or programs.
-func (s *State) joinsFirst(due []*engine.Host) bool {
+func (s roller) joinsFirst(due []*engine.Host) bool {
 	const fragile = 2
 	staying := s.Only(func(h *engine.Host) bool { return !h.Role.New() })
 	return len(staying) == fragile && len(s.Hosts) > fragile && !slices.ContainsFunc(due, func(h *engine.Host) bool {
@@ -98,7 +98,7 @@ func (s *State) joinsFirst(due []*engine.Host) bool {
 
 // restartUnhealthy restarts members that were not healthy and have everything installed: those
 // that have recovered meanwhile one at a time, the others together.
-func (s *State) restartUnhealthy(ctx context.Context) error {
+func (s roller) restartUnhealthy(ctx context.Context) error {
 	due := s.Only(func(h *engine.Host) bool { return h.Facts.RestartPending && h.Role == engine.Stays })
 	if len(due) == 0 {
 		return nil
@@ -153,7 +153,7 @@ func (e *StoppedError) Hint() string {
 // Stopped returns an error for a member after which others were to be changed.
 func Stopped(err error, done, left int) error { return &StoppedError{err, done, left} }
 
-func (s *State) installAll(ctx context.Context, h *engine.Host) error {
+func (s roller) installAll(ctx context.Context, h *engine.Host) error {
 	for _, do := range []func(context.Context, *engine.Host) error{s.Programs.Install, s.InstallFiles, install.Unit} {
 		if err := do(ctx, h); err != nil {
 			return err
@@ -162,7 +162,7 @@ func (s *State) installAll(ctx context.Context, h *engine.Host) error {
 	return nil
 }
 
-func (s *State) roll(ctx context.Context, c *membership.Conversation, h *engine.Host, canary bool) error {
+func (s roller) roll(ctx context.Context, c *membership.Conversation, h *engine.Host, canary bool) error {
 	now, err := c.PrepareStop(ctx, h)
 	if err != nil {
 		return err

@@ -66,7 +66,7 @@ func New(r *engine.Run, store *pki.Store, programs install.Source, timeout time.
 		s.Bundle.Hosts[h.Name] = pki.HostPairs{}
 	}
 	for _, h := range r.Hosts {
-		h.Adapt = func() error { return s.updateWant([]*engine.Host{h}, map[string]bool{h.Name: !h.Unit().Guarded}) }
+		h.Adapt = func() error { return s.surveyor().updateWant([]*engine.Host{h}, map[string]bool{h.Name: !h.Unit().Guarded}) }
 	}
 	return s, s.UpdateWant()
 }
@@ -84,11 +84,11 @@ func (s *State) UpdateWant() error {
 	for _, a := range s.APIServers {
 		a.Want = apiserver.Want(a, s.Bundle)
 	}
-	return s.updateWant(slices.Concat(s.Hosts, s.Absent), s.unguarded())
+	return s.surveyor().updateWant(slices.Concat(s.Hosts, s.Absent), s.surveyor().unguarded())
 }
 
 // updateWant reads the facts of no other hosts, which may be changing.
-func (s *State) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
+func (s surveyor) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
 	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
 	for _, h := range hosts {
 		known.Systems[h.Name] = h.Facts.System
@@ -111,7 +111,7 @@ func (s *State) updateWant(hosts []*engine.Host, unguarded map[string]bool) erro
 
 // unguarded returns the hosts of an older release for which a replacement postpones the start
 // guard: the new unit would restart members while the quorum depends on each of them.
-func (s *State) unguarded() map[string]bool {
+func (s surveyor) unguarded() map[string]bool {
 	if len(s.Replaces) == 0 {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (s *State) unguarded() map[string]bool {
 
 // effective returns the inventory as it applies to some hosts now: with the directories that have
 // their data, and without a backup place that belongs to another cluster.
-func (s *State) effective(hosts []*engine.Host) *inventory.Cluster {
+func (s surveyor) effective(hosts []*engine.Host) *inventory.Cluster {
 	cluster := *s.Cluster
 	cluster.Hosts = slices.Clone(cluster.Hosts)
 	for _, h := range hosts {
@@ -141,3 +141,17 @@ func (s *State) effective(hosts []*engine.Host) *inventory.Cluster {
 	}
 	return &cluster
 }
+
+// The parts of State behind its exported methods.
+type (
+	// surveyor finds out what the hosts and the members are, and whether the operation may begin.
+	surveyor struct{ *State }
+	// planner decides what changes.
+	planner struct{ *State }
+	// roller changes running members, one at a time.
+	roller struct{ *State }
+)
+
+func (s *State) surveyor() surveyor { return surveyor{s} }
+func (s *State) planner() planner   { return planner{s} }
+func (s *State) roller() roller     { return roller{s} }

@@ -17,18 +17,18 @@ import (
 // Survey determines what each host should have from the facts of all hosts, the certificates
 // on the workstation and the answers of the members. It changes nothing.
 func (s *State) Survey(ctx context.Context) error {
-	bundle, toMake, err := s.PKI.Examine(s.certificateSpec())
+	bundle, toMake, err := s.PKI.Examine(s.surveyor().certificateSpec())
 	if err != nil {
 		return engine.Local(err)
 	}
 	s.Identify(bundle)
 	s.toMake, s.keepsRenewed = toMake, true
 	s.Roster, s.Members.Replaced = membership.Roster{}, nil
-	if err := s.askRunning(ctx); err != nil {
+	if err := s.surveyor().askRunning(ctx); err != nil {
 		return engine.Local(err)
 	}
-	s.leaveOutLost()
-	if err := s.assignRoles(); err != nil {
+	s.surveyor().leaveOutLost()
+	if err := s.surveyor().assignRoles(); err != nil {
 		return err
 	}
 	return s.UpdateWant()
@@ -54,7 +54,7 @@ func (s *State) ConnectMembers(ctx context.Context) {
 
 // askRunning asks the running members for the roster. The bundle lacks a client certificate that
 // is to be renewed, so it uses the one in the directory.
-func (s *State) askRunning(ctx context.Context) error {
+func (s surveyor) askRunning(ctx context.Context) error {
 	running := s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
 	if len(running) == 0 {
 		return nil
@@ -89,7 +89,7 @@ func (s *State) Ask(ctx context.Context, hosts []*engine.Host) error {
 
 // assignRoles determines which members stay, create the cluster, join it or are replaced, and
 // with that what each member is told about the cluster.
-func (s *State) assignRoles() error {
+func (s surveyor) assignRoles() error {
 	for _, h := range s.Hosts {
 		h.Role = engine.Stays
 	}
@@ -122,7 +122,7 @@ func hasBegun(h *engine.Host) bool {
 
 // founding returns what the founding members were told about the cluster; begun reports whether
 // one of them has started.
-func (s *State) founding() (b desired.Bootstrap, begun bool) {
+func (s surveyor) founding() (b desired.Bootstrap, begun bool) {
 	b = desired.Founding(s.Cluster)
 	for _, h := range s.Hosts {
 		if h.Facts.Record.ClusterID != "" {
@@ -141,7 +141,7 @@ func (s *State) founding() (b desired.Bootstrap, begun bool) {
 
 // founds reports whether a host without data belongs to the founding members, of which some
 // have started. After the cluster was verified, all of them have.
-func (s *State) founds(h *engine.Host, founding desired.Bootstrap) bool {
+func (s surveyor) founds(h *engine.Host, founding desired.Bootstrap) bool {
 	if len(s.Roster.Members) > 0 {
 		l, ok := s.Roster.Members.Find(h.Want.Member)
 		return ok && l.Name != "" && len(l.ClientURLs) == 0
@@ -152,7 +152,7 @@ func (s *State) founds(h *engine.Host, founding desired.Bootstrap) bool {
 
 // predictBootstraps determines what each joining member will be told if nothing changes in
 // between.
-func (s *State) predictBootstraps() {
+func (s surveyor) predictBootstraps() {
 	members, want := s.Roster.Members, s.Members.Wanted()
 	for {
 		move, err := members.Next(want)

@@ -10,7 +10,7 @@ import (
 )
 
 // checkUpgrades refuses an etcd that damages the data of the etcd that is installed.
-func (s *State) checkUpgrades(ctx context.Context) error {
+func (s surveyor) checkUpgrades(ctx context.Context) error {
 	return s.On(s.Hosts, func(h *engine.Host) error {
 		if h.Server.Binary == "" || !hasBegun(h) {
 			return nil
@@ -36,7 +36,7 @@ func (s *State) checkUpgrades(ctx context.Context) error {
 
 // installedEtcd returns the version of the etcd that has the data of the host, or nil if
 // that is unknown or another server.
-func (s *State) installedEtcd(ctx context.Context, h *engine.Host) (*semver.Version, error) {
+func (s surveyor) installedEtcd(ctx context.Context, h *engine.Host) (*semver.Version, error) {
 	text := s.Roster.Views[h.Name].Version
 	if !h.Unit().IsPod() {
 		if _, found := h.Facts.Files[ProgramPath(h, ServerProgram)]; !found {

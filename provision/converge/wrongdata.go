@@ -24,7 +24,7 @@ func (s *State) Isolate(ctx context.Context) error {
 			return engine.OnHost(h.Name, err)
 		}
 		h.MarkStopped()
-		if err := s.disarm(ctx, h); err != nil {
+		if err := s.roller().disarm(ctx, h); err != nil {
 			return err
 		}
 	}
@@ -32,7 +32,7 @@ func (s *State) Isolate(ctx context.Context) error {
 }
 
 // disarm ends the alarm about a member that was stopped.
-func (s *State) disarm(ctx context.Context, stopped *engine.Host) error {
+func (s roller) disarm(ctx context.Context, stopped *engine.Host) error {
 	c, err := s.Members.Converse()
 	if err != nil {
 		return err
