@@ -9,6 +9,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
@@ -25,6 +26,19 @@ type ResetOptions struct {
 	// Confirm is shown what will be removed, by host, and says whether to go
 	// on. It is not called when there is nothing to remove.
 	Confirm func(removal map[string][]string) (bool, error)
+	// Kept, unless it is nil, is called at the end for each copy of the data that stays although Data is set.
+	Kept func(KeptData)
+}
+
+// KeptData is a copy of the data that muster does not delete, such as the scheduled snapshots of a host.
+type KeptData hostdata.Kept
+
+func (o ResetOptions) tellKept(r *removal.Removal) {
+	for _, kept := range r.Kept() {
+		if o.Kept != nil {
+			o.Kept(KeptData(kept))
+		}
+	}
 }
 
 // resetSteps returns what Reset does, in order.
@@ -77,6 +91,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		}
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
+	reset.tellKept(r)
 	if known := evidence.ReadLedger(cluster).Value; reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
 		workstation.NoteInLedger(cluster, o.Log, (*workstation.Ledger).Delete)
 	}
@@ -140,6 +155,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		}
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
+	reset.tellKept(r)
 	s.Note(func(e *workstation.Ledger) {
 		e.Members = slices.DeleteFunc(e.Members, func(m workstation.Member) bool { return m.Name == host })
 	})

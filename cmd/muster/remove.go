@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +22,8 @@ from the cluster, and then removes the server, its unit and its certificates fro
 the host. It lists what it will remove and asks for confirmation. Nothing is changed
 if the other members would lose the quorum.
 
-The data stays on the host unless --data is given. Remove the host from the inventory
+The data stays on the host unless --data is given. Scheduled snapshots stay even then: remove
+names them, and the command that deletes them. Remove the host from the inventory
 afterwards. Otherwise the next apply refuses to continue, or after --data adds the
 host again as a new member.`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -53,8 +53,10 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 		return usage.Error(err, listHosts)
 	}
 	r := a.lineReporter(a.err)
+	stays := keptData{advice: a.advice}
 	changes, err := provision.Remove(ctx, cluster, a.options(ctx, flags, r), host, provision.ResetOptions{
 		Data: data,
+		Kept: stays.add,
 		Confirm: func(removal map[string][]string) (bool, error) {
 			return a.confirmRemoval(ctx, "remove", []string{host}, removal, flags.yes)
 		},
@@ -62,5 +64,5 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(map[string]any{"time": time.Now(), "kind": "result", "changes": changes}, output.Textf("%s is no longer a member of cluster %s\nnext: remove %[1]s from the inventory\n", host, cluster.Name))
+	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n", host, cluster.Name, stays.text()))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
@@ -25,8 +26,9 @@ every host of the inventory. It lists what it will remove and asks for
 confirmation.
 
 The data of the members stays on the hosts, and apply can start the cluster from
-it again. With --data, the data is deleted permanently. The CA and the
-certificates on this workstation are always kept.`,
+it again. With --data, the data is deleted permanently, with the copies that operations
+have left. Scheduled snapshots stay: reset names them, and the command that deletes them.
+The CA and the certificates on this workstation are always kept.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.reset(cmd.Context(), flags, data) },
 	}
@@ -47,8 +49,10 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	}
 	r := a.lineReporter(a.err)
 	hosts := hostNames(cluster)
+	stays := keptData{advice: a.advice}
 	changes, err := provision.Reset(ctx, cluster, a.options(ctx, flags, r), provision.ResetOptions{
 		Data: data,
+		Kept: stays.add,
 		Confirm: func(removal map[string][]string) (bool, error) {
 			return a.confirmRemoval(ctx, "reset", hosts, removal, flags.yes)
 		},
@@ -56,17 +60,54 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(map[string]any{"time": time.Now(), "kind": "result", "changes": changes}, func(w io.Writer) {
+	return a.print.Line(stays.result(changes), func(w io.Writer) {
 		if changes == 0 {
-			fmt.Fprintf(w, "cluster %s: nothing to remove\n", cluster.Name)
+			fmt.Fprintf(w, "cluster %s: nothing to remove\n%s", cluster.Name, stays.text())
 			return
 		}
 		kept := "its data stays on the hosts and its certificates stay in %s; to start it again, run muster apply"
 		if data {
 			kept = "its data is deleted, its certificates stay in %s"
 		}
-		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir)
+		if len(stays.all) > 0 {
+			kept = "the data of its members is deleted, its certificates stay in %s"
+		}
+		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n%s", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
 	})
+}
+
+// keptData collects the copies that stay after --data.
+type keptData struct {
+	advice paste.Completer
+	all    []provision.KeptData
+}
+
+func (k *keptData) add(kept provision.KeptData) {
+	kept.Delete = k.advice.Complete(kept.Delete)
+	k.all = append(k.all, kept)
+}
+
+// result is the last line of the JSON output of reset and remove.
+func (k *keptData) result(changes int) map[string]any {
+	line := map[string]any{"time": time.Now(), "kind": "result", "changes": changes}
+	if len(k.all) > 0 {
+		line["kept"] = k.all
+	}
+	return line
+}
+
+func (k *keptData) text() string {
+	var b strings.Builder
+	for i, kept := range k.all {
+		if i == 0 {
+			b.WriteString("these copies of the data STAY; delete them before a host is given away:\n")
+		}
+		fmt.Fprintf(&b, "  %s: %s (%s)\n", kept.Host, kept.Path, kept.What)
+		if kept.Delete != "" {
+			fmt.Fprintf(&b, "    %s\n", kept.Delete)
+		}
+	}
+	return b.String()
 }
 
 var errResetUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes")
@@ -79,7 +120,7 @@ func (a *app) confirmRemoval(ctx context.Context, command string, hosts []string
 		return false, errResetUnconfirmed
 	}
 	fmt.Fprintln(a.err, command+" will remove:")
-	fmt.Fprint(a.err, removalText(hosts, removal))
+	fmt.Fprint(a.err, a.advice.Complete(removalText(hosts, removal)))
 	return a.askYes(ctx, "Continue? [y/N] ")
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/provision/apiserver"
 	"muster/provision/converge"
@@ -32,11 +33,14 @@ type Removal struct {
 
 	copies map[string][]string // earlier data directories, by host
 	voters map[string]int      // members that stay in the cluster, by the host of a voter
+
+	mu        sync.Mutex
+	leftovers map[string]leftovers // by host
 }
 
-// Look finds data directories that earlier operations have moved aside.
-func (r *Removal) Look(context.Context) error {
-	r.copies = map[string][]string{}
+// Look finds data directories that earlier operations have moved aside, and other copies of the data.
+func (r *Removal) Look(ctx context.Context) error {
+	r.copies, r.leftovers = map[string][]string{}, map[string]leftovers{}
 	for _, h := range r.Hosts {
 		for _, aside := range h.Facts.Aside {
 			r.copies[h.Name] = append(r.copies[h.Name], aside.Path)
@@ -50,7 +54,11 @@ func (r *Removal) Look(context.Context) error {
 			h.Warn(fmt.Sprintf("the disk of %s is not mounted, so the data on it is not removed", h.Facts.MissingMount))
 		}
 	}
-	return nil
+	return r.On(r.Only(func(h *engine.Host) bool { return r.Data && (r.Host == "" || r.Host == h.Name) }), func(h *engine.Host) error {
+		l, err := r.findLeftovers(ctx, h)
+		r.keep(h, l)
+		return err
+	})
 }
 
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
@@ -104,6 +112,10 @@ func (r *Removal) describe(h *engine.Host) []string {
 	for _, dir := range r.copies[h.Name] {
 		lines = append(lines, dir+" with earlier data")
 	}
+	for _, d := range r.leftovers[h.Name].moved {
+		lines = append(lines, d.Path+" with the data of an interrupted move")
+	}
+	lines = append(lines, r.leftovers[h.Name].working...)
 	if h.Facts.Record != (observed.Record{}) {
 		lines = append(lines, h.Want.Paths.Record)
 	}
@@ -177,13 +189,16 @@ func (r *Removal) checkOwner(e *preflight.Exam) error {
 		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s, so it belongs to another cluster", record.CA, r.Cluster.PKI.Dir), evidence.LeaveOut)
 	case record == (observed.Record{}) && r.Data && e.Facts.Data == observed.DataFilled:
 		e.Problem(dir+" contains data, and no record says that it belongs to this cluster", "remove it by hand if it is not needed")
-	case r.Data && record != (observed.Record{}) && record.DataDir != dir && e.Facts.Data == observed.DataFilled:
+	case r.Data && record != (observed.Record{}) && record.DataDir != dir && e.Facts.Data == observed.DataFilled && !isCopy(e.Facts):
 		e.Problem(fmt.Sprintf("the member's data is in %s, but the inventory says %s", record.DataDir, dir), "set dataDir: "+record.DataDir)
 	case r.Data && e.Facts.Data == observed.DataLink:
 		e.Problem(dir+" is a symbolic link", "set dataDir to the real directory")
 	}
 	return nil
 }
+
+// isCopy reports whether a move has filled the data directory, and was interrupted before it had changed the record.
+func isCopy(f observed.Facts) bool { return f.CopyOf != "" && f.CopyOf == f.Record.MemberID }
 
 // Confirm shows what is to be removed and continues only if it is accepted.
 func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(context.Context) error {
@@ -194,6 +209,9 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 				continue
 			}
 			if lines := r.describe(h); len(lines) > 0 {
+				for _, kept := range r.leftovers[h.Name].kept {
+					lines = append(lines, "BUT NOT "+kept.String())
+				}
 				removal[h.Name] = lines
 			}
 		}
@@ -275,9 +293,12 @@ func removeEmptyDirectories(ctx context.Context, h *engine.Host) error {
 	return nil
 }
 
-// RemoveData removes the member's data, also what was moved aside earlier, the record that
-// protects it, and the account if it was created for the server.
+// RemoveData removes the member's data, also what was moved aside earlier, the working files of
+// operations, the record that protects the data, and the account if it was created for the server.
 func (r *Removal) RemoveData(ctx context.Context, h *engine.Host) error {
+	if err := r.removeLeftovers(ctx, h); err != nil {
+		return err
+	}
 	if hasData(h) {
 		if err := h.ChangeByScript(ctx, "removed the data in "+h.Want.Member.DataDir, hostdata.Delete(h.DataDir())); err != nil {
 			return err

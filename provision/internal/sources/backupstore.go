@@ -20,6 +20,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
+	"muster/provision/internal/hostdata"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/scratch"
@@ -169,7 +170,7 @@ func (h host) Run(ctx context.Context, command []string, file string) (stdout, s
 	if file == "" {
 		return h.run(ctx, `exec "$@"`, command...)
 	}
-	dir := "/var/tmp/muster-archive-" + rand.Text()
+	dir := hostdata.ArchivePrefix + rand.Text()
 	saved := path.Join(dir, "state.db")
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)

@@ -1,0 +1,96 @@
+package hostdata
+
+import (
+	"path"
+	"strings"
+
+	"muster/provision/remote"
+)
+
+// ArchivePrefix begins the name of a directory in which a host assembles a state of the continuous backup.
+const ArchivePrefix = "/var/tmp/muster-archive-"
+
+// Kept is data that stays on a host whose data is deleted. Its JSON form is stable.
+type Kept struct {
+	Host string `json:"host"`
+	// Path is a directory, or a pattern of files.
+	Path string `json:"path"`
+	What string `json:"what"`
+	// Delete is the command that deletes it; empty if others may need it.
+	Delete string `json:"delete,omitempty"`
+}
+
+func (k Kept) String() string {
+	if k.Delete == "" {
+		return k.Path + " (" + k.What + ")"
+	}
+	return k.Path + " (" + k.What + "); to delete: " + k.Delete
+}
+
+// WorkingFiles returns the places at which an interrupted operation can leave a copy of the data in a directory.
+func WorkingFiles(dir string) (paths []string) {
+	for _, d := range []Dir{{dir, false}, {dir, true}} {
+		snapshot := d.Sibling(SnapshotSuffix)
+		arriving := path.Join(path.Dir(snapshot), ".muster-new-"+path.Base(snapshot)) // see remote.Host.WriteFile
+		paths = append(paths, snapshot, arriving, arriving+".tmp", d.Sibling(UnpackedSuffix), d.Sibling(salvageSuffix), d.Sibling(SalvagedSuffix), d.Sibling(SalvagedSuffix+".part"))
+	}
+	return paths
+}
+
+// workingScript also finds the directories of ArchivePrefix. Every user can create such a name, with any text in it.
+const workingScript = `for file in "$@"; do
+	[ ! -e "$file" ] || printf '%s\n' "$file"
+done
+for dir in ` + ArchivePrefix + `*; do
+	case ${dir#` + ArchivePrefix + `} in *[!A-Z2-7]*) continue ;; esac
+	[ "$(stat -c %u "$dir")" != 0 ] || printf '%s\n' "$dir"
+done`
+
+// ListWorking returns the command that prints the working files that exist, one on each line.
+func ListWorking(candidates []string) remote.Command {
+	return remote.Command{Label: "look for working files", Script: workingScript, Args: candidates}
+}
+
+// otherScript takes pairs of a directory and the ID of a member.
+const otherScript = `is_of() { grep -qsF -e "\"member\": \"$2\"" "$1/member.json"; }
+while [ $# -gt 0 ]; do
+	if [ "$(cat "$1/` + CopyMark + `" 2>/dev/null)" = "$2" ] || is_of "$1" "$2" || is_of "$1/.muster-moving" "$2"; then
+		if [ "$(mount_of "$1")" = "$(readlink -f "$1")" ]; then echo "mount $1"; else echo "directory $1"; fi
+		list_aside "$1" | while read -r copy; do echo "directory $copy"; done
+	elif [ -d "$1/member/snap" ]; then
+		echo "etcd $1"
+	fi
+	shift 2
+done`
+
+// ListOthers returns the command that examines the directories of an interrupted move. ParseOthers reads its output.
+func ListOthers(dirsAndMembers []string) remote.Command {
+	return remote.Command{Label: "look for data in other directories", Functions: LookFunctions, Script: otherScript, Args: dirsAndMembers}
+}
+
+// ParseOthers returns the directories that have data of the member, and those with data of an etcd,
+// which does not say whose it is.
+func ParseOthers(output string) (own []Dir, unknown []string) {
+	for line := range strings.Lines(output) {
+		if kind, dir, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " "); kind == "etcd" {
+			unknown = append(unknown, dir)
+		} else {
+			own = append(own, Dir{dir, kind == "mount"})
+		}
+	}
+	return own, unknown
+}
+
+// MovedFrom returns the ID of the member in the name of replaced data, and the directories that the
+// data can have come from. The ID is empty for any other name.
+func MovedFrom(aside string) (member string, dirs []string) {
+	at := strings.LastIndex(aside, ReplacedMark)
+	if at < 0 {
+		return "", nil
+	}
+	member, _, _ = strings.Cut(aside[at+len(ReplacedMark):], "-")
+	if dirs = []string{aside[:at]}; path.Base(path.Dir(aside)) == path.Base(aside[:at]) {
+		dirs = append(dirs, path.Dir(aside))
+	}
+	return member, dirs
+}
