@@ -128,5 +128,5 @@ func (h Host) sans() []string {
 // tidy reports whether a file name is one that muster puts, or leaves behind,
 // in a PKI directory that has no CA yet.
 func tidy(entry os.DirEntry) bool {
-	return entry.Name() == hostsDir || entry.Name() == gitignore || entry.Name() == lockFile || entry.Name() == caRecipients || isTemporary(entry.Name())
+	return slices.Contains([]string{hostsDir, kubernetesDir, gitignore, lockFile, caRecipients}, entry.Name()) || isTemporary(entry.Name())
 }

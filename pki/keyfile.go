@@ -110,8 +110,12 @@ func (d directory) keys() []string {
 	for _, stem := range []string{healthcheckClient, apiserverEtcdClient, nextClient, retiredClient, hostsDir + "/*/*", clientsDir + "/*", monitoring().path} {
 		names = append(names, stem+".key")
 	}
-	var found []string
-	for _, pattern := range append(names, caKey, nextKey, retiredKey) {
+	return slices.Concat(d.matching(append(names, caKey, nextKey, retiredKey)...), d.versions(kubernetesDir+"/*"), d.versions(kubernetesDir+"/*/*"))
+}
+
+// matching lists the keys whose names fit a pattern, in whichever form.
+func (d directory) matching(patterns ...string) (found []string) {
+	for _, pattern := range patterns {
 		for _, form := range forms(pattern) {
 			files, _ := fs.Glob(os.DirFS(d.root), form) // the patterns are valid
 			for _, file := range files {

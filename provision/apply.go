@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
@@ -49,6 +50,9 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 			return s.MakeCertificates(ctx)
 		}),
 	)
+	if kubekeys.Wanted(s.Cluster) {
+		steps = append(steps, engine.Together(kube.KeysStep, func(ctx context.Context) error { return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes) }))
+	}
 	steps = append(steps, installSteps(s)...)
 	steps = append(steps,
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),

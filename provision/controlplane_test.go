@@ -42,6 +42,10 @@ func TestRotationStopsBeforeALockOut(t *testing.T) {
 	write("/proc/7/comm", "kube-apiserver\n")
 	write("/proc/7/stat", "7"+strings.Repeat(" 0", 30))
 	write("/proc/7/cgroup", "0::/user.slice/session-1.scope\n")
+	write("/proc/7/status", "Uid:\t0\t0\t0\t0\n")
+	if err := os.Symlink("/bin/kube-apiserver", l.hosts[0].Path("/proc/7/exe")); err != nil {
+		t.Fatal(err)
+	}
 	write("/proc/7/cmdline", "kube-apiserver\x00--etcd-cafile=/ca.crt\x00--etcd-certfile=/apiserver-etcd-client.crt\x00")
 	give("ca.crt")
 	give("apiserver-etcd-client.crt")

@@ -57,6 +57,13 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		}),
 		engine.Together("examine", s.FindPresent),
 		engine.Together("preflight", s.CheckCAKey),
+		engine.Together("encryption keys", func(ctx context.Context) error {
+			restarts.Left = s.ControlPlane().MissingKeys(ctx, s.File)
+			for _, text := range restarts.Left {
+				s.Report(engine.Warning, "encryption keys", "", text)
+			}
+			return ctx.Err()
+		}),
 		engine.Together("confirm", s.Confirm(confirm)),
 		engine.Together("certificates", s.MakeCertificates),
 	}
@@ -84,7 +91,9 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.Together("deliver", deliverIfPossible(s.State)),
 		// A component that fails must not leave the restore unfinished.
 		engine.Together(kube.Step, func(ctx context.Context) error {
-			*restarts = ControlPlane(s.ControlPlane().DropCaches(ctx))
+			outcome := s.ControlPlane().DropCaches(ctx)
+			outcome.Left = append(restarts.Left, outcome.Left...)
+			*restarts = ControlPlane(outcome)
 			return ctx.Err()
 		}),
 	)

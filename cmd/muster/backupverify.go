@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/output"
+	"muster/internal/kubekeys"
 	"muster/provision/inventory"
 )
 
@@ -23,6 +24,9 @@ newest state of the continuous backup, or the newest snapshot beside the invento
 cluster is only read. The exit code is 1 if the keys differ, or if the continuous backup has
 a gap or cannot be compared. A file is also verified when no member answers; the output then
 says that the keys were not compared.
+
+If Kubernetes has encrypted values, verify decrypts them with the keys that apply has saved
+(kubernetes.saveKeys). It warns of each key or KMS provider that is missing.
 
 macOS has no simulated hosts. There verify loads the backup with the storage library of
 etcd instead, and compares the hash in the same way.`,
@@ -57,11 +61,20 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	if err != nil {
 		return err
 	}
+	var warning string
+	switch result.MissingKeys, err = kubekeys.Unsaved(ctx, a.certificates(ctx, cluster), cluster, backup.File); {
+	case err != nil:
+		result.KeysUnchecked = err.Error()
+		warning = "warning: it is not known whether the encryption keys of the backup are saved: " + err.Error() + "\n"
+	case len(result.MissingKeys) > 0:
+		warning = a.advice.Complete("warning: " + kubekeys.UnsavedText(cluster, result.MissingKeys) +
+			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one if the inventory has kubernetes.saveKeys\n")
+	}
 	equal := "the cluster no longer has this revision, so the keys were not compared"
 	if result.Compared {
 		equal = "its keys are equal to those of the cluster"
 	} else if result.Unreached != "" {
 		equal = "no member answers, so the keys were not compared"
 	}
-	return a.print.Line(result, output.Textf("%s can be restored: revision %d, %s; %s\n", backup.Name, result.Revision, count(result.Keys, "key"), equal))
+	return a.print.Line(result, output.Textf("%s can be restored: revision %d, %s; %s\n%s", backup.Name, result.Revision, count(result.Keys, "key"), equal, warning))
 }

@@ -309,6 +309,9 @@ func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 // kubeAPIServer is the only value of --for.
 const kubeAPIServer = "kube-apiserver"
 
+// controlPlane is the value of --for that exports the saved keys of Kubernetes.
+const controlPlane = "control-plane"
+
 func newCertsExportCommand(c certs) *cobra.Command {
 	var purpose, client string
 	cmd := &cobra.Command{
@@ -322,7 +325,10 @@ directory, or as a tar archive to standard output:
 
 --client creates a certificate for another client, with NAME as its common name.
 It is kept on this workstation in clients/, and renewed and replaced with all
-others. export never overwrites a ca.crt of another CA.`,
+others. export never overwrites a ca.crt of another CA.
+
+--for control-plane writes the keys of Kubernetes that apply has saved
+(kubernetes.saveKeys), for a new control plane. DIR must be new or empty.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("export needs one directory"), "pass a directory, or - for a tar archive on standard output")
@@ -333,7 +339,7 @@ others. export never overwrites a ca.crt of another CA.`,
 			return c.export(cmd.Context(), purpose, client, args[0])
 		},
 	}
-	cmd.Flags().StringVar(&purpose, "for", "", "export for this client: "+kubeAPIServer)
+	cmd.Flags().StringVar(&purpose, "for", "", "export for "+kubeAPIServer+" or "+controlPlane)
 	cmd.Flags().StringVar(&client, "client", "", "export for another client with this name")
 	return cmd
 }
@@ -342,8 +348,8 @@ func (c certs) export(ctx context.Context, purpose, client, to string) error {
 	switch {
 	case (purpose == "") == (client == ""):
 		return usage.Error(errors.New("export needs either --for or --client"), "pass either --for "+kubeAPIServer+" or --client NAME")
-	case purpose != "" && purpose != kubeAPIServer:
-		return usage.Error(fmt.Errorf("invalid --for %q", purpose), "use --for "+kubeAPIServer+", or --client NAME for another client")
+	case purpose != "" && purpose != kubeAPIServer && purpose != controlPlane:
+		return usage.Error(fmt.Errorf("invalid --for %q", purpose), "use --for "+kubeAPIServer+" or "+controlPlane+", or --client NAME for another client")
 	}
 	if to == standardInput && isTerminal(c.out) {
 		return usage.Error(errors.New("refusing to write a tar archive with a private key to a terminal"), "pass a directory, or redirect the output")
@@ -353,7 +359,14 @@ func (c certs) export(ctx context.Context, purpose, client, to string) error {
 		return err
 	}
 	store := c.certificates(ctx, cluster)
-	files, err := certificates.ClientFiles(ctx, cluster, store, client)
+	var files []pki.File
+	if purpose == controlPlane {
+		if files, err = certificates.ControlPlaneFiles(cluster, store); err == nil && to != standardInput {
+			err = certificates.NewDirectory(to)
+		}
+	} else {
+		files, err = certificates.ClientFiles(ctx, cluster, store, client)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,27 +10,55 @@ import (
 
 	"muster/cmd/muster/internal/procedure"
 	"muster/cmd/muster/internal/usage"
+	"muster/internal/kubekeys"
+	"muster/provision/inventory"
 )
 
 func newProcedureCommands(a *app) []*cobra.Command {
 	return []*cobra.Command{
-		a.procedureCommand(procedure.ControlPlane.Init, "init FILE", "create the first control-plane node",
-			`FILE is your configuration for kubeadm init. The script contains it, with the field
-etcd for this cluster. Set controlPlaneEndpoint in it if further nodes will join.
-The inventory of a stacked cluster must list only the first node.`),
-		a.procedureCommand(procedure.ControlPlane.Join, "join HOST", "add a control-plane node",
+		newKubeadmInitCommand(a),
+		a.procedureCommand(keyless(procedure.ControlPlane.Join), "join HOST", "add a control-plane node",
 			`Add HOST to the inventory first: to the controllers of a stacked cluster, and
 otherwise to kubernetes.apiservers. The first other node of that list creates the
 token, so it must be part of the control plane.`),
-		a.procedureCommand(procedure.ControlPlane.Upgrade, "upgrade VERSION", "upgrade the control plane",
+		a.procedureCommand(keyless(procedure.ControlPlane.Upgrade), "upgrade VERSION", "upgrade the control plane",
 			`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.`),
-		a.procedureCommand(procedure.ControlPlane.Reset, "reset HOST", "remove a control-plane node",
+		a.procedureCommand(keyless(procedure.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
 			`In a stacked cluster the script also removes the member of HOST and deletes its data.
 Remove HOST from the inventory afterwards.`),
 	}
 }
 
-func (a *app) procedureCommand(script func(procedure.ControlPlane, string) (string, error), use, purpose, details string) *cobra.Command {
+func newKubeadmInitCommand(a *app) *cobra.Command {
+	var restore bool
+	script := func(ctx context.Context, cluster *inventory.Cluster, plane procedure.ControlPlane, file string) (string, error) {
+		saved, err := kubekeys.Load(a.certificates(ctx, cluster), cluster)
+		if err != nil {
+			return "", err
+		}
+		return plane.Init(file, saved, restore)
+	}
+	cmd := a.procedureCommand(script, "init FILE", "create the first control-plane node",
+		`FILE is your configuration for kubeadm init. The script contains it, with the field
+etcd for this cluster. Set controlPlaneEndpoint in it if further nodes will join.
+The inventory of a stacked cluster must list only the first node.
+
+If apply has saved the keys of Kubernetes (kubernetes.saveKeys), the script puts them
+on the node before kubeadm runs. The script itself contains no saved key.`)
+	cmd.Flags().BoolVar(&restore, "restore", false, "print a script that restores the data first, and passes its arguments to muster restore")
+	return cmd
+}
+
+// scriptWriter returns the script for the argument of a command.
+type scriptWriter func(context.Context, *inventory.Cluster, procedure.ControlPlane, string) (string, error)
+
+func keyless(script func(procedure.ControlPlane, string) (string, error)) scriptWriter {
+	return func(_ context.Context, _ *inventory.Cluster, plane procedure.ControlPlane, argument string) (string, error) {
+		return script(plane, argument)
+	}
+}
+
+func (a *app) procedureCommand(script scriptWriter, use, purpose, details string) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   use,
@@ -50,7 +79,7 @@ func (a *app) procedureCommand(script func(procedure.ControlPlane, string) (stri
 			if err != nil {
 				return err
 			}
-			text, err := script(plane, args[0])
+			text, err := script(cmd.Context(), cluster, plane, args[0])
 			if err != nil {
 				return err
 			}

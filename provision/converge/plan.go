@@ -25,6 +25,9 @@ func (s *State) MakePlan(ctx context.Context) error {
 	for _, c := range s.toMake {
 		p.Changes = append(p.Changes, plan.Change{Action: plan.Create, Kind: plan.Certificate, Name: c.Path, Details: []string{c.Reason}})
 	}
+	if len(s.Replaces) == 0 {
+		p.Changes = append(p.Changes, s.ControlPlane().PlanKeys(ctx)...)
+	}
 	for _, h := range s.Hosts {
 		if s.Seen.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
 			h.MarkRestartDue(true)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
@@ -36,7 +37,11 @@ func (s planner) planSharing(p *plan.Plan) error {
 
 func (s planner) afterRemoval() string {
 	begun := s.PKI.Exposure(desired.Certificates(s.Cluster)).Phase != pki.Settled
-	return "this key can still decrypt earlier copies of the directory, so replace " + diagnosis.Replacement(s.Cluster.PKI.External, begun)
+	text := "this key can still decrypt earlier copies of the directory, so replace "
+	if kubekeys.Exist(s.Cluster) {
+		text += "the keys of Kubernetes as its manual describes, and "
+	}
+	return text + diagnosis.Replacement(s.Cluster.PKI.External, begun)
 }
 
 // Share encrypts the keys on the workstation for the recipients of the inventory.

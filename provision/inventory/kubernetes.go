@@ -19,6 +19,11 @@ type Kubernetes struct {
 	// GROUP/RESOURCE such as "coordination.k8s.io/leases". Both clusters must
 	// have the same pki.dir.
 	Resources []string `yaml:"resources,omitempty" json:"resources,omitempty"`
+	// SaveKeys makes apply copy the files that Kubernetes cannot create again
+	// from the control plane to pki.dir: the CAs of Kubernetes and of the front
+	// proxy, the key of the service accounts, and the EncryptionConfiguration.
+	// That directory then opens every Secret.
+	SaveKeys bool `yaml:"saveKeys,omitempty" json:"saveKeys,omitempty"`
 }
 
 // APIServer is a machine that runs a kube-apiserver.
@@ -112,6 +117,13 @@ func (d *document) checkKubernetes(c *Cluster) {
 	}
 	if f := "kubernetes.apiservers"; d.given(f) {
 		d.checkAPIServers(f, c)
+	}
+	switch f := "kubernetes.saveKeys"; {
+	case !c.Kubernetes.SaveKeys:
+	case len(c.Kubernetes.Resources) > 0:
+		d.problem(f, "this cluster stores only some resources", "move the line to the main cluster")
+	case c.Topology != Stacked && len(c.Kubernetes.APIServers) == 0 && !d.bad["kubernetes.apiservers"]:
+		d.problem(f, "the inventory names no machine with a kube-apiserver", "list the machines under kubernetes.apiservers")
 	}
 	seen := map[string]bool{}
 	for i, resource := range c.Kubernetes.Resources {

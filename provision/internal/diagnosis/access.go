@@ -38,7 +38,7 @@ func (d *diagnosis) access() {
 func Replacement(externalCA, newCAKnown bool) string {
 	switch {
 	case externalCA:
-		return "your CA and all keys: delete the .key.age files and run muster certs csr"
+		return "your CA and all keys: delete the .key.age files, except those below kubernetes/, and run muster certs csr"
 	case newCAKnown:
 		return "the CA, and also the new CA of the unfinished replacement; run this twice: muster certs rotate-ca"
 	}

@@ -69,6 +69,9 @@ const (
 	NotChecked          Code = "not-checked"
 	PacketsLost         Code = "packets-lost"
 	SlowNetwork         Code = "slow-network"
+
+	KubernetesKeysDiffer Code = "kubernetes-keys-differ"
+	NoKubernetesKeys     Code = "no-kubernetes-keys"
 )
 
 // table declares every kind of finding. Its order is the rank: the rules run, and the operator acts on
@@ -295,6 +298,11 @@ func table() []rule {
 				Fix:   "Put it back, or `certs rotate-ca`."},
 		}},
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
+		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
+			{Code: KubernetesKeysDiffer,
+				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones. This is a warning.",
+				Fix:   "`apply`; after a plain `kubeadm init`, [put the saved keys back](backup-restore.md#bring-kubernetes-back)"},
+		}},
 		// Of adds these in any case.
 		{kinds: []Kind{
 			{Code: AccessRemains,
@@ -348,6 +356,9 @@ func table() []rule {
 			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
 				Cause: "No backup is known to be off the hosts. This is a warning.",
 				Fix:   "Set `backup.to`."},
+			{Code: NoKubernetesKeys, Only: Doctor, Effects: Ignorable,
+				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved, so a backup does not bring it back.",
+				Fix:   "Set `kubernetes.saveKeys`, then `apply`."},
 			{Code: CAKeyCopy, Only: Apply, Effects: Ignorable,
 				Cause: "The only copy of the CA key is on this workstation.",
 				Fix:   "Copy the certificate directory."},

@@ -11,10 +11,11 @@ import (
 
 // Observation is what was seen of a cluster at one time. IDs are hexadecimal.
 type Observation struct {
-	Now         time.Time
-	Hosts       []Host
-	Workstation Workstation
-	APIServers  []APIServer
+	Now            time.Time
+	Hosts          []Host
+	Workstation    Workstation
+	APIServers     []APIServer
+	KubernetesKeys []KubernetesKeys
 	// Voters are the voting members. Listed reports that a member has named them; otherwise they
 	// are the best guess.
 	Voters []Voter

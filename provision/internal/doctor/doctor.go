@@ -71,6 +71,9 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	d.kubeadmConfiguration(ctx)
 	d.renewal()
 	d.report.Warnings = append(d.report.Warnings, unlessIgnored(r.Cluster, remoteBackup(r.Cluster))...)
+	if len(r.Findings.With(diagnosis.KubernetesKeysDiffer)) == 0 {
+		d.report.Warnings = append(d.report.Warnings, unlessIgnored(r.Cluster, kubernetesKeys(r.Cluster))...)
+	}
 	d.growthLimit()
 	d.judgeMeasurements()
 	return &d.report, ctx.Err()

@@ -5,13 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"muster/internal/kubekeys"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 )
 
 // OpenPoints returns what a new cluster needs before it is left alone.
 func OpenPoints(c *inventory.Cluster, expires time.Time, renewalAdvice string) diagnosis.Findings {
-	open := remoteBackup(c)
+	open := append(remoteBackup(c), kubernetesKeys(c)...)
 	if !c.PKI.External {
 		fix := "copy that directory to a safe place"
 		if len(c.PKI.Recipients) > 0 {
@@ -37,6 +38,19 @@ func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
 	case len(c.Hosts) == 1 && path.IsAbs(c.Backup.To): // no second host can show that it is shared
 		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "it is not known whether "+c.Backup.To+" is off the host",
 			"mount a file server there, and add no-remote-backup to ignoreWarnings in the inventory")}
+	}
+	return nil
+}
+
+func kubernetesKeys(c *inventory.Cluster) diagnosis.Findings {
+	const what = "a backup does not bring Kubernetes back without its CAs, the key of its service accounts and its encryption keys"
+	switch {
+	case len(c.Resources()) > 0 || c.Topology != inventory.Stacked && len(c.APIServers()) == 0:
+	case !kubekeys.Wanted(c):
+		return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, what,
+			"set kubernetes.saveKeys in the inventory and run muster apply ("+c.PKI.Dir+" then opens every Secret), or keep them yourself")}
+	case !kubekeys.Exist(c):
+		return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, "the keys of Kubernetes are not saved yet", "when the control plane runs, run muster apply")}
 	}
 	return nil
 }

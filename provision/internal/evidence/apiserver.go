@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
@@ -21,6 +22,8 @@ type Caller struct {
 type OfCaller struct {
 	Name       string
 	APIServers Reading[[]diagnosis.APIServer] `json:",omitzero"`
+	// Keys is asked for only if the inventory has kubernetes.saveKeys.
+	Keys Reading[[]diagnosis.KubernetesKeys] `json:",omitzero"`
 }
 
 // ReadCallers reads the kube-apiservers of a cluster.
@@ -28,7 +31,12 @@ func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []Of
 	read := make([]OfCaller, len(callers))
 	var all sync.WaitGroup
 	for i, c := range callers {
-		all.Go(func() { read[i] = OfCaller{c.Name, readingOf(c.read(ctx, owner))} })
+		all.Go(func() {
+			read[i] = OfCaller{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
+			if kubekeys.Wanted(owner.Cluster) && !owner.IsCopy && read[i].APIServers.State == Present {
+				read[i].Keys = readingOf(c.compareKeys(ctx, owner))
+			}
+		})
 	}
 	all.Wait()
 	return read

@@ -33,6 +33,10 @@ const printFile = `print_file() {
 // componentsScript prints records that begin with a line "@KIND". A process in another network namespace
 // belongs to a nested cluster. The kernel cuts the name of a process at 15 characters.
 // With both versions of cgroups, the one that systemd does not use has only the root.
+//
+// Any user can give a process one of these names, and muster opens the files in its arguments as root. So
+// only root, the kubelet and the system's units count. A user can name the groups below a unit, and can
+// become root by a setuid program.
 const componentsScript = `print_file "$1" || exit
 for dir in /proc/[0-9]*; do
 	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
@@ -40,6 +44,15 @@ for dir in /proc/[0-9]*; do
 	[ "$(readlink "$dir/ns/net")" = "$(readlink /proc/self/ns/net)" ] || continue
 	group=$(grep -m 1 -E '(^0:|:name=systemd):/.' "$dir/cgroup") main=
 	case $group in *.service) main=$(systemctl show -p MainPID "${group##*/}") ;; esac
+	case ${group#*:*:} in
+	/kubepods*) counts=yes ;;
+	*.service/* | *.scope/*) counts= ;;
+	*"$name"*.service) counts=yes ;;
+	*) [ "$main" = "MainPID=${dir##*/}" ] && counts=yes || counts= ;;
+	esac
+	program=$(readlink "$dir/exe")
+	case ${program##*/} in "$name"*) ! grep -qs -E '^Uid:[[:space:]]+0[[:space:]]' "$dir/status" || counts=yes ;; esac
+	[ -n "$counts" ] || continue
 	printf '\n@process\n%s\n%s\n%s\n%s\n' "$(cat "$dir/stat")" "$(grep '^btime ' /proc/stat)" "$group" "$main"
 	cat "$dir/cmdline"
 done
@@ -121,12 +134,8 @@ func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
 	var paths []string
 	for i, p := range all {
 		for _, f := range []*ComponentFile{&all[i].CA, &all[i].Client} {
-			base := "/cwd/"
-			if path.IsAbs(f.Path) {
-				base = "/root"
-			}
 			if f.Path != "" {
-				files, paths = append(files, f), append(paths, "/proc/"+p.PID+base+f.Path)
+				files, paths = append(files, f), append(paths, p.sees(f.Path))
 			}
 		}
 	}
@@ -140,4 +149,12 @@ func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
 		files[i].fill(record)
 	}
 	return err
+}
+
+// sees returns the path at which root finds a file of the process.
+func (p Component) sees(file string) string {
+	if path.IsAbs(file) {
+		return "/proc/" + p.PID + "/root" + file
+	}
+	return "/proc/" + p.PID + "/cwd/" + file
 }

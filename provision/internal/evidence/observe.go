@@ -18,6 +18,7 @@ func (e Evidence) observe() *Result {
 	}
 	for _, c := range e.Callers {
 		r.APIServers = append(r.APIServers, c.APIServers.Value...)
+		r.KubernetesKeys = append(r.KubernetesKeys, c.Keys.Value...)
 	}
 	r.useWorkstation()
 	r.listMembers()
@@ -64,6 +65,7 @@ func (r *Result) listGaps() {
 	}
 	for _, c := range e.Callers {
 		gap(r, c.Name, diagnosis.KubeAPIServer, c.APIServers)
+		gap(r, c.Name, diagnosis.ControlPlaneKeys, c.Keys)
 	}
 	gap(r, diagnosis.Cluster, diagnosis.Certificates, e.Certificates)
 	gap(r, diagnosis.Cluster, diagnosis.Ledger, e.Ledger)

@@ -35,7 +35,8 @@ func Config(c *inventory.Cluster, apiVersion string) ([]byte, error) {
 type mapping = map[any]any
 
 // complete adds Config to the documents of a user, and the address of the node unless they have one.
-func complete(text []byte, c *inventory.Cluster, address string) (string, error) {
+// It then calls edit with the ClusterConfiguration.
+func complete(text []byte, c *inventory.Cluster, address string, edit func(mapping)) (string, error) {
 	byKind, err := documents(text)
 	if err != nil {
 		return "", err
@@ -47,6 +48,7 @@ func complete(text []byte, c *inventory.Cluster, address string) (string, error)
 	if err := useCluster(cluster, c); err != nil {
 		return "", err
 	}
+	edit(cluster)
 	if address != "" {
 		if byKind["InitConfiguration"] == nil {
 			byKind["InitConfiguration"] = mapping{"apiVersion": cluster["apiVersion"], "kind": "InitConfiguration"}

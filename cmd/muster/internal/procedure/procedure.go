@@ -14,6 +14,7 @@ import (
 	"text/template"
 
 	"muster/cmd/muster/internal/usage"
+	"muster/internal/kubekeys"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
 )
@@ -37,6 +38,9 @@ type values struct {
 	// Node is the subject of the script, and Other a node that stays as it is.
 	Node, Other     node
 	Config, Version string
+	// SavesKeys is kubernetes.saveKeys. KeyPlaces is the result of placeKeys; empty if no keys are saved.
+	SavesKeys, Restore bool
+	KeyPlaces          string
 }
 
 type node struct {
@@ -51,6 +55,7 @@ func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error)
 	p := ControlPlane{cluster: c, list: "kubernetes.apiservers"}
 	v := &p.values
 	v.Stacked, v.Yes = c.Topology == inventory.Stacked, yes
+	v.SavesKeys = kubekeys.Wanted(c)
 	v.Muster = shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", c.Name})...)
 	v.Apply = "m apply"
 	for _, sibling := range c.Siblings() {
@@ -83,15 +88,25 @@ func advertised(h inventory.Host) string {
 	return h.InternalAddress
 }
 
-// Init returns the script that creates the first node with the configuration in a file.
-func (p ControlPlane) Init(file string) (string, error) {
+// Init returns the script that creates the first node with the configuration in a file, and with the
+// saved keys if there are any. With restore, the data comes from a backup.
+func (p ControlPlane) Init(file string, saved *kubekeys.Saved, restore bool) (string, error) {
 	if p.values.Stacked && len(p.values.Nodes) > 1 {
 		return "", usage.Error(fmt.Errorf("a stacked control plane begins with one node, but the inventory has %d controllers", len(p.values.Nodes)),
 			"list only "+p.values.Node.Name+", and add each further node for muster kubeadm join")
 	}
+	encryption, err := saved.Encryption()
+	if err != nil {
+		return "", err
+	}
+	p.values.Restore = restore
 	text, err := os.ReadFile(file)
 	if err == nil {
-		p.values.Config, err = complete(text, p.cluster, p.values.Node.Address)
+		p.values.Config, err = complete(text, p.cluster, p.values.Node.Address, func(config mapping) {
+			if saved.Current != nil {
+				p.values.KeyPlaces = placeKeys(config, encryption != nil)
+			}
+		})
 	}
 	if err != nil {
 		return "", usage.Error(fmt.Errorf("read kubeadm's configuration %s: %w", file, err), "pass a file with a ClusterConfiguration; muster kubeadm config prints one to begin with")

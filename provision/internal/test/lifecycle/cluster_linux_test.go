@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +38,7 @@ const (
 	dataDisk = "/var/lib/fast"
 )
 
-// cluster is three nodes, their load balancer and the workstation.
+// cluster is the nodes, their load balancer and the workstation.
 type cluster struct {
 	*realhost.Workstation
 	t       *testing.T
@@ -49,7 +50,9 @@ type cluster struct {
 	checker kubeworks.Checker
 }
 
-func newCluster(t *testing.T, stacked bool) *cluster {
+func newCluster(t *testing.T, stacked bool) *cluster { return newClusterOf(t, stacked, 3) }
+
+func newClusterOf(t *testing.T, stacked bool, nodes int) *cluster {
 	w := realhost.NewWorkstation(t, *programs+"/muster", *programs+"/musterd", *programs+"/musterctl")
 	c := &cluster{Workstation: w, t: t, stacked: stacked}
 	c.checker = kubeworks.Checker{
@@ -57,25 +60,29 @@ func newCluster(t *testing.T, stacked bool) *cluster {
   containers: [{name: c, image: "localhost:1/pause:sandbox"}]`,
 		Patience: 4 * time.Minute,
 	}
-	overlay, err := filepath.Abs("../testenv/realhost/testdata/node")
-	if err != nil {
-		t.Fatal(err)
+	for i := range nodes {
+		c.nodes = append(c.nodes, c.newNode(i+1))
 	}
-	for i := 1; i <= 3; i++ {
-		n := w.NewHost(*files+"/rootfs", fmt.Sprint("cp", i), 10+i)
-		w.Must(`cp -r "$1/." "$2"`, overlay, n.Path("/"))
-		n.Mount(*files+"/kubernetes", "/opt/kubernetes", "ro")
-		for _, disk := range []string{"/var/lib/containerd", "/var/lib/kubelet", dataDisk} {
-			n.AddDisk(disk)
-		}
-		n.Boot()
-		n.Must("ln -s /opt/kubernetes/old/kube* /usr/bin; systemctl enable --now kubelet")
-		importImages(n, "pause etcd old")
-		c.nodes = append(c.nodes, n)
-	}
-	startBalancer(t, c.nodes)
+	startBalancer(t, slices.Clone(c.nodes))
 	t.Cleanup(c.explainFailure)
 	return c
+}
+
+func (c *cluster) newNode(number int) *realhost.Host {
+	overlay, err := filepath.Abs("../testenv/realhost/testdata/node")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	n := c.NewHost(*files+"/rootfs", fmt.Sprint("cp", number), 10+number)
+	c.Must(`cp -r "$1/." "$2"`, overlay, n.Path("/"))
+	n.Mount(*files+"/kubernetes", "/opt/kubernetes", "ro")
+	for _, disk := range []string{"/var/lib/containerd", "/var/lib/kubelet", dataDisk} {
+		n.AddDisk(disk)
+	}
+	n.Boot()
+	n.Must("ln -s /opt/kubernetes/old/kube* /usr/bin; systemctl enable --now kubelet")
+	importImages(n, "pause etcd old")
+	return n
 }
 
 func importImages(n *realhost.Host, names string) {

@@ -48,6 +48,10 @@ func TestLifecycle(t *testing.T) {
 			operation(c)
 		})
 	}
+	t.Run("comeback", func(t *testing.T) {
+		t.Run("pods", func(t *testing.T) { newClusterOf(t, true, 2).comeBack() })
+		t.Run("apart", func(t *testing.T) { newClusterOf(t, false, 2).comeBack() })
+	})
 	t.Run("adopted", func(t *testing.T) {
 		c := newCluster(t, true)
 		c.createWithEtcd()

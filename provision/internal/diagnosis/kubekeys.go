@@ -1,0 +1,40 @@
+package diagnosis
+
+import "strings"
+
+// KubernetesKeys says how the files of a kube-apiserver relate to the saved ones.
+type KubernetesKeys struct {
+	Machine string
+	// Changed are the files that differ from the current version, and Replaced those that no rotation explains.
+	Changed, Replaced []string
+	// Known reports that some saved version has these files, and First that none is saved.
+	Known, First bool
+	// Choice is the remedy for replaced files.
+	Choice string
+}
+
+// Finding returns false if the files are the current ones.
+func (k KubernetesKeys) Finding() (Finding, bool) {
+	f := Finding{Where: k.Machine, Code: KubernetesKeysDiffer, Warning: true, Next: apply, Remedy: apply.run() + " to save them, and copy or commit the certificate directory"}
+	switch changed := strings.Join(k.Changed, ", "); {
+	case k.First:
+		f.What = "the keys of Kubernetes are not saved yet"
+	case len(k.Replaced) > 0:
+		f.What = "the kube-apiserver trusts none of the saved keys in " + strings.Join(k.Replaced, " and ") + ", so earlier tokens or kubeconfigs do not work"
+		f.Next, f.Needs, f.Remedy = status, Choice, k.Choice
+	case k.Known:
+		f.What = "the kube-apiserver has an earlier version of the saved keys (" + changed + ")"
+		f.Needs, f.Remedy = Inspection, "give all control-plane nodes the same files, and "+apply.run()
+	default:
+		f.What = "the keys of Kubernetes differ from the saved ones (" + changed + ")"
+	}
+	return f, len(k.Changed) > 0
+}
+
+func (d *diagnosis) kubernetesKeys() {
+	for _, k := range d.KubernetesKeys {
+		if f, differ := k.Finding(); differ {
+			d.add(f)
+		}
+	}
+}
