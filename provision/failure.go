@@ -68,7 +68,7 @@ func (f *Failure) Hint() string {
 		return cause.Hint()
 	}
 	if errors.Is(f.Errors, rpctypes.ErrPermissionDenied) || errors.Is(f.Errors, rpctypes.ErrUserEmpty) {
-		return fmt.Sprintf("authentication is enabled, and muster's certificate belongs to the user %[1]s; grant this user the role root: etcdctl --user root user add %[1]s --no-password, etcdctl --user root user grant-role %[1]s root", pki.HealthcheckUser)
+		return "authentication is enabled, and muster's user " + pki.HealthcheckUser + " needs the role root; " + diagnosis.DeniedFix()
 	}
 	return "correct the cause and run the same command again; it resumes from the current state"
 }

@@ -60,6 +60,26 @@ func TestApplyRepairs(t *testing.T) {
 		l.mustApply()
 		l.mustBeDone()
 	})
+	for script, code := range map[string]string{
+		"chown root:root /etc/muster/pki/peer.key":  "would-not-start",
+		"mv /usr/local/bin/musterd /srv-musterd":    "would-not-start",
+		"rm /etc/muster/pki/server.crt":             "would-not-start",
+		"systemctl disable musterd":                 "would-not-start",
+		"chmod 0644 /etc/muster/pki/peer.key":       "installation-differs",
+		"rm /etc/muster/pki/healthcheck-client.key": "installation-differs",
+	} {
+		l.row("status after "+script, func(t *testing.T) {
+			l.console(l.hosts[1], script)
+			named := func(f Finding) bool { return f.Code == code && f.Where == "controller-1" && f.Next == "muster apply" }
+			if s := l.status(); !s.Healthy || !slices.ContainsFunc(s.Findings, named) {
+				t.Errorf("want the warning %s: %+v", code, s.Findings)
+			}
+			l.mustApply()
+			if s := l.status(); slices.ContainsFunc(s.Findings, named) {
+				t.Errorf("after apply: %+v", s.Findings)
+			}
+		})
+	}
 	l.row("links to a directory and a program", func(t *testing.T) {
 		l.sh(0, "mkdir -p /srv && mv -fT /etc/muster /srv/muster && ln -sfn /srv/muster /etc/muster && mv -fT /usr/local/bin/musterctl /srv/musterctl && ln -sfn /srv/musterctl /usr/local/bin/musterctl")
 		l.mustBeDone()

@@ -96,7 +96,7 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	defer finish(s, o)
-	found := observe.Run(ctx, s, observe.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
+	found := observe.Run(ctx, s, observe.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, Fitness: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
 	// A host that does not answer may be installed.
 	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {

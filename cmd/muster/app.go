@@ -52,8 +52,10 @@ type app struct {
 	output   string
 	json     bool
 	logLevel string
-	logFile  string
-	noColor  bool
+	// briefProgress is set by a command that prints its plan, which has the single files.
+	briefProgress bool
+	logFile       string
+	noColor       bool
 	// eventsFile receives the events, "-" for standard output.
 	eventsFile     string
 	connectTimeout time.Duration

@@ -95,6 +95,7 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 	case err != nil:
 		return err
 	case len(clusters) > 1:
+		a.briefProgress = true
 		return a.applyFleet(ctx, flags, clusters)
 	}
 	return a.applyAtOwnAddresses(ctx, flags, clusters[0], a.apply(ctx, flags, clusters[0], provision.Apply))
@@ -103,6 +104,7 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 // apply runs do, which is provision.Apply or provision.Replace, and prints the
 // result.
 func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventory.Cluster, do func(context.Context, *inventory.Cluster, provision.Options) (*provision.Report, error)) error {
+	a.briefProgress = true
 	r, resume := a.newLateReporter(hostNames(cluster))
 	o := a.options(ctx, flags, r)
 	o.Approved, o.Show = flags.approved, func(p *plan.Plan) {

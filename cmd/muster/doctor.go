@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/provision"
-	"muster/provision/hint"
 	"muster/provision/probe"
 )
 
@@ -70,8 +68,7 @@ func (a *app) doctor(ctx context.Context, flags operationFlags) error {
 		return err
 	}
 	if n := len(checkup.Findings); n > 0 {
-		first := max(0, slices.IndexFunc(checkup.Findings, func(f provision.Finding) bool { return !f.Warning }))
-		return hint.Add(fmt.Errorf("%w: %d", errFindings, n), checkup.Findings[first].Remedy)
+		return a.withFirstFix(fmt.Errorf("%w: %d", errFindings, n), checkup.Findings)
 	}
 	return nil
 }
@@ -107,16 +104,13 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; %s\n\n", t.Heartbeat, t.Election, proposal)
 	printEvents(w, c.Events)
 	printAside(w, c.Aside)
-	for _, f := range c.Warnings {
-		fmt.Fprintf(w, "warning: %s: %s\n  fix: %s\n\n", f.Where, f.What, f.Remedy)
-	}
+	const format = "%s\n  fix: %s\n\n" // a table would wrap the commands
+	printFindings(w, format, c.Warnings, severity)
 	if len(c.Findings) == 0 {
 		fmt.Fprintln(w, "no problems found")
 		return
 	}
-	for _, f := range c.Findings { // a table would wrap the commands
-		fmt.Fprintf(w, "problem: %s: %s\n  fix: %s\n\n", f.Where, f.What, orDash(f.Remedy))
-	}
+	printFindings(w, format, c.Findings, func(provision.Finding) string { return "problem" })
 }
 
 func printEvents(w io.Writer, events []provision.MemberEvent) {

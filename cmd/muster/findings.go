@@ -3,7 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -12,23 +14,73 @@ import (
 	"muster/provision/hint"
 )
 
-// unhealthy returns errUnhealthy with the fix of the first problem.
-func unhealthy(s *provision.Status) error {
-	if at := slices.IndexFunc(s.Findings, func(f provision.Finding) bool { return !f.Warning }); at >= 0 {
-		return hint.Add(errUnhealthy, s.Findings[at].Remedy)
+// unhealthy returns errUnhealthy. It has the fix of the first problem as its hint, unless the text above has that fix.
+func (a *app) unhealthy(s *provision.Status) error { return a.withFirstFix(errUnhealthy, s.Findings) }
+
+func (a *app) withFirstFix(err error, found []provision.Finding) error {
+	if len(found) == 0 || a.output == outputText || a.output == outputWide {
+		return err
 	}
-	return errUnhealthy
+	return hint.Add(err, found[max(0, slices.IndexFunc(found, func(f provision.Finding) bool { return !f.Warning }))].Remedy)
+}
+
+// causeWidth is three lines of a terminal.
+const causeWidth = 3 * 80
+
+// printFindings prints each cause once, with all hosts that have it and the fix for the first one.
+func printFindings(w io.Writer, format string, found []provision.Finding, kind func(provision.Finding) string) {
+	type cause struct {
+		provision.Finding
+		places, hosts []string
+	}
+	var causes []*cause
+	known := map[[3]string]*cause{}
+	for _, f := range found {
+		host, _, _ := strings.Cut(f.Where, " -> ")
+		name := regexp.MustCompile(`(^|\s)` + regexp.QuoteMeta(host) + `($|[\s,;])`)
+		f.What = name.ReplaceAllString(f.What, "${1}\x00${2}")
+		key := [3]string{kind(f), f.What, name.ReplaceAllString(f.Remedy, "${1}\x00${2}")}
+		if known[key] == nil {
+			known[key] = &cause{Finding: f}
+			causes = append(causes, known[key])
+		}
+		known[key].places, known[key].hosts = append(known[key].places, f.Where), append(known[key].hosts, host)
+	}
+	for _, c := range causes {
+		text := kind(c.Finding) + ": " + strings.Join(c.places, ", ") + ": " + strings.ReplaceAll(c.What, "\x00", strings.Join(c.hosts, ", "))
+		if c.Command != "recover" && c.Command != "restore" { // their doubts decide about lost writes
+			text = shortened(text)
+		}
+		fmt.Fprintf(w, format, text, orDash(c.Remedy))
+	}
+}
+
+// shortened leaves out the last clauses of a long cause.
+func shortened(text string) string {
+	const more = "; ... (-o json has all)"
+	if len(text) <= causeWidth {
+		return text
+	}
+	end := strings.LastIndex(text[:causeWidth-len(more)], "; ")
+	if end < 0 {
+		end = strings.Index(text, "; ")
+	}
+	if end < 0 {
+		return text
+	}
+	return text[:end] + more
+}
+
+func severity(f provision.Finding) string {
+	if f.Warning {
+		return "warning"
+	}
+	return "problem"
 }
 
 // printProblems prints the causes with their fixes, or without a diagnosis what the members say.
 func printProblems(w io.Writer, s provision.Status) {
-	for _, f := range s.Findings {
-		kind := "problem"
-		if f.Warning {
-			kind = "warning"
-		}
-		fmt.Fprintf(w, "\n%s: %s: %s\n  fix: %s\n", kind, f.Where, f.What, f.Remedy)
-	}
+	printFindings(w, "\n%s\n  fix: %s\n", s.Findings, severity)
 	if slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return !f.Warning }) {
 		return
 	}

@@ -125,7 +125,7 @@ func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory
 		}
 	})
 	if err == nil && !healing.Status.Healthy {
-		return unhealthy(&healing.Status)
+		return a.unhealthy(&healing.Status)
 	}
 	return err
 }

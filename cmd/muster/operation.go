@@ -18,6 +18,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
+	"muster/provision/preflight"
 	"muster/provision/remote"
 	"muster/provision/shellword"
 )
@@ -207,6 +208,8 @@ type errorLine struct {
 	Details string    `json:"details"`
 	// Problems are those of an inventory.
 	Problems inventory.Problems `json:"problems,omitempty"`
+	// Findings are the problems that were found before any change.
+	Findings []provision.Finding `json:"findings,omitempty"`
 }
 
 func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
@@ -214,6 +217,11 @@ func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
 	var f *provision.Failure
 	if errors.As(err, &f) {
 		line.Details = f.Details()
+	}
+	if refused := new(preflight.Error); errors.As(err, &refused) {
+		for _, p := range refused.Problems {
+			line.Findings = append(line.Findings, provision.Finding{Where: p.Host, Code: p.Code, What: p.Text, Remedy: advice.Complete(p.Hint)})
+		}
 	}
 	if errors.As(err, &line.Problems) {
 		line.Error = "the inventory is invalid: " + line.Problems.Count()

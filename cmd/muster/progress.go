@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -37,7 +39,7 @@ func (a *app) lineReporter(w io.Writer) reporter {
 	if a.output == outputJSON {
 		return jsonReporter{&a.print}
 	}
-	return &plainReporter{out: w}
+	return &plainReporter{out: w, brief: a.briefProgress && !a.log.Enabled(context.Background(), slog.LevelInfo)}
 }
 
 // jsonReporter writes one JSON object per line for every event.
@@ -72,6 +74,9 @@ type plainReporter struct {
 	headings map[string]string
 	// transfers has the time at which each transfer began or last had a line.
 	transfers map[transfer]time.Time
+	// brief gives the changes that the plan has listed one line for each step and host. summed has those lines.
+	brief  bool
+	summed map[transfer]bool
 }
 
 type transfer struct{ cluster, host, step string }
@@ -93,6 +98,19 @@ func (r *plainReporter) due(e engine.Event) bool {
 	return begun
 }
 
+// sum returns the line for the first change of a step on a host.
+func (r *plainReporter) sum(e engine.Event) (line string, first bool) {
+	key := transfer{e.Cluster, e.Host, e.Step}
+	if r.summed[key] {
+		return "", false
+	}
+	if r.summed == nil {
+		r.summed = map[transfer]bool{}
+	}
+	r.summed[key], e.Text = true, e.Display().Activity
+	return plainLine(e)
+}
+
 func (r *plainReporter) Report(e engine.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,6 +118,9 @@ func (r *plainReporter) Report(e engine.Event) {
 		delete(r.headings, e.Cluster)
 	}
 	line, ok := plainLine(e)
+	if r.brief && e.Kind == engine.Changed && e.Display().Routine {
+		line, ok = r.sum(e)
+	}
 	switch {
 	case !ok, e.Kind == engine.Progress && !r.due(e):
 	case e.Kind == engine.Started && !e.Display().Waits:
@@ -108,10 +129,10 @@ func (r *plainReporter) Report(e engine.Event) {
 		}
 		r.headings[e.Cluster] = line
 	default:
-		if heading := r.headings[e.Cluster]; heading != "" {
+		if heading := r.headings[e.Cluster]; heading != "" && heading != line {
 			fmt.Fprintln(r.out, heading)
-			delete(r.headings, e.Cluster)
 		}
+		delete(r.headings, e.Cluster)
 		fmt.Fprintln(r.out, line)
 	}
 }

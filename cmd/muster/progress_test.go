@@ -70,3 +70,19 @@ cluster: verifying the cluster
 		t.Errorf("got\n%swant\n%s", out, want)
 	}
 }
+
+// After the plan, the files of a host share a line. Other changes keep theirs.
+func TestBriefProgress(t *testing.T) {
+	var out writer
+	r := &plainReporter{out: &out, brief: true}
+	for _, e := range []engine.Event{
+		{Step: "files", Host: "a", Text: "wrote ca.crt"}, {Step: "files", Host: "b", Text: "wrote ca.crt"}, {Step: "files", Host: "a", Text: "wrote peer.crt"},
+		{Step: "make room", Host: "a", Text: "moved the data aside"},
+	} {
+		e.Kind = engine.Changed
+		r.Report(e)
+	}
+	if want := "a: installing files\nb: installing files\na: moved the data aside\n"; string(out) != want {
+		t.Errorf("got\n%swant\n%s", out, want)
+	}
+}

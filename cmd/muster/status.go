@@ -82,7 +82,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 			if missing == nil {
 				printStatus(w, *status, a.output == outputWide)
 			} else {
-				printProblems(w, provision.Status{Findings: slices.DeleteFunc(slices.Clone(status.Findings), func(f provision.Finding) bool { return !f.Warning })})
+				printProblems(w, provision.Status{Findings: slices.DeleteFunc(slices.Clone(status.Findings), func(f provision.Finding) bool { return f.Code == "not-installed" })})
 			}
 		})
 	}
@@ -93,7 +93,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 		return answeredError{missing}
 	}
 	if !status.Healthy {
-		return unhealthy(status)
+		return a.unhealthy(status)
 	}
 	return nil
 }

@@ -208,10 +208,13 @@ func (s planner) planOmissions() (notes []plan.Change) {
 	for _, e := range s.postponed {
 		note(e.Host, "postponed: "+e.Err.Error())
 	}
-	for _, f := range s.Findings.With(diagnosis.SettingsDiffer) {
-		switch {
-		case !s.Seen.Of(f.Where).Settings.Value.Defeats:
-		case len(s.Replaces) > 0:
+	for _, f := range s.Findings.Having(diagnosis.Overrides) {
+		settings := s.Seen.Of(f.Where).Settings.Value
+		restarts := len(s.Only(func(h *engine.Host) bool { return h.Name == f.Where && plan.Restarts(h.Planned) })) > 0
+		copied := f.Code == diagnosis.SecondManifest
+		switch defeats := settings.Defeats || copied && (settings.Surroundings.OtherPod || restarts); {
+		case !defeats && !copied:
+		case !defeats || len(s.Replaces) > 0:
 			s.Report(engine.Warning, "plan", f.Where, f.What+"; "+f.Remedy)
 		default:
 			s.postpone(f.Where, hint.Add(errors.New(f.What), f.Remedy))

@@ -13,7 +13,7 @@ import (
 )
 
 // Directories creates directories and gives existing ones their mode and owner. Of their content
-// it changes only the owner of data that an earlier operating system has left.
+// it changes only the owner of the member's data.
 func Directories(ctx context.Context, h *engine.Host) error {
 	return directories(ctx, h, h.Take(plan.MakeDirectory))
 }
@@ -60,8 +60,9 @@ func DataDirectory(ctx context.Context, h *engine.Host) error {
 
 func makeDirectory(h *engine.Host, d desired.Directory) remote.Command {
 	var reclaim string
-	if d.Data && h.Facts.Record.Reclaimed() && h.Facts.Data == observed.DataFilled {
-		reclaim = `chown -R "$3:$4" "$1" && ` // the user has another number now
+	disowned := h.Facts.Record.ClusterID != "" && h.Facts.Files[d.Path].Owner != d.Owner
+	if d.Data && (h.Facts.Record.Reclaimed() || disowned) && h.Facts.Data == observed.DataFilled {
+		reclaim = `chown -R "$3:$4" "$1" && ` // the user has another number now, or a person has changed the owner
 	}
 	return remote.Command{
 		Label:  "create " + d.Path,

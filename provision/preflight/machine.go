@@ -13,9 +13,6 @@ import (
 )
 
 const (
-	// clockLimit is the clock offset that is refused. Certificates are valid from five minutes
-	// in the past, but leases and elections need closer clocks.
-	clockLimit = time.Second
 	// systemdMinimum is the version in RHEL 8, the first with SystemCallFilter=@system-service.
 	systemdMinimum = 239
 	// DataMinimum is the free space in bytes that a new member needs for its log and its first
@@ -73,7 +70,7 @@ func Machine(e *Exam) error {
 // Kubelet checks that the kubelet runs where it is to run the member.
 func Kubelet(e *Exam) error {
 	if e.Unit().IsPod() && !e.Facts.Kubelet {
-		e.Problem("the kubelet is not running, and in the stacked topology it runs the member",
+		e.coded(diagnosis.KubeletStopped, "the kubelet is not running, and in the stacked topology it runs the member",
 			fmt.Sprintf("start it with staticPodPath: %s (systemctl start kubelet), which works without an API server; for a new node, muster kubeadm init or muster kubeadm join %s prints the commands", path.Dir(e.Unit().Manifest), e.Name))
 	}
 	return nil
@@ -138,10 +135,15 @@ func hasPrograms(h *engine.Host) bool {
 	return true
 }
 
-// Clock checks that the host's clock agrees with the workstation's.
+// Clock checks that the host's clock agrees with those of the other hosts, and roughly with the workstation's.
 func Clock(e *Exam) error {
 	off := e.Facts.ClockOffset
-	if off.Abs()-e.Facts.ClockError <= clockLimit {
+	own := diagnosis.ClockOf(off, e.Facts.ClockError)
+	all := []diagnosis.HostClock{own}
+	for _, h := range e.run.Only(func(h *engine.Host) bool { return h != e.Host && h.Facts.Kernel != "" }) {
+		all = append(all, diagnosis.ClockOf(h.Facts.ClockOffset, h.Facts.ClockError))
+	}
+	if !own.Refused(all) {
 		return nil
 	}
 	direction := "ahead of"
@@ -149,10 +151,10 @@ func Clock(e *Exam) error {
 		direction = "behind"
 	}
 	fix := "set the host's clock (timedatectl set-ntp true)"
-	if len(e.run.Hosts) > 1 && haveSameOffset(e.run.Hosts) {
+	if len(all) > 1 && diagnosis.Agree(all) {
 		fix = "all hosts have the same time, so set the workstation's clock"
 	}
-	e.coded(diagnosis.ClockDiffers, fmt.Sprintf("the clock is %v %s the workstation's clock, more than %v", roundOffset(off.Abs()), direction, clockLimit), fix)
+	e.coded(diagnosis.ClockDiffers, fmt.Sprintf("the clock is %v %s the workstation's clock", roundOffset(off.Abs()), direction), fix)
 	return nil
 }
 
@@ -162,13 +164,4 @@ func roundOffset(d time.Duration) time.Duration {
 		return d.Round(100 * time.Millisecond)
 	}
 	return d.Round(time.Second)
-}
-
-func haveSameOffset(hosts []*engine.Host) bool {
-	for _, h := range hosts {
-		if (h.Facts.ClockOffset - hosts[0].Facts.ClockOffset).Abs() > clockLimit {
-			return false
-		}
-	}
-	return true
 }

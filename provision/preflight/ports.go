@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 )
 
@@ -44,7 +45,7 @@ func PortsExcept(closes func(observed.Socket) bool) Check {
 				if by == "" {
 					by = "an unknown process"
 				}
-				e.Problem(fmt.Sprintf("port %d on %s is used by %s", want.Port(), s.Address.Addr(), by),
+				e.coded(diagnosis.PortTaken, fmt.Sprintf("port %d on %s is used by %s", want.Port(), s.Address.Addr(), by),
 					"stop that process, or set another port for this host under server: in the inventory")
 			}
 		}

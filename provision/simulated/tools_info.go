@@ -235,6 +235,7 @@ func dfTool(c *call) error {
 	f := c.flags()
 	f.BoolP("portability", "P", false, "")
 	kilo := f.BoolP("kilobytes", "k", false, "")
+	inodes := f.BoolP("inodes", "i", false, "")
 	output := f.String("output", "", "")
 	blockText := f.StringP("block-size", "B", "1K", "")
 	if err := c.parse(f); err != nil {
@@ -276,6 +277,9 @@ func dfTool(c *call) error {
 		size, free := s.Blocks*unit, s.Bavail*unit
 		if said := c.host.faults.get().FreeSpace; said > 0 {
 			free = uint64(said)
+		}
+		if *inodes {
+			size, free, block = s.Files, s.Ffree, 1
 		}
 		used := size - min(size, free)
 		row(map[string]string{

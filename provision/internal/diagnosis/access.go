@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"muster/pki"
@@ -43,4 +44,19 @@ func Replacement(externalCA, newCAKnown bool) string {
 		return "the CA, and also the new CA of the unfinished replacement; run this twice: muster certs rotate-ca"
 	}
 	return "the CA: muster certs rotate-ca"
+}
+
+// grantRoot gives muster's user the role root. Its second part also runs if that user exists.
+var grantRoot = Command{Ctl, "-- --user root user add " + pki.HealthcheckUser + " --no-password; muster ctl -- --user root user grant-role " + pki.HealthcheckUser + " root"}
+
+// DeniedFix is the fix for a cluster whose authentication refuses muster.
+func DeniedFix() string { return "with the password of etcd's user root at hand, " + grantRoot.run() }
+
+func (d *diagnosis) denied() {
+	if slices.ContainsFunc(d.serving(), func(h host) bool { return h.Member.Denied }) {
+		d.add(Finding{
+			Where: Cluster, Code: AuthDenied, Needs: Password, Next: grantRoot, Remedy: DeniedFix(),
+			What: "authentication is enabled, and muster's user " + pki.HealthcheckUser + " does not have the role root, so snapshots and apply fail",
+		})
+	}
 }

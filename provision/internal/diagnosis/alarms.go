@@ -80,7 +80,7 @@ func (d *diagnosis) wrongData() {
 			Remedy: "find out which member has the right data, and run muster recover --from HOST with it",
 		})
 	}
-	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" }) {
+	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" && !h.Member.Denied }) {
 		d.add(Finding{
 			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,
 			What: "the keys of this member could not be compared with those of the others: " + h.Member.HashError, Remedy: status.run() + " again",
@@ -89,16 +89,6 @@ func (d *diagnosis) wrongData() {
 }
 
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
-
-func (d *diagnosis) fullDisks() {
-	for _, h := range d.only(func(h host) bool { return h.MissingMount == "" && h.DiskBytes > 0 && h.Free < LowSpace }) {
-		d.add(Finding{
-			Where: h.Name, Code: DiskFull, Needs: DiskSpace, Next: status, Warning: h.Member.Serves && len(d.alarmed("NOSPACE")) == 0,
-			What:   fmt.Sprintf("only %d MiB are free for %s", h.Free>>20, h.DataDir),
-			Remedy: "free disk space: with a full disk the member stops; muster doctor lists data that was moved aside",
-		})
-	}
-}
 
 func (d *diagnosis) noSpace() {
 	ids := d.alarmed("NOSPACE")

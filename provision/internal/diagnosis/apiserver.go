@@ -24,7 +24,9 @@ type APIServer struct {
 	Members, Others []string
 	// NoStore reports that its check of etcd fails. NotReady is any other failure of its health check.
 	Ready, NoStore bool
-	NotReady       string
+	// NoOverride reports that only its check of another cluster fails, such as that for events.
+	NoOverride bool `json:",omitzero"`
+	NotReady   string
 }
 
 // OfAPIServerCertificates returns the findings of Of about the certificates of kube-apiservers.
@@ -120,6 +122,9 @@ func apiServerHealth(a APIServer) (Finding, bool) {
 	case a.NoStore:
 		f.What, f.Next = "the kube-apiserver reports that it cannot use the members", Command{Verb: Doctor}
 		f.Remedy += "; " + f.Next.String() + " tests the connections from there"
+	case a.NoOverride:
+		f.What = "the kube-apiserver can use this cluster, but not a store of its --etcd-servers-overrides, such as that for events"
+		f.Remedy = "check that cluster with its own status"
 	case a.Waits:
 		f.What = "the static pod of the kube-apiserver has no process"
 	case a.NotReady != "":

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -19,7 +20,9 @@ const (
 func (d *diagnosis) backups() {
 	for _, h := range d.only(func(h host) bool { return h.SnapshotLog != "" }) {
 		next := onHost(h, h.SnapshotLog)
-		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: next.run(), Needs: Inspection, Next: next})
+		again := onHost(h, "systemctl restart "+strings.TrimPrefix(h.SnapshotLog, "journalctl -u "))
+		fix := next.run() + "; when the cause is corrected, " + again.run()
+		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: fix, Needs: Inspection, Next: next})
 	}
 	b := d.Backup
 	if b == nil || d.SparedPlace != "" || len(d.serving()) == 0 { // only a leader writes it

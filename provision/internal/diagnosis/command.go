@@ -27,6 +27,10 @@ const (
 // Rebuilds reports whether the command creates the cluster again.
 func (v Verb) Rebuilds() bool { return v == Recover || v == Restore }
 
+func (v Verb) changesHosts() bool {
+	return v == Apply || v == Replace || v == RenewCerts || v == RotateCA || v.Rebuilds()
+}
+
 // Command is the next command of a finding. The zero Command is no command.
 type Command struct {
 	Verb Verb

@@ -34,7 +34,7 @@ func (d *diagnosis) slowDisks() {
 	for _, h := range measured {
 		fastest := slices.MinFunc(measured, func(a, b host) int { return cmp.Compare(a.Member.Sync, b.Member.Sync) })
 		alone := h.Member.Sync >= max(suspectSync, slowFactor*fastest.Member.Sync)
-		if !alone && h.Member.Sync < slowSync {
+		if h.Member.Starved || !alone && h.Member.Sync < slowSync { // the time of a sync includes the wait for a processor
 			continue
 		}
 		what := fmt.Sprintf("the disk of %s is slow: a sync takes %v", h.DataDir, h.Member.Sync.Round(time.Millisecond))
@@ -44,6 +44,17 @@ func (d *diagnosis) slowDisks() {
 		d.add(Finding{
 			Where: h.Name, Code: SlowDisk, Warning: true, Needs: Disk, Next: Command{Verb: Doctor}, What: what,
 			Remedy: "stop other work on that disk, or raise the I/O limit of its volume; muster doctor measures it",
+		})
+	}
+}
+
+func (d *diagnosis) starved() {
+	for _, h := range d.only(func(h host) bool { return h.Member.Starved }) {
+		next := onHost(h, "top -b -n 1")
+		d.add(Finding{
+			Where: h.Name, Code: SlowProcessor, Warning: true, Needs: Inspection, Next: next,
+			What:   "the member is slow, because it waits for a processor",
+			Remedy: "stop or limit the other programs on that host, or give it more processors; to see them, " + next.run(),
 		})
 	}
 }
@@ -60,13 +71,10 @@ func (d *diagnosis) lagging() {
 
 func (d *diagnosis) crashes() {
 	for _, h := range d.only(func(h host) bool { return h.Crash != "" && h.Member.Serves }) {
-		next, when := Command{Logs, h.Name}, "within the last hour"
-		if h.CrashUndated {
-			when = "at an unknown time"
-		}
+		next := Command{Logs, h.Name}
 		d.add(Finding{
 			Where: h.Name, Code: MemberRestarted, Warning: true, Needs: Inspection, Next: next, Remedy: next.run(),
-			What: fmt.Sprintf("%s was restarted %s (%d in all): %s", h.Unit, when, h.Restarts, h.Crash),
+			What: fmt.Sprintf("%s was restarted within the last hour (%d in all): %s", h.Unit, h.Restarts, h.Crash),
 		})
 	}
 }
@@ -86,7 +94,7 @@ func (d *diagnosis) elections() {
 }
 
 func (d *diagnosis) settings() {
-	for _, h := range d.only(func(h host) bool { return len(h.Settings.Differences) > 0 }) {
+	for _, h := range d.only(func(h host) bool { return len(h.Settings.Differences) > 0 && len(h.Surroundings.Manifests) == 0 }) {
 		differences := strings.Join(h.Settings.Differences, "; ")
 		f := Finding{
 			Where: h.Name, Code: SettingsDiffer, Warning: true, Next: Command{Verb: Plan},

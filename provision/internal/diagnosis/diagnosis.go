@@ -24,6 +24,7 @@ func Of(o Observation) Findings {
 	d.gaps()
 	d.unexplained()
 	d.access()
+	d.obstructions()
 	return d.found
 }
 
@@ -106,23 +107,6 @@ func (d *diagnosis) nothingInstalled() bool {
 	}
 	d.add(Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: apply.run(), Next: apply})
 	return true
-}
-
-// clockLimit is the difference from which the commands that change hosts refuse to work.
-const clockLimit = time.Second
-
-func (d *diagnosis) clocks() {
-	for _, h := range d.only(func(h host) bool { return h.ClockOffset.Abs() > clockLimit }) {
-		direction := "ahead of"
-		if h.ClockOffset < 0 {
-			direction = "behind"
-		}
-		d.add(Finding{
-			Where: h.Name, Code: ClockDiffers, Warning: true, Needs: Clock, Next: status,
-			What:   fmt.Sprintf("the clock is %v %s the workstation's clock", h.ClockOffset.Abs().Round(time.Second), direction),
-			Remedy: "set the clock that is wrong (timedatectl set-ntp true)",
-		})
-	}
 }
 
 func (d *diagnosis) unreachable() {
@@ -244,7 +228,7 @@ func (d *diagnosis) stopped() {
 
 // quorumFirst puts the start of members before an unreachable host, if that alone ends an outage.
 func (d *diagnosis) quorumFirst() {
-	if starts := d.found.With(MemberStopped); len(d.serving()) == 0 && len(starts)+len(d.found.With(HostUnreachable)) == len(d.found) {
+	if starts := d.found.With(KubeletStopped, CannotStart, MemberStopped); len(d.serving()) == 0 && len(starts)+len(d.found.With(HostUnreachable)) == len(d.found) {
 		d.found = append(starts, d.found.With(HostUnreachable)...)
 	}
 }
@@ -254,12 +238,9 @@ func (d *diagnosis) applyRefuses() bool {
 	return d.Workstation.NeedsKey || len(d.only(d.needsReplacement)) > 0
 }
 
-// uninstalled reports intact data without a server. A replacement installs that, too.
+// uninstalled reports intact data without a server.
 func (d *diagnosis) uninstalled() {
-	next := apply
-	if lost := d.only(d.needsReplacement); len(lost) > 0 {
-		next = Command{Replace, names(lost, " ")}
-	}
+	next := d.installer()
 	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Installed && !h.Started && !d.explained(h) }) {
 		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is " + h.UnitState, Next: next, Remedy: next.run()})
 	}
@@ -268,10 +249,19 @@ func (d *diagnosis) uninstalled() {
 // failing reports the members that do not serve for no known cause.
 func (d *diagnosis) failing() {
 	_, cause := d.found.First()
-	for _, h := range d.only(func(h host) bool { return h.Member.Problem != "" && h.data.state != bare && !d.explained(h) }) {
+	for _, h := range d.only(func(h host) bool {
+		return h.Member.Problem != "" && (!h.Member.Denied || !h.Member.Serves) && h.data.state != bare && !d.explained(h)
+	}) {
 		exited := exitLine(h.Host)
 		if exited == "" && cause && len(d.serving()) == 0 {
 			continue // it waits for a majority
+		}
+		if exited == "" && h.Starting {
+			d.add(Finding{
+				Where: h.Name, Code: MemberStarting, Needs: Inspection, Next: status,
+				What: "the member has just started, and does not serve yet", Remedy: "wait half a minute, and " + status.run() + " again",
+			})
+			continue
 		}
 		code, what := MemberFailing, "the member is not healthy: "+h.Member.Problem
 		switch m := h.Member; {

@@ -18,6 +18,8 @@ type Finding struct {
 	Blocks bool
 	// Rebuilds is set if the fix is a result of Rebuild, which needs the data directories and the backups.
 	Rebuilds bool
+	// Refuses is set for a warning because of which the commands that change hosts refuse Where.
+	Refuses bool `json:",omitzero"`
 }
 
 // Cluster is the place of a finding that is not about one host.
@@ -41,6 +43,7 @@ const (
 	Shutdown    Need = "shutdown"
 	Choice      Need = "choice"
 	Inspection  Need = "inspection"
+	Password    Need = "password"
 )
 
 // Findings are in the order in which to act on them.

@@ -117,9 +117,9 @@ func (d *diagnosis) told(g Gap) bool {
 			return true
 		}
 	case KeyHash:
-		return about(NotCompared)
+		return about(NotCompared) || d.has(AuthDenied)
 	case MemberState:
-		return about(HostUnreachable, MemberFailing, NotRead) && !d.hasGap(g.Where, OwnRoute)
+		return (about(HostUnreachable, MemberFailing, MemberStarting, NotRead) || d.has(AuthDenied) && d.named(g.Where).Member.Denied) && !d.hasGap(g.Where, OwnRoute)
 	}
 	return rebuilds && !d.Undecided && d.isDoubt(g)
 }

@@ -16,15 +16,25 @@ func (d *diagnosis) growthLimited() {
 		return
 	}
 	slices.Sort(limits)
-	d.add(Finding{
+	limits = slices.Compact(limits)
+	f := Finding{
 		Where: Cluster, Code: GrowthLimited, Needs: Quota, Next: status, Warning: true,
-		What:   "the quota is almost full: " + strings.Join(slices.Compact(limits), ", and ") + d.consumer(),
+		What:   "the quota is almost full: " + strings.Join(limits, ", and ") + d.consumer(),
 		Remedy: "stop the client that writes these keys and delete those that are not needed; the limit ends by itself after a compaction. To keep them, raise quota in the inventory and run muster apply",
-	})
+	}
+	if len(limits) > 2 {
+		f.What = fmt.Sprintf("the quota is almost full, and the growth of %d prefixes is refused%s; %s", len(limits), d.consumer(), strings.Join(limits, "; "))
+	}
+	if serving := d.serving(); len(serving) > 0 && d.Largest != nil && d.Largest.StoreOldPercent > mostlyOldPercent {
+		f.Remedy = fmt.Sprintf("%d%% of the data are old versions: run muster ctl -- compact %d; if nothing compacts regularly, set auto-compaction-retention under server.flags; if one client rewrites its keys too often, stop it",
+			d.Largest.StoreOldPercent, serving[0].Member.Revision)
+	}
+	d.add(f)
 }
 
 // usualOldPercent is the share of old versions that a busy cluster has between two compactions.
-const usualOldPercent = 10
+// From mostlyOldPercent on, a compaction frees more than any deletion.
+const usualOldPercent, mostlyOldPercent = 10, 50
 
 // freeQuota is the remedy for a quota that is full or almost full.
 func (d *diagnosis) freeQuota(m Member) string {

@@ -33,8 +33,12 @@ type Effect uint
 const (
 	// Degrades makes a member that serves count as degraded.
 	Degrades Effect = 1 << iota
+	// NoRestart is a member that a reboot of its host would end for good.
+	NoRestart
 	// LeavesOut is a member that no new file and no restart can help, so apply goes on without it.
 	LeavesOut
+	// Overrides is a file of another author that can keep the changes of apply from taking effect.
+	Overrides
 	// LostMember is a member that cannot run with the data that it has.
 	LostMember
 	// Healed is a member that heal replaces.

@@ -51,6 +51,15 @@ const (
 	APIServerLockedOut  Code = "apiserver-locked-out"
 	APIServerOutdated   Code = "apiserver-outdated"
 	APIServerNotReady   Code = "apiserver-not-ready"
+	CannotStart         Code = "cannot-start"
+	WouldNotStart       Code = "would-not-start"
+	KubeletStopped      Code = "kubelet-stopped"
+	PortTaken           Code = "port-taken"
+	MemberStarting      Code = "member-starting"
+	AuthDenied          Code = "auth-denied"
+	SlowProcessor       Code = "slow-processor"
+	SecondManifest      Code = "second-manifest"
+	SystemDiskFull      Code = "system-disk-full"
 	AccessRemains       Code = "access-remains"
 	RotationUnfinished  Code = "rotation-unfinished"
 	HostUnfit           Code = "host-unfit"
@@ -96,7 +105,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).clocks, kinds: []Kind{
 			{Code: ClockDiffers,
-				Cause: "A clock is wrong by more than a second. This is a warning.",
+				Cause: "A clock is wrong by more than a second. This is a warning unless a repair would refuse the host. Hosts that agree may differ from the workstation by 4 minutes.",
 				Fix:   "Set it."},
 		}},
 		{find: (*diagnosis).unreachable, kinds: []Kind{
@@ -124,7 +133,12 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).fullDisks, kinds: []Kind{
 			{Code: DiskFull, Effects: Degrades, Alerts: []string{"MusterDiskAlmostFull"},
-				Cause: "Less than 512 MiB are free. This is a warning while writes work.",
+				Cause: "Less than 512 MiB, or hardly any inodes, are free for the data. This is a warning while writes work.",
+				Fix:   "Free space."},
+		}},
+		{find: (*diagnosis).fullSystemDisks, kinds: []Kind{
+			{Code: SystemDiskFull,
+				Cause: "Less than 256 MiB, or hardly any inodes, are free for the certificates or the scheduled snapshots. This is a warning unless a repair needs the space.",
 				Fix:   "Free space."},
 		}},
 		{find: (*diagnosis).hangingDisks, kinds: []Kind{
@@ -136,6 +150,11 @@ func table() []rule {
 			{Code: Interrupted, Effects: KeepsLedger,
 				Cause: "A restore, recovery or adoption has not ended.",
 				Fix:   "the same command"},
+		}},
+		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+			{Code: HostUnfit,
+				Cause: "`apply` would refuse the host, as for a missing command or a login without sudo. This is a warning unless a repair needs the host.",
+				Fix:   "as the finding says"},
 		}},
 		{find: (*diagnosis).leftBehind, kinds: []Kind{
 			{Code: LeftRunning,
@@ -165,6 +184,22 @@ func table() []rule {
 			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
 				Cause: "A host cannot connect to the peer port of another one.",
 				Fix:   "Open the port."},
+		}},
+		{find: (*diagnosis).denied, repair: true, kinds: []Kind{
+			{Code: AuthDenied, Alerts: []string{"MusterBackupOld"},
+				Cause: "[Authentication](security.md) is on, and refuses muster's user.",
+				Fix:   "`ctl`, to add that user with the role root"},
+		}},
+		{find: (*diagnosis).cannotStart, repair: true, kinds: []Kind{
+			{Code: KubeletStopped, Effects: NoRestart | Degrades, Alerts: []string{"MusterMemberDown"},
+				Cause: "The kubelet of a stacked member does not run. This is a warning while the member does.",
+				Fix:   "`exec`, to start it"},
+			{Code: PortTaken, Alerts: []string{"MusterMemberDown"},
+				Cause: "Another process listens at a port of the member.",
+				Fix:   "Stop that process."},
+			{Code: CannotStart, Alerts: []string{"MusterMemberDown"},
+				Cause: "The account of the member is gone, or a file that it needs is missing or closed to it.",
+				Fix:   "`apply`"},
 		}},
 		{find: (*diagnosis).missingImages, repair: true},
 		{find: (*diagnosis).stopped, repair: true, kinds: []Kind{
@@ -214,6 +249,9 @@ func table() []rule {
 				Fix:   "`apply`; if a member is missing in the inventory, get the current one"},
 		}},
 		{find: (*diagnosis).failing, repair: true, hiddenBy: append(noCertificates, PortClosed), kinds: []Kind{
+			{Code: MemberStarting,
+				Cause: "The member started less than 30 s ago, and does not serve yet.",
+				Fix:   "`status`, a moment later"},
 			{Code: MemberFailing, Effects: Unexplained, Alerts: []string{"MusterMemberDown", "MusterNoLeader"},
 				Cause: "The member does not serve, for none of these causes.",
 				Fix:   "`logs`; `apply` if systemd has not reloaded the unit"},
@@ -229,13 +267,18 @@ func table() []rule {
 				Cause: "A kube-apiserver started before its CA file changed, or its `--etcd-servers` differs from the members. This is a warning.",
 				Fix:   "`apply`; correct the flag"},
 			{Code: APIServerNotReady,
-				Cause: "A kube-apiserver has no process, or is not ready for another reason. This is a warning.",
+				Cause: "A kube-apiserver has no process, cannot use the cluster for its events, or is not ready for another reason. This is a warning.",
 				Fix:   "Read its log."},
+		}},
+		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
+			{Code: WouldNotStart, Effects: NoRestart | Degrades,
+				Cause: "The member runs, but its unit is disabled, or it lacks its program, its account or a file. This is a warning. Do not reboot the host.",
+				Fix:   "`apply`"},
 		}},
 		{find: (*diagnosis).growthLimited, repair: true, kinds: []Kind{
 			{Code: GrowthLimited, Alerts: []string{"MusterGrowthLimited"},
 				Cause: "The growth of one resource is refused. This is a warning.",
-				Fix:   "Stop its client, and delete objects."},
+				Fix:   "Stop its client and delete objects, or compact."},
 		}},
 		{find: (*diagnosis).quotaAlmostFull, repair: true, hiddenBy: []Code{NoSpace, GrowthLimited}, kinds: []Kind{
 			{Code: QuotaAlmostFull, Alerts: []string{"MusterDatabaseAlmostFull"},
@@ -251,6 +294,11 @@ func table() []rule {
 			{Code: BackupBroken, Alerts: []string{"MusterContinuousBackupBehind", "MusterContinuousBackupDamaged"},
 				Cause: "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed. A warning: it has lost an object, lacks a recent snapshot, or cannot delete.",
 				Fix:   "`logs`"},
+		}},
+		{find: (*diagnosis).starved, kinds: []Kind{
+			{Code: SlowProcessor, Effects: Degrades, Alerts: []string{"MusterSlowWrites"},
+				Cause: "The member is [much slower than the others](slow-members.md), because it waits for a processor. This is a warning.",
+				Fix:   "Stop or limit other programs."},
 		}},
 		{find: (*diagnosis).slowDisks, kinds: []Kind{
 			{Code: SlowDisk, Effects: Degrades, Alerts: []string{"MusterSlowDisk", "MusterSlowWrites"},
@@ -272,10 +320,20 @@ func table() []rule {
 				Cause: "The leader has changed 4 times in 15 minutes. This is a warning.",
 				Fix:   "`doctor`"},
 		}},
+		{find: (*diagnosis).secondManifests, kinds: []Kind{
+			{Code: SecondManifest, Effects: Overrides,
+				Cause: "A copy such as `etcd.yaml.bak` lies beside the manifest, and the kubelet may run it. This is a warning. While the two differ, `apply` exits with 1.",
+				Fix:   "`exec`, to move it away"},
+		}},
 		{find: (*diagnosis).settings, hiddenBy: []Code{Interrupted}, kinds: []Kind{
-			{Code: SettingsDiffer,
+			{Code: SettingsDiffer, Effects: Overrides,
 				Cause: "The flags in effect differ from the inventory. This is a warning. While a systemd drop-in overrides them, `apply` exits with 1.",
 				Fix:   "`plan`; move the settings of a drop-in to the inventory"},
+		}},
+		{find: (*diagnosis).installationDiffers, repair: true, hiddenBy: noPKI, kinds: []Kind{
+			{Code: InstallationDiffers,
+				Cause: "A file or a timer of the installation is missing, changed or not in effect. This is a warning. `doctor` also reports mixed versions, and half an installation.",
+				Fix:   "`apply`"},
 		}},
 		{find: (*diagnosis).newDataDirs, kinds: []Kind{
 			{Code: DataDirChanged,
@@ -314,15 +372,9 @@ func table() []rule {
 		}},
 		// The active measurements of doctor, and the open points after the first apply.
 		{kinds: []Kind{
-			{Code: HostUnfit, Only: Doctor,
-				Cause: "`apply` would refuse the host, as for a missing command or a port that is taken.",
-				Fix:   "as the finding says"},
 			{Code: HostLocked, Only: Doctor,
 				Cause: "Another command of muster works on the host.",
 				Fix:   "Wait for it."},
-			{Code: InstallationDiffers, Only: Doctor,
-				Cause: "A file or a timer of the installation is missing or outdated, or the members run different versions.",
-				Fix:   "`apply`"},
 			{Code: OldInstaller, Only: Doctor,
 				Cause: "kubeadm, or the installer of an adopted etcd, could start that etcd again.",
 				Fix:   "`apply`"},

@@ -115,6 +115,11 @@ type Host struct {
 	Unprivileged bool
 	// ClockOffset is how much the clock certainly differs from that of the workstation.
 	ClockOffset time.Duration
+	ClockError  time.Duration `json:",omitzero"`
+	// Unfit are the problems for which apply would refuse the host.
+	Unfit        Findings     `json:",omitzero"`
+	Installation Installation `json:",omitzero"`
+	Surroundings Surroundings `json:",omitzero"`
 
 	// Unit is what people call the unit or the pod, UnitState its state in words, and Start the
 	// shell command that starts it, if there is one.
@@ -180,9 +185,9 @@ type Host struct {
 	// Restarts counts the starts by systemd or the kubelet. Crash is the reason of the last one, if that was recent.
 	Restarts int
 	Crash    string
-	// CrashUndated reports that its time is unknown.
-	CrashUndated bool `json:",omitzero"`
-	Settings     Settings
+	// Starting reports a process that has just begun.
+	Starting bool `json:",omitzero"`
+	Settings Settings
 
 	Member Member
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.
@@ -224,6 +229,10 @@ type Member struct {
 	Unknown, Leaderless bool
 	// Untrusted reports that a certificate keeps muster from asking it.
 	Untrusted bool
+	// Denied reports that authentication is on, and refuses muster's user.
+	Denied bool `json:",omitzero"`
+	// Starved reports that it is slow because it waits for a processor.
+	Starved bool `json:",omitzero"`
 	Condition
 	ID, ClusterID string
 	Revision      int64

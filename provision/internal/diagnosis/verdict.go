@@ -106,6 +106,12 @@ func (d *diagnosis) service(cluster string, v Verdict) (Writes, string) {
 	default:
 		with += "one failure stops it"
 	}
+	if fragile := d.only(func(h host) bool {
+		_, found := d.found.Having(NoRestart).About(h.Name)
+		return found && h.Member.Serves
+	}); len(fragile) > 0 {
+		with += ", but " + names(fragile, ", ") + " would not start again"
+	}
 	for _, alarm := range []string{"CORRUPT", "NOSPACE"} {
 		if len(d.alarmed(alarm)) > 0 {
 			return WritesFail, fmt.Sprintf("WRITES ARE BLOCKED by the alarm %s: %s serves only reads, %s", alarm, cluster, with)

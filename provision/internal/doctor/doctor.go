@@ -48,11 +48,6 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	if _, wrong := r.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data
 		return &d.report, ctx.Err()
 	}
-	if r.SparesPlace() {
-		if err := r.UpdateWant(); err != nil {
-			return nil, err
-		}
-	}
 	d.reachAPIServers(ctx)
 	d.measured = mesh.Measure(ctx, r.Run, r.Programs)
 	if err := d.examine(ctx); err != nil {

@@ -11,7 +11,6 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
-	"muster/provision/plan"
 	"muster/provision/remote"
 )
 
@@ -25,7 +24,9 @@ func (d *doctor) examine(ctx context.Context) error {
 	}
 	for _, p := range found.Problems {
 		at := slices.IndexFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Name == p.Host })
-		if at < 0 || d.looked(at) { // with a kube-apiserver alone, or a controller
+		told := d.diagnosed(p.Host, diagnosis.Code(p.Code)) && p.Code != string(diagnosis.HostUnfit) ||
+			slices.ContainsFunc(d.status.Findings, func(f diagnosis.Finding) bool { return f.Where == p.Host && f.What == p.Text })
+		if !told && (at < 0 || d.looked(at)) { // with a kube-apiserver alone, or a controller
 			d.find(diagnosis.HostUnfit, p.Host, p.Text, p.Hint)
 		}
 	}
@@ -87,9 +88,11 @@ func (d *doctor) programs(ctx context.Context, h *engine.Host) {
 	}
 }
 
-// installed finds a host on which an installation has stopped half-way, or of
-// which somebody has removed a part.
+// installed finds what status does not: an installation that has stopped half-way, and a missing client program.
 func (d *doctor) installed(h *engine.Host) {
+	if f, found := d.status.Findings.About(h.Name); found && f.Next.Verb == diagnosis.Apply && h.Facts.Unit.Loaded {
+		return
+	}
 	f, unit := h.Facts, h.Want.Units[0]
 	var missing []string
 	count := 0
@@ -109,24 +112,6 @@ func (d *doctor) installed(h *engine.Host) {
 		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("the installation is incomplete: %d of %d files are missing, such as %s", len(missing), count, missing[0]), apply)
 	case !some && f.Data == observed.DataFilled && f.Record != (observed.Record{}):
 		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("there is data of cluster %s in %s, but no server is installed", f.Record.Cluster, h.Want.Member.DataDir), "run muster apply to start the member again, or muster reset --data to delete the data")
-	}
-	switch {
-	case !f.Unit.Loaded:
-		return
-	case !f.Unit.Enabled:
-		d.find(diagnosis.InstallationDiffers, h.Name, unit.Name+" does not start at boot", apply)
-	}
-	if f.RestartPending && !f.Unit.NeedsReload {
-		d.find(diagnosis.InstallationDiffers, h.Name, "the member still runs with the previous program or configuration", "run muster apply to restart it")
-	}
-	if plan.BackupStale(h.Want.Paths, h.Want.Backup, f) {
-		d.find(diagnosis.InstallationDiffers, h.Name, "the backup timer does not match the inventory, or is not running", apply)
-	}
-	switch {
-	case f.Unit.NeedsReload && unit.IsPod():
-		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("the kubelet does not run the manifest that muster installed: %s was changed", unit.Manifest), "run muster plan to see the difference; "+apply)
-	case f.Unit.NeedsReload:
-		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("%s has changed, but systemd has not reloaded it", unit.Path), apply)
 	}
 }
 

@@ -50,7 +50,7 @@ func (d *doctor) scheduledSnapshots(ctx context.Context, h *engine.Host) {
 	if latest["scheduled"].After(due) || latest["saved"].After(due) {
 		return
 	}
-	fix := fmt.Sprintf("run muster exec %s -- systemctl start %s", h.Name, unit)
+	fix := fmt.Sprintf("run muster exec %s -- systemctl restart %s", h.Name, unit) // start would wait for the retry of a failed one
 	if saved, found := latest["saved"]; found {
 		d.find(diagnosis.SnapshotOld, h.Name, fmt.Sprintf("the newest snapshot in %s is from %s, but the schedule is %q", b.Directory, saved.Format(time.RFC3339), b.Schedule), fix)
 		return

@@ -93,6 +93,8 @@ func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPla
 		a.Ready = true
 	case errors.Is(err, ErrNoStore) && main:
 		a.NoStore = true
+	case errors.Is(err, ErrNoOverride) && main:
+		a.NoOverride = true
 	case !errors.Is(err, ErrPrivate):
 		a.NotReady = err.Error()
 	}

@@ -26,6 +26,8 @@ const startTime = time.Minute
 var (
 	// ErrNoStore is returned if a kube-apiserver says that it cannot use its store.
 	ErrNoStore = errors.New("its check of etcd fails")
+	// ErrNoOverride is returned if it can use that store, but not one of --etcd-servers-overrides.
+	ErrNoOverride = errors.New("its check of a store in --etcd-servers-overrides fails")
 	// ErrPrivate is returned if the process runs, and shows its health to no anonymous client.
 	ErrPrivate = errors.New("its health check is not open to muster")
 )
@@ -72,8 +74,11 @@ func (p Component) Ask(ctx context.Context, host *remote.Host) error {
 	for _, match := range failedCheck.FindAllSubmatch(body, -1) {
 		failed = append(failed, string(match[1]))
 	}
-	if slices.ContainsFunc(failed, func(check string) bool { return strings.HasPrefix(check, "etcd") }) {
+	switch {
+	case slices.Contains(failed, "etcd") || slices.Contains(failed, "etcd-readiness"):
 		return ErrNoStore
+	case slices.ContainsFunc(failed, func(check string) bool { return strings.HasPrefix(check, "etcd") }):
+		return ErrNoOverride
 	}
 	return fmt.Errorf("%s returns %s %v", route, response.Status, failed)
 }

@@ -40,11 +40,9 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	to.Mismatch, to.Distrusts = owner.Mismatch(h.Name, f), c.distrusts(h)
 	to.FormerCA = to.Distrusts && owner.Trusts(f)
 	to.Unprivileged = h.Remote.Privilege().Problem != ""
-	if f.ClockOffset > 0 {
-		to.ClockOffset = max(0, f.ClockOffset-f.ClockError)
-	} else {
-		to.ClockOffset = min(0, f.ClockOffset+f.ClockError)
-	}
+	clock := diagnosis.ClockOf(f.ClockOffset, f.ClockError)
+	to.ClockOffset, to.ClockError = clock.Offset, clock.Error
+	to.Installation, to.Unfit = installationOf(h), h.Unfit
 
 	to.Unit, to.UnitState = unit.Title(), f.Unit.Active
 	to.Properties = fmt.Sprintf("ActiveState=%s SubState=%s", f.Unit.Active, f.Unit.Sub)

@@ -28,6 +28,8 @@ type Answer struct {
 	Stuck string `json:",omitzero"`
 	// OwnRoute reports that it was asked through its own host, as the steps of an operation do.
 	OwnRoute bool `json:",omitzero"`
+	// Denied reports that authentication is on, and that muster's user may not read.
+	Denied bool `json:",omitzero"`
 }
 
 // Led reports whether the member has answered with the help of a leader.
@@ -139,8 +141,15 @@ type rejection struct{ error }
 
 func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
 	answer, err := ask(ctx, r, c.client, at, func(ctx context.Context, client *memberconn.Client) (Answer, error) {
-		view, err := member.Look(ctx, client.Client)
-		return Answer{View: view, Expires: client.Expires()}, err
+		var view member.View
+		var err, unread error
+		together(
+			func() { view, err = member.Look(ctx, client.Client) },
+			func() { // without the client's retries, which wait for a member that does not serve
+				_, unread = etcdserverpb.NewKVClient(client.ActiveConnection()).Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("health"), Serializable: true, CountOnly: true})
+			},
+		)
+		return Answer{View: view, Expires: client.Expires(), Denied: unread != nil && isDenial(unread.Error())}, err
 	})
 	view := answer.View
 	switch {

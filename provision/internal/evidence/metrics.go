@@ -20,6 +20,8 @@ type Metrics struct {
 	// Release is that of musterd; empty for etcd.
 	Release      string   `json:",omitzero"`
 	GrowthLimits []string `json:",omitzero"`
+	// Starved reports that the member is slow because it waits for a processor.
+	Starved bool `json:",omitzero"`
 }
 
 const hasLeader, isLeader = "etcd_server_has_leader", "etcd_server_is_leader"
@@ -40,6 +42,9 @@ func metricsOf(body []byte, err error) Reading[Metrics] {
 		for _, series := range families[name].GetMetric() {
 			m.Values[name] += series.GetGauge().GetValue() + series.GetCounter().GetValue()
 		}
+	}
+	for _, series := range report.Series(body, "muster_slow_member") {
+		m.Starved = m.Starved || series.Value == 1 && series.Metric["reason"] == "processor"
 	}
 	for _, limit := range report.GrowthLimits(body) {
 		m.GrowthLimits = append(m.GrowthLimits, limit.String())

@@ -78,6 +78,7 @@ func (r *Result) listGaps() {
 		}
 	}
 	for _, m := range e.Former {
+		m.Runs.Hint = cmp.Or(m.Runs.Hint, "if "+m.ClientURL+" is still the former machine of "+m.Name+", turn it off")
 		gap(r, diagnosis.Cluster, diagnosis.FormerMember, m.Runs)
 	}
 }
@@ -90,7 +91,8 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 		return h
 	}
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
-	h.Log, h.Crash, h.CrashUndated = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Undated
+	h.Log, h.Crash, h.Starting = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Starting
+	h.Surroundings = of.Settings.Value.Surroundings
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
 	}
@@ -108,7 +110,8 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	m := diagnosis.Member{
 		Serves: h.serves(), Untrusted: h.Untrusted, Problem: cmp.Or(answer.Stuck, h.Member.Error), GrowthLimits: metrics.GrowthLimits,
 		History: told.History, Conflicts: told.Conflicts, Lineage: told.Lineage, Revision: max(answer.View.Revision, told.Revision),
-		Hash: h.Hash.Value, HashError: h.Hash.Error,
+		Hash: h.Hash.Value, HashError: h.Hash.Error, Starved: metrics.Starved,
+		Denied: answer.Denied || isDenial(h.Member.Error) || isDenial(h.Hash.Error),
 	}
 	if facts := h.Facts.Value; m.Problem != "" && facts.Unit != "" {
 		m.Problem += fmt.Sprintf(" (%s: %s)", facts.Unit, facts.Properties)

@@ -37,6 +37,8 @@ type Host struct {
 	ClientPort int
 	// NewDataDir is that of the inventory, while the data is still in that of Want.
 	NewDataDir string
+	// Unfit are the problems for which apply would refuse the host, if it was examined for them.
+	Unfit diagnosis.Findings
 }
 
 func (h *Host) unit() desired.Unit { return h.Want.Units[0] }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -41,4 +42,11 @@ func readRights(ctx context.Context, connect func() (*clientv3.Client, error)) (
 	user, err := client.UserGet(ctx, pki.HealthcheckUser)
 	rights.MusterIsRoot = err == nil && slices.Contains(user.Roles, "root")
 	return rights, err
+}
+
+// isDenial reports whether the text of an error says that a member does not know muster's user, or refuses it.
+func isDenial(text string) bool {
+	return slices.ContainsFunc([]error{rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrPermissionDenied}, func(denial error) bool {
+		return strings.Contains(text, denial.Error())
+	})
 }

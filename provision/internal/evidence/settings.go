@@ -8,7 +8,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"muster/kvserver/report"
@@ -24,7 +23,8 @@ import (
 type Settings struct {
 	diagnosis.Settings
 	// Stale reports a process with other flags than a restart would give it.
-	Stale bool `json:",omitzero"`
+	Stale        bool                   `json:",omitzero"`
+	Surroundings diagnosis.Surroundings `json:",omitzero"`
 }
 
 // settingsScript prints the command line of the process $2, and the drop-ins of the unit $1.
@@ -37,22 +37,21 @@ for file in ${files#DropInPaths=}; do
 done`
 
 func readSettings(ctx context.Context, h *Host) (Settings, error) {
-	unit, pid := h.unit(), 0
-	for _, latest := range h.Facts.Unit.MainPIDs {
-		pid = latest
-	}
+	unit := h.unit()
 	name, parse := unit.Name, templates.ReadUnit
 	if unit.IsPod() {
 		name, parse = "", templates.ReadPod
-	}
-	out, err := h.run(ctx, remote.Command{Label: "read the settings of the member", Script: settingsScript, Args: []string{name, strconv.Itoa(pid)}})
-	if err != nil {
-		return Settings{}, err
 	}
 	installed, _, err := parse(h.Facts.Files[unit.Path].Text)
 	if err != nil {
 		return Settings{}, hint.Add(err, "run muster apply to write it again")
 	}
+	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
+	out, err := h.run(ctx, remote.Command{Label: "read the settings of the member", Script: surroundingsScript + settingsScript, Args: args})
+	if err != nil {
+		return Settings{}, err
+	}
+	around, out, _ := strings.Cut(out, endOfSurroundings)
 	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
 	if err != nil {
 		return Settings{}, err
@@ -61,7 +60,7 @@ func readSettings(ctx context.Context, h *Host) (Settings, error) {
 	if err != nil {
 		return s, err
 	}
-	s.Stale = s.Stale && !unit.IsPod()
+	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, h)
 	return s, s.findOtherData(ctx, h)
 }
 

@@ -5,6 +5,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,18 +22,32 @@ type Log struct {
 	MissingProgram string `json:",omitzero"`
 	// Crash is the reason for a recent restart of a member that serves.
 	Crash string `json:",omitzero"`
-	// Undated reports that the restart may not be recent: under the unit of 0.5.0 a member does not know its start.
-	Undated bool `json:",omitzero"`
+	// Starting reports a process that has just begun, and has not crashed before.
+	Starting bool `json:",omitzero"`
 }
 
-// logScript prints the program $1 if it is missing, and then $2 lines of the log.
+// logScript prints the program $1 if it is missing, the age of the process $3 in seconds if it is
+// known, and then $2 lines of the log. Field 22 of stat is the start, in hundredths of a second since the boot.
 const logScript = `if [ -e "$1" ]; then echo; else echo "$1"; fi
+begun() { read -r stat <"/proc/$1/stat" && set -- ${stat##*) } && shift 19 && echo "$1"; } 2>/dev/null
+if [ -r "/proc/$3/stat" ] && member=$(begun "$3") && now=$(begun self); then echo $(((now - member) / 100)); else echo; fi
 unit_log "$2" || true`
+
+// A crash is reported for crashShown, and a member that does not serve is only starting for startGrace.
+const crashShown, startGrace = time.Hour, 30 * time.Second
+
+// mainPID returns the latest process of the member, or 0.
+func (h *Host) mainPID() string {
+	if pids := h.Facts.Unit.MainPIDs; len(pids) > 0 {
+		return strconv.Itoa(pids[len(pids)-1])
+	}
+	return "0"
+}
 
 func readLog(ctx context.Context, h *Host, to *OfHost) {
 	facts, serves := to.Facts.Value, to.serves()
 	start, dated := to.Metrics.Value.Values[report.ProcessStart]
-	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.ClockOffset)) > time.Hour
+	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.ClockOffset)) > crashShown
 	if !facts.Installed || facts.Unprivileged || serves && (facts.Restarts == 0 || longAgo) {
 		return
 	}
@@ -40,14 +55,20 @@ func readLog(ctx context.Context, h *Host, to *OfHost) {
 	if serves {
 		count = "1000"
 	}
-	out, err := h.run(ctx, remote.Command{Label: "read the journal", Functions: runner.Functions(h.Want), Script: logScript, Args: []string{program, count}})
+	out, err := h.run(ctx, remote.Command{Label: "read the journal", Functions: runner.Functions(h.Want), Script: logScript, Args: []string{program, count, h.mainPID()}})
 	missing, text, _ := strings.Cut(out, "\n")
+	seconds, text, _ := strings.Cut(text, "\n")
+	age, unknown := time.ParseDuration(seconds + "s")
 	log := Log{Lines: strings.Split(strings.TrimSpace(text), "\n")}
+	log.Starting = unknown == nil && age < startGrace && crashIn(log.Lines) == ""
 	if !facts.Running && strings.Contains(h.Facts.Files[h.unit().Path].Text, "ExecStart="+program+" ") {
 		log.MissingProgram = missing
 	}
-	if serves {
-		log = Log{Crash: crashIn(log.Lines), Undated: !dated}
+	switch {
+	case serves && unknown == nil && age > crashShown: // under the unit of 0.5.0 the metrics lack the start
+		log = Log{}
+	case serves:
+		log = Log{Crash: crashIn(log.Lines)}
 		if log.Crash == "" && !h.unit().IsPod() { // the kubelet also counts reboots, and restarts by muster
 			log.Crash = "the end of the log has no reason"
 		}

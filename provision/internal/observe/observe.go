@@ -40,6 +40,8 @@ type Options struct {
 	Undecided bool
 	// APIServers also reads the kube-apiservers.
 	APIServers bool
+	// Fitness also examines the hosts as apply does, for a command that has no preflight.
+	Fitness bool
 }
 
 // Run observes the hosts of an operation, including those that it leaves out, and sets s.Seen.
@@ -59,11 +61,19 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 	for _, h := range s.Hosts {
 		h.MarkRecord(owner.Record(subject.Host(h)))
 	}
+	if o.Fitness && s.SparesPlace() { // a copy lacks the files for the continuous backup
+		if err := s.UpdateWant(); err != nil {
+			s.Log.Debug("determine the files of a copy", "error", err)
+		}
+	}
 	cluster := subject.Of(s.Run)
 	for i, err := range failed {
 		if err != nil {
 			cluster.Hosts[i].Remote, cluster.Hosts[i].Err = nil, err
 		}
+	}
+	if o.Fitness {
+		examine(s, cluster)
 	}
 	if o.APIServers {
 		cluster.Callers = Callers(s.Run)
@@ -77,6 +87,25 @@ func Run(ctx context.Context, s *converge.State, o Options) *evidence.Result {
 	s.Log.Debug("read the cluster", "evidence", seen.Evidence)
 	s.Seen = seen
 	return seen
+}
+
+// examine notes why apply would refuse each host that was read. The diagnosis has its own rules on clocks, space and data.
+func examine(s *converge.State, cluster evidence.Subject) {
+	read := map[string]*evidence.Host{}
+	for i, h := range cluster.Hosts {
+		if h.Remote != nil {
+			read[h.Name] = &cluster.Hosts[i]
+		}
+	}
+	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Only(func(h *engine.Host) bool { return read[h.Name] != nil }),
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.AsRoot(preflight.Pod, preflight.Ports))
+	if err != nil { // only the CA can be unreadable, which has a finding
+		s.Log.Debug("examine the hosts", "error", err)
+		return
+	}
+	for _, p := range found.Problems {
+		read[p.Host].Unfit = append(read[p.Host].Unfit, diagnosis.Finding{Where: p.Host, Code: diagnosis.Code(p.Code), What: p.Text, Remedy: p.Hint})
+	}
 }
 
 func (o Options) forEvidence(s *converge.State, own *sources.Reader) evidence.Options {

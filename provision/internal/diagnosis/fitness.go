@@ -1,0 +1,83 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+)
+
+// fewInodes is less than the files that a member creates between two compactions of its store.
+const fewInodes = 100
+
+func (f FileSystem) lacksInodes() bool { return f.Inodes != nil && *f.Inodes < fewInodes }
+
+func (d *diagnosis) fullDisks() {
+	for _, h := range d.only(func(h host) bool { return h.MissingMount == "" }) {
+		f := Finding{Where: h.Name, Code: DiskFull, Needs: DiskSpace, Next: status, Warning: h.Member.Serves && len(d.alarmed("NOSPACE")) == 0}
+		switch disks := h.Surroundings.Disks; {
+		case h.DiskBytes > 0 && h.Free < LowSpace:
+			f.What = fmt.Sprintf("only %d MiB are free for %s", h.Free>>20, h.DataDir)
+			f.Remedy = "free disk space: with a full disk the member stops; muster doctor lists data that was moved aside"
+		case len(disks) > 0 && disks[0].Dir == h.DataDir && disks[0].lacksInodes():
+			f.What = fmt.Sprintf("only %d inodes are free for %s, so the member can hardly create files", *disks[0].Inodes, h.DataDir)
+			f.Remedy = "delete files on " + disks[0].Mount + "; du --inodes shows where they are"
+		default:
+			continue
+		}
+		d.add(f)
+	}
+}
+
+// fullSystemDisks reports the file systems beside that of the data.
+func (d *diagnosis) fullSystemDisks() {
+	for _, h := range d.hosts {
+		if _, full := d.found.With(DiskFull).About(h.Name); full && len(h.Surroundings.Disks) == 1 {
+			continue
+		}
+		for _, disk := range h.Surroundings.Disks {
+			lack := fmt.Sprintf("%d MiB", disk.Free>>20)
+			if disk.lacksInodes() {
+				lack = fmt.Sprintf("%d inodes", *disk.Inodes)
+			}
+			if disk.Dir != h.DataDir && (disk.Free < LowSystemSpace || disk.lacksInodes()) {
+				d.add(Finding{
+					Where: h.Name, Code: SystemDiskFull, Warning: true, Needs: DiskSpace, Next: status,
+					Refuses: h.Surroundings.MissingProgram != "" || disk.Free == 0 || disk.lacksInodes(),
+					What:    fmt.Sprintf("only %s are free on %s, which has %s; a renewal, an upgrade or a scheduled snapshot can fail", lack, disk.Mount, disk.Dir),
+					Remedy:  "delete files on " + disk.Mount + ", or enlarge it",
+				})
+			}
+		}
+	}
+}
+
+// unfit reports why apply would refuse a host. The rules on the kubelet have better advice for an installed one.
+func (d *diagnosis) unfit() {
+	for _, h := range d.hosts {
+		for _, f := range h.Unfit {
+			if f.Code != KubeletStopped || !h.Installation.KubeletStopped {
+				f.Warning, f.Refuses, f.Needs, f.Next = true, true, Inspection, status
+				d.add(f)
+			}
+		}
+	}
+}
+
+// obstructions turns a warning into a problem if a command that another finding names would refuse because of it.
+func (d *diagnosis) obstructions() {
+	all := d.found
+	d.found = slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { // a person has to work on that host anyway
+		return f.Refuses && f.Needs == Inspection && slices.ContainsFunc(all, func(g Finding) bool { return g.Where == f.Where && !g.Warning && g.Needs != "" })
+	})
+	refused := d.only(func(h host) bool {
+		return slices.ContainsFunc(d.found, func(f Finding) bool { return f.Refuses && (f.Where == h.Name || f.Where == Cluster) })
+	})
+	// apply leaves out a minority of the hosts, and repairs the others.
+	minority := 2*(len(refused)+len(d.found.With(HostUnreachable))) < len(d.hosts)
+	for i, f := range d.found {
+		if f.Refuses && slices.ContainsFunc(d.found, func(g Finding) bool {
+			return g.Next.Verb.changesHosts() && (g.Next.Verb != Apply || !minority || g.Where == f.Where || g.Where == Cluster)
+		}) {
+			d.found[i].Warning = false
+		}
+	}
+}

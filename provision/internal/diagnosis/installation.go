@@ -1,0 +1,144 @@
+package diagnosis
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"muster/provision/shellword"
+)
+
+// Installation compares what muster has installed on a host with the inventory. It is zero unless the
+// member was verified, and muster can see the files.
+type Installation struct {
+	// Obstacles keep the member from starting. Differences are the other things that apply would correct.
+	Obstacles, Differences []string `json:",omitzero"`
+	// Disabled reports a unit that does not start at boot.
+	Disabled, KubeletStopped bool `json:",omitzero"`
+	// Owner is the account of the member, USER:GROUP.
+	Owner string
+}
+
+// Surroundings are the parts of a host that a member needs beside its own files.
+type Surroundings struct {
+	// MissingProgram is the program of the unit, if it cannot be run.
+	MissingProgram string `json:",omitzero"`
+	// Manifests are further files for the pod of the member. OtherPod reports that one differs from muster's.
+	Manifests []string `json:",omitzero"`
+	OtherPod  bool     `json:",omitzero"`
+	// Disks has each file system once, first that of the data.
+	Disks []FileSystem `json:",omitzero"`
+}
+
+// FileSystem is the one that has Dir.
+type FileSystem struct {
+	Dir, Mount string
+	Free       int64 // bytes
+	// Inodes is the number of files that can still be created; nil if there is no such limit.
+	Inodes *int64 `json:",omitzero"`
+}
+
+func (h host) obstacles() []string {
+	all := slices.Clone(h.Installation.Obstacles)
+	if program := h.Surroundings.MissingProgram; program != "" {
+		all = append(all, "the program "+program+" is missing, or cannot be run")
+	}
+	return all
+}
+
+// ends reports whether the member is known to have no process that lasts.
+func (h host) ends() bool {
+	m := h.Member
+	return !m.Serves && (!h.Running || exitLine(h.Host) != "" || m.ID == "" && !m.Leaderless && !m.Unknown && !h.Starting)
+}
+
+// installer is the command that installs what a host lacks. A replacement does that, too.
+func (d *diagnosis) installer() Command {
+	if lost := d.only(d.needsReplacement); len(lost) > 0 {
+		return Command{Replace, names(lost, " ")}
+	}
+	return apply
+}
+
+// cannotStart reports the members that are down for a cause on their own host.
+func (d *diagnosis) cannotStart() {
+	for _, h := range d.only(func(h host) bool { return h.data.state == intact && h.Installed && h.ends() && !d.explained(h) }) {
+		taken, isTaken := h.Unfit.With(PortTaken).About(h.Name)
+		f, exited := Finding{Where: h.Name, Code: CannotStart, Next: apply}, exitLine(h.Host)
+		switch obstacles := h.obstacles(); {
+		case h.Installation.KubeletStopped:
+			f = kubeletStopped(h)
+		case isTaken:
+			f.Code, f.Needs, f.Next = PortTaken, Inspection, status
+			f.What, f.Remedy = "the member cannot start: "+taken.What, taken.Remedy
+		case len(obstacles) > 0:
+			if len(d.serving()) > 0 { // without a quorum only apply works
+				f.Next = d.installer()
+			}
+			f.What, f.Remedy = "the member cannot start: "+strings.Join(obstacles, "; "), f.Next.run()+" to repair that"
+		case strings.Contains(exited, h.DataDir+"/") && strings.Contains(exited, "permission denied") && h.Start != "" && h.Installation.Owner != "":
+			f.Next = onHost(h, shellword.Join("chown", "-R", h.Installation.Owner, h.DataDir))
+			f.What, f.Remedy = "the member cannot use its own files: "+exited, f.Next.run()
+		default:
+			continue
+		}
+		d.add(f)
+	}
+}
+
+func kubeletStopped(h host) Finding {
+	next := onHost(h, "systemctl start kubelet")
+	return Finding{
+		Where: h.Name, Code: KubeletStopped, Warning: !h.ends(), Next: next,
+		What:   "the kubelet is not running, and only it starts the pod of the member",
+		Remedy: next.run() + "; if it stops again, journalctl -u kubelet on that host has the reason",
+	}
+}
+
+// wouldNotStart warns of members that run only because they started before the damage.
+func (d *diagnosis) wouldNotStart() {
+	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.ends() && !d.explained(h) }) {
+		obstacles := h.obstacles()
+		if h.Installation.Disabled {
+			obstacles = append(obstacles, h.Unit+" does not start at boot")
+		}
+		if h.Installation.KubeletStopped {
+			d.add(kubeletStopped(h))
+		}
+		if len(obstacles) > 0 {
+			d.add(Finding{
+				Where: h.Name, Code: WouldNotStart, Warning: true, Next: apply,
+				What: "the member runs, but would not start again: " + strings.Join(obstacles, "; "), Remedy: apply.run() + " before you restart a member or a host",
+			})
+		}
+	}
+}
+
+// secondManifests reports the files that the kubelet may run instead of muster's. It reads all but hidden files.
+func (d *diagnosis) secondManifests() {
+	for _, h := range d.hosts {
+		for _, file := range h.Surroundings.Manifests {
+			away := path.Join(path.Dir(path.Dir(file)), path.Base(file)+"."+d.Now.UTC().Format("20060102T150405Z"))
+			next := onHost(h, shellword.Quote(shellword.Join("mv", file, away)))
+			d.add(Finding{
+				Where: h.Name, Code: SecondManifest, Warning: true, Next: next,
+				What:   file + " describes the same pod as muster's manifest, and the kubelet may run either",
+				Remedy: "the member may restart, so on one host at a time " + next.run(),
+			})
+		}
+	}
+}
+
+// installationDiffers leaves out the hosts for which another finding already names a repair.
+func (d *diagnosis) installationDiffers() {
+	for _, h := range d.only(func(h host) bool {
+		return h.data.state == intact && len(h.Installation.Differences) > 0 && !d.explained(h)
+	}) {
+		if _, named := d.found.With(WouldNotStart).About(h.Name); !named {
+			d.add(Finding{
+				Where: h.Name, Code: InstallationDiffers, Warning: true, Next: apply,
+				What: strings.Join(h.Installation.Differences, "; "), Remedy: "if the inventory is current, " + apply.run() + " to correct it",
+			})
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func installed(i Installation) func(*Host) { return func(h *Host) { h.Installation = i } }
+func around(s Surroundings) func(*Host)    { return func(h *Host) { h.Surroundings = s } }
+func ahead(d time.Duration) func(*Host)    { return func(h *Host) { h.ClockOffset = d } }
+
+func unfit(code Code) func(*Host) {
+	return func(h *Host) { h.Unfit = Findings{{Where: h.Name, Code: code, What: "unfit"}} }
+}
+
+func TestIncidentsOnHosts(t *testing.T) {
+	noKeys, noKubelet := installed(Installation{Obstacles: []string{"no keys"}}), installed(Installation{KubeletStopped: true})
+	disks := func(data, root FileSystem) func(*Host) {
+		return func(h *Host) {
+			data.Dir, root.Dir = h.DataDir, "/etc/muster"
+			h.Surroundings.Disks = []FileSystem{data, root}
+		}
+	}
+	roomy, noInodes := FileSystem{Free: 1 << 40}, FileSystem{Free: 1 << 40, Inodes: new(int64)}
+	for name, c := range map[string]struct {
+		accidents []accident
+		want      string
+	}{
+		"runs without its keys":        {[]accident{on("c", noKeys)}, "c would-not-start: apply warning"},
+		"runs without its program":     {[]accident{on("c", around(Surroundings{MissingProgram: "musterd"}))}, "c would-not-start: apply warning"},
+		"disabled":                     {[]accident{on("c", installed(Installation{Disabled: true}))}, "c would-not-start: apply warning"},
+		"disabled and stopped":         {[]accident{on("c", installed(Installation{Disabled: true})), on("c", stops)}, "c member-stopped: apply"},
+		"exits without its keys":       {[]accident{on("c", noKeys), on("c", exits("error: permission denied"))}, "c cannot-start: apply"},
+		"no keys beside a lost host":   {[]accident{on("a", vanishes), on("b", waits), on("c", noKeys), on("c", exits())}, "c cannot-start: apply; a host-unreachable: status (machine)"},
+		"runs without a kubelet":       {[]accident{on("c", noKubelet), on("c", unfit(KubeletStopped))}, "c kubelet-stopped: exec c -- systemctl start kubelet warning"},
+		"down without a kubelet":       {[]accident{on("c", noKubelet), on("c", exits())}, "c kubelet-stopped: exec c -- systemctl start kubelet"},
+		"port taken":                   {[]accident{on("c", unfit(PortTaken)), on("c", exits("error: bind"))}, "c port-taken: status (inspection)"},
+		"mode of a key":                {[]accident{on("c", installed(Installation{Differences: []string{"mode"}}))}, "c installation-differs: apply warning"},
+		"copy of the manifest":         {[]accident{on("c", around(Surroundings{Manifests: []string{"/k/m/etcd.bak"}}))}, "c second-manifest: exec c -- 'mv /k/m/etcd.bak /k/etcd.bak.20261218T140000Z' warning"},
+		"starting":                     {[]accident{on("c", waits), on("c", func(h *Host) { h.Starting = true })}, "c member-starting: status (inspection)"},
+		"starved, with slow syncs":     {[]accident{on("c", func(h *Host) { h.Member.Starved, h.Member.Sync = true, time.Second })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
+		"unknown complaint":            {[]accident{on("c", func(h *Host) { h.Member.Complaint = "out of order" })}, "c member-failing: logs c (inspection)"},
+		"full root disk":               {[]accident{on("c", disks(roomy, FileSystem{Free: 1 << 20}))}, "c system-disk-full: status (disk-space) warning"},
+		"no inodes on the root disk":   {[]accident{on("c", disks(roomy, noInodes))}, "c system-disk-full: status (disk-space) warning"},
+		"no inodes for the data":       {[]accident{on("c", disks(noInodes, roomy))}, "c disk-full: status (disk-space) warning"},
+		"unfit":                        {[]accident{on("c", unfit(HostUnfit))}, "c host-unfit: status (inspection) warning"},
+		"unfit, and needed":            {[]accident{on("c", unfit(HostUnfit)), on("c", stops)}, "c host-unfit: status (inspection); c member-stopped: apply"},
+		"unfit, and apply leaves it":   {[]accident{on("a", unfit(HostUnfit)), on("c", stops)}, "a host-unfit: status (inspection) warning; c member-stopped: apply"},
+		"workstation 3 s off":          {[]accident{on("abc", ahead(3*time.Second)), on("c", stops)}, "cluster clock-differs: status (clock) warning; c member-stopped: apply"},
+		"workstation an hour off":      {[]accident{on("abc", ahead(time.Hour)), on("c", stops)}, "cluster clock-differs: status (clock); c member-stopped: apply"},
+		"clock of the host to start":   {[]accident{on("c", ahead(3*time.Second)), on("c", stops)}, "c clock-differs: status (clock); c member-stopped: apply"},
+		"clock, and nothing to repair": {[]accident{on("c", ahead(time.Hour))}, "c clock-differs: status (clock) warning"},
+		"authentication": {
+			[]accident{on("abc", func(h *Host) { h.Member.Denied, h.Member.HashError = true, "permission denied" })},
+			"cluster auth-denied: " + strings.TrimPrefix(grantRoot.String(), "muster ") + " (password)",
+		},
+	} {
+		if got := summary(Of(after(3, c.accidents...))); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}
+
+func TestVerdictNamesMembersThatWouldNotStart(t *testing.T) {
+	seen := after(3, on("ac", installed(Installation{Disabled: true})))
+	if got, want := Judge("prod", seen, Of(seen)).Text, "prod serves with 3 of 3 members; 1 may fail, but a, c would not start again"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestClocksThatAreRefused(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		first, second HostClock
+		refused       bool
+	}{
+		"in time":                    {ClockOf(s/2, 0), ClockOf(0, 0), false},
+		"alone":                      {ClockOf(3*s, 0), ClockOf(0, 0), true},
+		"together":                   {ClockOf(3*s, 0), ClockOf(3*s, 0), false},
+		"together, on a slow link":   {ClockOf(60*s, s/10), ClockOf(58*s, 2*s), false},
+		"both wrong, and apart":      {ClockOf(-60*s, s/10), ClockOf(-50*s, s/10), true},
+		"together, but for too long": {ClockOf(-300*s, 0), ClockOf(-300*s, 0), true},
+	} {
+		if got := c.first.Refused([]HostClock{c.first, c.second}); got != c.refused {
+			t.Errorf("%s: refused is %t", name, got)
+		}
+	}
+}
+
+func TestManyGrowthLimitsAreOneCause(t *testing.T) {
+	seen := after(1, on("a", func(h *Host) { h.Member.GrowthLimits = []string{"x", "y", "z"} }))
+	seen.Largest = &Consumer{Name: "x", StoreOldPercent: 90}
+	if f := Of(seen)[0]; !strings.Contains(f.What, "3 prefixes") || !strings.HasSuffix(f.What, "; x; y; z") || !strings.Contains(f.Remedy, "muster ctl -- compact ") {
+		t.Errorf("%+v", f)
+	}
+}

@@ -1,0 +1,96 @@
+package evidence
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/kvserver/report"
+	"muster/provision/desired"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/observed"
+	"muster/provision/pemfile"
+	"muster/provision/plan"
+)
+
+// installationOf compares the files, the account and the units of a verified host with the inventory, as
+// a plan does. Contents are left to the settings and to certs check.
+func installationOf(h *Host) (to diagnosis.Installation) {
+	f, unit, account := h.Facts, h.unit(), h.Want.Account
+	if f.Record.ClusterID == "" || h.Remote.Privilege().Problem != "" {
+		return to
+	}
+	to.Owner, to.KubeletStopped = account.User+":"+account.Group, unit.IsPod() && !f.Kubelet
+	to.Disabled = f.Unit.Loaded && !f.Unit.Enabled
+	if !unit.IsPod() && (!f.HasUser || !f.HasGroup) {
+		to.Obstacles = append(to.Obstacles, "the user or the group "+account.User+" does not exist")
+	}
+	want := h.Want
+	want.Files = slices.Clone(want.Files)
+	for i := range want.Files {
+		want.Files[i].Kept = true
+	}
+	sameRelease := f.Record.Release == report.Release() // another one installs other files
+	for _, c := range (plan.Host{Want: want, Have: f}).CompareFiles() {
+		have, exists := f.Files[c.Name]
+		used := c.Name == unit.Path || strings.Contains(f.Files[unit.Path].Text, c.Name)
+		switch {
+		case c.Name == want.Member.DataDir && !exists: // the rules on the data report that
+		case !exists && used:
+			to.Obstacles = append(to.Obstacles, c.Name+" is missing")
+		case used && c.Name != unit.Path && !unit.IsPod() && !mayUse(account, have, c.Name == want.Member.DataDir):
+			to.Obstacles = append(to.Obstacles, fmt.Sprintf("the user %s has no access to %s", account.User, c.Name))
+		case !sameRelease:
+		case !exists:
+			to.Differences = append(to.Differences, c.Name+" is missing")
+		default:
+			to.Differences = append(to.Differences, c.Name+" needs "+strings.Join(c.Details, ", "))
+		}
+	}
+	for _, name := range unit.RestartOn {
+		if have, exists := f.Files[name]; exists && isDamaged(name, have) {
+			to.Obstacles = append(to.Obstacles, name+" is empty or damaged")
+		}
+	}
+	switch {
+	case f.Unit.NeedsReload && unit.IsPod():
+		to.Differences = append(to.Differences, "the kubelet does not run the manifest that muster installed: "+unit.Manifest+" was changed")
+	case f.Unit.NeedsReload:
+		to.Differences = append(to.Differences, unit.Path+" has changed, but systemd has not reloaded it")
+	case f.RestartPending:
+		to.Differences = append(to.Differences, "the member still runs with the previous program or configuration")
+	}
+	timerStopped := want.Backup != nil && (!f.Timer.Active || !f.Timer.Enabled)
+	if timerStopped || sameRelease && plan.BackupStale(want.Paths, want.Backup, f) {
+		to.Differences = append(to.Differences, "the backup timer does not match the inventory, or is not running")
+	}
+	return to
+}
+
+// mayUse reports whether an account can read a file, enter a directory, or write to its data directory.
+func mayUse(account desired.Account, f observed.FileFact, writes bool) bool {
+	need, mode := fs.FileMode(0o4), f.Mode
+	switch {
+	case writes:
+		need = 0o7
+	case f.Type == "directory":
+		need = 0o1
+	}
+	switch {
+	case f.Owner == account.User:
+		mode >>= 6
+	case f.Group == account.Group:
+		mode >>= 3
+	}
+	return mode&need == need
+}
+
+// isDamaged knows of a key only its checksum.
+func isDamaged(name string, f observed.FileFact) bool {
+	empty := sha256.Sum256(nil)
+	return f.SHA256 == hex.EncodeToString(empty[:]) || path.Ext(name) == ".crt" && f.Text != "" && pemfile.Leaf([]byte(f.Text)) == nil
+}
