@@ -149,9 +149,6 @@ func TestBrokenAnswerDelaysNoInterval(t *testing.T) {
 				if s.store.fault.Swap(healthy) != healthy {
 					t.Fatalf("a round has only %d requests", sound)
 				}
-				if f == cutsAnswer && err != nil { // a list is not repeated before the next interval
-					err = s.step(t.Context())
-				}
 				check(t, err)
 				s.mustRestore(time.Time{}, s.model)
 			}
@@ -163,13 +160,12 @@ func TestBrokenAnswerDelaysNoInterval(t *testing.T) {
 	}
 }
 
-func TestRestoreRepeatsABrokenDownload(t *testing.T) {
+func TestRestoreRepeatsABrokenAnswer(t *testing.T) {
 	s := newSimulation(t)
 	s.newRecipient()
 	s.run(2, 0)
-	const lists = 2
-	for download := range int64(3) { // the head, the snapshot, the log
-		s.store.soundAnswers.Store(lists + download)
+	for sound := range int64(5) { // two lists, the head, the snapshot, the log
+		s.store.soundAnswers.Store(sound)
 		s.store.fault.Store(cutsAnswer)
 		s.mustRestore(time.Time{}, s.model)
 	}

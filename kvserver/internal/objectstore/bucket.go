@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -127,6 +128,10 @@ func (b *bucket) Entries(ctx context.Context, prefix, after string) ([]Entry, er
 	var all []Entry
 	for {
 		more, err := b.listOnce(ctx, prefix, after)
+		// minio-go repeats a request only until its answer begins.
+		for try := 1; try < tries && (errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)); try++ {
+			more, err = b.listOnce(ctx, prefix, after)
+		}
 		if err != nil {
 			return nil, explain(err)
 		}
