@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -16,10 +17,10 @@ const checkout = "../.."
 // shared has the packages that the other column may import, with the path prefix of the importers.
 var shared = map[string]string{"kvserver/hint": "cmd/musterctl", "kvserver/report": "", "pki/userkey": ""}
 
-// place is the position of a package in the diagram. Layer 1 is the highest.
+// place is the position of a package in the tables. The highest layer has the lowest number.
 type place struct{ column, layer int }
 
-// diagram returns the text of the architecture page, and the places of the packages in its diagram.
+// diagram returns the text of the architecture page, and the places of the packages in its tables.
 func diagram(t *testing.T) (page string, places map[string]place) {
 	t.Helper()
 	text, err := os.ReadFile("../architecture.md")
@@ -27,20 +28,17 @@ func diagram(t *testing.T) (page string, places map[string]place) {
 		t.Fatal(err)
 	}
 	places = map[string]place{}
-	layer := 0
-	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "┌") || strings.HasPrefix(line, "├") {
-			layer++
-		}
-		if !strings.HasPrefix(line, "│") {
-			continue
-		}
-		for column, parent := range []string{"provision", "kvserver"} {
-			for name := range strings.FieldsSeq(strings.Split(line, "│")[column+1]) {
+	_, layers, _ := strings.Cut(string(text), "\n## Layers\n")
+	layers, _, _ = strings.Cut(layers, "\n## ")
+	for column, table := range strings.Split(layers, "\n### Below ")[1:] {
+		parent, _, _ := strings.Cut(table, "/")
+		for layer, row := range strings.Split(table, "\n") {
+			for _, quoted := range regexp.MustCompile("`[^`]+`").FindAllString(row, -1) {
+				name := strings.Trim(quoted, "`")
 				if _, err := os.Stat(filepath.Join(checkout, parent, name)); err == nil {
 					name = path.Join(parent, name)
 				} else if _, err := os.Stat(filepath.Join(checkout, name)); err != nil {
-					t.Errorf("the diagram has %s, which does not exist", name)
+					t.Errorf("the tables have %s, which does not exist", name)
 				}
 				places[name] = place{column, layer}
 			}
@@ -69,7 +67,7 @@ func TestPackagesFollowTheLayers(t *testing.T) {
 		own, drawn := places[dir]
 		if !drawn {
 			if !strings.Contains(forTests, "`"+dir+"`") {
-				t.Errorf("docs/architecture.md has %s neither in the diagram nor among the packages for tests", dir)
+				t.Errorf("docs/architecture.md has %s neither in a layer nor among the packages for tests", dir)
 			}
 			return nil
 		}
@@ -86,5 +84,32 @@ func TestPackagesFollowTheLayers(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The longer a chain of imports, the more packages a reader has to know to follow one call.
+func TestImportsOfTheInstallerAreShallow(t *testing.T) {
+	const limit = 20
+	chains := map[string][]string{}
+	var longest func(dir string) []string
+	longest = func(dir string) []string {
+		if chains[dir] != nil {
+			return chains[dir]
+		}
+		pkg, err := build.ImportDir(filepath.Join(checkout, dir), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var rest []string
+		for _, imported := range pkg.Imports {
+			if name, ours := strings.CutPrefix(imported, "muster/"); ours && len(longest(name)) > len(rest) {
+				rest = longest(name)
+			}
+		}
+		chains[dir] = append([]string{dir}, rest...)
+		return chains[dir]
+	}
+	if chain := longest("cmd/muster"); len(chain) > limit {
+		t.Errorf("a chain of %d imports, more than %d: %v", len(chain), limit, chain)
 	}
 }

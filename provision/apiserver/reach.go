@@ -16,7 +16,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/firewall"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/member"
 	"muster/provision/membership"
 	"muster/provision/remote"
@@ -148,7 +148,7 @@ func (u Unreached) Remedy() string {
 	case errors.Is(u.Err, remote.ErrNoForwarding):
 		return hint.Of(remote.ErrNoForwarding)
 	case errors.As(u.Err, &refused), errors.Is(u.Err, context.DeadlineExceeded):
-		return firewall.Remedy(u.Member, host(u.URL))
+		return diagnosis.OpenPort(u.Member, host(u.URL))
 	}
 	return "run muster certs check to check the certificates of both sides, and muster status to check the member"
 }

@@ -1,5 +1,7 @@
 // Package converge makes the hosts of a cluster what the inventory says. It surveys the hosts
 // and the members, makes a plan, and carries out the changes of the plan and no others.
+//
+// It is a frozen part of the implementation. Programs use package provision.
 package converge
 
 import (
@@ -66,7 +68,9 @@ func New(r *engine.Run, store *pki.Store, programs install.Source, timeout time.
 		s.Bundle.Hosts[h.Name] = pki.HostPairs{}
 	}
 	for _, h := range r.Hosts {
-		h.Adapt = func() error { return s.surveyor().updateWant([]*engine.Host{h}, map[string]bool{h.Name: !h.Unit().Guarded}) }
+		h.Adapt = func() error {
+			return s.surveyor().updateWant([]*engine.Host{h}, map[string]bool{h.Name: !h.Unit().Guarded})
+		}
 	}
 	return s, s.UpdateWant()
 }

@@ -1,6 +1,10 @@
 package diagnosis
 
-import "strings"
+import (
+	"fmt"
+	"net"
+	"strings"
+)
 
 // Verb is a command of muster without its arguments. It is also the name of the running operation.
 type Verb string
@@ -55,3 +59,10 @@ var (
 	apply  = Command{Verb: Apply}
 	disarm = Command{Ctl, "-- alarm disarm"}
 )
+
+// OpenPort says how to open the port of an address on a host.
+func OpenPort(host, address string) string {
+	_, port, _ := net.SplitHostPort(address) // the inventory has checked it
+	return fmt.Sprintf("allow TCP connections to %[2]s: on %[1]s run `firewall-cmd --permanent --add-port=%[3]s/tcp && firewall-cmd --reload` (firewalld) "+
+		"or `ufw allow %[3]s/tcp`; also check firewalls between the machines, and internalAddress in the inventory", host, address, port)
+}

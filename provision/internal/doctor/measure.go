@@ -8,7 +8,6 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/firewall"
 	"muster/provision/mesh"
 	"muster/provision/probe"
 )
@@ -65,7 +64,7 @@ func (d *doctor) pair(p PairCheck, to *engine.Host) {
 			"run muster doctor again when the member answers")
 	case p.Port != "peer" || !d.diagnosed(where, diagnosis.PortClosed):
 		d.find(diagnosis.PortClosed, where, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
-			firewall.Remedy(p.To, p.Address))
+			diagnosis.OpenPort(p.To, p.Address))
 	}
 }
 

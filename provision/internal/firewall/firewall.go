@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"regexp"
 	"slices"
@@ -19,19 +18,13 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
 // patience is how long a connection may take. TCP sends its first packet three times in that time.
 const patience = 5 * time.Second
-
-// Remedy says how to open the port of an address on a host.
-func Remedy(host, address string) string {
-	_, port, _ := net.SplitHostPort(address) // the inventory has checked it
-	return fmt.Sprintf("allow TCP connections to %[2]s: on %[1]s run `firewall-cmd --permanent --add-port=%[3]s/tcp && firewall-cmd --reload` (firewalld) "+
-		"or `ufw allow %[3]s/tcp`; also check firewalls between the machines, and internalAddress in the inventory", host, address, port)
-}
 
 // route is the way from a machine to a port of a member.
 type route struct {
@@ -105,7 +98,7 @@ func report(closed []*route) error {
 		}
 		slices.Sort(names)
 		text := fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", first.port, first.to.Name, strings.Join(slices.Compact(names), ", "), first.closed)
-		fix := Remedy(first.to.Name, first.address)
+		fix := diagnosis.OpenPort(first.to.Name, first.address)
 		if first.closed == remote.ErrNoForwarding.Error() {
 			fix = "on " + first.from.Name + ", " + hint.Of(remote.ErrNoForwarding)
 		}
