@@ -16,6 +16,7 @@ import (
 	"muster/internal/kubekeys"
 	"muster/provision"
 	"muster/provision/archive"
+	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/restore"
@@ -123,6 +124,9 @@ func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir 
 		return loaded{}, err
 	}
 	o.SSH.SSHDir, o.SSH.ConfigFiles, o.SSH.AgentSocket = filepath.Dir(hosts.Inventory), []string{}, "none"
+	if o.Reporter != nil {
+		o.Reporter = withoutKeyWarnings{o.Reporter}
+	}
 	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(restore.Loss) (bool, error) { return true, nil }})
 	if err != nil {
 		return loaded{}, fmt.Errorf("restore %s to a simulated host: %w", file, err)
@@ -132,4 +136,14 @@ func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir 
 		return loaded{}, err
 	}
 	return loaded{report.Snapshot, hash.Hash, hash.CompactRevision}, nil
+}
+
+// withoutKeyWarnings drops those of a simulated cluster, whose certificate directory has no saved keys.
+type withoutKeyWarnings struct{ next engine.Reporter }
+
+// Report implements engine.Reporter.
+func (w withoutKeyWarnings) Report(e engine.Event) {
+	if e.Kind != engine.Warning || e.Step != "encryption keys" {
+		w.next.Report(e)
+	}
 }
