@@ -17,8 +17,8 @@ import (
 	"muster/kvserver/report"
 )
 
-// dataLossTimeout bounds the question to another initial member whether this member
-// had data before.
+// dataLossTimeout bounds the wait at the start for the answers of the other initial members
+// whether this member had data before.
 const dataLossTimeout = time.Second
 
 // restoringDir is where the snapshot is restored before it replaces the store.

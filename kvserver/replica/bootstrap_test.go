@@ -228,6 +228,30 @@ func TestWipedMemberIsRefusedLater(t *testing.T) {
 	}
 }
 
+// The member that knows of the lost data can connect, but at first cannot be reached.
+func TestUnansweredQuestionIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	wiped, first := c.follower(), c.leader()
+	c.put(first, "k", "v")
+	for i := range c.members {
+		c.stop(i)
+	}
+	if err := os.RemoveAll(c.members[wiped].config.Dir); err != nil {
+		t.Fatal(err)
+	}
+	var log lines
+	c.members[wiped].config.Logger = log.logger()
+	c.members[first].gate.block(func(uint64) bool { return true })
+	c.start(wiped)
+	c.start(first)
+	wait.Eventually(t, "a question without an answer", func() bool { return log.contain("whether this member had data before") })
+	c.heal()
+	if err := c.awaitFailure(wiped); !errors.Is(err, ErrWiped) {
+		t.Errorf("the member that lost its directory ends with %v, want ErrWiped", err)
+	}
+}
+
 // Founding takes several writes to disk; a stop after any of them is completed
 // by the next start.
 func TestBootstrapIsCompleted(t *testing.T) {

@@ -19,8 +19,7 @@ import (
 //
 // Members that do not answer before the cluster is created are asked again when they
 // open a raft connection to this member: they answer this question before their raft
-// starts. A member that does not answer then is overloaded and is accepted, because
-// otherwise a new cluster might never start.
+// starts. Without an answer the connection is refused, and the next one asks again.
 //
 // The check ends when this member announces itself to a leader: from then on the
 // others know that it has started.
@@ -162,19 +161,18 @@ func (c *dataLossCheck) admit(protocol peerport.Protocol, member uint64) error {
 	return asked.err
 }
 
+// answer is not bound by dataLossTimeout: on a slow link no question would ever be answered.
 func (c *dataLossCheck) answer(member uint64, asked *question) {
 	defer close(asked.answered)
-	ctx, cancel := context.WithTimeout(c.ctx, dataLossTimeout)
-	defer cancel()
-	err := c.ask(ctx, member)
-	if errors.Is(err, ErrWiped) {
-		asked.err = err
-		c.fail(err)
-		return
-	}
-	if err != nil {
-		c.logger.Info("an initial member did not answer whether this member had data before", "member", ID(member), "error", err)
-		c.forget(member)
+	switch asked.err = c.ask(c.ctx, member); {
+	case errors.Is(asked.err, ErrWiped):
+		c.fail(asked.err)
+	case asked.err != nil:
+		c.logger.Warn("refusing an initial member until it answers whether this member had data before", "member", ID(member), "error", asked.err,
+			"hint", "let this member connect to its peer URL; if that has changed, remove this member and add it again")
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.questions, member)
 	}
 }
 
