@@ -97,10 +97,12 @@ func (s *Server) listenMetrics(raw string, clientTLS *tls.Config, handler http.H
 	if sockets.Secure(raw) {
 		listener = tls.NewListener(listener, clientTLS)
 	}
+	var conns probeConns
 	server := &http.Server{
 		Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(s.config.Logger.Handler(), slog.LevelDebug),
 		ConnState: func(conn net.Conn, state http.ConnState) {
+			conns.note(conn, state)
 			if secured, ok := conn.(*tls.Conn); ok && state == http.StateActive {
 				s.trackClient(secured)
 			}
