@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
@@ -14,6 +13,7 @@ import (
 	"muster/provision/install"
 	"muster/provision/internal/doctor"
 	"muster/provision/internal/kube"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/plan"

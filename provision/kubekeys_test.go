@@ -13,10 +13,10 @@ import (
 
 	"filippo.io/age"
 
-	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/snapshot"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/output"
-	"muster/internal/kubekeys"
+	"muster/provision"
 	"muster/provision/inventory"
 )
 
@@ -61,13 +61,13 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	if err != nil {
 		return err
 	}
-	var warning string
-	switch result.MissingKeys, err = kubekeys.Unsaved(ctx, a.certificates(ctx, cluster), cluster, backup.File); {
+	var warning, lack string
+	switch result.MissingKeys, lack, err = provision.UnsavedKeys(ctx, cluster, a.certificates(ctx, cluster), backup.File); {
 	case err != nil:
 		result.KeysUnchecked = err.Error()
 		warning = "warning: it is not known whether the encryption keys of the backup are saved: " + err.Error() + "\n"
 	case len(result.MissingKeys) > 0:
-		warning = a.advice.Complete("warning: " + kubekeys.UnsavedText(cluster, result.MissingKeys) +
+		warning = a.advice.Complete("warning: " + lack +
 			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one if the inventory has kubernetes.saveKeys\n")
 	}
 	equal := "the cluster no longer has this revision, so the keys were not compared"

@@ -361,7 +361,7 @@ func (c certs) export(ctx context.Context, purpose, client, to string) error {
 	store := c.certificates(ctx, cluster)
 	var files []pki.File
 	if purpose == controlPlane {
-		if files, err = certificates.ControlPlaneFiles(cluster, store); err == nil && to != standardInput {
+		if files, err = provision.SavedKeys(cluster, store); err == nil && to != standardInput {
 			err = certificates.NewDirectory(to)
 		}
 	} else {

@@ -10,7 +10,7 @@ import (
 
 	"muster/cmd/muster/internal/procedure"
 	"muster/cmd/muster/internal/usage"
-	"muster/internal/kubekeys"
+	"muster/provision"
 	"muster/provision/inventory"
 )
 
@@ -32,8 +32,8 @@ Remove HOST from the inventory afterwards.`),
 func newKubeadmInitCommand(a *app) *cobra.Command {
 	var restore bool
 	script := func(ctx context.Context, cluster *inventory.Cluster, plane procedure.ControlPlane, file string) (string, error) {
-		saved, err := kubekeys.Load(a.certificates(ctx, cluster), cluster)
-		if err != nil {
+		saved, err := provision.SavedKeys(cluster, a.certificates(ctx, cluster))
+		if err != nil && !errors.Is(err, provision.ErrNoSavedKeys) {
 			return "", err
 		}
 		return plane.Init(file, saved, restore)

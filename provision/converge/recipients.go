@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/plan"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/internal/kubekeys"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/inventory"
 )
 

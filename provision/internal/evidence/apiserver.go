@@ -5,10 +5,10 @@ import (
 	"errors"
 	"sync"
 
-	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/remote"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"muster/internal/kubekeys"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )

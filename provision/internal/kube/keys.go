@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"muster/internal/kubekeys"
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/plan"
 )
 

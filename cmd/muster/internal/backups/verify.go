@@ -13,7 +13,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"muster/internal/kubekeys"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/engine"
@@ -37,8 +36,8 @@ type Verification struct {
 	// Unreached says why no member could be asked.
 	Unreached string `json:"unreached,omitempty"`
 	// MissingKeys are the encryption keys of Kubernetes that are not saved. KeysUnchecked says why that is unknown.
-	MissingKeys   []kubekeys.Need `json:"missingKeys,omitempty"`
-	KeysUnchecked string          `json:"keysUnchecked,omitempty"`
+	MissingKeys   []provision.MissingKey `json:"missingKeys,omitempty"`
+	KeysUnchecked string                 `json:"keysUnchecked,omitempty"`
 }
 
 // loaded is a snapshot with the hash of its keys.

@@ -6,22 +6,11 @@ import (
 	"io/fs"
 	"os"
 
-	"muster/internal/kubekeys"
 	"muster/pki"
 	"muster/provision/hint"
-	"muster/provision/inventory"
 )
 
-// ControlPlaneFiles returns the saved keys of Kubernetes.
-func ControlPlaneFiles(cluster *inventory.Cluster, store *pki.Store) ([]pki.File, error) {
-	saved, err := kubekeys.Load(store, cluster)
-	if err != nil {
-		return nil, err
-	}
-	return saved.Files()
-}
-
-// NewDirectory creates a private directory for these files. It refuses one that is in use, because
+// NewDirectory creates a private directory for the saved keys of Kubernetes. It refuses one that is in use, because
 // a key in it may be the only copy.
 func NewDirectory(dir string) error {
 	entries, err := os.ReadDir(dir)

@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"muster/internal/kubekeys"
+	"muster/provision"
 	"muster/provision/shellword"
 )
 
@@ -20,7 +20,7 @@ func placeKeys(config mapping, encrypted bool) string {
 	if !encrypted {
 		return shellword.Quote(dir)
 	}
-	server, file := child(config, "apiServer"), path.Join(dir, kubekeys.Encryption) // the pod has that directory
+	server, file := child(config, "apiServer"), path.Join(dir, provision.EncryptionFile) // the pod has that directory
 	if given := extraArg(server, encryptionFlag); given != "" {
 		file = onHost(server, given)
 	} else if strings.HasSuffix(text(config["apiVersion"]), "/v1beta3") {

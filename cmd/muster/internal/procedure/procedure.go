@@ -14,7 +14,8 @@ import (
 	"text/template"
 
 	"muster/cmd/muster/internal/usage"
-	"muster/internal/kubekeys"
+	"muster/pki"
+	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
 )
@@ -55,7 +56,7 @@ func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error)
 	p := ControlPlane{cluster: c, list: "kubernetes.apiservers"}
 	v := &p.values
 	v.Stacked, v.Yes = c.Topology == inventory.Stacked, yes
-	v.SavesKeys = kubekeys.Wanted(c)
+	v.SavesKeys = c.Kubernetes != nil && c.Kubernetes.SaveKeys
 	v.Muster = shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", c.Name})...)
 	v.Apply = "m apply"
 	for _, sibling := range c.Siblings() {
@@ -90,21 +91,18 @@ func advertised(h inventory.Host) string {
 
 // Init returns the script that creates the first node with the configuration in a file, and with the
 // saved keys if there are any. With restore, the data comes from a backup.
-func (p ControlPlane) Init(file string, saved *kubekeys.Saved, restore bool) (string, error) {
+func (p ControlPlane) Init(file string, saved []pki.File, restore bool) (string, error) {
 	if p.values.Stacked && len(p.values.Nodes) > 1 {
 		return "", usage.Error(fmt.Errorf("a stacked control plane begins with one node, but the inventory has %d controllers", len(p.values.Nodes)),
 			"list only "+p.values.Node.Name+", and add each further node for muster kubeadm join")
 	}
-	encryption, err := saved.Encryption()
-	if err != nil {
-		return "", err
-	}
+	encrypted := slices.ContainsFunc(saved, func(f pki.File) bool { return f.Name == provision.EncryptionFile })
 	p.values.Restore = restore
 	text, err := os.ReadFile(file)
 	if err == nil {
 		p.values.Config, err = complete(text, p.cluster, p.values.Node.Address, func(config mapping) {
-			if saved.Current != nil {
-				p.values.KeyPlaces = placeKeys(config, encryption != nil)
+			if len(saved) > 0 {
+				p.values.KeyPlaces = placeKeys(config, encrypted)
 			}
 		})
 	}

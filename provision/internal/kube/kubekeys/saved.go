@@ -3,6 +3,7 @@ package kubekeys
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -18,6 +19,9 @@ import (
 
 // format is that of a saved version; docs/upgrading.md lists it.
 const format = 1
+
+// ErrNone is returned by Files if no version is saved.
+var ErrNone = errors.New("no keys of Kubernetes")
 
 type stored struct {
 	Format int `json:"format"`
@@ -139,7 +143,7 @@ func (s *Saved) Save(ctx context.Context, store *pki.Store, v Version) error {
 // Files returns what a new control plane needs: the current version, with the encryption keys of all others.
 func (s *Saved) Files() (files []pki.File, err error) {
 	if s.Current == nil {
-		return nil, hint.Add(fmt.Errorf("%s has no keys of Kubernetes", filepath.Join(s.cluster.PKI.Dir, Folder(s.cluster))),
+		return nil, hint.Add(fmt.Errorf("%s has %w", filepath.Join(s.cluster.PKI.Dir, Folder(s.cluster)), ErrNone),
 			"get the current directory; muster apply saves the keys of a running control plane if the inventory has kubernetes.saveKeys")
 	}
 	set := s.Current.completed(s.listed)
