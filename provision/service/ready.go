@@ -41,6 +41,9 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 	// The progress of any member counts: a large database takes minutes, and a member waits for its quorum.
 	ctx, cancel := h.WhileProgressing(ctx, r.Timeout)
 	defer cancel()
+	if h.Facts.Unit.Restarts > 0 && !h.Unit().IsPod() { // it went on failing every 2 s until this run repaired its files
+		countRestarts(ctx, h)
+	}
 	client := httpClient(h)
 	tick := time.NewTicker(Poll)
 	defer tick.Stop()
