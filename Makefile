@@ -39,13 +39,14 @@ SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-arm64 test-packages test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
+  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
 FUZZTIME ?= 1m
 TESTFLAGS ?=
 SCENARIO ?=
+CODE ?=
 ROUNDS ?= 20
 SEEDS ?= 50
 REQUESTS ?= 1000000
@@ -150,7 +151,7 @@ test-chaos-short: ## cause faults in clusters under load for one minute
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
 
 test-lab: build $(ROOTFS)/lab ## install a cluster on three systemd hosts in namespaces, and test it under faults
-	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestLab
+	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run 'TestLab|TestFindings' -lab.sample 3
 
 test-manual: build $(ROOTFS)/lab ## run the tutorial and the examples of the manual on such hosts; TESTFLAGS=-lab.update writes their output
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestManual
@@ -230,6 +231,10 @@ test-packages: build ## build the Debian package for this machine, use it in a n
 	export MUSTER_LAB_NAME=muster-lab-test MUSTER_LAB_NET=10.78.0; trap examples/lab/down EXIT; \
 	  examples/lab/up; bin/muster apply --yes -f examples/lab/.state/muster-lab-test/inventory.yaml
 
+test-findings: build $(ROOTFS)/lab $(KUBERNETES) ## cause every finding on real hosts, and follow its fix (root, micromamba; CODE=disk-full selects)
+	examples/lab/require strace:strace
+	$(LAB_TEST) -timeout 90m -lab.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS) -run 'TestFindings/$(CODE)'
+
 test-lifecycle: build $(ROOTFS)/lab ## run all operations on a cluster of five hosts under load
 	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestLifecycle
 
@@ -248,7 +253,7 @@ test-kubernetes: test-partial-restore $(LINT) $(ROOTFS)/nodes ## build Kubernete
 	cd provision/internal/test/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
 	cd provision/internal/test/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
 
-test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, single, events, comeback or adopted selects)
+test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, single, pod, events, comeback or adopted selects)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \

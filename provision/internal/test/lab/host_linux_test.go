@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +14,11 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/pki"
 	"muster/provision/internal/test/testenv/realhost"
+	"muster/provision/member"
 )
 
 var (
@@ -33,7 +38,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func needHosts(t *testing.T) {
+func needHosts(t testing.TB) {
 	t.Helper()
 	if *rootfs == "" {
 		t.Skip("needs -lab.rootfs; run make test-lab")
@@ -45,22 +50,24 @@ const behindBastion = 2
 
 // hosts are the controllers, their bastion and the workstation.
 type hosts struct {
-	t           *testing.T
+	t           testing.TB
 	workstation *realhost.Workstation
 	state       string // directory: keys, ssh_config, the cluster's certificates
 	inventory   string
 	names       []string
 	machines    []*realhost.Host
 	bastion     *realhost.Host
+	equipment   []func(*hosts, *realhost.Host)
 }
 
-// up creates n hosts and their inventory. They are removed when the test ends.
-func up(t *testing.T, n int) *hosts {
+// up creates n hosts and their inventory. They are removed when the test ends. Each
+// machine gets the equipment before it boots.
+func up(t testing.TB, n int, equipment ...func(*hosts, *realhost.Host)) *hosts {
 	t.Helper()
 	needHosts(t)
 	w := realhost.NewWorkstation(t)
 	t.Setenv("HOME", w.Dir)
-	h := &hosts{t: t, workstation: w, state: w.Dir, inventory: filepath.Join(w.Dir, "inventory.yaml"), machines: make([]*realhost.Host, n)}
+	h := &hosts{t: t, workstation: w, state: w.Dir, inventory: filepath.Join(w.Dir, "inventory.yaml"), machines: make([]*realhost.Host, n), equipment: equipment}
 	h.bastion = w.NewHost(*rootfs, "bastion", 5)
 	h.bastion.Boot()
 	inventory := "cluster: lab\npki: {dir: pki}\nssh: {user: root, identityFile: .ssh/id_ed25519}\ncontrollers:\n"
@@ -90,6 +97,9 @@ func up(t *testing.T, n int) *hosts {
 func (h *hosts) create(i int) {
 	h.t.Helper()
 	m := h.workstation.NewHost(*rootfs, h.names[i], 10+i)
+	for _, equip := range h.equipment {
+		equip(h, m)
+	}
 	m.Boot()
 	if i == behindBastion { // the network namespace keeps the rule while the power is off
 		m.Must("rm /root/.ssh/authorized_keys; iptables -A INPUT -p tcp --dport 22 ! -s " + h.bastion.Address + " -j REJECT --reject-with tcp-reset")
@@ -165,6 +175,29 @@ func (h *hosts) etcdctl(stdin, endpoints string, args ...string) (string, error)
 	}, args...)...)
 }
 
+// connect returns a Go client of one member, which the caller closes.
+func (h *hosts) connect(i int) *clientv3.Client {
+	h.t.Helper()
+	read := func(name string) []byte {
+		content, err := os.ReadFile(filepath.Join(h.state, "pki", name))
+		h.check(err)
+		return content
+	}
+	config, err := member.TLS(read("ca.crt"), pki.Pair{Cert: read("healthcheck-client.crt"), Key: read("healthcheck-client.key")})
+	h.check(err)
+	client, err := member.Connect(h.endpoint(i), config, new(net.Dialer).DialContext)
+	h.check(err)
+	return client
+}
+
+// check ends the test after an error.
+func (h *hosts) check(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
 // endpointStatus is an element of what "endpoint status -w json" prints.
 type endpointStatus struct {
 	Endpoint string
@@ -195,7 +228,7 @@ func (h *hosts) status() []endpointStatus {
 }
 
 // eventually polls until check holds, and reports how long that took.
-func eventually(t *testing.T, limit time.Duration, what string, check func() error) time.Duration {
+func eventually(t testing.TB, limit time.Duration, what string, check func() error) time.Duration {
 	t.Helper()
 	began := time.Now()
 	tick := time.NewTicker(200 * time.Millisecond)

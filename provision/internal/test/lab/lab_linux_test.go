@@ -39,6 +39,7 @@ func TestLab(t *testing.T) {
 		{"apply again", applyAgain},
 		{"plan for a cluster", plan},
 		{"unit", unit},
+		{"metrics", metrics},
 		{"tools on the host", toolsOnHost},
 		{"client", client},
 		{"restart", restart},
@@ -170,6 +171,11 @@ func unit(t *testing.T, h *hosts) {
 		}
 		t.Logf("%s: exposure level %s", name, level[1])
 	}
+}
+
+// metrics finds what the sandbox of the unit hides from the member.
+func metrics(t *testing.T, h *hosts) {
+	h.machines[0].CompareMetrics(t, filepath.Join(*programs, "musterd"))
 }
 
 // toolsOnHost lists the members with the tools that came with the server.
@@ -385,7 +391,7 @@ func budget(t *testing.T, what string, took, limit time.Duration) {
 	t.Logf("%s: %s, %s its budget of %s", what, took.Round(10*time.Millisecond), verdict, limit)
 }
 
-func unmarshal(t *testing.T, text string, into any) {
+func unmarshal(t testing.TB, text string, into any) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), into); err != nil {
 		t.Fatalf("%v in:\n%s", err, text)

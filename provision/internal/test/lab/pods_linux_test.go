@@ -3,35 +3,16 @@ package lab
 import (
 	"crypto/rand"
 	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/pki"
-	"muster/provision/member"
 	"muster/provision/snapshot"
 )
 
 // savePods fills the cluster with made-up Pods, and saves a snapshot of about 200 MB. It does not use SSH.
 func (h *hosts) savePods(file string) {
-	must := func(err error) {
-		h.t.Helper()
-		if err != nil {
-			h.t.Fatal(err)
-		}
-	}
-	read := func(name string) []byte {
-		content, err := os.ReadFile(filepath.Join(h.state, "pki", name))
-		must(err)
-		return content
-	}
-	config, err := member.TLS(read("ca.crt"), pki.Pair{Cert: read("healthcheck-client.crt"), Key: read("healthcheck-client.key")})
-	must(err)
-	client, err := member.Connect(h.endpoint(0), config, new(net.Dialer).DialContext)
-	must(err)
+	client := h.connect(0)
 	defer client.Close() //nolint:errcheck // nothing is lost
 	for written := 0; written < 185e6; {
 		var puts []clientv3.Op
@@ -41,10 +22,10 @@ func (h *hosts) savePods(file string) {
 			puts, written = append(puts, clientv3.OpPut("/registry/pods/default/"+name, value)), written+len(value)
 		}
 		_, err := client.Txn(h.t.Context()).Then(puts...).Commit()
-		must(err)
+		h.check(err)
 	}
-	_, err = snapshot.PlaceFor(file, 0).Save(h.t.Context(), client, snapshot.Origin{Cluster: "lab", Member: h.names[0]})
-	must(err)
+	_, err := snapshot.PlaceFor(file, 0).Save(h.t.Context(), client, snapshot.Origin{Cluster: "lab", Member: h.names[0]})
+	h.check(err)
 }
 
 // madeUpPod has about 4 KB, of which an eighth is random, as IDs and digests are.

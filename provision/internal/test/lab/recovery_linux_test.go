@@ -31,7 +31,7 @@ type s3 struct {
 	away     atomic.Bool // every request fails
 }
 
-func startS3(t *testing.T) *s3 {
+func startS3(t testing.TB) *s3 {
 	t.Helper()
 	backend := s3mem.New()
 	if err := backend.CreateBucket("backups"); err != nil {

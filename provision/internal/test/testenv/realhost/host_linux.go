@@ -87,6 +87,17 @@ func (h *Host) SetCable(connected bool) {
 	h.w.Must(`ip link set "$1" "$2"`, h.link, map[bool]string{true: "up", false: "down"}[connected])
 }
 
+// SetBandwidth limits what the host receives to a rate of tc, such as "8mbit". Packets wait in a
+// queue of so many bytes. The empty rate ends the limit.
+func (h *Host) SetBandwidth(rate string, queue int) {
+	h.w.t.Helper()
+	if rate == "" {
+		h.w.Must(`tc qdisc delete dev "$1" root`, h.link)
+		return
+	}
+	h.w.Must(`tc qdisc replace dev "$1" root tbf rate "$2" burst 4kb limit "$3"`, h.link, rate, strconv.Itoa(queue))
+}
+
 // SetFrozen pauses all processes of the host, or lets them continue.
 func (h *Host) SetFrozen(frozen bool) {
 	h.w.t.Helper()

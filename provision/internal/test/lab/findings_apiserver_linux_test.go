@@ -1,0 +1,90 @@
+package lab
+
+import (
+	"flag"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"muster/provision"
+)
+
+var kubernetes = flag.String("lab.kubernetes", "", "directory with kube-apiserver; without it the rows that need one are skipped")
+
+const apiServerUnit = `[Service]
+Restart=always
+ExecStart=/usr/bin/kube-apiserver --etcd-servers=%s --advertise-address=%s \
+  --etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt \
+  --etcd-certfile=/etc/kubernetes/pki/apiserver-etcd-client.crt --etcd-keyfile=/etc/kubernetes/pki/apiserver-etcd-client.key \
+  --service-account-key-file=/root/accounts --service-account-signing-key-file=/root/accounts \
+  --service-account-issuer=https://127.0.0.1 --service-cluster-ip-range=10.96.0.0/16 --authorization-mode=RBAC
+`
+
+// apiServerRows have a real kube-apiserver on the first host.
+func apiServerRows() []row {
+	return []row{{
+		code: "apiserver-outdated", long: true,
+		cause: func(s *scene) { s.startAPIServer(s.endpoints(2)) },
+		says:  "in its unit or manifest",
+		fix:   func(s *scene, _ provision.Finding) { s.restartAPIServer(s.endpoints()) },
+	}, {
+		code: "apiserver-not-ready", long: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.root("systemctl kill -s STOP kube-apiserver", 0)
+		},
+		says: "read its log",
+		fix:  fixOnHost(0, "systemctl kill -s CONT kube-apiserver"),
+	}, {
+		code: "no-kubernetes-keys", by: "doctor", long: true,
+		cause: func(s *scene) { s.startAPIServer(s.endpoints()) },
+		says:  "set kubernetes.saveKeys",
+		fix:   func(s *scene, _ provision.Finding) { s.saveKeys() },
+	}, {
+		code: "kubernetes-keys-differ", long: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.saveKeys()
+			s.root("ssh-keygen -q -t ecdsa -m PEM -N '' -f next; cat next >>accounts; rm next next.pub", 0)
+		},
+	}, {
+		code: "apiserver-locked-out", long: true, spends: true,
+		cause: func(s *scene) {
+			const name = "apiserver-etcd-client.crt"
+			s.startAPIServer(s.endpoints())
+			s.redate(-time.Hour, filepath.Join(s.state, "pki", name), s.machines[0].Path("/etc/kubernetes/pki/"+name))
+			s.whileStopped("true", 0, 1, 2) // open connections would go on working
+		},
+	}}
+}
+
+// startAPIServer adds a kube-apiserver to the inventory, and runs it until the row ends.
+func (s *scene) startAPIServer(endpoints string) {
+	if *kubernetes == "" {
+		s.row.Skip("needs -lab.kubernetes; run make test-findings")
+	}
+	s.edit("$", "kubernetes: {apiservers: ["+s.address(0)+"]}\n")
+	s.run("muster apply")
+	s.sh(`cp -u "$1/kube-apiserver" "$2"`, *kubernetes, s.machines[0].Path("/usr/bin"))
+	s.root("[ -e accounts ] || ssh-keygen -q -t ecdsa -m PEM -N '' -f accounts", 0)
+	s.row.Cleanup(func() { s.root(stopAPIServer, 0) })
+	s.restartAPIServer(endpoints)
+}
+
+func (s *scene) saveKeys() {
+	s.row.Cleanup(func() { s.sh("rm -rf pki/kubernetes") })
+	s.edit(`kubernetes: \{`, "kubernetes: {saveKeys: true, ")
+	s.run("muster apply")
+}
+
+// stopAPIServer does not wait for the end of its watches.
+const stopAPIServer = "systemctl stop --no-block kube-apiserver; systemctl kill -s KILL kube-apiserver || true; systemctl stop kube-apiserver"
+
+func (s *scene) restartAPIServer(endpoints string) {
+	s.machines[0].Write("/etc/systemd/system/kube-apiserver.service", fmt.Sprintf(apiServerUnit, endpoints, s.address(0)))
+	s.root("systemctl daemon-reload; "+stopAPIServer+"; systemctl start kube-apiserver", 0)
+	eventually(s.t, 3*time.Minute, "a kube-apiserver that is ready", func() error {
+		_, err := s.machines[0].Run(`python3 -c 'import ssl, urllib.request as r; r.urlopen("https://127.0.0.1:6443/readyz", context=ssl._create_unverified_context(), timeout=10)'`)
+		return err
+	})
+}

@@ -1,0 +1,100 @@
+package lab
+
+import (
+	"context"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+
+	"muster/provision"
+)
+
+const ageBackupUnits = "touch -d '3 days ago' /etc/systemd/system/musterd-backup.*; systemctl daemon-reload"
+
+// doctorRows are the findings of doctor that need no measurement, and the reminders of the first apply.
+func doctorRows() []row {
+	startSnapshot := runs("muster exec controller-1 -- systemctl restart musterd-backup.service")
+	var release func()
+	return []row{{
+		code: "host-locked", by: "doctor",
+		cause: func(s *scene) { release = s.holdLock() },
+		says:  "wait until it ends",
+		fix:   func(*scene, provision.Finding) { release() },
+	}, {
+		code: "snapshot-missing", by: "doctor",
+		cause: onHost(1, "rm -f /var/backups/muster/*; "+ageBackupUnits),
+		fix:   startSnapshot,
+	}, {
+		code: "snapshot-old", by: "doctor",
+		cause: onHost(1, "systemctl start musterd-backup; touch -d '2 days ago' /var/backups/muster/*; "+ageBackupUnits),
+		fix:   startSnapshot,
+	}, {
+		code: "not-checked", by: "doctor",
+		cause: func(s *scene) { s.machines[1].Write("/usr/local/bin/journalctl", "#!/bin/sh\nexit 1\n") },
+		fix: func(s *scene, f provision.Finding) {
+			s.root("rm /usr/local/bin/journalctl", 1)
+			runs("muster logs controller-1 --since 1d")(s, f)
+		},
+	}, {
+		code: "no-renewal", by: "doctor",
+		cause: func(s *scene) {
+			s.edit("ignoreWarnings: .*\n", "")
+			s.sh(`{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`) // an earlier row may have renewed
+		},
+		fix: func(s *scene, f provision.Finding) {
+			s.run(regexp.MustCompile("muster certs renew.*").FindString(f.Remedy))
+		},
+	}, {
+		code: "no-growth-limit", by: "doctor",
+		cause: func(s *scene) { s.edit("limitGrowth: true\n", ""); s.run("muster apply") },
+		says:  "add limitGrowth: true",
+		fix:   applyBase,
+	}, {
+		code: "no-remote-backup", by: "doctor",
+		cause: func(s *scene) { s.edit("backup: .*", "backup: {schedule: daily}"); s.run("muster apply") },
+		says:  "set backup.to",
+		fix:   applyBase,
+	}, {
+		code: "backup-not-shared", by: "doctor", long: true,
+		cause: func(s *scene) {
+			s.sh("mkdir -p -m 1777 shared/lab")
+			s.edit("backup: .*", "backup: {to: "+sharedDir+"/lab, every: 1s}")
+			s.run("muster apply")
+			s.root("mount -t tmpfs local "+sharedDir+"; install -d -o muster -g muster "+sharedDir+"/lab", 1)
+		},
+		says: "mount one network file system",
+		fix:  fixOnHost(1, "umount "+sharedDir),
+	}, {
+		code: "ca-key-copy", by: "apply", long: true,
+		cause: func(s *scene) { s.run("muster reset --data") },
+		says:  "copy that directory",
+		fix:   func(s *scene, _ provision.Finding) { s.sh(`cp -a pki "$1"`, s.row.TempDir()) },
+	}, {
+		code: "no-alerts", by: "apply", long: true,
+		cause: func(s *scene) {
+			s.run("muster reset --data")
+			s.edit("no-renewal", "no-renewal, ca-key-copy")
+		},
+		fix: runs("muster monitoring ./monitoring"),
+	}}
+}
+
+func applyBase(s *scene, _ provision.Finding) {
+	s.resetInventory()
+	s.run("muster apply")
+}
+
+// holdLock starts an apply that waits in a hook.
+func (s *scene) holdLock() (release func()) {
+	s.workstation.Write("waiting.yaml", s.base+"hooks: [{on: after-apply, run: 'until [ -e go-on ]; do sleep 0.1; done; rm go-on'}]\n")
+	ended := make(chan struct{})
+	s.during(func(ctx context.Context) {
+		defer close(ended)
+		apply := exec.CommandContext(ctx, filepath.Join(*programs, "muster"), "apply", "--yes", "-f", "waiting.yaml")
+		apply.Dir, apply.Env = s.state, []string{"HOME=" + s.state, "PATH=/usr/bin:/bin"}
+		if err := apply.Run(); err != nil && ctx.Err() == nil {
+			s.row.Errorf("the apply that holds the lock: %v", err)
+		}
+	})
+	return func() { s.workstation.Write("go-on", ""); <-ended }
+}

@@ -1,0 +1,136 @@
+package lab
+
+import (
+	"fmt"
+
+	"muster/provision"
+)
+
+// dateAhead stands in for a wrong clock, which the hosts share with the test's machine.
+const dateAhead = `#!/bin/sh
+exec /usr/bin/date -d '1 minute' "$@"
+`
+
+const (
+	closeMetricsPort = "iptables -A OUTPUT -p tcp --dport 2381 -j REJECT --reject-with tcp-reset"
+	openPorts        = "iptables -F OUTPUT"
+	dropIn           = "/etc/systemd/system/musterd.service.d/local.conf"
+)
+
+// hostRows are accidents of one machine, its unit and its ports.
+func hostRows() []row {
+	return []row{{
+		code:  "host-unreachable",
+		cause: func(s *scene) { s.machines[1].PowerOff() },
+		says:  "machine",
+		fix:   func(s *scene, _ provision.Finding) { s.machines[1].Boot() },
+	}, {
+		code:  "clock-differs",
+		cause: func(s *scene) { s.machines[1].Write("/usr/local/bin/date", dateAhead) },
+		says:  "clock",
+		fix:   fixOnHost(1, "rm /usr/local/bin/date"),
+	}, {
+		code:  "member-stopped",
+		cause: onHost(2, stopMember),
+	}, {
+		code:  "cannot-start",
+		cause: func(s *scene) { s.whileStopped("chown -R root:root /etc/muster", 1) },
+	}, {
+		code:  "would-not-start",
+		cause: onHost(1, "systemctl disable musterd"),
+	}, {
+		code: "port-taken",
+		cause: func(s *scene) {
+			s.whileStopped("systemd-run --collect -u other python3 -m http.server 2380; timeout 60 sh -c 'until ss -ltn | grep -q :2380; do sleep 0.1; done'", 1)
+		},
+		says: "stop",
+		fix:  fixOnHost(1, "systemctl stop other"),
+	}, {
+		// It is not in a sample, because status has to run within the first 30 s of the member.
+		code: "member-starting", long: true,
+		cause: func(s *scene) {
+			s.whileStopped("iptables -A OUTPUT -o eth0 -p tcp -m multiport --ports 2380 -m length --length 200:65535 -j DROP", 2)
+		},
+		says: "wait",
+		fix:  fixOnHost(2, openPorts),
+	}, {
+		code:  "installation-differs",
+		cause: onHost(1, "systemctl stop musterd-backup.timer"),
+	}, {
+		code:  "host-unfit",
+		cause: onHost(1, "mv /usr/sbin/useradd /root"),
+		says:  "install them",
+		fix:   fixOnHost(1, "mv /root/useradd /usr/sbin"),
+	}, {
+		code:  "member-failing",
+		cause: onHost(1, "systemctl kill -s STOP musterd"),
+		fix:   runs("muster exec controller-1 -- systemctl restart musterd.service"),
+	}, {
+		code:  "member-restarted",
+		cause: onHost(1, "systemctl kill -s KILL musterd"),
+		lasts: true,
+	}, {
+		code: "disk-unmounted",
+		cause: func(s *scene) {
+			s.whileStopped("mount --make-private "+dataDisk+"; mount --bind "+dataDisk+" /mnt; umount "+dataDisk, 1)
+		},
+		says: "mount it",
+		fix:  fixOnHost(1, "mount --bind /mnt "+dataDisk+"; mount --make-shared "+dataDisk+"; umount /mnt"),
+	}, {
+		code:  "disk-full",
+		cause: onHost(1, fmt.Sprintf("fallocate -l $(($(df --output=avail -m %s | tail -n 1) - 300))M %[1]s/ballast", dataDisk)),
+		says:  "free",
+		fix:   fixOnHost(1, "rm "+dataDisk+"/ballast"),
+	}, {
+		code:  "system-disk-full",
+		cause: onHost(1, "mount -t tmpfs -o size=100m,mode=0700 small /var/backups/muster"),
+		says:  "enlarge it",
+		fix:   fixOnHost(1, "umount /var/backups/muster"),
+	}, {
+		code: "port-closed",
+		cause: func(s *scene) {
+			s.root("iptables -A OUTPUT -o eth0 -p tcp -m multiport --ports 2380 -j REJECT --reject-with tcp-reset", 1)
+		},
+		says: "firewall",
+		fix:  fixOnHost(1, openPorts),
+	}, {
+		code:  "not-read",
+		cause: onHost(1, closeMetricsPort),
+		fix:   fixOnHost(1, openPorts),
+	}, {
+		code:  "not-compared",
+		cause: func(s *scene) { s.root(closeMetricsPort, 0, 1, 2) },
+		says:  "metrics port",
+		fix:   func(s *scene, _ provision.Finding) { s.root(openPorts, 0, 1, 2) },
+	}, {
+		code: "settings-differ",
+		cause: func(s *scene) {
+			s.machines[1].Write(dropIn, "[Service]\nEnvironment=ETCD_SNAPSHOT_COUNT=5000\n")
+			s.root("systemctl daemon-reload; systemctl restart musterd", 1)
+		},
+		says: "delete that file",
+		fix: func(s *scene, f provision.Finding) {
+			s.root("rm "+dropIn, 1)
+			runs("muster apply")(s, f)
+		},
+	}, {
+		code: "backup-broken", name: "snapshot",
+		cause: onHost(1, "mount -t tmpfs -o ro,size=1g,mode=0700 broken /var/backups/muster; ! systemctl start musterd-backup"),
+		fix: func(s *scene, f provision.Finding) {
+			s.follow(f)
+			s.root("umount /var/backups/muster", 1)
+			runs("muster exec controller-1 -- systemctl restart musterd-backup.service")(s, f)
+		},
+	}, {
+		code: "backup-broken", name: "store", long: true,
+		cause: func(s *scene) {
+			s.store.away.Store(true)
+			s.put(0, "unsaved", "x")
+		},
+		says: "store",
+		fix: func(s *scene, f provision.Finding) {
+			s.follow(f)
+			s.store.away.Store(false)
+		},
+	}}
+}
