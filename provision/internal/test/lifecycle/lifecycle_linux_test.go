@@ -38,6 +38,14 @@ func TestLifecycle(t *testing.T) {
 			c.operate()
 		})
 	}
+	t.Run("pod", func(t *testing.T) {
+		c := newCluster(t, true)
+		c.create("Stacked")
+		c.nodes = c.nodes[:1]
+		c.nodes[0].CompareMetrics(t, *programs+"/musterd")
+		c.diagnoses("kubelet-stopped", "systemctl stop kubelet")
+		c.diagnoses("second-manifest", "cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
+	})
 	// With one node, nothing hides the failure of a component.
 	for name, operation := range map[string]func(*cluster){"single-rotation": (*cluster).rotateCA, "single-restore": (*cluster).restore} {
 		t.Run(name, func(t *testing.T) {

@@ -40,3 +40,16 @@ func (c *cluster) recover() {
 	c.writer.keepOnly(saved)
 	c.settled(c.nodes...)
 }
+
+// diagnoses causes a finding that needs a kubelet, expects it first, and runs its command.
+func (c *cluster) diagnoses(code, accident string) {
+	workstation := func(script string) (string, error) { return c.Run(script) }
+	// A busy machine can cause the findings that are left out.
+	const status = `muster status -o json >status || true
+jq '.findings | map(select(.code | test("^slow-") | not))' status >findings; cat findings >&2
+`
+	c.nodes[0].Must(accident)
+	c.await(workstation, status+`jq -e '.[0].code == "`+code+`"' findings`)
+	c.t.Log(c.Must(`cat findings; eval "$(jq -r '.[0].next' findings)"`))
+	c.await(workstation, status+`jq -e 'all(.code == "member-restarted")' findings; muster status`)
+}
