@@ -68,7 +68,7 @@ func (f *Failure) Hint() string {
 		return cause.Hint()
 	}
 	if errors.Is(f.Errors, rpctypes.ErrPermissionDenied) || errors.Is(f.Errors, rpctypes.ErrUserEmpty) {
-		return "authentication is enabled, and muster's user " + pki.HealthcheckUser + " needs the role root; " + diagnosis.DeniedFix()
+		return "authentication is enabled, and muster's certificate belongs to the user " + pki.HealthcheckUser + "; that user needs the role root, so " + diagnosis.DeniedFix()
 	}
 	return "correct the cause and run the same command again; it resumes from the current state"
 }

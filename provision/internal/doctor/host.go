@@ -90,9 +90,6 @@ func (d *doctor) programs(ctx context.Context, h *engine.Host) {
 
 // installed finds what status does not: an installation that has stopped half-way, and a missing client program.
 func (d *doctor) installed(h *engine.Host) {
-	if f, found := d.status.Findings.About(h.Name); found && f.Next.Verb == diagnosis.Apply && h.Facts.Unit.Loaded {
-		return
-	}
 	f, unit := h.Facts, h.Want.Units[0]
 	var missing []string
 	count := 0
@@ -102,9 +99,13 @@ func (d *doctor) installed(h *engine.Host) {
 			missing = append(missing, want)
 		}
 	}
+	untold := func(file string) bool {
+		return !slices.ContainsFunc(d.status.Findings, func(f diagnosis.Finding) bool { return f.Where == h.Name && strings.Contains(f.What, file) })
+	}
 	some := len(missing) < count
 	switch {
-	case f.Unit.Loaded && len(missing) > 0:
+	case f.Unit.Loaded && !slices.ContainsFunc(missing, untold):
+	case f.Unit.Loaded:
 		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("%s is installed, but files are missing: %s", unit.Title(), strings.Join(missing, ", ")), apply)
 	case some && !f.Unit.Loaded && f.Files[unit.Path].SHA256 != "":
 		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("systemd has not loaded %s", unit.Path), apply)
