@@ -33,7 +33,7 @@ func TestIdentityOfAdopted(t *testing.T) {
 			roster := membership.Roster{ClusterID: 1, Views: map[string]member.View{"a": c.view}, Members: plan.Members{{ID: 5, Name: "a", PeerURLs: []string{want.PeerURL}}}}
 			a := &Adoption{State: &converge.State{Run: &engine.Run{Cluster: &inventory.Cluster{}}, Roster: roster}}
 			h := &engine.Host{Host: inventory.Host{Name: "a"}, Want: desired.Host{Member: want}}
-			failed, err := preflight.Examiner{Run: a.Run}.Examine([]*engine.Host{h}, a.checkIdentity)
+			failed, err := preflight.Examiner{Run: a.Run}.Examine([]*engine.Host{h}, a.examination().checkIdentity)
 			if err != nil {
 				t.Fatal(err)
 			}
