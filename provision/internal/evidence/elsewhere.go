@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/memberconn"
 	"muster/provision/internal/workstation"
@@ -97,6 +98,8 @@ func (c *reader) findFormer(ctx context.Context, seen *Result) {
 			status, err := c.statusAt(ctx, c.anyHost(nil), old.ClientURL)
 			if errors.Is(err, errNoConnection) {
 				err = absence{err}
+			} else if err != nil { // a former member without a quorum accepts connections, and does not answer
+				err = hint.Add(err, "if the former machine of "+old.Name+" still runs at that address, turn it off")
 			}
 			old.Runs = readingOf(err == nil && hexID(status.Header.ClusterId) == old.ClusterID, err)
 		})
