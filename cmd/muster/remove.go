@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/inventory"
 )
 
 func newRemoveCommand(a *app) *cobra.Command {
@@ -64,5 +66,20 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n", host, cluster.Name, stays.text()))
+	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s", host, cluster.Name, stays.text(), keepNames(cluster, host)))
+}
+
+// keepNames warns of the hosts that may be named after their position, which the removal of an entry would change.
+func keepNames(cluster *inventory.Cluster, removed string) (text string) {
+	after := false
+	for i, h := range cluster.Hosts {
+		if after && h.Name == fmt.Sprintf("controller-%d", i) {
+			text += fmt.Sprintf("  - {name: %s, address: %q}\n", h.Name, h.Address)
+		}
+		after = after || h.Name == removed
+	}
+	if text == "" {
+		return ""
+	}
+	return "the later entries must keep their names, so write these if they have none:\n" + text
 }

@@ -46,17 +46,34 @@ func Replacement(externalCA, newCAKnown bool) string {
 	return "the CA: muster certs rotate-ca"
 }
 
-// grantRoot gives muster's user the role root. Its second part also runs if that user exists.
-var grantRoot = Command{Ctl, "-- --user root user add " + pki.HealthcheckUser + " --no-password; muster ctl -- --user root user grant-role " + pki.HealthcheckUser + " root"}
+// grantRoot gives users the role root. The grant also runs if a user exists.
+func grantRoot(users ...string) Command {
+	var steps []string
+	for _, user := range users {
+		steps = append(steps, "-- --user root user add "+user+" --no-password", "-- --user root user grant-role "+user+" root")
+	}
+	return Command{Ctl, strings.Join(steps, "; muster ctl ")}
+}
+
+const withPassword = "with the password of etcd's user root at hand, "
 
 // DeniedFix is the fix for a cluster whose authentication refuses muster.
-func DeniedFix() string { return "with the password of etcd's user root at hand, " + grantRoot.run() }
+func DeniedFix() string { return withPassword + grantRoot(pki.HealthcheckUser).run() }
 
 func (d *diagnosis) denied() {
-	if slices.ContainsFunc(d.serving(), func(h host) bool { return h.Member.Denied }) {
-		d.add(Finding{
-			Where: Cluster, Code: AuthDenied, Needs: Password, Next: grantRoot, Remedy: DeniedFix(),
-			What: "authentication is enabled, and muster's user " + pki.HealthcheckUser + " does not have the role root, so snapshots and apply fail",
-		})
+	if !slices.ContainsFunc(d.serving(), func(h host) bool { return h.Member.Denied }) {
+		return
 	}
+	f := Finding{
+		Where: Cluster, Code: AuthDenied, Needs: Password, Next: grantRoot(pki.HealthcheckUser),
+		What: "authentication is enabled, and muster's user " + pki.HealthcheckUser + " does not have the role root, so snapshots and apply fail",
+	}
+	if slices.ContainsFunc(d.APIServers, func(a APIServer) bool { return a.NoStore && a.Delivered }) {
+		f.What, f.Next = f.What+"; a kube-apiserver cannot use the members either", grantRoot(pki.HealthcheckUser, apiServerUser)
+	}
+	f.Remedy = withPassword + f.Next.run()
+	d.add(f)
 }
+
+// apiServerUser is the name in the certificate that muster delivers to kube-apiservers.
+const apiServerUser = "kube-apiserver-etcd-client"

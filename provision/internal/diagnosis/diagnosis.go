@@ -284,11 +284,12 @@ func (d *diagnosis) failing() {
 }
 
 func (d *diagnosis) memberLists() {
-	what := d.Disagreement
-	if added := d.only(func(h host) bool { return h.data.state == bare }); what == "" && len(added) > 0 {
-		what = "no member is installed on " + names(added, ", ")
+	f := Finding{Where: Cluster, Code: MembersDiffer, What: d.Disagreement, Remedy: apply.run(), Next: apply}
+	if added := d.only(func(h host) bool { return h.data.state == bare }); len(added) > 0 {
+		f.What = "no member is installed on " + names(added, ", ")
+		f.Remedy = "if muster remove has taken a host out, delete it from the inventory; to add it to the cluster, " + apply.run()
 	}
-	if what != "" {
-		d.add(Finding{Where: Cluster, Code: MembersDiffer, What: what, Remedy: apply.run(), Next: apply})
+	if f.What != "" {
+		d.add(f)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/pki"
 )
 
 func installed(i Installation) func(*Host) { return func(h *Host) { h.Installation = i } }
@@ -51,9 +53,13 @@ func TestIncidentsOnHosts(t *testing.T) {
 		"workstation an hour off":      {[]accident{on("abc", ahead(time.Hour)), on("c", stops)}, "cluster clock-differs: status (clock); c member-stopped: apply"},
 		"clock of the host to start":   {[]accident{on("c", ahead(3*time.Second)), on("c", stops)}, "c clock-differs: status (clock); c member-stopped: apply"},
 		"clock, and nothing to repair": {[]accident{on("c", ahead(time.Hour))}, "c clock-differs: status (clock) warning"},
+		"authentication, and Kubernetes": {
+			[]accident{on("a", func(h *Host) { h.Member.Denied = true }), func(o *Observation) { o.APIServers = []APIServer{{NoStore: true, Delivered: true}} }},
+			"cluster auth-denied: " + strings.TrimPrefix(grantRoot(pki.HealthcheckUser, apiServerUser).String(), "muster ") + " (password)",
+		},
 		"authentication": {
 			[]accident{on("abc", func(h *Host) { h.Member.Denied, h.Member.HashError = true, "permission denied" })},
-			"cluster auth-denied: " + strings.TrimPrefix(grantRoot.String(), "muster ") + " (password)",
+			"cluster auth-denied: " + strings.TrimPrefix(grantRoot(pki.HealthcheckUser).String(), "muster ") + " (password)",
 		},
 	} {
 		if got := summary(Of(after(3, c.accidents...))); got != c.want {
