@@ -60,7 +60,7 @@ type Aside struct {
 // there is no data, it warns and nobody is asked.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
-		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.seen().now}
+		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced().now}
 		s.compare(ctx, &loss)
 		for _, h := range s.Hosts {
 			if h.Facts.Data == observed.DataFilled && !s.continues(h) {

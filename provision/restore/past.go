@@ -149,10 +149,10 @@ func (s *Restore) Remember(context.Context) error {
 	if s.resumes() {
 		return nil
 	}
-	s.replaces = strings.Join(s.seen().past.Clusters, ",")
+	s.replaces = strings.Join(s.replaced().past.Clusters, ",")
 	s.Note(func(e *workstation.Ledger) {
-		e.Replace(s.seen().past.Clusters, s.seen().moves.LeftBehind)
-		e.Revision = max(e.Revision, s.seen().past.Revision, s.Contents.Revision)
+		e.Replace(s.replaced().past.Clusters, s.replaced().moves.LeftBehind)
+		e.Revision = max(e.Revision, s.replaced().past.Revision, s.Contents.Revision)
 	})
 	return nil
 }

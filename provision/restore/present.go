@@ -54,8 +54,8 @@ func (s Source) describe(c snapshot.Contents) string {
 	return text + fmt.Sprintf("revision %d, %d keys", c.Revision, c.Keys)
 }
 
-// present is what a restore finds on the hosts.
-type present struct {
+// replaced is what a restore finds on the hosts.
+type replaced struct {
 	past     Past
 	moves    Moves
 	now      *Current // nil if no member answers
@@ -66,19 +66,19 @@ type present struct {
 	presentDone bool
 }
 
-// seen returns what was found so far. The first call is in a step for all hosts together.
-func (s *Restore) seen() *present {
-	if s.known == nil {
-		s.known = &present{}
+// replaced returns what was found so far. The first call is in a step for all hosts together.
+func (s *Restore) replaced() *replaced {
+	if s.replacing == nil {
+		s.replacing = &replaced{}
 	}
-	return s.known
+	return s.replacing
 }
 
 // SetPast tells the restore what a recovery has found out about the clusters that it replaces.
-func (s *Restore) SetPast(past Past) { s.seen().past = past }
+func (s *Restore) SetPast(past Past) { s.replaced().past = past }
 
 // Moves returns what the restore means for other machines.
-func (s *Restore) Moves() Moves { return s.seen().moves }
+func (s *Restore) Moves() Moves { return s.replaced().moves }
 
 // FindPresent names the source, and finds out what the restore replaces.
 func (s *Restore) FindPresent(ctx context.Context) error {
@@ -86,24 +86,24 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	seen := s.evidence(ctx)
 	known := seen.Ledger
 	s.decideCopy(seen)
-	s.seen().now = mostAdvanced(seen)
+	s.replaced().now = mostAdvanced(seen)
 	if s.resumes() {
-		s.seen().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
-		s.seen().moves = s.seen().past.Moves(s.Hosts)
-		s.seen().moves.LeftBehind = known.LeftBehind
+		s.replaced().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
+		s.replaced().moves = s.replaced().past.Moves(s.Hosts)
+		s.replaced().moves.LeftBehind = known.LeftBehind
 		return nil
 	}
-	if s.seen().now != nil {
-		s.seen().past.saw(s.seen().now.Revision)
-		s.seen().live = slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+	if s.replaced().now != nil {
+		s.replaced().past.saw(s.replaced().now.Revision)
+		s.replaced().live = slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	}
-	s.seen().past.Learn(ctx, s.State, sources.Found(seen.Observation))
+	s.replaced().past.Learn(ctx, s.State, sources.Found(seen.Observation))
 	s.recall(ctx, known)
 	if seen.Original != nil {
-		s.seen().past.spare(seen.Original.ClusterID)
+		s.replaced().past.spare(seen.Original.ClusterID)
 		return ctx.Err()
 	}
-	s.seen().moves = s.seen().past.Moves(s.Hosts)
+	s.replaced().moves = s.replaced().past.Moves(s.Hosts)
 	if !s.Recovers && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
 		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
 	}
@@ -114,10 +114,10 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFille
 
 // evidence reads the hosts and the backup store, once.
 func (s *Restore) evidence(ctx context.Context) *evidence.Result {
-	if s.seen().evidence == nil {
-		s.seen().evidence = observe.Run(ctx, s.State, observe.Options{Looked: true, Tools: &s.seen().tools})
+	if s.replaced().evidence == nil {
+		s.replaced().evidence = observe.Run(ctx, s.State, observe.Options{Looked: true, Tools: &s.replaced().tools})
 	}
-	return s.seen().evidence
+	return s.replaced().evidence
 }
 
 // decideCopy determines whether the restored cluster is a copy. An inventory that has made one always
@@ -173,7 +173,7 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 		case other.Serves:
 			loss.Further = append(loss.Further, other.Loss())
 		case other.Kind == diagnosis.Copy && loss.Newer == nil:
-			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.seen().live || len(decision.Best) > 1}
+			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced().live || len(decision.Best) > 1}
 		default:
 			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other).String()+" keeps them")
 		}
@@ -187,7 +187,7 @@ const beforeDir = "before-restore"
 // SaveUnserved is SavePresent for a cluster that has no leader. It comes early, because the saved
 // state tells the revision of that cluster.
 func (s *Restore) SaveUnserved(ctx context.Context) error {
-	if s.seen().live {
+	if s.replaced().live {
 		return nil
 	}
 	return s.SavePresent(ctx)
@@ -197,16 +197,16 @@ func (s *Restore) SaveUnserved(ctx context.Context) error {
 // sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
 // on: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
-	if s.seen().presentDone || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
+	if s.replaced().presentDone || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
 		return nil
 	}
-	s.seen().presentDone = true
+	s.replaced().presentDone = true
 	dir := s.Members.BackupDir(beforeDir)
 	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
 	switch {
 	case saved != nil:
 		s.Before, err = saved.Path, nil
-		s.seen().past.saw(saved.Revision)
+		s.replaced().past.saw(saved.Revision)
 	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
 		if err := s.Stop(ctx); err != nil {
 			return err
@@ -225,14 +225,14 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 }
 
 func (s *Restore) saveStopped(ctx context.Context, dir string) error {
-	if s.seen().now != nil { // the logs may have grown
-		s.seen().evidence = nil
+	if s.replaced().now != nil { // the logs may have grown
+		s.replaced().evidence = nil
 	}
 	err := errors.New("no host has data that can be read")
 	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
 		var contents snapshot.Contents
-		if s.Before, contents, err = s.seen().tools.Keep(ctx, s.State, c.Name, dir); err == nil {
-			s.seen().past.saw(contents.Revision)
+		if s.Before, contents, err = s.replaced().tools.Keep(ctx, s.State, c.Name, dir); err == nil {
+			s.replaced().past.saw(contents.Revision)
 			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Name))
 			return nil
 		}
@@ -242,5 +242,5 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 
 // TidyTools removes from a host what was needed to read its data.
 func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error {
-	return s.seen().tools.Tidy(ctx, h)
+	return s.replaced().tools.Tidy(ctx, h)
 }

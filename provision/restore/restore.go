@@ -61,12 +61,12 @@ type Restore struct {
 	// NewCA says that the restore has created the CA.
 	NewCA bool
 
-	id       string             // of this restore
-	replaces string             // as in observed.Record
-	begun    observed.Restoring // by the run that this one resumes
-	admitted bool               // Raise has given muster's user the role root
-	scratch  *func()            // removes a File that Raise has made
-	known    *present           // see seen; a pointer, so that the released type stays comparable
+	id        string             // of this restore
+	replaces  string             // as in observed.Record
+	begun     observed.Restoring // by the run that this one resumes
+	admitted  bool               // Raise has given muster's user the role root
+	scratch   *func()            // removes a File that Raise has made
+	replacing *replaced          // see seen; a pointer, so that the released type stays comparable
 }
 
 // Identify makes an ID for the restore, unless an earlier run has: the restored
