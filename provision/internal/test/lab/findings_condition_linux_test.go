@@ -15,6 +15,10 @@ import (
 	"muster/provision"
 )
 
+// throttlePeers lets few large packets of the other members in. Heartbeats and SSH pass.
+const throttlePeers = `large='-A INPUT -i eth0 -p tcp -m multiport --ports 2380 -m length --length 1000:65535'
+iptables $large -m limit --limit 10/second -j ACCEPT; iptables $large -j DROP`
+
 // conditionRows make disks, processors and networks slow.
 func conditionRows() []row {
 	var relieve func()
@@ -38,12 +42,12 @@ func conditionRows() []row {
 		code: "member-lags", long: true,
 		cause: func(s *scene) {
 			leader := s.leader()
-			m := s.machines[(leader+1)%3]
-			m.SetBandwidth("2mbit", 30_000)
+			behind := (leader + 1) % behindBastion // the rules of that host have to stay
+			s.root(throttlePeers, behind)
 			for range 100 {
 				s.put(leader, "/registry/large", strings.Repeat(rand.Text(), 4000))
 			}
-			relieve = func() { m.SetBandwidth("", 0) }
+			relieve = func() { s.root("iptables -F INPUT", behind) }
 		},
 		says: "network",
 		fix:  func(s *scene, f provision.Finding) { relieve(); deleteKeys(s, f) },
