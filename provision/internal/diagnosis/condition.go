@@ -59,13 +59,26 @@ func (d *diagnosis) starved() {
 	}
 }
 
+func (h host) lags() bool {
+	return h.Member.Heard && h.Member.Lag >= longLag && h.Member.Pending < hangingDisk
+}
+
+func lagOf(h host) Finding {
+	return Finding{
+		Where: h.Name, Code: MemberLags, Needs: Inspection, Next: Command{Verb: Doctor},
+		What:   fmt.Sprintf("the member is %v behind the leader", h.Member.Lag.Round(time.Second)),
+		Remedy: "unless it catches up after a start, run muster doctor to measure its disk and its network",
+	}
+}
+
+// lagging warns of the members that failing has not reported for their lag.
 func (d *diagnosis) lagging() {
-	for _, h := range d.only(func(h host) bool { return h.Member.Heard && h.Member.Lag >= longLag && h.Member.Pending < hangingDisk }) {
-		d.add(Finding{
-			Where: h.Name, Code: MemberLags, Warning: true, Needs: Inspection, Next: Command{Verb: Doctor},
-			What:   fmt.Sprintf("the member is %v behind the leader", h.Member.Lag.Round(time.Second)),
-			Remedy: "unless it catches up after a start, run muster doctor to measure its disk and its network",
-		})
+	for _, h := range d.only(host.lags) {
+		if _, reported := d.found.With(MemberLags).About(h.Name); !reported {
+			f := lagOf(h)
+			f.Warning = true
+			d.add(f)
+		}
 	}
 }
 

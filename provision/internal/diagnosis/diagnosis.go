@@ -263,6 +263,10 @@ func (d *diagnosis) failing() {
 			})
 			continue
 		}
+		if exited == "" && h.lags() && !h.Member.Unknown { // its linearizable reads wait for what it lacks
+			d.add(lagOf(h))
+			continue
+		}
 		code, what := MemberFailing, "the member is not healthy: "+h.Member.Problem
 		switch m := h.Member; {
 		case exited != "":

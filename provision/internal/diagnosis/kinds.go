@@ -306,8 +306,8 @@ func table() []rule {
 				Fix:   "`doctor`"},
 		}},
 		{find: (*diagnosis).lagging, kinds: []Kind{
-			{Code: MemberLags, Effects: Degrades,
-				Cause: "The member is 5 s or more behind the leader. This is a warning.",
+			{Code: MemberLags, Effects: Degrades | Unexplained,
+				Cause: "The member is 5 s or more behind the leader. This is a warning while it serves.",
 				Fix:   "`doctor`"},
 		}},
 		{find: (*diagnosis).crashes, kinds: []Kind{
