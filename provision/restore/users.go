@@ -25,7 +25,7 @@ const (
 	apiserverUser = "kube-apiserver-etcd-client"
 )
 
-// lockouts says whom the authentication in a snapshot would refuse.
+// lockouts says which users the authentication in a snapshot would refuse.
 type lockouts struct{ muster, apiserver bool }
 
 func lockoutsIn(path string) (found lockouts, err error) {

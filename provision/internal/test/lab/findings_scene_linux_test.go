@@ -195,7 +195,7 @@ func (s *scene) expectGreen(of row) {
 	}
 }
 
-// tidy undoes what a row has left, and reports why the cluster cannot show a finding anew.
+// tidy undoes what a row has left, and reports why the cluster cannot show a finding again.
 func (s *scene) tidy(code string) error {
 	if s.inventoryText() != s.base {
 		s.resetInventory()
