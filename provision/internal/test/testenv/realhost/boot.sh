@@ -18,6 +18,8 @@ devpts newinstance,gid=5,ptmxmode=0666 dev/pts
 END
 # The settings of the kernel belong to the machine that runs the test.
 mount --bind -o ro proc/sys proc/sys
+cat proc/sys/kernel/random/uuid >run/boot_id
+mount --bind -o ro run/boot_id proc/sys/kernel/random/boot_id
 cp -a /dev/full /dev/null /dev/random /dev/tty /dev/urandom /dev/zero dev
 ln -s pts/ptmx dev/ptmx
 

@@ -1,19 +1,11 @@
 package realhost
 
 import (
-	_ "embed" // for boot.sh
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
-	"syscall"
-	"time"
 )
-
-//go:embed boot.sh
-var bootScript string
 
 // Host is a machine. It is removed when the test ends.
 type Host struct {
@@ -22,9 +14,8 @@ type Host struct {
 	w       *Workstation
 	dir     string
 	link    string // names the interface and the network namespace
-	cgroup  string
-	init    *exec.Cmd // nil while the power is off
 	removed bool
+	power   power
 }
 
 // createScript gives a host its disk, its interface and its identity. The default route has no
@@ -101,7 +92,7 @@ func (h *Host) SetBandwidth(rate string, queue int) {
 // SetFrozen pauses all processes of the host, or lets them continue.
 func (h *Host) SetFrozen(frozen bool) {
 	h.w.t.Helper()
-	h.w.Must(`echo "$2" >"$1/cgroup.freeze"`, h.cgroup, map[bool]string{true: "1", false: "0"}[frozen])
+	h.w.Must(`echo "$2" >"$1/cgroup.freeze"`, h.running().cgroup, map[bool]string{true: "1", false: "0"}[frozen])
 }
 
 // Path returns where the test finds a file of the host.
@@ -126,61 +117,14 @@ func (h *Host) AddDisk(point string) {
 	h.Mount(filepath.Join(h.dir, "disks", point), point, "rw")
 }
 
-// Boot starts systemd, and waits for sshd.
-func (h *Host) Boot() {
-	t := h.w.t
-	t.Helper()
-	h.cgroup = strings.TrimSpace(h.w.Must(`dir=$(mktemp -d -p "$(findmnt -fn -t cgroup2 -o TARGET)" muster-test-XXXXXX); chmod 0755 "$dir"; echo "$dir"`))
-	console, err := os.Create(filepath.Join(h.dir, "console"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer console.Close()
-	cmd := exec.Command("sh", "-ec", `echo 0 >"$0/cgroup.procs"; exec "$@"`, h.cgroup,
-		"nsenter", "--net=/run/netns/"+h.link, "unshare", "--cgroup", "--ipc", "--mount", "--uts", "sh", "-c", bootScript, "boot", h.Path("/"))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Setsid: true}
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + systemPath}, console, console
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	h.init = cmd
-	for deadline := time.Now().Add(3 * time.Minute); ; <-time.After(300 * time.Millisecond) {
-		if _, err = h.Run("systemctl is-active ssh"); err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s does not boot: %v\n%s", h.Name, err, h.w.Must(`cat "$1"`, console.Name()))
-		}
-	}
-}
-
-// Shutdown lets systemd stop all units and turn the power off.
-func (h *Host) Shutdown() {
-	h.w.t.Helper()
-	pid := strconv.Itoa(h.init.Process.Pid)
-	h.w.Must(`kill -s RTMIN+4 "$1"; timeout 300 sh -c 'until grep -q "^State:.Z" "/proc/$0/status"; do sleep 0.1; done' "$1"`, pid)
-	h.PowerOff()
-}
-
-// PowerOff kills all processes of the host.
-func (h *Host) PowerOff() {
-	h.w.t.Helper()
-	if h.init == nil {
-		return
-	}
-	_ = h.init.Process.Kill() // it may have ended
-	_ = h.init.Wait()         // reports the signal
-	h.init = nil
-	h.w.Must(`find "$1" -type d -delete`, h.cgroup)
-}
-
 // Run runs a bash script as root without SSH, and returns both its outputs. The error contains
 // them, too.
 func (h *Host) Run(script string) (string, error) {
-	if h.init == nil {
+	now := h.running()
+	if now == nil {
 		return "", fmt.Errorf("the power of %s is off", h.Name)
 	}
-	pid := strconv.Itoa(h.init.Process.Pid)
+	pid := strconv.Itoa(now.init.Process.Pid)
 	// Until systemd runs, the process may still see the files of the test's machine.
 	if name, _ := os.ReadFile("/proc/" + pid + "/comm"); string(name) != "systemd\n" {
 		return "", fmt.Errorf("systemd does not run on %s", h.Name)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,6 +48,14 @@ ip route add default dev hosts # without a gateway; a kube-apiserver chooses its
 	}
 	args := append([]string{"unshare", "--net", "--pid", "--mount-proc", "--kill-child"}, os.Args...)
 	return syscall.Exec(unshare, args, append(os.Environ(), isolatedVariable+"=1"))
+}
+
+// Apart returns a command that runs the test program with further flags. Its Isolate gives it
+// another network, so that several tests can use the same addresses at once.
+func Apart(ctx context.Context, flags ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, os.Args[0], slices.Concat(os.Args[1:], flags)...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, isolatedVariable+"=") })
+	return cmd
 }
 
 // Workstation is the machine of an administrator, whose SSH key logs in to its hosts as root and
