@@ -39,7 +39,7 @@ SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-hosts test-adoption fuzz
+  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-life test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -68,6 +68,13 @@ DRILL_SEED ?= 0
 DRILL_SEEDS ?=
 DRILL_PROGRAMS ?=
 DRILL_LOGS ?= .cache/drill
+LIVES ?= 20
+LIFE_SEED ?= 0
+LIFE_SEEDS ?=
+LIFE_JOBS ?=
+LIFE_PARALLEL ?= 2
+LIFE_PROGRAMS ?= bin
+LIFE_LOGS ?= .cache/life
 KUBERNETES ?= .cache/kubernetes-1.34.3
 # The last release. lint compares the Go API with it, and test-upgrade starts from it.
 RELEASED := c10a1acbee80a693160cb52e06443e1d5597f9e1
@@ -258,6 +265,14 @@ test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
+
+test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random clusters under Kubernetes through eight routine jobs each (root, micromamba; LIFE_SEEDS=N,N repeats)
+	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl
+	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 0 -parallel $(LIFE_PARALLEL) -run 'TestLife$$' ./provision/internal/test/lifecycle \
+	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath $(LIFE_PROGRAMS)) -life.released $(abspath $(RELEASED_PROGRAMS)) \
+	  -life.kubernetes $(abspath $(KUBERNETES))/bin -life.logs $(abspath $(LIFE_LOGS)) \
+	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
 
 test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (root)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client

@@ -1,0 +1,156 @@
+package lifecycle
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision/internal/test/testenv/realhost"
+)
+
+var (
+	kubernetes = flag.String("life.kubernetes", "", "directory with kubelet, kube-apiserver and kube-controller-manager")
+	released   = flag.String("life.released", "", "directory with the programs of the last release")
+	firstSeed  = flag.Uint64("life.seed", 0, "first seed; 0 draws one")
+	seedCount  = flag.Uint64("life.count", 20, "number of consecutive seeds")
+	seedList   = flag.String("life.seeds", "", "seeds with commas between them, instead of consecutive ones")
+	jobList    = flag.String("life.jobs", "", "jobs with commas between them, instead of those that a seed chooses")
+	logs       = flag.String("life.logs", "", "directory for the log of each seed")
+	ownSeed    = flag.Uint64("life.run", 0, "run this seed in this process")
+)
+
+// summary begins the lines of a seed's log that are also printed.
+const summary = "== "
+
+// TestLife takes clusters under Kubernetes through routine jobs. Each seed has a process and a network of its own.
+func TestLife(t *testing.T) {
+	if *kubernetes == "" {
+		t.Skip("make test-life runs it")
+	}
+	if *ownSeed != 0 {
+		live(t, *ownSeed)
+		return
+	}
+	if err := os.MkdirAll(*logs, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for _, seed := range seeds(t) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			log, err := os.Create(filepath.Join(*logs, fmt.Sprint(seed, ".log")))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer log.Close()
+			cmd := realhost.Apart(t.Context(), "-test.run=^TestLife$", "-test.v", fmt.Sprint("-life.run=", seed))
+			cmd.Stdout, cmd.Stderr = log, log
+			failure := cmd.Run()
+			text, err := os.ReadFile(log.Name())
+			report := ""
+			for line := range strings.Lines(string(text)) {
+				if rest, ok := strings.CutPrefix(line, summary); ok {
+					report += rest
+				}
+			}
+			t.Logf("\n%sprocessor time: %v", report, (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Round(time.Second))
+			if failure != nil || err != nil {
+				t.Errorf("read %s; make test-life LIFE_SEEDS=%d repeats it", log.Name(), seed)
+			}
+		})
+	}
+}
+
+func commaList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+}
+
+func seeds(t *testing.T) (all []uint64) {
+	for _, word := range commaList(*seedList) {
+		seed, err := strconv.ParseUint(word, 10, 64)
+		if err != nil || seed == 0 {
+			t.Fatalf("the seed %q is not a positive number", word)
+		}
+		all = append(all, seed)
+	}
+	if len(all) > 0 {
+		return all
+	}
+	first := *firstSeed
+	if first == 0 {
+		first = 1 + rand.Uint64N(1e6)
+	}
+	for i := range *seedCount {
+		all = append(all, first+i)
+	}
+	return all
+}
+
+func live(t *testing.T, seed uint64) {
+	p := planOf(seed)
+	if *jobList != "" {
+		p.jobs = commaList(*jobList)
+		if p.released && p.jobs[0] != upgrade {
+			p.jobs = slices.Insert(p.jobs, 0, upgrade)
+		}
+	}
+	fmt.Printf(summary+"seed %d: %v\n", seed, p)
+	if !p.possible() || slices.ContainsFunc(p.jobs, func(job string) bool { return !slices.Contains(allJobs, job) }) {
+		fmt.Printf(summary+"this cluster cannot do these jobs; the jobs are %v\n", allJobs)
+		t.FailNow()
+	}
+	l := newLife(t, p.layout, seed)
+	l.step("install", l.install)
+	for _, job := range p.jobs {
+		l.step(job, func() { l.doAndCheck(job) })
+	}
+}
+
+// step prints a line of the summary, also if the step ends the test.
+func (l *life) step(name string, run func()) {
+	began := time.Now()
+	l.logf("step %s", name)
+	defer func() {
+		verdict := map[bool]string{true: "FAILED", false: "ok"}[l.t.Failed()]
+		fmt.Printf(summary+"%-8s %-6s %3.0f s, members: %d, longest outage: %.1f s\n", name, verdict, time.Since(began).Seconds(), len(l.controllers), l.load.takeOutage().Seconds())
+	}()
+	run()
+}
+
+func (l *life) logf(format string, args ...any) {
+	fmt.Println(time.Now().Format("15:04:05.000"), strings.TrimSpace(fmt.Sprintf(format, args...)))
+}
+
+// fatalf ends the life. The first line of the message is part of the summary.
+func (l *life) fatalf(format string, args ...any) {
+	l.t.Helper()
+	fmt.Println(summary + fmt.Sprintf(format, args...))
+	l.t.FailNow()
+}
+
+func (l *life) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.fatalf("%v", err)
+	}
+}
+
+// within repeats a check until it holds.
+func (l *life) within(patience time.Duration, check func() error) {
+	l.t.Helper()
+	for deadline := time.Now().Add(patience); ; <-time.After(time.Second) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			l.fatalf("after %v: %v", patience, err)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package lifecycle
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// layout is how a cluster of TestLife begins.
+type layout struct {
+	members int
+	// A stacked cluster has kube-apiservers in pods on its controllers, and a bucket.
+	stacked bool
+	// apart gives the kube-apiservers machines of their own.
+	apart bool
+	pods  bool
+	// events adds a second cluster on the same controllers.
+	events bool
+	sudo   bool
+	disk   bool
+	bucket bool
+	// released installs the cluster with the last release.
+	released bool
+}
+
+// values returns the value of each dimension.
+func (l layout) values() []string {
+	either := func(is bool, yes, no string) string { return map[bool]string{true: yes, false: no}[is] }
+	return []string{
+		either(l.stacked, "stacked", "external"),
+		fmt.Sprint("members=", l.members),
+		either(l.apart, "apart", "on-controllers"),
+		either(l.pods, "pods", "units"),
+		either(l.events, "events", "one-cluster"),
+		either(l.sudo, "sudo", "root"),
+		either(l.disk, "data-disk", "one-disk"),
+		either(l.bucket, "bucket", "directory"),
+		either(l.released, "released", "current"),
+	}
+}
+
+// The jobs of an administrator.
+const (
+	reboot  = "reboot"
+	grow    = "grow"
+	shrink  = "shrink"
+	remove  = "remove"
+	replace = "replace"
+	move    = "move"
+	renew   = "renew"
+	rotate  = "rotate"
+	setting = "setting"
+	upgrade = "upgrade"
+	verify  = "verify"
+	restore = "restore"
+)
+
+var allJobs = []string{reboot, grow, shrink, remove, replace, move, renew, rotate, setting, upgrade, verify, restore}
+
+// membersAfter returns 0 if a cluster of that size cannot do the job.
+func membersAfter(job string, members int) int {
+	switch {
+	case job == grow && members >= 5, job == replace && members < 3:
+		return 0
+	case job == grow:
+		return members + 1 + members%2
+	case job == shrink:
+		return max(0, members-1-members%2)
+	case job == remove:
+		return members - 1
+	}
+	return members
+}
+
+// plan is what a seed has chosen.
+type plan struct {
+	layout
+	jobs []string
+}
+
+func (p plan) String() string {
+	return strings.Join(p.values(), " ") + ": " + strings.Join(p.jobs, " ")
+}
+
+func (p plan) possible() bool {
+	members := p.members
+	for _, job := range p.jobs {
+		if members = membersAfter(job, members); members == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+const (
+	jobsPerSeed = 8
+	// deck is the number of seeds among which the values of a dimension are dealt. Any 20
+	// consecutive seeds contain a whole deck.
+	deck = 10
+)
+
+func planOf(seed uint64) plan {
+	dealer := rand.New(rand.NewPCG(seed/deck, 0))
+	card := func() int { return dealer.Perm(deck)[seed%deck] }
+	p := plan{layout: layout{
+		members: [deck]int{1, 1, 3, 3, 3, 3, 3, 3, 5, 5}[card()],
+		stacked: card() < 3, apart: card() < 6, pods: card() < 5, events: card() < 3,
+		sudo: card() < 5, disk: card() < 5, bucket: card() < 4, released: card() < 3,
+	}}
+	if p.stacked {
+		p.apart, p.pods, p.bucket = false, true, true
+	}
+	random, due := rand.New(rand.NewPCG(seed, 1)), allJobs[seed%uint64(len(allJobs))]
+	// The new release has a plan for the hosts until they are upgraded, so that comes first.
+	for !slices.Contains(p.jobs, due) || !p.possible() || p.released && p.jobs[0] != upgrade {
+		p.jobs = nil
+		for _, i := range random.Perm(len(allJobs))[:jobsPerSeed] {
+			p.jobs = append(p.jobs, allJobs[i])
+		}
+	}
+	return p
+}
+
+func TestAnyTwentySeedsCoverEverything(t *testing.T) {
+	wanted := slices.Concat(allJobs, layout{members: 1}.values(), layout{members: 3}.values(), layout{5, true, true, true, true, true, true, true, true}.values())
+	var chosen [][]string
+	for seed := range uint64(3000) {
+		p := planOf(seed)
+		if again := planOf(seed); again.String() != p.String() || len(p.jobs) != jobsPerSeed {
+			t.Fatalf("seed %d chooses %v, and then %v", seed, p, again)
+		}
+		if chosen = append(chosen, slices.Concat(p.values(), p.jobs)); len(chosen) < 20 {
+			continue
+		}
+		covered := slices.Concat(chosen[len(chosen)-20:]...)
+		for _, value := range wanted {
+			if !slices.Contains(covered, value) {
+				t.Fatalf("the 20 seeds up to %d lack %s", seed, value)
+			}
+		}
+	}
+}

@@ -1,0 +1,194 @@
+package lifecycle
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/kvserver/test/support/kubeworks"
+	"muster/provision/internal/test/testenv/realhost"
+)
+
+const (
+	mainCluster     = "prod"
+	eventsCluster   = "events"
+	backupDirectory = "/srv/backup"
+)
+
+// life is the machines of a seed, and its workstation.
+type life struct {
+	*realhost.Workstation
+	layout
+	t      *testing.T
+	random *rand.Rand
+
+	// machines has all that exist, and created counts those that are gone, too.
+	machines    []*realhost.Host
+	created     int
+	controllers []*realhost.Host
+	store       *bucket // nil with a directory
+	plane       *controlPlane
+	load        *load
+	checker     kubeworks.Checker
+}
+
+func newLife(t *testing.T, chosen layout, seed uint64) *life {
+	l := &life{Workstation: realhost.NewWorkstation(t), layout: chosen, t: t, random: rand.New(rand.NewPCG(seed, 2))}
+	l.plane, l.load = &controlPlane{life: l}, newLoad(l)
+	l.checker = kubeworks.Checker{Pod: absentPod, Patience: settlePatience}
+	return l
+}
+
+// usePrograms puts a release on the workstation.
+func (l *life) usePrograms(dir string) {
+	l.Must(`cp --remove-destination "$1"/muster{,d,ctl} bin`, dir)
+}
+
+func (l *life) install() {
+	l.usePrograms(map[bool]string{true: *released, false: *programs}[l.released])
+	l.Must("mkdir -m 777 shared")
+	if l.bucket {
+		l.store = startBucket(l)
+	}
+	l.plane.createKeys()
+	l.controllers = l.newControllers(l.members)
+	servers := slices.Clone(l.controllers[:min(2, l.members)])
+	if l.apart {
+		for i := range servers {
+			servers[i] = l.newMachine("", true)
+		}
+	}
+	l.createInventory(servers)
+	l.muster("trust --yes")
+	l.muster("apply --yes")
+	l.plane.start(servers...)
+	l.load.start()
+	l.kubernetesWorks()
+	if !l.released {
+		l.clusterIsWell()
+	}
+}
+
+// newControllers boots machines. Only the first ones of an external cluster can get a kube-apiserver.
+func (l *life) newControllers(count int) (added []*realhost.Host) {
+	for range count {
+		added = append(added, l.newMachine("", l.stacked || !l.apart && l.created < 2))
+	}
+	return added
+}
+
+// newMachine boots a machine with a new address and an unknown host key. Without a name it gets a new one.
+func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
+	l.created++
+	number := 10 + l.created
+	if name == "" {
+		name = fmt.Sprint("node", number)
+	}
+	m := l.NewHost(*files+"/rootfs", name, number)
+	l.machines = append(l.machines, m)
+	l.t.Cleanup(func() { l.explainFailure(m) })
+	l.Must("rm .ssh/known_hosts")
+	if l.sudo {
+		l.check(os.Remove(m.Path("/root/.ssh/authorized_keys")))
+	}
+	if l.disk {
+		m.AddDisk(dataDisk)
+	}
+	if l.bucket {
+		l.store.giveRole(m)
+	} else {
+		m.Mount(filepath.Join(l.Dir, "shared"), backupDirectory, "rw")
+	}
+	m.Mount(*kubernetes, kubernetesPrograms, "ro")
+	if forKubernetes && l.pods {
+		l.bootWithKubelet(m)
+	} else {
+		l.check(os.Symlink("/dev/null", m.Path("/etc/systemd/system/containerd.service")))
+		m.Boot()
+	}
+	return m
+}
+
+func (l *life) bootWithKubelet(m *realhost.Host) {
+	for _, overlay := range []string{"../testenv/realhost/testdata/node", "testdata/standalone"} {
+		dir, err := filepath.Abs(overlay)
+		l.check(err)
+		l.Must(`cp -r "$1/." "$2"`, dir, m.Path("/"))
+	}
+	m.Mount(*files+"/kubernetes", "/opt/kubernetes", "ro")
+	m.AddDisk("/var/lib/containerd")
+	m.AddDisk("/var/lib/kubelet")
+	m.Boot()
+	importImages(m, "pause")
+	m.Must("mkdir -p " + manifests + "; systemctl enable --now kubelet")
+}
+
+// retire destroys the machines that have nothing to do any more.
+func (l *life) retire() {
+	l.machines = slices.DeleteFunc(l.machines, func(m *realhost.Host) bool {
+		idle := !slices.Contains(l.controllers, m) && !slices.Contains(l.plane.machines(), m)
+		if idle {
+			m.Remove()
+		}
+		return idle
+	})
+}
+
+// explainFailure runs before the machine is removed.
+func (l *life) explainFailure(m *realhost.Host) {
+	if !l.t.Failed() || !slices.Contains(l.machines, m) {
+		return
+	}
+	if m == l.machines[len(l.machines)-1] {
+		inventory, _ := l.Run("cat muster.yaml")
+		l.logf("the inventory in %s:\n%s", l.Dir, inventory)
+		<-time.After(*hold)
+	}
+	out, _ := m.Run(`{ for unit in musterd musterd-events kubelet kube-apiserver kube-controller-manager; do journalctl -q -u $unit -n 30; done
+tail -n 30 /var/log/pods/*/*/*.log || true; pgrep -af 'kube-apiserver -[-]'; } | cut -c-400`)
+	l.logf("the logs of %s at %s:\n%s", m.Name, m.Address, out)
+}
+
+func (l *life) login(m *realhost.Host) string {
+	return map[bool]string{true: "admin@", false: "root@"}[l.sudo] + m.Address
+}
+
+// createInventory begins with the file of muster init.
+func (l *life) createInventory(apiServers []*realhost.Host) {
+	words := []string{"init", "--cluster", mainCluster, "--backup-to", map[bool]string{true: bucketPlace, false: backupDirectory}[l.bucket]}
+	if l.stacked {
+		words, apiServers = append(words, "--topology", "stacked"), nil
+	}
+	for _, m := range l.controllers {
+		words = append(words, l.login(m))
+	}
+	l.muster(strings.Join(words, " "))
+	main := l.readInventory()[0]
+	delete(main, "controllers") // they get names
+	if l.bucket {
+		main.section("backup")["endpoint"] = bucketEndpoint
+	}
+	for _, m := range apiServers {
+		list, _ := main.section("kubernetes")["apiservers"].([]any)
+		main.section("kubernetes")["apiservers"] = append(list, document{"name": m.Name, "address": m.Address})
+	}
+	all := []document{main}
+	if l.events {
+		all = append(all, document{
+			"cluster": eventsCluster, "instance": eventsCluster, "ssh": main["ssh"], "pki": document{"dir": mainCluster + "-pki"},
+			"server": document{"clientPort": 3379, "peerPort": 3380, "metricsPort": 3381}, "kubernetes": document{"resources": []string{"events"}},
+		})
+	}
+	for _, d := range all {
+		if l.disk {
+			d.section("server")["dataDir"] = fmt.Sprint(dataDisk, "/", d["cluster"])
+		}
+	}
+	l.writeInventory(all)
+	l.listControllers()
+}
