@@ -44,7 +44,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	missing := engine.Together("find", func(context.Context) error {
 		problems, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
 			if a.Old(e.Name) == nil {
-				e.Problem(found.ErrNothing.Error(), "start it, and name only hosts on which etcd is installed")
+				e.Problem(found.ErrNothing.Error(), "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
 			}
 			return nil
 		}))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,12 +41,9 @@ func TestRotationStopsBeforeALockOut(t *testing.T) {
 	}
 	write("/proc/stat", "btime 1\n")
 	write("/proc/7/comm", "kube-apiserver\n")
-	write("/proc/7/stat", "7"+strings.Repeat(" 0", 30))
+	write("/proc/7/stat", "7 (x)"+strings.Repeat(" 0", 30))
 	write("/proc/7/cgroup", "0::/user.slice/session-1.scope\n")
 	write("/proc/7/status", "Uid:\t0\t0\t0\t0\n")
-	if err := os.Symlink("/bin/kube-apiserver", l.hosts[0].Path("/proc/7/exe")); err != nil {
-		t.Fatal(err)
-	}
 	write("/proc/7/cmdline", "kube-apiserver\x00--etcd-cafile=/ca.crt\x00--etcd-certfile=/apiserver-etcd-client.crt\x00")
 	give("ca.crt")
 	give("apiserver-etcd-client.crt")
@@ -74,5 +72,47 @@ func TestAPIServerWithoutRootIsUnknown(t *testing.T) {
 	const want = "the state of the kube-apiserver cannot be read: the login user cannot become root"
 	if got := fmt.Sprint(status.Findings); !strings.Contains(got, want) {
 		t.Errorf("the findings are %s, want %q", got, want)
+	}
+}
+
+// None of the processes can be restarted, so the result of the restore lists those that muster counts as the cluster's.
+func TestRestoreKnowsTheProcessesOfTheCluster(t *testing.T) {
+	t.Parallel()
+	a := newAPIServer(t)
+	a.describe("", "")
+	a.mustApply()
+	a.write("../stat", "btime 4000000000\n")
+	const session = "/user.slice/session-1.scope"
+	members := "--etcd-servers=" + a.cluster.Hosts[0].ClientURL()
+	const record = "\n@process\n77 (x) S 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 5 0\nbtime 1\n0::/system.slice/marker.service\nMainPID=77\nkube-scheduler"
+	for i, p := range [][]string{
+		{session, "0", "kube-apiserver", "--secure-port=0", members, "--note=" + record},
+		{session, "0", "kube-apiserver", "--secure-port=1", "--etcd-servers=http://127.0.0.1:2"},
+		{session, "0", "kube-controller-manager", "--kubeconfig=/config"},
+		{session, "0", "kube-scheduler", "--master=https://127.0.0.1:1"},
+		{session, "0", "kube-scheduler"},
+		{session, "1000", "kube-scheduler", "--master=https://127.0.0.1:0"},
+		{"/system.slice/docker-1.scope", "0", "kube-apiserver", members},
+	} {
+		for file, text := range map[string]string{
+			"comm": fmt.Sprintf("%.15s\n", p[2]), "stat": "1 (x)" + strings.Repeat(" 0", 30), "cgroup": "0::" + p[0] + "\n", "status": "Uid:\t" + p[1] + "\n",
+			"cmdline":     strings.Join(p[2:], "\x00"),
+			"root/config": `{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "https://localhost:0"}}]}`,
+		} {
+			a.write(fmt.Sprintf("../1%d/%s", i, file), text)
+		}
+	}
+	report, err := a.restore(a.saveSnapshot(), agree)
+	if err != nil {
+		a.fatal(err)
+	}
+	want := []string{
+		"the kube-apiserver on cp (process 16) runs in a container that is no static pod, and muster leaves it alone: restart it and its controllers",
+		"restart the kube-apiserver on cp",
+		"restart the kube-controller-manager on cp",
+		"restart the kube-scheduler on cp (process 14) if it belongs to this cluster: neither --master nor --kubeconfig names its kube-apiserver",
+	}
+	if got := report.ControlPlane; !slices.Equal(got.Left, want) || got.Failed {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -36,17 +36,13 @@ func (a apiServer) write(name, content string) {
 	}
 }
 
-func (a apiServer) start(group, uid, program string) {
+func (a apiServer) start(group, uid string) {
 	a.t.Helper()
 	a.write("../stat", "btime 4000000000\n")
 	a.write("comm", "kube-apiserver\n")
-	a.write("stat", "7"+strings.Repeat(" 0", 30))
+	a.write("stat", "7 (x)"+strings.Repeat(" 0", 30))
 	a.write("cgroup", "0::"+group+"\n")
 	a.write("status", "Uid:\t"+uid+"\t0\t0\t0\n")
-	exe := a.hosts[a.host].Path("/proc/7/exe")
-	if err := errors.Join(os.RemoveAll(exe), os.Symlink(program, exe)); err != nil {
-		a.t.Fatal(err)
-	}
 	a.write("cmdline", strings.Join([]string{
 		"kube-apiserver", "--secure-port=0", "--etcd-servers=" + a.cluster.Hosts[0].ClientURL(), "--client-ca-file=/ca.crt",
 		"--service-account-signing-key-file=/sa.key", "--service-account-key-file=/sa.key", "--encryption-provider-config", "/encryption.yaml",
@@ -118,7 +114,7 @@ func TestKeysOfKubernetesAreSaved(t *testing.T) {
 	if open := a.mustApply().Open; !slices.ContainsFunc(open, isOpen) || !slices.ContainsFunc(a.doctor().Warnings, isOpen) {
 		t.Errorf("apply or doctor lacks the open point: %+v", open)
 	}
-	a.start("/system.slice/kube-apiserver.service", "998", "/usr/bin/kube-apiserver")
+	a.start("/system.slice/kube-apiserver.service", "998")
 	key := a.install()
 	if a.mustApply(); kubekeys.Exist(a.cluster) {
 		t.Fatal("the keys were saved without the user's choice")
@@ -170,21 +166,22 @@ func TestOnlyTheSystemsAPIServerCounts(t *testing.T) {
 	a := newAPIServer(t)
 	a.mustApply()
 	a.install()
-	const session, own, program = "/user.slice/user-1000.slice/session-1.scope", "/user.slice/user-1000.slice/user@1000.service/", "/bin/kube-apiserver"
+	const session, own = "/user.slice/user-1000.slice/session-1.scope", "/user.slice/user-1000.slice/user@1000.service/"
 	for _, c := range []struct {
-		group, uid, program string
-		counts              bool
+		group, uid string
+		counts     bool
 	}{
-		{"/kubepods.slice/cri-containerd-1.scope", "2000", program, true},
-		{"/system.slice/kube-apiserver.service", "998", program, true},
-		{session, "0", program, true},
-		{session, "1000", program, false},
-		{session, "0", "/usr/bin/sudo", false},
-		{"/system.slice/cron.service", "1000", program, false},
-		{own + "kube-apiserver.service", "1000", program, false},
-		{own + "kubepods/1", "1000", program, false},
+		{"/kubepods/pod0123456789abcdef0123456789abcdef/1", "2000", true},
+		{"/kubepods/pod01234567-89ab-cdef-0123-456789abcdef/1", "0", false},
+		{"/system.slice/docker-1.scope", "0", false},
+		{"/system.slice/kube-apiserver.service", "998", true},
+		{session, "0", true},
+		{session, "1000", false},
+		{"/system.slice/cron.service", "1000", false},
+		{own + "kube-apiserver.service", "1000", false},
+		{own + "kubepods/1", "1000", false},
 	} {
-		a.start(c.group, c.uid, c.program)
+		a.start(c.group, c.uid)
 		if planned := a.plannedTexts(); (len(planned) > 0) != c.counts {
 			t.Errorf("%+v: planned %q", c, planned)
 		}
@@ -211,7 +208,7 @@ func TestRestoreNamesMissingKeys(t *testing.T) {
 		}
 	}
 	restores(`needs the encryption key "aesgcm:v1:old" (1 value), the KMS provider "kms:v1:old" (1 value), which ` + a.cluster.PKI.Dir + " lacks")
-	a.start("/user.slice/session-1.scope", "0", "/bin/kube-apiserver")
+	a.start("/user.slice/session-1.scope", "0")
 	a.install()
 	restores(`needs the encryption key "aesgcm:v1:old" (1 value; another key has the same name), which the kube-apiserver on cp lacks`)
 }

@@ -14,11 +14,13 @@ func TestEtcdOfAnotherPodIsNotTheMember(t *testing.T) {
 		t.Skip("the functions need the stat of Linux")
 	}
 	const both = `set -e
+process_starter() { [ "$1" != "${stranger-}" ]; }
 ps() { for n in 1 2; do echo "$n etcd --data-dir=$unit_data --initial-advertise-peer-urls=https://host:238$n --name=host"; done; }
 mkdir -p "$unit_data" "proc/1/root$unit_data" proc/2
 `
 	for name, c := range map[string]struct{ script, want string }{
 		"one sees the directory of the host": {`ln -s / proc/2/root`, "2"},
+		"that one is a user's process":       {`ln -s / proc/2/root; stranger=2`, ""},
 		"both have their own directory":      {`mkdir -p "proc/2/root$unit_data"`, ""},
 		"the data of the member was deleted": {`mkdir -p "proc/2/root$unit_data"; rmdir "$unit_data"
 echo '    - --initial-advertise-peer-urls=https://host:2382' >"$unit_file"`, "2"},

@@ -1,7 +1,7 @@
 // Package runner holds the shell functions by which a host's member is started,
 // stopped and looked at: with systemd, or with the kubelet of its node. Scripts
 // call the functions and need not know which. The names of variables that begin
-// with unit_ are theirs.
+// with unit_ or process_ are theirs.
 //
 //	unit_facts        properties as "systemctl show" prints them
 //	unit_start        has the member started, and does not wait
@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"muster/provision/desired"
+	"muster/provision/internal/hostdata"
 )
 
 // Functions returns the functions for the member of a host. They go before the
@@ -86,10 +87,10 @@ ExecStopPost=-/bin/sh -c "rm -f ` + offlineDropIn + `; systemctl daemon-reload"`
 // If the SSH connection ends while the kubelet is stopped, the script still starts it again.
 // unit_kubelet waits for that: the next run may have begun already.
 //
-// Another pod can have the same path in a file system of its own. A process is the member if its
+// Another pod can have the same path in a file system of its own. A process that counts is the member if its
 // data directory is that of the host. After that directory was deleted, unmounted or exchanged, the peer URL in
 // muster's manifest identifies it.
-const PodFunctions = `unit_owns() (
+const PodFunctions = hostdata.StarterFunctions + `unit_owns() (
 	inside=${3#* --data-dir=}
 	inside=${inside%% *}
 	if [ -d "/proc/$1/root/" ]; then
@@ -102,7 +103,7 @@ const PodFunctions = `unit_owns() (
 ) 2>/dev/null
 unit_pid() (
 	ps -C etcd -o pid=,args= | while read -r pid args; do
-		if unit_owns "$pid" "$1" "$args"; then
+		if process_starter "$pid" >/dev/null && unit_owns "$pid" "$1" "$args"; then
 			echo "$pid"
 			break
 		fi

@@ -22,7 +22,7 @@ func TestFunctionsKeepTheirNames(t *testing.T) {
 	for name, host := range hosts(t.TempDir()) {
 		text := Functions(host) + ImageFunctions
 		for _, m := range regexp.MustCompile(`(?m)^([a-z_]+)=|^([a-z_]+)\(\)`).FindAllStringSubmatch(text, -1) {
-			if set := m[1] + m[2]; !strings.HasPrefix(set, "unit_") && !strings.HasPrefix(set, "image_") {
+			if set := m[1] + m[2]; !strings.HasPrefix(set, "unit_") && !strings.HasPrefix(set, "image_") && !strings.HasPrefix(set, "process_") {
 				t.Errorf("%s: %s is set outside a function", name, set)
 			}
 		}
@@ -52,7 +52,7 @@ func TestPodInAShell(t *testing.T) {
 	}
 	run := func(script string) string {
 		t.Helper()
-		cmd := exec.Command("sh", "-c", functionsIn(dir, host)+"set -eu\n"+script)
+		cmd := exec.Command("sh", "-c", functionsIn(dir, host)+"process_starter() { :; }\nset -eu\n"+script)
 		cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
 		out, err := cmd.CombinedOutput()
 		if err != nil {

@@ -1,6 +1,7 @@
 package simulated
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -10,14 +11,14 @@ import (
 	"strings"
 )
 
-// showProcess creates the entries in /proc from which an adoption reads an etcd. Other programs have none.
+// showProcess creates the entries in /proc from which muster reads an etcd. Other programs have none.
 func (r *unitRun) showProcess(pid int, def *service, env []string) (err error) {
 	if path.Base(def.Exec[0]) != "etcd" {
 		return nil
 	}
 	group := "/system.slice/" + r.unit.name
 	if def.PodLogs != "" {
-		group = "/kubepods/" + strconv.Itoa(pid)
+		group = fmt.Sprintf("/kubepods/pod%x/%d", sha256.Sum256([]byte(def.PodLogs)), pid)
 	}
 	for _, file := range [][2]string{
 		{"cmdline", strings.Join(def.Exec, "\x00") + "\x00"}, {"environ", strings.Join(env, "\x00")}, {"cgroup", "0::" + group + "\n"}, {"comm", "etcd\n"},

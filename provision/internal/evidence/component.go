@@ -27,10 +27,16 @@ type Component struct {
 	// Pod reports that the kubelet starts it, and Unit names the systemd unit that does.
 	Pod  bool
 	Unit string
+	// PodUID changes with the manifest. It is empty for a waiting pod.
+	PodUID string
 	// CA and Client are the files with which a kube-apiserver connects to the members.
 	CA, Client ComponentFile
+	// Serving is the certificate that a kube-apiserver shows to its clients.
+	Serving ComponentFile
 
 	args []string
+	// place is set by ControlPlane.Read.
+	place *place
 }
 
 // ComponentFile has the certificates in a file, in PEM format.
@@ -66,6 +72,20 @@ func (p Component) Stale() bool { return p.CA.Changed.After(p.Started) }
 
 // Supervised reports whether muster can have the process started again.
 func (p Component) Supervised() bool { return p.Pod || p.Unit != "" }
+
+// Continues reports whether the same unit or static pod has started p and an earlier process. A
+// kube-apiserver may have a new manifest, and is then known by its address.
+func (p Component) Continues(earlier Component) bool {
+	switch {
+	case p.Name != earlier.Name || p.Unit != earlier.Unit:
+		return false
+	case earlier.PID == "":
+		return true
+	case p.Pod != earlier.Pod || p.Name != APIServer && p.PodUID != earlier.PodUID:
+		return false
+	}
+	return p.Flag("secure-port") == earlier.Flag("secure-port") && p.Flag("bind-address") == earlier.Flag("bind-address")
+}
 
 // ComponentEndpoints compares the stores in the flags of a kube-apiserver with the members of a cluster.
 type ComponentEndpoints struct {

@@ -9,28 +9,38 @@ import (
 	"muster/provision/inventory"
 )
 
-func processRecord(group, main, line string) string {
-	return "7 (name)" + strings.Repeat(" 0", 19) + " 250 0\nbtime 1000\n0::" + group + "\n" + main + "\n" + strings.ReplaceAll(line, " ", "\x00")
+func componentIn(starter, line string) (Component, bool) {
+	return componentOf(processesIn([]part{
+		{"pid", "7\n"}, {"counts", ""}, {"starter", starter + "\n"}, {"stat", "7 (a) b) S" + strings.Repeat(" 0", 18) + " 250 0\n"},
+		{"cmdline", strings.ReplaceAll(line, " ", "\x00") + "\x00"}, {"boot", "btime 1000\n"}, {"host network", ""},
+	})[0])
 }
 
-func TestSupervisorOfAProcess(t *testing.T) {
-	for _, c := range []struct {
-		group, main, unit string
-		pod               bool
-	}{
-		{"/system.slice/api.service", "MainPID=7", "api.service", false},
-		{"/system.slice/kube-apiserver.service", "MainPID=6", "kube-apiserver.service", false},
-		{"/system.slice/ssh.service", "MainPID=6", "", false},
-		{"/user.slice/session-1.scope", "", "", false},
-		{"/kubepods.slice/cri-containerd-1.scope", "", "", true},
-	} {
-		p, ok := parseComponent(processRecord(c.group, c.main, "/bin/kube-apiserver --etcd-cafile /ca.crt"))
-		if !ok || p.Unit != c.unit || p.Pod != c.pod || p.CA.Path != "/ca.crt" || !p.Started.Equal(time.UnixMilli(1_002_500)) {
-			t.Errorf("%+v: got %+v", c, p)
-		}
+func TestComponentOfAProcess(t *testing.T) {
+	p, ok := componentIn("unit api.service", "/bin/kube-apiserver --etcd-cafile /ca\n\x1b[30m.crt")
+	if !ok || p.Unit != "api.service" || p.Pod || p.CA.Path != `/ca\n\x1b[30m.crt` || !p.Started.Equal(time.UnixMilli(1_002_500)) {
+		t.Errorf("got %+v", p)
 	}
-	if _, ok := parseComponent(processRecord("/kubepods/1", "", "/usr/bin/kube-controllers")); ok {
+	if _, ok := componentIn("pod 1", "/usr/bin/kube-controllers"); ok {
 		t.Error("the controllers of Calico were taken for those of Kubernetes")
+	}
+}
+
+func TestAComponentIsKnownByItsUnitOrPod(t *testing.T) {
+	for _, c := range []struct {
+		name, earlier, now string
+		same               bool
+	}{
+		{Scheduler, "pod 1", "pod 1", true},
+		{Scheduler, "pod 1", "pod 2", false},
+		{Scheduler, "unit a.service", "unit b.service", false},
+		{APIServer, "pod 1", "pod 2", true},
+		{APIServer, "pod 1", "root", false},
+	} {
+		earlier, _ := componentIn(c.earlier, c.name)
+		if now, _ := componentIn(c.now, c.name); now.Continues(earlier) != c.same {
+			t.Errorf("%+v is wrong", c)
+		}
 	}
 }
 
@@ -52,7 +62,7 @@ func TestOwnProcesses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		server, _ := parseComponent(processRecord("/", "", "kube-apiserver "+c.flags))
+		server, _ := componentIn("root", "kube-apiserver "+c.flags)
 		own, err := ControlPlane{Cluster: cluster, PKI: pki.Open(t.TempDir(), pki.Keys{})}.own("a", []Component{server, {Name: ControllerManager}})
 		if err != nil || len(own) != c.own {
 			t.Errorf("%+v: got %+v, %v", c, own, err)

@@ -32,15 +32,19 @@ var (
 	ErrPrivate = errors.New("its health check is not open to muster")
 )
 
-var failedCheck = regexp.MustCompile(`\[-\](\S+)`)
+var failedCheck = regexp.MustCompile(`\[-\]([\w./-]+)`)
+
+func (p Component) port() string {
+	return cmp.Or(p.Flag("secure-port"), map[string]string{APIServer: "6443", ControllerManager: "10257", Scheduler: "10259"}[p.Name])
+}
 
 // Ask returns nil if the process is ready. The error of a kube-apiserver names the checks that fail.
 func (p Component) Ask(ctx context.Context, host *remote.Host) error {
-	port, route := map[string]string{APIServer: "6443", ControllerManager: "10257", Scheduler: "10259"}[p.Name], "/healthz"
+	port, route := p.port(), "/healthz"
 	if p.Name == APIServer {
 		route = "/readyz"
 	}
-	if port = cmp.Or(p.Flag("secure-port"), port); port == "0" {
+	if port == "0" {
 		return ErrPrivate
 	}
 	address := p.Flag("bind-address")
@@ -80,5 +84,5 @@ func (p Component) Ask(ctx context.Context, host *remote.Host) error {
 	case slices.ContainsFunc(failed, func(check string) bool { return strings.HasPrefix(check, "etcd") }):
 		return ErrNoOverride
 	}
-	return fmt.Errorf("%s returns %s %v", route, response.Status, failed)
+	return fmt.Errorf("%s returns %d %s %v", route, response.StatusCode, http.StatusText(response.StatusCode), failed)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +18,8 @@ const componentsLimit = 20 * time.Second
 
 // printFile omits a key that is in the same file as a certificate.
 const printFile = `print_file() {
-	printf '\n@file\n%s\n' "$(stat -L -c %Y -- "$1" 2>/dev/null)"
+	part file
+	printf '%s\n' "$(stat -L -c %Y -- "$1" 2>/dev/null)"
 	[ -e "$1" ] || return 0
 	inside=
 	while IFS= read -r line || [ -n "$line" ]; do
@@ -30,42 +30,26 @@ const printFile = `print_file() {
 }
 `
 
-// componentsScript prints records that begin with a line "@KIND". A process in another network namespace
-// belongs to a nested cluster. The kernel cuts the name of a process at 15 characters.
-// With both versions of cgroups, the one that systemd does not use has only the root.
-//
-// Any user can give a process one of these names, and muster opens the files in its arguments as root. So
-// only root, the kubelet and the system's units count. A user can name the groups below a unit, and can
-// become root by a setuid program.
+// componentsScript lists the processes, and the static pods that the kubelet has started before. The kernel
+// cuts the name of a process at 15 characters.
 const componentsScript = `print_file "$1" || exit
 for dir in /proc/[0-9]*; do
 	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
-	case $name in kube-apiserver | kube-controller | kube-scheduler) ;; *) continue ;; esac
-	[ "$(readlink "$dir/ns/net")" = "$(readlink /proc/self/ns/net)" ] || continue
-	group=$(grep -m 1 -E '(^0:|:name=systemd):/.' "$dir/cgroup") main=
-	case $group in *.service) main=$(systemctl show -p MainPID "${group##*/}") ;; esac
-	case ${group#*:*:} in
-	/kubepods*) counts=yes ;;
-	*.service/* | *.scope/*) counts= ;;
-	*"$name"*.service) counts=yes ;;
-	*) [ "$main" = "MainPID=${dir##*/}" ] && counts=yes || counts= ;;
-	esac
-	program=$(readlink "$dir/exe")
-	case ${program##*/} in "$name"*) ! grep -qs -E '^Uid:[[:space:]]+0[[:space:]]' "$dir/status" || counts=yes ;; esac
-	[ -n "$counts" ] || continue
-	printf '\n@process\n%s\n%s\n%s\n%s\n' "$(cat "$dir/stat")" "$(grep '^btime ' /proc/stat)" "$group" "$main"
-	cat "$dir/cmdline"
+	case $name in kube-apiserver | kube-controller | kube-scheduler) print_process "$dir" "$name" ;; esac
 done
 for name in kube-apiserver kube-controller-manager kube-scheduler; do
 	[ -e "/etc/kubernetes/manifests/$name.yaml" ] || continue
 	set -- /var/log/pods/kube-system_"$name"-*
-	if [ -e "$1" ] && systemctl is-active kubelet >/dev/null; then printf '\n@pod\n%s' "$name"; fi
+	if [ -e "$1" ] && systemctl is-active kubelet >/dev/null; then part pod; printf %s "$name"; fi
 done
 true`
 
 // ControlPlaneMachine is the control plane of one machine.
 type ControlPlaneMachine struct {
+	// Processes are those that count; see Process.Counts.
 	Processes []Component
+	// InEngine are those in containers of Docker or another engine. They are only to be named.
+	InEngine []Component
 	// Delivered is the client certificate at the path that muster manages.
 	Delivered ComponentFile
 }
@@ -76,22 +60,24 @@ func ReadComponents(ctx context.Context, host *remote.Host) (m ControlPlaneMachi
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
 	m.Delivered.Path = desired.KubernetesCert
-	result, err := host.Run(ctx, remote.Command{Label: "list the processes of Kubernetes", Functions: printFile, Script: componentsScript, Args: []string{m.Delivered.Path}})
+	parts, err := readParts(ctx, host, remote.Command{Label: "list the processes of Kubernetes", Functions: printFile, Script: componentsScript, Args: []string{m.Delivered.Path}})
 	if err != nil {
 		return m, err
 	}
-	for record := range strings.SplitSeq(result.Stdout, "\n@") {
-		switch kind, text, _ := strings.Cut(record, "\n"); kind {
-		case "file":
-			m.Delivered.fill(text)
-		case "process":
-			if p, ok := parseComponent(text); ok {
-				m.Processes = append(m.Processes, p)
-			}
-		case "pod":
-			if !slices.ContainsFunc(m.Processes, func(p Component) bool { return p.Name == text }) {
-				m.Processes = append(m.Processes, Component{Name: text, Pod: true})
-			}
+	for _, process := range processesIn(parts) {
+		switch p, ok := componentOf(process); {
+		case ok && process.Counts:
+			m.Processes = append(m.Processes, p)
+		case ok:
+			m.InEngine = append(m.InEngine, p)
+		}
+	}
+	for _, part := range parts {
+		switch {
+		case part.name == "file":
+			m.Delivered.fill(part.text)
+		case part.name == "pod" && !slices.ContainsFunc(m.Processes, func(p Component) bool { return p.Name == part.text }):
+			m.Processes = append(m.Processes, Component{Name: part.text, Pod: true})
 		}
 	}
 	return m, readFiles(ctx, host, m.Processes)
@@ -104,28 +90,17 @@ func (f *ComponentFile) fill(record string) {
 	}
 }
 
-var podGroup = regexp.MustCompile(`kubepods|/k8s\.io/`)
-
-// parseComponent returns false for another program with a similar name, and for a process that has just ended.
-func parseComponent(record string) (p Component, ok bool) {
-	const startField, ticksPerSecond = 21, 100 // proc(5)
-	lines := strings.SplitN(record, "\n", 5)
-	stat := strings.Fields(lines[0])
-	if len(lines) < 5 || len(stat) <= startField {
-		return p, false
+// componentOf returns false for another program with a similar name. A process in another network
+// namespace belongs to a nested cluster.
+func componentOf(process Process) (p Component, ok bool) {
+	p = Component{
+		Name: path.Base(process.Command), PID: process.PID, Started: process.Started,
+		Pod: process.Pod != "", PodUID: process.Pod, Unit: process.Unit, args: process.Arguments,
 	}
-	var boot, ticks int64
-	if _, err := fmt.Sscanf(lines[1]+" "+stat[startField], "btime %d %d", &boot, &ticks); err != nil {
-		return p, false
+	if p.Name == APIServer {
+		p.CA.Path, p.Client.Path, p.Serving.Path = p.Flag("etcd-cafile"), p.Flag("etcd-certfile"), p.Flag("tls-cert-file")
 	}
-	p = Component{PID: stat[0], Started: time.Unix(boot, 0).Add(time.Duration(ticks) * (time.Second / ticksPerSecond)), args: strings.Split(lines[4], "\x00")}
-	p.Name, p.Pod = path.Base(p.args[0]), podGroup.MatchString(lines[2])
-	// A process that was started by hand is in the unit of sshd or of a container runtime.
-	if unit := path.Base(lines[2]); lines[3] == "MainPID="+p.PID || lines[3] != "" && strings.Contains(unit, p.Name) {
-		p.Unit = unit
-	}
-	p.CA.Path, p.Client.Path = p.Flag("etcd-cafile"), p.Flag("etcd-certfile")
-	return p, slices.Contains([]string{APIServer, ControllerManager, Scheduler}, p.Name)
+	return p, process.HostNetwork && !p.Started.IsZero() && slices.Contains([]string{APIServer, ControllerManager, Scheduler}, p.Name)
 }
 
 // readFiles reads the files as the processes see them, which may be in containers.
@@ -133,7 +108,7 @@ func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
 	var files []*ComponentFile
 	var paths []string
 	for i, p := range all {
-		for _, f := range []*ComponentFile{&all[i].CA, &all[i].Client} {
+		for _, f := range []*ComponentFile{&all[i].CA, &all[i].Client, &all[i].Serving} {
 			if f.Path != "" {
 				files, paths = append(files, f), append(paths, p.sees(f.Path))
 			}
@@ -142,11 +117,11 @@ func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
 	if len(files) == 0 {
 		return nil
 	}
-	result, err := host.Run(ctx, remote.Command{
+	parts, err := readParts(ctx, host, remote.Command{
 		Label: "read the certificates of the kube-apiserver", Functions: printFile, Script: `for file in "$@"; do print_file "$file" || exit; done`, Args: paths,
 	})
-	for i, record := range strings.SplitN(result.Stdout, "\n@file\n", len(files)+1)[1:] {
-		files[i].fill(record)
+	for i, part := range parts {
+		files[i].fill(part.text)
 	}
 	return err
 }
@@ -157,4 +132,26 @@ func (p Component) sees(file string) string {
 		return "/proc/" + p.PID + "/root" + file
 	}
 	return "/proc/" + p.PID + "/cwd/" + file
+}
+
+// wholeScript prints the files, and fails if one of the processes has ended: its files would seem to be missing.
+const wholeScript = `for file in "$@"; do
+	part file
+	[ ! -f "$file" ] || cat "$file" || exit
+	process=${file#/proc/}
+	[ -e "/proc/${process%%/*}/comm" ] || exit
+done`
+
+// readWhole returns the content of files that can have secrets. The paths are those of Component.sees.
+func readWhole(ctx context.Context, host *remote.Host, label string, paths ...string) (contents []string, err error) {
+	ctx, cancel := within(ctx, host.Limit(componentsLimit))
+	defer cancel()
+	parts, err := readParts(ctx, host, remote.Command{Label: label, Script: wholeScript, Args: paths})
+	for _, p := range parts {
+		contents = append(contents, p.text)
+	}
+	if err == nil && len(contents) != len(paths) {
+		err = fmt.Errorf("%s: %s: the output is incomplete", host.Name(), label)
+	}
+	return contents, err
 }

@@ -18,12 +18,14 @@ type ControlPlane struct {
 	IsCopy bool
 }
 
-// Read returns a machine with only the processes that depend on the cluster.
+// Read returns a machine with the kube-apiservers of the cluster, and with the controllers that may
+// belong to one of them. Component.Uses decides that.
 func (o ControlPlane) Read(ctx context.Context, host *remote.Host, name string) (ControlPlaneMachine, error) {
 	m, err := ReadComponents(ctx, host)
 	if err == nil {
 		m.Processes, err = o.own(name, m.Processes)
 	}
+	m.InEngine = slices.DeleteFunc(m.InEngine, func(p Component) bool { return len(p.Endpoints(o.Cluster, name).Members) == 0 })
 	for i, p := range m.Processes {
 		// This phase only changes the order of the CAs in the file, and the last one restarts the process.
 		if p.Stale() && o.PKI.Exposure(desired.Certificates(o.Cluster)).Phase == pki.Issuing && p.Ask(ctx, host) == nil {
@@ -36,8 +38,9 @@ func (o ControlPlane) Read(ctx context.Context, host *remote.Host, name string) 
 func (o ControlPlane) own(machine string, all []Component) (own []Component, err error) {
 	sharesCA := o.IsCopy || len(o.Cluster.Resources()) > 0
 	var controllers []Component
-	foreign := false
+	here := placeOf(o.Cluster, machine)
 	for _, p := range all {
+		p.place = here
 		if p.Name != APIServer {
 			controllers = append(controllers, p)
 			continue
@@ -50,10 +53,10 @@ func (o ControlPlane) own(machine string, all []Component) (own []Component, err
 		if len(p.Endpoints(o.Cluster, machine).Members) > 0 || !sharesCA && (trusts || p.PID == "") {
 			own = append(own, p)
 		} else {
-			foreign = true
+			here.foreign = append(here.foreign, p)
 		}
 	}
-	if len(own) == 0 && (foreign || sharesCA) || slices.Equal(o.Cluster.Resources(), []string{"events"}) {
+	if len(own) == 0 && (len(here.foreign) > 0 || sharesCA) || slices.Equal(o.Cluster.Resources(), []string{"events"}) {
 		return own, nil
 	}
 	return append(own, controllers...), nil

@@ -2,7 +2,6 @@ package evidence
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -76,31 +75,14 @@ func keyFiles(server Component, all []Component) (files []keyFile) {
 	return slices.Concat(files, candidates)
 }
 
-// keyScript prints the files, and fails if one of the processes has ended: its files would seem to be missing.
-const keyScript = `for file in "$@"; do
-	printf '\n@file\n'
-	[ ! -f "$file" ] || cat "$file" || exit
-	process=${file#/proc/}
-	[ -e "/proc/${process%%/*}/comm" ] || exit
-done`
-
 func readKeys(ctx context.Context, host *remote.Host, files []keyFile) (kubekeys.Set, error) {
 	var paths []string
 	for _, f := range files {
 		paths = append(paths, f.of.sees(f.path))
 	}
-	ctx, cancel := within(ctx, host.Limit(componentsLimit))
-	defer cancel()
-	result, err := host.Run(ctx, remote.Command{Label: "read the keys of Kubernetes", Script: keyScript, Args: paths})
-	if failed := new(remote.CommandError); errors.As(err, &failed) {
-		failed.Stdout = "" // it has keys
-	}
+	contents, err := readWhole(ctx, host, "read the keys of Kubernetes", paths...)
 	if err != nil {
 		return nil, err
-	}
-	contents := strings.Split(result.Stdout, "\n@file\n")[1:]
-	if len(contents) != len(files) || result.Lost > 0 {
-		return nil, errors.New("the files that the kube-apiserver names are too large, or are not keys")
 	}
 	set := kubekeys.Set{}
 	for i, f := range files {

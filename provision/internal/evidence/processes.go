@@ -1,125 +1,155 @@
 package evidence
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
+	"time"
+	"unicode"
 
 	"muster/provision/internal/etcdconfig"
+	"muster/provision/internal/hostdata"
 	"muster/provision/remote"
 )
 
 // Process is an etcd, or a part of Kubernetes' control plane, that runs on a host.
 type Process struct {
-	PID, Name, Program, WorkingDir, Cgroup string
-	Arguments                              []string
-	// Flags are those of the arguments and of etcd's variables.
-	Flags etcdconfig.Flags
-	// Unit is the service that exists to run this process, and UnitText its files.
-	Unit, UnitText string
-	// BoundBy are the units that cannot run without that service.
-	BoundBy     []string
+	PID, Name string
+	// Counts is the verdict of hostdata.StarterFunctions. A process that does not count may be named, but
+	// muster must not signal it or open a file that it names. Unless it is InEngine, nothing else is known.
+	Counts bool
+	// InEngine reports a container of Docker or another engine.
+	InEngine bool
+	// Unit is the service that exists to run this process, and Pod the UID of its static pod.
+	Unit, Pod string
+
+	Started             time.Time
+	Program, WorkingDir string
+	// Command is the first word of the command line. Control characters in the words are escaped.
+	Command     string
+	Arguments   []string
 	HostNetwork bool
+
+	// Only ReadRunning reads the rest. Flags are those of the arguments and of etcd's variables.
+	Flags etcdconfig.Flags
+	// UnitText has the files of the unit, and BoundBy the units that cannot run without it.
+	UnitText string
+	BoundBy  []string
+	// Transient reports a unit of systemd-run, which is gone when it stops.
+	Transient bool
 }
 
-// Running is what runs on a host. It can contain secrets, and is not a part of Evidence.
-type Running struct {
-	Etcds, Kubernetes []Process
-	// Pods are the static pods with an etcd, by the path of the manifest.
-	Pods map[string]*etcdconfig.Pod
+// processFunctions print parts. Each begins with the mark, which no process can know, and a line with its name.
+//
+//	print_process DIR NAME    fails for a process of which only the ID and the name are printed
+const processFunctions = hostdata.StarterFunctions + `part() { printf '%s%s\n' "$mark" "$1"; }
+print_process() {
+	part pid; echo "${1##*/}"
+	part name; printf '%s\n' "$2"
+	if starter=$(process_starter "${1##*/}"); then part counts; fi
+	[ -n "$starter" ] || return 1
+	part starter; printf '%s\n' "$starter"
+	for file in stat cmdline; do part "$file"; cat "$1/$file" 2>/dev/null; done
+	for link in exe cwd; do part "$link"; readlink "$1/$link"; done
+	part boot; grep '^btime ' /proc/stat
+	if process_shares "${1##*/}" net; then part 'host network'; fi
 }
+`
 
-// processScript knows an etcd by its name, or by the database that it has mapped. A service counts
-// only if the process, or a shell that has started it, is its main process: cron and sshd have children, too.
-const processScript = `mark=$1
-part() { printf '%s%s\n' "$mark" "$1"; }
-unit_of() (
-	while IFS=: read -r _ _ group; do
-		case $group in *.service) unit=${group##*/} ;; *) continue ;; esac
-		[ "$(systemctl show -p Transient --value "$unit")" != yes ] || continue
-		main=$(systemctl show -p MainPID --value "$unit")
-		case $(readlink "/proc/$main/exe") in
-		*sh | */busybox) grep -q "^PPid:.$main\$" "$1/status" || continue ;;
-		*) [ "/proc/$main" = "$1" ] || continue ;;
-		esac
-		echo "$unit"
-		break
-	done <"$1/cgroup"
-)
-mapping=$(grep -ls /member/snap/db /proc/[0-9]*/maps 2>/dev/null)
-for dir in /proc/[0-9]*; do
-	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
-	case $name in
-	etcd | kube-apiserver | kube-controller) ;;
-	etcdctl | etcdutl | muster*) continue ;;
-	*) case $mapping in *"$dir/maps"*) ;; *) continue ;; esac ;;
-	esac
-	part pid; echo "${dir##*/}"
-	part name; echo "$name"
-	for file in cmdline environ cgroup; do
-		part "$file"
-		cat "$dir/$file" || [ ! -e "$dir/exe" ] || exit
-	done
-	for link in exe cwd; do part "$link"; readlink "$dir/$link"; done
-	if [ "$(readlink "$dir/ns/net")" = "$(readlink /proc/self/ns/net)" ]; then part network; echo host; fi
-	unit=$(unit_of "$dir")
-	if [ -n "$unit" ]; then
-		part unit; echo "$unit"
-		part 'unit text'; systemctl cat "$unit"
-		part 'bound by'; systemctl show -p BoundBy --value "$unit"
-	fi
-	part end
-done
-for file in /etc/kubernetes/manifests/*; do
-	if [ -f "$file" ]; then part manifest; echo "$file"; cat "$file" || exit; fi
-done`
+// part is a named piece of the output of a script.
+type part struct{ name, text string }
 
-// ReadRunning needs root.
-func ReadRunning(ctx context.Context, h Host) Reading[Running] {
-	mark := rand.Text() // no process can have it in its arguments
-	out, err := h.run(ctx, remote.Command{Label: "look for a running etcd", Script: processScript, Args: []string{mark}})
-	if failed := (*remote.CommandError)(nil); errors.As(err, &failed) { // its output has the variables
-		err = fmt.Errorf("%s: read the processes in /proc: %w", h.Name, cmp.Or(failed.Err, fmt.Errorf("exit status %d", failed.ExitStatus)))
+// readParts runs a script that has processFunctions. Its output can have secrets, so the error omits it.
+func readParts(ctx context.Context, host *remote.Host, c remote.Command) (parts []part, err error) {
+	mark := rand.Text()
+	c.Functions, c.Script, c.Stdin = processFunctions+c.Functions, "read -r mark\n"+c.Script, strings.NewReader(mark+"\n")
+	result, err := host.Run(ctx, c)
+	if failed := new(remote.CommandError); errors.As(err, &failed) {
+		failed.Stdout = ""
 	}
-	return readingOf(parseRunning(strings.Split(out, mark)), err)
+	if err != nil {
+		return nil, err
+	}
+	if result.Lost > 0 {
+		return nil, fmt.Errorf("%s: %s: the output is too long", host.Name(), c.Label)
+	}
+	for _, text := range strings.Split(result.Stdout, mark)[1:] {
+		name, text, _ := strings.Cut(text, "\n")
+		parts = append(parts, part{name, text})
+	}
+	return parts, nil
 }
 
-func parseRunning(parts []string) Running {
-	r, fields := Running{Pods: map[string]*etcdconfig.Pod{}}, map[string]string{}
-	for _, part := range parts {
-		switch name, value, _ := strings.Cut(part, "\n"); name {
-		case "manifest":
-			file, text, _ := strings.Cut(value, "\n")
-			if pod, err := etcdconfig.OfManifest(text); err == nil { // the others run no etcd
-				r.Pods[file] = pod
-			}
-		case "end":
-			r.add(fields)
-			clear(fields)
-		default:
-			fields[name] = strings.TrimSuffix(value, "\n")
+// processesIn leaves out those that have ended while they were read.
+func processesIn(parts []part) (all []Process) {
+	var records []map[string]string
+	for _, p := range parts {
+		if p.name == "pid" {
+			records = append(records, map[string]string{})
+		}
+		if len(records) > 0 {
+			records[len(records)-1][p.name] = strings.TrimSuffix(p.text, "\n")
 		}
 	}
-	return r
+	for _, fields := range records {
+		if fields["starter"] == "" || fields["cmdline"] != "" {
+			all = append(all, parseProcess(fields))
+		}
+	}
+	return all
 }
 
-func (r *Running) add(fields map[string]string) {
+func parseProcess(fields map[string]string) Process {
+	words := wordsIn(fields["cmdline"])
 	p := Process{
-		PID: fields["pid"], Name: fields["name"], Program: strings.TrimSuffix(fields["exe"], " (deleted)"), WorkingDir: fields["cwd"], Cgroup: fields["cgroup"],
-		Arguments: strings.Split(strings.TrimSuffix(fields["cmdline"], "\x00"), "\x00")[1:],
-		Unit:      fields["unit"], UnitText: fields["unit text"], BoundBy: strings.Fields(fields["bound by"]), HostNetwork: fields["network"] != "",
+		PID: fields["pid"], Name: oneLine(fields["name"]), Started: startOf(fields["stat"], fields["boot"]),
+		Program: oneLine(strings.TrimSuffix(fields["exe"], " (deleted)")), WorkingDir: oneLine(fields["cwd"]),
+		Command: words[0], Arguments: words[1:], Flags: etcdconfig.Of(words[1:], wordsIn(fields["environ"])),
+		UnitText: fields["unit text"], BoundBy: strings.Fields(fields["bound by"]), Transient: fields["transient"] == "yes",
 	}
-	p.Flags = etcdconfig.Of(p.Arguments, strings.Split(fields["environ"], "\x00"))
-	switch {
-	case fields["cmdline"] == "": // it has ended
-	case strings.HasPrefix(p.Name, "kube-"):
-		if p.HostNetwork {
-			r.Kubernetes = append(r.Kubernetes, p)
-		}
-	case len(p.Arguments) == 0 || p.Arguments[0] != "gateway" && p.Arguments[0] != "grpc-proxy":
-		r.Etcds = append(r.Etcds, p)
+	_, p.Counts = fields["counts"]
+	_, p.HostNetwork = fields["host network"]
+	switch kind, name, _ := strings.Cut(fields["starter"], " "); kind {
+	case hostdata.ByUnit:
+		p.Unit = name
+	case hostdata.ByPod:
+		p.Pod = name
+	case hostdata.ByEngine:
+		p.InEngine = true
 	}
+	return p
+}
+
+func wordsIn(file string) []string {
+	words := strings.Split(strings.TrimSuffix(file, "\x00"), "\x00")
+	for i, word := range words {
+		words[i] = oneLine(word)
+	}
+	return words
+}
+
+// oneLine keeps a text from adding lines or colors to a message.
+func oneLine(text string) string {
+	if !strings.ContainsFunc(text, unicode.IsControl) {
+		return text
+	}
+	quoted := strconv.Quote(text)
+	return quoted[1 : len(quoted)-1]
+}
+
+// startOf returns zero if the time is unknown. The name in stat can have spaces and parentheses.
+func startOf(stat, bootLine string) time.Time {
+	const startField, ticksPerSecond = 19, 100 // proc(5), counted behind the name
+	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
+	if len(fields) <= startField {
+		return time.Time{}
+	}
+	var boot, ticks int64
+	if _, err := fmt.Sscanf(bootLine+" "+fields[startField], "btime %d %d", &boot, &ticks); err != nil {
+		return time.Time{}
+	}
+	return time.Unix(boot, 0).Add(time.Duration(ticks) * (time.Second / ticksPerSecond))
 }

@@ -15,7 +15,7 @@ package hostdata
 // where it does not, the socket that is there tells.
 const ImageFunctions = `image_tool() (
 	kubelet=$(
-		ps -C kubelet -o pid=,args=
+		ps -C kubelet -o pid=,args= | grep "^ *$(systemctl show -p MainPID --value kubelet) "
 		cat /var/lib/kubelet/kubeadm-flags.env /var/lib/kubelet/instance-config.yaml /var/lib/kubelet/config.yaml
 	) 2>/dev/null
 	case $kubelet in

@@ -11,6 +11,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/hostdata"
 	"muster/provision/remote"
 )
 
@@ -22,8 +23,8 @@ const (
 	longBackOff = 30 * time.Second
 )
 
-// stopScript ends the process $1 with the name $2, by force after $3 seconds.
-const stopScript = `runs() { grep -qsF -e "$2" "/proc/$1/cmdline"; }
+// stopScript ends the process $1 of the static pod $2, by force after $3 seconds.
+const stopScript = `runs() { [ -e "/proc/$1/exe" ] && [ "$(process_starter "$1")" = "pod $2" ]; }
 runs "$@" || exit 0
 kill "$1"
 left=$3
@@ -41,7 +42,8 @@ func (p Plane) restart(ctx context.Context, c component) error {
 	command := remote.Command{Label: "restart the " + c.Name, Script: `systemctl restart --no-block "$1"`, Args: []string{c.Unit}}
 	if c.Pod { // the kubelet starts it again
 		forBalancers, _ := time.ParseDuration(c.Flag("shutdown-delay-duration"))
-		command.Script, command.Args = stopScript, []string{c.PID, c.Name, strconv.Itoa(int((forBalancers + stopGrace).Seconds()))}
+		command.Functions, command.Script = hostdata.StarterFunctions, stopScript
+		command.Args = []string{c.PID, c.PodUID, strconv.Itoa(int((forBalancers + stopGrace).Seconds()))}
 	}
 	if c.Stale() { // the start of a process is known only to the second
 		command.Script = "sleep 1\n" + command.Script
@@ -91,7 +93,7 @@ func (p Plane) ask(ctx context.Context, c component, ended string) error {
 		return err
 	}
 	for _, now := range machine.Processes {
-		if now.Name == c.Name && now.Unit == c.Unit && now.PID != "" && now.PID != ended && (c.PID == "" || now.Flag("secure-port") == c.Flag("secure-port")) {
+		if now.PID != "" && now.PID != ended && now.Continues(c.Component) {
 			return now.Ask(ctx, c.host.Remote)
 		}
 	}

@@ -35,42 +35,54 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 	for _, e := range unread {
 		o.Left = append(o.Left, fmt.Sprintf("restart the kube-apiserver, kube-controller-manager and kube-scheduler on %s, which muster could not examine: %v", e.Host, e.Err))
 	}
+	o.Left = append(o.Left, p.inEngines(ctx, "restart it and its controllers")...)
+	targets := make([]target, len(controllers))
+	for i, c := range controllers {
+		targets[i].read(ctx, c)
+	}
 	var cutOff []*engine.Host
-	for _, c := range append(brokenFirst(ctx, servers), controllers...) {
-		switch {
-		case c.Name == evidence.APIServer && !p.reachesStore(ctx, c):
+	for _, c := range brokenFirst(ctx, servers) {
+		if p.reachesStore(ctx, c) {
+			p.restartFor(ctx, &o, c)
+		} else {
 			cutOff = append(cutOff, c.host)
 			o.Left = append(o.Left, fmt.Sprintf("give %s the present members in --etcd-servers, and restart it", c))
-		case o.Failed || !c.Supervised() || slices.Contains(cutOff, c.host):
-			o.Left = append(o.Left, "restart "+c.String())
-		default:
-			if err := p.restartCurrent(ctx, c); err != nil {
-				o.Failed, o.Left = true, append(o.Left, strings.TrimSuffix(err.Error()+"; "+hint.Of(err), "; "))
-			} else {
-				o.Ready = append(o.Ready, c.Name+" on "+c.host.Name)
-			}
 		}
 	}
-	if len(p.Run.Cluster.Resources()) == 0 && !slices.ContainsFunc(controllers, func(c component) bool { return c.Name == evidence.ControllerManager }) {
+	if slices.ContainsFunc(servers, func(c component) bool { return c.PID == "" }) {
+		started, _, _ := p.read(ctx, Machines(p.Run)) // the controllers of one that is not read stay unknown
+		servers = append(servers, started...)
+	}
+	managed := len(p.Run.Cluster.Resources()) > 0
+	for i, c := range controllers {
+		c, own, err := p.current(ctx, c, targets[i], servers)
+		switch {
+		case err != nil:
+			o.Left = append(o.Left, fmt.Sprintf("restart %s (%s) if it belongs to this cluster: %v", c, c.origin(), err))
+		case !own:
+			continue
+		case slices.Contains(cutOff, c.host):
+			o.Left = append(o.Left, "restart "+c.String())
+		default:
+			p.restartFor(ctx, &o, c)
+		}
+		managed = managed || c.Name == evidence.ControllerManager
+	}
+	if !managed {
 		o.Left = append(o.Left, restartControllers)
 	}
 	return o
 }
 
-// restartCurrent restarts the process that a controller has now. It ends by itself when it loses its
-// lease, and may have filled its cache again from a kube-apiserver that was still outdated.
-func (p Plane) restartCurrent(ctx context.Context, c component) error {
-	if c.Name == evidence.APIServer {
-		return p.restart(ctx, c)
+// restartFor restarts a component unless an earlier one has failed, and notes the result.
+func (p Plane) restartFor(ctx context.Context, o *Outcome, c component) {
+	if o.Failed || !c.Supervised() {
+		o.Left = append(o.Left, "restart "+c.String())
+	} else if err := p.restart(ctx, c); err != nil {
+		o.Failed, o.Left = true, append(o.Left, strings.TrimSuffix(err.Error()+"; "+hint.Of(err), "; "))
+	} else {
+		o.Ready = append(o.Ready, c.Name+" on "+c.host.Name)
 	}
-	all, err := p.readOne(ctx, c.host)
-	if err != nil {
-		return err
-	}
-	if at := slices.IndexFunc(all, func(now evidence.Component) bool { return now.Name == c.Name && now.Unit == c.Unit && now.Pod == c.Pod }); at >= 0 {
-		c.Component = all[at]
-	}
-	return p.restart(ctx, c)
 }
 
 // reachesStore is false if a kube-apiserver has only the addresses of machines that are gone.

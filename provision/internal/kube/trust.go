@@ -100,6 +100,9 @@ func (p Plane) RequireTrust(ctx context.Context, ca []byte) error {
 			return lockOut(c, "it started before "+c.CA.Path+" got the new CA", "restart that kube-apiserver")
 		}
 	}
+	for _, text := range p.inEngines(ctx, "give it the files of muster certs export --for kube-apiserver DIR, and restart it") {
+		p.Run.Report(engine.Warning, Step, "", text)
+	}
 	if err == nil && len(Machines(p.Run))+len(servers) == 0 {
 		p.Run.Report(engine.Note, Step, "", "muster knows no kube-apiserver of this cluster; if there is one, it needs the new ca.crt and a restart")
 	}

@@ -1,5 +1,5 @@
 // Package takeover deals with the etcd that an adoption replaces: it finds that etcd by its process and
-// its cgroup, rehearses with its snapshot, and keeps it from starting again with its old data.
+// what has started it, rehearses with its snapshot, and keeps it from starting again with its old data.
 package takeover
 
 import (
@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -56,14 +55,53 @@ func Find(ctx context.Context, h *engine.Host) (*Etcd, error) {
 			controlled = append(controlled, e)
 		}
 	}
-	if len(controlled) > 0 {
-		return choose(controlled, h.Server.ClientPort)
+	port := h.Server.ClientPort
+	manifest := running.Value.Pods[found.ManifestPath]
+	// The files of a stopped member mean nothing once muster has taken over on this host.
+	taken := record.Installer != "" || manifest != nil && manifest.IsMusters()
+	if slices.ContainsFunc(controlled, func(e *Etcd) bool { return taken || e.ClientPort() == port }) {
+		return choose(controlled, port)
 	}
-	e, err := Stopped(ctx, h, found.ManifestPath)
-	if len(others) > 0 && (errors.Is(err, found.ErrNothing) || err == nil && !e.Active) {
+	stopped, err := Stopped(ctx, h, found.ManifestPath)
+	switch {
+	case errors.Is(err, found.ErrNothing):
+	case err != nil:
+		return nil, err
+	case slices.ContainsFunc(controlled, stopped.hasSourceOf):
+		stopped = nil
+	}
+	return chooseAmong(controlled, stopped, others, port)
+}
+
+// hasSourceOf reports whether the files from which e was read are those of a member that runs.
+func (e *Etcd) hasSourceOf(running *Etcd) bool {
+	return running.Source == cmp.Or(e.Unit, e.Source) || running.DataDir() == e.DataDir()
+}
+
+// chooseAmong decides if no etcd that muster can stop runs at the port. A process that does not count is
+// named only if nothing else is there, or if it has the port of the stopped member.
+func chooseAmong(controlled []*Etcd, stopped *Etcd, others []*Etcd, port int) (*Etcd, error) {
+	for _, e := range others {
+		if e.Process.Counts && e.ClientPort() == port && e.Process.HostNetwork && (stopped == nil || !stopped.Active) {
+			return nil, e.wayBySnapshot()
+		}
+	}
+	if stopped != nil {
+		controlled = append(controlled, stopped)
+	}
+	switch {
+	case len(controlled) == 0 && len(others) > 0:
 		return nil, others[0].wayBySnapshot()
+	case len(controlled) == 0:
+		return nil, found.ErrNothing
 	}
-	return e, err
+	chosen, err := choose(controlled, port)
+	for _, e := range others {
+		if err == nil && !chosen.Active && e.Flags != nil && e.Process.HostNetwork && e.ClientPort() == chosen.ClientPort() {
+			return nil, e.wayBySnapshot()
+		}
+	}
+	return chosen, err
 }
 
 func choose(all []*Etcd, clientPort int) (*Etcd, error) {
@@ -80,20 +118,20 @@ func choose(all []*Etcd, clientPort int) (*Etcd, error) {
 	return nil, hint.Add(fmt.Errorf("several etcds run on this host: %s", strings.Join(names, ", ")), "write an inventory with the server.clientPort and server.peerPort of one, and run muster adopt without hosts")
 }
 
-var podCgroup = regexp.MustCompile(`kubepods|k8s\.io`)
-
-// ofProcess returns nil for muster's own member and for the workloads of Kubernetes. The Source is
+// ofProcess returns nil for muster's own member, and for the processes of users and of workloads. The Source is
 // empty if muster cannot stop the process and start it again.
 func ofProcess(ctx context.Context, h *engine.Host, p evidence.Process, running evidence.Running) (*Etcd, error) {
 	e := &Etcd{Etcd: found.Etcd{Installer: found.Other, Active: true}, Process: p, Kubernetes: running.Kubernetes}
-	manifests := slices.DeleteFunc(slices.Sorted(maps.Keys(running.Pods)), func(file string) bool { return !p.HostNetwork || !running.Pods[file].Starts(p.Flags) })
+	manifests := slices.DeleteFunc(slices.Sorted(maps.Keys(running.Pods)), func(file string) bool { return p.Pod == "" || !p.HostNetwork || !running.Pods[file].Starts(p.Flags) })
 	onHost := path.Clean
 	switch {
+	case !p.Counts && !p.InEngine:
+		return nil, nil
 	case e.distribution() != "":
 		return e, nil
 	case !strings.Contains(p.Name, "etcd"): // another program embeds it
 		return nil, nil
-	case p.Unit != "":
+	case p.Unit != "" && !p.Transient:
 		e.Unit, e.Source, e.Program, e.Installer = p.Unit, p.Unit, p.Program, found.InstallerOf(p.UnitText)
 	case len(manifests) > 1:
 		return nil, hint.Add(fmt.Errorf("the kubelet can start this etcd from %s", strings.Join(manifests, " and from ")), "move the copy out of that directory")
@@ -102,8 +140,10 @@ func ofProcess(ctx context.Context, h *engine.Host, p evidence.Process, running 
 		if e.Source == found.ManifestPath {
 			e.Installer = found.Kubeadm
 		}
-	case len(manifests) == 1 || podCgroup.MatchString(p.Cgroup):
+	case len(manifests) == 1 || p.Pod != "":
 		return nil, nil
+	case !p.Counts && p.Flags["config-file"] != "": // its settings stay unknown
+		return e, nil
 	}
 	flags := p.Flags
 	if file := flags["config-file"]; file != "" {

@@ -4,23 +4,32 @@ import (
 	"strings"
 	"testing"
 
+	"muster/provision/found"
 	"muster/provision/hint"
 	"muster/provision/internal/etcdconfig"
 	"muster/provision/internal/evidence"
 )
 
+// The host is nil, so no case can open a file.
 func TestWhatStartsAProcess(t *testing.T) {
-	for want, p := range map[string]evidence.Process{
-		"store.service":           {Name: "etcd-v3.5.9", Unit: "store.service"},
-		"k3s etcd-snapshot save":  {Name: "k3s-server", Unit: "k3s.service"},
-		"rke2 etcd-snapshot save": {Name: "etcd", Cgroup: "0::/kubepods/1", Arguments: []string{"--config-file=/var/lib/rancher/rke2/server/db/etcd/config"}},
-		"container of Docker":     {Name: "etcd", Cgroup: "0::/system.slice/docker-1.scope"},
-		"no unit or static pod":   {Name: "etcd", Cgroup: "0::/system.slice/cron.service"},
-		"not this host's":         {Name: "etcd", Cgroup: "0::/kubepods/2"},
+	withFile := []string{"--config-file=/etc/shadow"}
+	for _, c := range []struct {
+		want string
+		p    evidence.Process
+	}{
+		{"store.service", evidence.Process{Name: "etcd-v3.5.9", Counts: true, Unit: "store.service"}},
+		{"k3s etcd-snapshot save", evidence.Process{Name: "k3s-server", Counts: true, Unit: "k3s.service"}},
+		{"rke2 etcd-snapshot save", evidence.Process{Name: "etcd", Counts: true, Pod: "1", Arguments: []string{"--config-file=/var/lib/rancher/rke2/server/db/etcd/config"}}},
+		{"container of Docker", evidence.Process{Name: "etcd", InEngine: true}},
+		{"etcdctl --endpoints URL", evidence.Process{Name: "etcd", InEngine: true, Arguments: withFile}},
+		{"no unit or static pod", evidence.Process{Name: "etcd", Counts: true}},
+		{"no unit or static pod", evidence.Process{Name: "etcd", Counts: true, Unit: "run-1.service", Transient: true}},
+		{"not this host's", evidence.Process{Name: "etcd", Arguments: withFile}},
+		{"not this host's", evidence.Process{Name: "k3s"}},
 	} {
-		p.Flags = etcdconfig.Of(p.Arguments, nil)
+		c.p.Flags = etcdconfig.Of(c.p.Arguments, nil)
 		got := "not this host's"
-		switch e, err := ofProcess(t.Context(), nil, p, evidence.Running{}); {
+		switch e, err := ofProcess(t.Context(), nil, c.p, evidence.Running{}); {
 		case err != nil:
 			t.Fatal(err)
 		case e != nil && e.Source != "":
@@ -28,8 +37,40 @@ func TestWhatStartsAProcess(t *testing.T) {
 		case e != nil:
 			got = e.wayBySnapshot().Error() + hint.Of(e.wayBySnapshot())
 		}
-		if !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+		if !strings.Contains(got, c.want) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestChoiceIfNoUnitRunsAnEtcdAtThePort(t *testing.T) {
+	at := func(source, port string, p evidence.Process) *Etcd {
+		p.HostNetwork = true
+		return &Etcd{Etcd: found.Etcd{Source: source, Active: source != "stopped", Flags: map[string]string{"advertise-client-urls": "http://h:" + port}}, Process: p}
+	}
+	byRoot, inDocker := evidence.Process{Counts: true}, evidence.Process{InEngine: true}
+	unit, stopped := []*Etcd{at("other.service", "6666", byRoot)}, at("stopped", "2379", evidence.Process{})
+	for _, c := range []struct {
+		want       string
+		controlled []*Etcd
+		stopped    *Etcd
+		others     []*Etcd
+	}{
+		{want: "other.service", controlled: unit},
+		{want: "stopped", controlled: unit, stopped: stopped},
+		{want: "several etcds", controlled: unit, stopped: at("stopped", "4001", evidence.Process{})},
+		{want: "no unit or static pod", controlled: unit, others: []*Etcd{at("", "2379", byRoot)}},
+		{want: "other.service", controlled: unit, others: []*Etcd{at("", "2379", inDocker)}},
+		{want: "stopped", stopped: stopped, others: []*Etcd{at("", "6666", inDocker), at("", "7777", byRoot)}},
+		{want: "Docker", stopped: stopped, others: []*Etcd{at("", "2379", inDocker)}},
+		{want: "Docker", others: []*Etcd{at("", "6666", inDocker)}},
+		{want: found.ErrNothing.Error()},
+	} {
+		switch e, err := chooseAmong(c.controlled, c.stopped, c.others, 2379); {
+		case err != nil && (!strings.Contains(err.Error(), c.want) || c.want == "stopped" || c.want == "other.service"):
+			t.Errorf("got %v, want %q", err, c.want)
+		case err == nil && e.Source != c.want:
+			t.Errorf("got %s, want %q", e.Source, c.want)
 		}
 	}
 }

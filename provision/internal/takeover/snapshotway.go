@@ -3,7 +3,6 @@ package takeover
 import (
 	"errors"
 	"path"
-	"regexp"
 	"strings"
 
 	"muster/provision/hint"
@@ -21,15 +20,13 @@ func (e *Etcd) distribution() string {
 	return ""
 }
 
-var containerCgroup = regexp.MustCompile(`docker|libpod|containerd|[0-9a-f]{64}`)
-
 // wayBySnapshot refuses an etcd that muster can neither stop nor start again.
 func (e *Etcd) wayBySnapshot() error {
 	cause, save := "etcd (process "+e.Process.PID+") has no unit or static pod of its own", e.saveCommand()
 	if name := e.distribution(); name != "" {
 		cause = "etcd is a part of " + name
 		save = `d=$(mktemp -d) && ` + name + ` etcd-snapshot save --etcd-snapshot-dir "$d" --etcd-snapshot-compress=false && mv "$d"/* /root/etcd.db`
-	} else if containerCgroup.MatchString(e.Process.Cgroup) {
+	} else if e.Process.InEngine {
 		cause = "etcd runs in a container of Docker or another engine"
 	}
 	return hint.Add(errors.New(cause+", so its data must move by a snapshot"),
@@ -38,6 +35,9 @@ func (e *Etcd) wayBySnapshot() error {
 
 // saveCommand uses the etcdctl beside etcd, in the namespaces of that process.
 func (e *Etcd) saveCommand() string {
+	if e.Flags == nil {
+		return "etcdctl --endpoints URL --cacert FILE --cert FILE --key FILE snapshot save /root/etcd.db"
+	}
 	endpoint, _, _ := strings.Cut(strings.NewReplacer("//0.0.0.0:", "//127.0.0.1:", "//[::]:", "//127.0.0.1:").Replace(e.Flags["listen-client-urls"]), ",")
 	words := []string{"nsenter", "-t", e.Process.PID, "-m", "-n", path.Join(path.Dir(e.Process.Program), "etcdctl"), "--endpoints", endpoint}
 	if strings.HasPrefix(endpoint, "https:") {
