@@ -22,7 +22,8 @@ func newProcedureCommands(a *app) []*cobra.Command {
 otherwise to kubernetes.apiservers. The first other node of that list creates the
 token, so it must be part of the control plane.`),
 		a.procedureCommand(keyless(procedure.ControlPlane.Upgrade), "upgrade VERSION", "upgrade the control plane",
-			`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.`),
+			`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.
+The script also renews all certificates of etcd, as kubeadm does with its own.`),
 		a.procedureCommand(keyless(procedure.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
 			`In a stacked cluster the script also removes the member of HOST and deletes its data.
 Remove HOST from the inventory afterwards.`),

@@ -15,6 +15,8 @@ type APIServer struct {
 	Waits  bool
 	Client Certificate
 	CAFile string
+	// ServesUntil is the end of the certificate that it shows to its clients; zero if that is unknown.
+	ServesUntil time.Time `json:",omitzero"`
 	// Delivered reports that it uses the files that muster manages, and Restartable that apply can restart it.
 	Delivered, Restartable bool
 	// Stale reports that CAFile has changed since its start, and Distrusts that the file has no CA of the cluster.

@@ -18,25 +18,31 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 		return func(o *Observation) { o.APIServers = []APIServer{a} }
 	}
 	noKey := func(o *Observation) { o.Workstation.CanSign = false }
+	unscheduled := func(o *Observation) { o.Workstation.NoSchedule = true }
+	serves := func(days int) accident { return server(APIServer{ServesUntil: left(days).End}) }
 	for name, c := range map[string]struct {
 		want      string
 		accidents []accident
 	}{
-		"31 days":        {"", []accident{leaves(31)}},
-		"29 days":        {"warning certificates-expire: certs renew", []accident{leaves(29), server(APIServer{Client: left(29), Delivered: true})}},
-		"the CA":         {"warning certificates-expire: certs rotate-ca", []accident{leaves(9), func(o *Observation) { o.Workstation.Signer = left(9) }}},
-		"no key":         {"warning ca-key-missing: ", []accident{noKey}},
-		"key in a safe":  {"", []accident{noKey, func(o *Observation) { o.Workstation.KeyElsewhere = true }}},
-		"its own file":   {"warning certificates-expire: status", []accident{server(APIServer{Client: left(9)})}},
-		"expired client": {"problem apiserver-locked-out: certs renew", []accident{server(APIServer{Client: left(-1), Delivered: true})}},
-		"old CA file":    {"problem apiserver-locked-out: apply", []accident{server(APIServer{Distrusts: true, Delivered: true})}},
-		"stale":          {"warning apiserver-outdated: apply", []accident{server(APIServer{Stale: true, Restartable: true})}},
-		"stale and out":  {"problem apiserver-locked-out: apply", []accident{server(APIServer{Stale: true, Restartable: true, NoStore: true})}},
-		"former member":  {"warning apiserver-outdated: status", []accident{server(APIServer{Members: []string{"a", "b"}, Others: []string{"x:2379"}})}},
-		"all gone":       {"problem apiserver-locked-out: status", []accident{server(APIServer{Others: []string{"x:2379"}, NoStore: true})}},
-		"load balancer":  {"", []accident{server(APIServer{Others: []string{"x:2379"}, Ready: true})}},
-		"its own member": {"", []accident{server(APIServer{Members: []string{"a"}})}},
-		"no answer":      {"warning apiserver-not-ready: status", []accident{server(APIServer{NotReady: "timeout"})}},
+		"31 days":         {"", []accident{leaves(31)}},
+		"29 days":         {"warning certificates-expire: certs renew", []accident{leaves(29), server(APIServer{Client: left(29), Delivered: true})}},
+		"the CA":          {"warning certificates-expire: certs rotate-ca", []accident{leaves(9), func(o *Observation) { o.Workstation.Signer = left(9) }}},
+		"no key":          {"warning ca-key-missing: ", []accident{noKey}},
+		"key in a safe":   {"", []accident{noKey, func(o *Observation) { o.Workstation.KeyElsewhere = true }}},
+		"kubeadm upgrade": {"warning no-renewal: certs renew", []accident{leaves(150), serves(365), unscheduled}},
+		"with a schedule": {"", []accident{leaves(150), serves(365)}},
+		"fresh cluster":   {"", []accident{leaves(350), serves(365), unscheduled}},
+		"nearly over":     {"warning certificates-expire: certs renew", []accident{leaves(29), serves(365), unscheduled}},
+		"its own file":    {"warning certificates-expire: status", []accident{server(APIServer{Client: left(9)})}},
+		"expired client":  {"problem apiserver-locked-out: certs renew", []accident{server(APIServer{Client: left(-1), Delivered: true})}},
+		"old CA file":     {"problem apiserver-locked-out: apply", []accident{server(APIServer{Distrusts: true, Delivered: true})}},
+		"stale":           {"warning apiserver-outdated: apply", []accident{server(APIServer{Stale: true, Restartable: true})}},
+		"stale and out":   {"problem apiserver-locked-out: apply", []accident{server(APIServer{Stale: true, Restartable: true, NoStore: true})}},
+		"former member":   {"warning apiserver-outdated: status", []accident{server(APIServer{Members: []string{"a", "b"}, Others: []string{"x:2379"}})}},
+		"all gone":        {"problem apiserver-locked-out: status", []accident{server(APIServer{Others: []string{"x:2379"}, NoStore: true})}},
+		"load balancer":   {"", []accident{server(APIServer{Others: []string{"x:2379"}, Ready: true})}},
+		"its own member":  {"", []accident{server(APIServer{Members: []string{"a"}})}},
+		"no answer":       {"warning apiserver-not-ready: status", []accident{server(APIServer{NotReady: "timeout"})}},
 	} {
 		o := healthy(3)
 		for _, happen := range c.accidents {

@@ -355,6 +355,11 @@ func table() []rule {
 				Cause: "The CA key is not there. This is a warning until a repair needs a new certificate.",
 				Fix:   "Put it back, or `certs rotate-ca`."},
 		}},
+		{find: (*diagnosis).outlived, hiddenBy: append(noCertificates, CertificatesExpire, CAKeyMissing), kinds: []Kind{
+			{Code: NoRenewal, Effects: Ignorable,
+				Cause: "Nothing renews the certificates. `status` reports that only if they end over 30 days before that of a kube-apiserver, as after a plain `kubeadm upgrade`. This is a warning.",
+				Fix:   "`certs renew --all`, and [schedule the renewal](certificates.md#renew-unattended)."},
+		}},
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
 		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
 			{Code: KubernetesKeysDiffer,
@@ -402,9 +407,6 @@ func table() []rule {
 			{Code: NoGrowthLimit, Only: Doctor,
 				Cause: "The inventory does not decide on [`limitGrowth`](isolation.md#a-runaway-resource). This is a warning.",
 				Fix:   "Set it."},
-			{Code: NoRenewal, Only: Doctor, Effects: Ignorable,
-				Cause: "Nothing renews the certificates. This is a warning.",
-				Fix:   "[Schedule the renewal](certificates.md#renew-unattended)."},
 			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
 				Cause: "No backup is known to be off the hosts. This is a warning.",
 				Fix:   "Set `backup.to`."},

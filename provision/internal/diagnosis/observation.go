@@ -86,6 +86,8 @@ type Workstation struct {
 	// Signer is the CA that signs. KeyElsewhere reports that the inventory expects its key to be missing.
 	Signer       Certificate
 	KeyElsewhere bool
+	// NoSchedule reports that no renewal has run here for RenewalDays, and that the inventory expects none elsewhere.
+	NoSchedule bool
 	// Exposure says who else can read the keys.
 	Exposure pki.Exposure
 	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.

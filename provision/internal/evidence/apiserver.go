@@ -81,6 +81,7 @@ func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPla
 		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(),
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
 		Members: named.Members, Others: named.Others, Flag: "--etcd-servers",
+		ServesUntil: Expiry([]byte(p.Serving.Text)),
 	}
 	if !main {
 		a.Flag += "-overrides"

@@ -35,6 +35,7 @@ type Evidence struct {
 type Setup struct {
 	PKIDir                   string
 	ExternalCA, KeyElsewhere bool `json:",omitzero"`
+	RenewedElsewhere         bool `json:",omitzero"`
 	// BackupTo is empty without a continuous backup.
 	BackupTo    string        `json:",omitzero"`
 	BackupEvery time.Duration `json:",omitzero"`

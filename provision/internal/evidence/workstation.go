@@ -38,9 +38,10 @@ func ReadLedger(cluster *inventory.Cluster) Reading[workstation.Ledger] {
 func (c *reader) readWorkstation(s Subject) {
 	c.Setup = Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
-		Exposure:     c.o.PKI.Exposure(desired.Certificates(c.cluster)),
-		KeyElsewhere: c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
-		Spared:       c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
+		Exposure:         c.o.PKI.Exposure(desired.Certificates(c.cluster)),
+		KeyElsewhere:     c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
+		RenewedElsewhere: c.cluster.Ignores(string(diagnosis.NoRenewal)),
+		Spared:           c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
 	}
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
@@ -106,6 +107,7 @@ func (r *Result) useWorkstation() {
 	default:
 		r.Ledger = known
 		w.ClusterID, w.Lineage, w.Revision = known.ClusterID, report.At("", known.Lineage).Lineage, known.Reached
+		w.NoSchedule = e.Ledger.Err() == nil && !e.Setup.RenewedElsewhere && e.Now.Sub(known.RenewalRun) > diagnosis.RenewalDays*24*time.Hour
 		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
 		for i, h := range e.Hosts {
 			r.Hosts[i].Relocated = !h.Facts.Value.Installed && h.Facts.Value.ClusterID == known.ClusterID &&

@@ -34,8 +34,11 @@ type ControlPlane struct {
 type values struct {
 	// Muster is the command for the main cluster, and Apply the one for all clusters of Kubernetes.
 	Muster, Apply string
-	Stacked, Yes  bool
-	Nodes         []node
+	// Renewals are the commands for the certificates of all clusters. CannotSign reports that somebody else has the CA key.
+	Renewals     []string
+	CannotSign   bool
+	Stacked, Yes bool
+	Nodes        []node
 	// Node is the subject of the script, and Other a node that stays as it is.
 	Node, Other     node
 	Config, Version string
@@ -59,8 +62,10 @@ func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error)
 	v.SavesKeys = c.Kubernetes != nil && c.Kubernetes.SaveKeys
 	v.Muster = shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", c.Name})...)
 	v.Apply = "m apply"
+	v.Renewals, v.CannotSign = []string{"m certs renew --all"}, c.PKI.External || c.Ignores("ca-key-missing")
 	for _, sibling := range c.Siblings() {
 		v.Apply += " --cluster " + sibling.Name
+		v.Renewals = append(v.Renewals, shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", sibling.Name, "certs", "renew", "--all"})...))
 	}
 	if yes {
 		v.Apply += " --yes"

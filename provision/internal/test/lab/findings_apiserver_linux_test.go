@@ -48,6 +48,15 @@ func apiServerRows() []row {
 			s.root("ssh-keygen -q -t ecdsa -m PEM -N '' -f next; cat next >>accounts; rm next next.pub", 0)
 		},
 	}, {
+		code: "no-renewal", long: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.forgetRenewals()
+			s.root("cd /var/run/kubernetes; openssl req -x509 -key apiserver.key -subj /CN=kube-apiserver -days 580 -out apiserver.crt", 0)
+			s.restartAPIServer(s.endpoints() + " --tls-cert-file=/var/run/kubernetes/apiserver.crt --tls-private-key-file=/var/run/kubernetes/apiserver.key")
+		},
+		says: "muster kubeadm upgrade",
+	}, {
 		code: "apiserver-locked-out", long: true, spends: true,
 		cause: func(s *scene) {
 			const name = "apiserver-etcd-client.crt"

@@ -37,10 +37,7 @@ func doctorRows() []row {
 		},
 	}, {
 		code: "no-renewal", by: "doctor",
-		cause: func(s *scene) {
-			s.edit("ignoreWarnings: .*\n", "")
-			s.sh(`{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`) // an earlier row may have renewed
-		},
+		cause: (*scene).forgetRenewals,
 		fix: func(s *scene, f provision.Finding) {
 			s.run(regexp.MustCompile("muster certs renew.*").FindString(f.Remedy))
 		},
@@ -97,4 +94,9 @@ func (s *scene) holdLock() (release func()) {
 		}
 	})
 	return func() { s.workstation.Write("go-on", ""); <-ended }
+}
+
+func (s *scene) forgetRenewals() {
+	s.edit("ignoreWarnings: .*\n", "")
+	s.sh(`{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`) // an earlier row may have renewed
 }

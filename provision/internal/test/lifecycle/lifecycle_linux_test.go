@@ -47,7 +47,9 @@ func TestLifecycle(t *testing.T) {
 		c.diagnoses("second-manifest", "cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
 	})
 	// With one node, nothing hides the failure of a component.
-	for name, operation := range map[string]func(*cluster){"single-rotation": (*cluster).rotateCA, "single-restore": (*cluster).restore} {
+	for name, operation := range map[string]func(*cluster){
+		"single-rotation": (*cluster).rotateCA, "single-restore": (*cluster).restore, "single-upgrade": (*cluster).upgradeKubernetes,
+	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, false)
 			c.create("External")
@@ -224,12 +226,16 @@ func (c *cluster) upgradeMuster() {
 
 // upgradeKubernetes gives two nodes a kubeadm whose etcd is newer than muster's image.
 func (c *cluster) upgradeKubernetes() {
-	for i, kubeadm := range []string{"future", "future", "new"} {
+	for i, kubeadm := range []string{"future", "future", "new"}[:len(c.nodes)] {
 		importImages(c.nodes[i], "new")
 		c.nodes[i].Must("ln -sf /opt/kubernetes/" + kubeadm + "/kubeadm /usr/bin")
 	}
 	before := c.onAll(memberProcess)
-	c.changes("grep image: /etc/kubernetes/manifests/kube-*", func() { c.follow(guide, "Upgrade Kubernetes") })
+	c.contains(c.doctor(), noRenewal)
+	c.changes("grep image: /etc/kubernetes/manifests/kube-*; "+leafSums, func() { c.follow(guide, "Upgrade Kubernetes") })
+	if out := c.doctor(); strings.Contains(out, noRenewal) {
+		c.t.Errorf("doctor still warns:\n%s", out)
+	}
 	c.onAll("ln -sf /opt/kubernetes/new/kube{let,ctl} /usr/bin; systemctl restart kubelet")
 	c.settled(c.nodes...)
 	if after := c.onAll(memberProcess); !slices.Equal(before, after) {
@@ -237,14 +243,14 @@ func (c *cluster) upgradeKubernetes() {
 	}
 }
 
+const (
+	noRenewal = "renews the certificates"
+	leafSums  = "find /etc/kubernetes/pki /etc/muster -name '*.crt' ! -name '*ca.crt' | xargs sha256sum"
+)
+
 func (c *cluster) renew() {
-	const warning = "renews the certificates"
-	c.contains(c.doctor(), warning)
-	c.changes("find /etc/kubernetes/pki /etc/muster -name '*.crt' ! -name '*ca.crt' | xargs sha256sum", func() { c.follow(guide, "Renew certificates") })
+	c.changes(leafSums, func() { c.follow(guide, "Renew certificates") })
 	c.settled(c.nodes...)
-	if out := c.doctor(); strings.Contains(out, warning) {
-		c.t.Errorf("doctor still warns:\n%s", out)
-	}
 }
 
 // reboot cuts the power of the first node and empties its image store. The test imports only the
