@@ -55,8 +55,13 @@ ip route add default dev hosts # without a gateway; a kube-apiserver chooses its
 func Apart(ctx context.Context, flags ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, os.Args[0], slices.Concat(os.Args[1:], flags)...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, isolatedVariable+"=") })
+	cmd.SysProcAttr = ownSession()
 	return cmd
 }
+
+// ownSession keeps the hosts from starving a process: the kernel may share the processors equally
+// among sessions, and each unit of a host is one.
+func ownSession() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
 // Workstation is the machine of an administrator, whose SSH key logs in to its hosts as root and
 // as admin.
@@ -107,7 +112,7 @@ func output(env []string, dir string, words ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Env, cmd.Dir, cmd.WaitDelay = env, dir, 10*time.Second
+	cmd.Env, cmd.Dir, cmd.WaitDelay, cmd.SysProcAttr = env, dir, 10*time.Second, ownSession()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%w\n%s", err, out)
