@@ -59,7 +59,7 @@ func TestLife(t *testing.T) {
 					report += rest
 				}
 			}
-			t.Logf("\n%sprocessor time: %v", report, (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Round(time.Second))
+			t.Log("\n" + report)
 			if failure != nil || err != nil {
 				t.Errorf("read %s; make test-life LIFE_SEEDS=%d repeats it", log.Name(), seed)
 			}
@@ -118,7 +118,7 @@ func (l *life) step(name string, run func()) {
 	l.logf("step %s", name)
 	defer func() {
 		verdict := map[bool]string{true: "FAILED", false: "ok"}[l.t.Failed()]
-		fmt.Printf(summary+"%-8s %-6s %3.0f s, members: %d, longest outage: %.1f s\n", name, verdict, time.Since(began).Seconds(), len(l.controllers), l.load.takeOutage().Seconds())
+		fmt.Printf(summary+"%-13s %-6s %3.0f s, members: %d, longest outage: %.1f s\n", name, verdict, time.Since(began).Seconds(), len(l.controllers), l.load.takeOutage().Seconds())
 	}()
 	run()
 }

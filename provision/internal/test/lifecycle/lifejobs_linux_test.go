@@ -12,18 +12,19 @@ import (
 func (l *life) do(job string) {
 	count := len(l.controllers)
 	map[string]func(){
-		reboot:  l.reboot,
-		grow:    func() { l.changeControllers(l.newControllers(membersAfter(grow, count)-count), nil) },
-		shrink:  func() { l.changeControllers(nil, l.someControllers(count-membersAfter(shrink, count))) },
-		move:    func() { l.changeControllers(l.newControllers(count), l.someControllers(count)) },
-		remove:  l.remove,
-		replace: l.replace,
-		renew:   func() { l.changes(certificates("server"), "certs renew --all") },
-		rotate:  func() { l.changes(certificates("ca"), "certs rotate-ca --yes") },
-		setting: l.changeQuota,
-		upgrade: l.upgrade,
-		verify:  l.verify,
-		restore: l.restore,
+		reboot:   l.reboot,
+		grow:     func() { l.changeControllers(l.newControllers(membersAfter(grow, count)-count), nil) },
+		shrink:   func() { l.changeControllers(nil, l.someControllers(count-membersAfter(shrink, count))) },
+		move:     func() { l.move(l.stacked) },
+		stepwise: func() { l.move(true) },
+		remove:   l.remove,
+		replace:  l.replace,
+		renew:    func() { l.changes(certificates("server"), l.forEachCluster("certs renew --all")...) },
+		rotate:   func() { l.changes(certificates("ca"), "certs rotate-ca --yes") },
+		setting:  l.changeQuota,
+		upgrade:  l.upgrade,
+		verify:   l.verify,
+		restore:  l.restore,
 	}[job]()
 }
 
@@ -36,19 +37,28 @@ func onMembers(script string) string {
 	return "for pid in $(" + memberProcess + "); do " + script + "; done"
 }
 
-// changes runs a command that must change every line that a script prints on the controllers.
-func (l *life) changes(script, command string) {
+// changes runs commands that must change every line that a script prints on the controllers.
+func (l *life) changes(script string, commands ...string) {
 	var before []string
 	for _, m := range l.controllers {
 		before = append(before, m.Must(script))
 	}
-	l.muster(command)
+	for _, command := range commands {
+		l.muster(command)
+	}
 	for i, m := range l.controllers {
 		after := m.Must(script)
 		if before[i] == "" || after == "" || slices.ContainsFunc(slices.Collect(strings.Lines(before[i])), func(line string) bool { return strings.Contains(after, line) }) {
-			l.fatalf("after muster %s, %s has %q, and had %q", command, m.Name, after, before[i])
+			l.fatalf("after muster %s, %s has %q, and had %q", commands[0], m.Name, after, before[i])
 		}
 	}
+}
+
+func (l *life) forEachCluster(command string) (all []string) {
+	for _, cluster := range l.clusters() {
+		all = append(all, command+" --cluster "+cluster)
+	}
+	return all
 }
 
 func (l *life) someControllers(count int) (chosen []*realhost.Host) {
@@ -63,16 +73,21 @@ func without(all, left []*realhost.Host) []*realhost.Host {
 }
 
 func (l *life) reboot() {
-	l.changes("cat /proc/sys/kernel/random/boot_id", "exec --rolling --yes -- 'systemctl reboot'")
+	l.changes("cat /proc/sys/kernel/random/boot_id", "exec --rolling --yes --cluster "+mainCluster+" -- 'systemctl reboot'")
 }
 
-// changeControllers is one edit of the inventory. In a stacked cluster the control plane moves
-// between the arrival of the new nodes and the departure of the old ones.
-func (l *life) changeControllers(arriving, leaving []*realhost.Host) {
-	if l.stacked && len(arriving) > 0 && len(leaving) > 0 {
+// move replaces all controllers. A stacked cluster needs two edits, between which its control plane moves.
+func (l *life) move(twoEdits bool) {
+	old, arriving := l.controllers, l.newControllers(len(l.controllers))
+	if twoEdits {
 		l.changeControllers(arriving, nil)
 		arriving = nil
 	}
+	l.changeControllers(arriving, old)
+}
+
+// changeControllers is one edit of the inventory.
+func (l *life) changeControllers(arriving, leaving []*realhost.Host) {
 	l.vacate(leaving)
 	l.controllers = slices.Concat(without(l.controllers, leaving), arriving)
 	l.listControllers()

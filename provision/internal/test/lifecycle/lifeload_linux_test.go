@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	writeInterval = 400 * time.Millisecond
+	writeInterval = 600 * time.Millisecond
 	configMaps    = "/api/v1/namespaces/default/configmaps"
 	events        = "/api/v1/namespaces/default/events"
 )

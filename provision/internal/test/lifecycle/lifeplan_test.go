@@ -43,21 +43,22 @@ func (l layout) values() []string {
 
 // The jobs of an administrator.
 const (
-	reboot  = "reboot"
-	grow    = "grow"
-	shrink  = "shrink"
-	remove  = "remove"
-	replace = "replace"
-	move    = "move"
-	renew   = "renew"
-	rotate  = "rotate"
-	setting = "setting"
-	upgrade = "upgrade"
-	verify  = "verify"
-	restore = "restore"
+	reboot   = "reboot"
+	grow     = "grow"
+	shrink   = "shrink"
+	remove   = "remove"
+	replace  = "replace"
+	move     = "move"
+	stepwise = "move-stepwise"
+	renew    = "renew"
+	rotate   = "rotate"
+	setting  = "setting"
+	upgrade  = "upgrade"
+	verify   = "verify"
+	restore  = "restore"
 )
 
-var allJobs = []string{reboot, grow, shrink, remove, replace, move, renew, rotate, setting, upgrade, verify, restore}
+var allJobs = []string{reboot, grow, shrink, remove, replace, move, stepwise, renew, rotate, setting, upgrade, verify, restore}
 
 // membersAfter returns 0 if a cluster of that size cannot do the job.
 func membersAfter(job string, members int) int {
