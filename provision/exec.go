@@ -24,6 +24,17 @@ type ExecOptions struct {
 	Stdin []byte
 }
 
+func (e ExecOptions) command() remote.Command {
+	command := remote.Command{Label: "run the command", Script: `"$@"`, Args: e.Command, AsLogin: e.AsLogin}
+	if len(e.Command) == 1 {
+		command.Script, command.Args = e.Command[0], nil
+	}
+	if e.Stdin != nil {
+		command.Stdin = bytes.NewReader(e.Stdin)
+	}
+	return command
+}
+
 // ExecResult is how a command went on one host.
 type ExecResult struct {
 	Host string `json:"host"`
@@ -38,6 +49,8 @@ type ExecResult struct {
 	// Hint says how to correct that.
 	Hint    string  `json:"hint,omitempty"`
 	Seconds float64 `json:"seconds"`
+	// Rebooted is set only by ExecRolling. A reboot can end a command before it has an exit status.
+	Rebooted bool `json:"rebooted,omitempty"`
 }
 
 // Exec runs a command on every host, and calls each, one call at a time, as
@@ -49,21 +62,13 @@ func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecO
 		return err
 	}
 	defer finish(r, o)
-	command := remote.Command{Label: "run the command", Script: `"$@"`, Args: exec.Command, AsLogin: exec.AsLogin}
-	if len(exec.Command) == 1 {
-		command.Script, command.Args = exec.Command[0], nil
-	}
 	var telling sync.Mutex
 	slots := make(chan struct{}, o.Concurrency)
 	var wg sync.WaitGroup
 	for _, h := range r.Hosts {
 		wg.Go(func() {
 			slots <- struct{}{}
-			command := command
-			if exec.Stdin != nil {
-				command.Stdin = bytes.NewReader(exec.Stdin)
-			}
-			result := execOn(ctx, h, command)
+			result := execOn(ctx, h, exec.command())
 			<-slots
 			telling.Lock()
 			defer telling.Unlock()
@@ -76,15 +81,17 @@ func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecO
 
 func execOn(ctx context.Context, h *engine.Host, command remote.Command) ExecResult {
 	out := ExecResult{Host: h.Name, ExitStatus: -1}
-	if err := engine.Connect(ctx, h); err != nil {
-		out.Error, out.Hint = err.Error(), hint.Of(err)
-		return out
+	if h.Remote == nil {
+		if err := engine.Connect(ctx, h); err != nil {
+			out.Error, out.Hint = err.Error(), hint.Of(err)
+			return out
+		}
 	}
 	if p := h.Remote.Privilege(); p.Problem != "" && !command.AsLogin {
 		out.Error, out.Hint = p.User+" cannot become root without a password ("+p.Problem+")", "allow sudo without a password, or pass --as-login"
 		return out
 	}
-	command.Functions = "PATH=$PATH:" + cmp.Or(h.Server.ProgramDir, desired.OtherProgramDir) + "\n"
+	command.Functions += "PATH=$PATH:" + cmp.Or(h.Server.ProgramDir, desired.OtherProgramDir) + "\n"
 	result, err := h.Remote.Run(ctx, command)
 	out.Seconds = result.Elapsed.Seconds()
 	var failed *remote.CommandError

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -19,7 +20,8 @@ import (
 
 type execFlags struct {
 	provision.ExecOptions
-	raw, stdin bool
+	raw, stdin, rolling bool
+	returnTimeout       time.Duration
 }
 
 func newExecCommand(a *app) *cobra.Command {
@@ -38,13 +40,28 @@ Several arguments are a program and its arguments. A single argument is run by
 the shell:
 
     muster exec -- systemctl is-active musterd
-    muster exec controller-0 -- 'df -h /var/lib | tail -n 1'`,
+    muster exec controller-0 -- 'df -h /var/lib | tail -n 1'
+
+--rolling is for a command that reboots the host or restarts its member:
+
+    muster exec --rolling -- 'apt-get -y upgrade && reboot'
+
+It takes one host at a time, the leader last, and prints the output as it comes.
+It begins with a host only while the others keep the quorum and its member would
+start again. It goes on when that member has caught up and the kube-apiservers
+are ready. It also waits for a scheduled reboot, and for the processes and the
+units of systemd-run that the command has left behind. It stops at the first
+failure, and prints the command for the remaining hosts. It drains no node.
+Clusters of one file with the same pki.dir are taken together.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
 			if dash < 0 || dash == len(args) {
 				return usage.Error(errors.New("exec needs a command"), "put the command after --: muster exec [HOST...] -- COMMAND")
 			}
 			exec.Command = args[dash:]
+			if err := checkRollingFlags(cmd, exec); err != nil {
+				return err
+			}
 			return a.exec(cmd.Context(), flags, exec, args[:dash])
 		},
 	}
@@ -52,6 +69,9 @@ the shell:
 	f.BoolVar(&exec.AsLogin, "as-login", false, "run the command as the SSH user instead of root")
 	f.BoolVar(&exec.raw, "raw", false, "print the standard output without the name of the host")
 	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
+	f.BoolVar(&exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
+	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
+	f.BoolVarP(&flags.yes, "yes", "y", false, "with --rolling, accept that a cluster of one or two members pauses")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -63,6 +83,9 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	if err := flags.check(); err != nil {
 		return err
 	}
+	if exec.rolling {
+		return a.execRolling(ctx, flags, exec, hosts)
+	}
 	cluster, err := a.loadInventory()
 	if err != nil {
 		return err
@@ -70,13 +93,11 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	if cluster, err = provision.Select(withAPIServers(cluster, hosts), hosts); err != nil {
 		return usage.Error(err, listHosts)
 	}
-	if exec.stdin {
-		if exec.Stdin, err = io.ReadAll(a.in); err != nil {
-			return fmt.Errorf("read the standard input: %w", err)
-		}
+	if err := exec.readStdin(a.in); err != nil {
+		return err
 	}
 	names := hostNames(cluster)
-	width := len(slices.MaxFunc(names, func(a, b string) int { return len(a) - len(b) }))
+	width := longest(names)
 	results := make([]provision.ExecResult, len(names))
 	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, func(r provision.ExecResult) {
 		results[slices.Index(names, r.Host)] = r
@@ -105,6 +126,20 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 		return fmt.Errorf("%w on %s", errExecFailed, strings.Join(failed, ", "))
 	}
 	return nil
+}
+
+func (e *execFlags) readStdin(in io.Reader) (err error) {
+	if !e.stdin {
+		return nil
+	}
+	if e.Stdin, err = io.ReadAll(in); err != nil {
+		return fmt.Errorf("read the standard input: %w", err)
+	}
+	return nil
+}
+
+func longest(names []string) int {
+	return len(slices.MaxFunc(names, func(a, b string) int { return len(a) - len(b) }))
 }
 
 // withAPIServers returns the cluster with the named machines of kubernetes.apiservers as further hosts.

@@ -22,11 +22,15 @@ func (a *app) loadInventory(opts ...inventory.Option) (*inventory.Cluster, error
 		return nil, err
 	}
 	if len(clusters) > 1 {
-		return nil, usage.Error(
-			fmt.Errorf("this command works on one cluster, but the inventory has %d: %s", len(clusters), strings.Join(inventories.Names(clusters), ", ")),
-			"choose one, for example --cluster "+clusters[0].Name)
+		return nil, errSeveralClusters(clusters)
 	}
 	return clusters[0], nil
+}
+
+func errSeveralClusters(clusters []*inventory.Cluster) error {
+	return usage.Error(
+		fmt.Errorf("this command works on one cluster, but the inventory has %d: %s", len(clusters), strings.Join(inventories.Names(clusters), ", ")),
+		"choose one, for example --cluster "+clusters[0].Name)
 }
 
 // loadInventories reads the clusters selected by --file and --cluster, at least

@@ -19,6 +19,8 @@ type Command struct {
 	// here, use Stdin.
 	Args  []string
 	Stdin io.Reader
+	// Stdout and Stderr, unless they are nil, get all output of Run as it comes. Their errors are ignored.
+	Stdout, Stderr io.Writer
 	// AsLogin runs the script as the user logged in rather than as root.
 	AsLogin bool
 }
@@ -34,7 +36,7 @@ type Result struct {
 // CommandError is a command that ran and failed, or whose connection was lost.
 type CommandError struct {
 	Host    string
-	Command Command // without Stdin
+	Command Command // without Stdin, Stdout and Stderr
 	// ExitStatus is -1 when the host did not report one.
 	ExitStatus int
 	Stdout     string

@@ -105,7 +105,7 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 	stop := context.AfterFunc(ctx, func() { _ = session.Close() })
 	defer stop()
 
-	var stdout, stderr output
+	stdout, stderr := output{live: c.Stdout}, output{live: c.Stderr}
 	session.Stdin, session.Stdout, session.Stderr = c.Stdin, &stdout, &stderr
 	ended := make(chan error, 1)
 	go func() { ended <- session.Run(c.line(h.privilege.Become)) }()
@@ -197,7 +197,7 @@ func killed(err error) bool {
 }
 
 func (h *Host) commandError(ctx context.Context, c Command, err error, stdout, stderr string) *CommandError {
-	c.Stdin = nil
+	c.Stdin, c.Stdout, c.Stderr = nil, nil, nil
 	out := &CommandError{Host: h.name, Command: c, ExitStatus: -1, Stdout: stdout, Stderr: stderr}
 	var exit *ssh.ExitError
 	switch {

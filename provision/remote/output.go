@@ -12,6 +12,7 @@ type output struct {
 	b     bytes.Buffer
 	begun bool
 	lost  int64
+	live  io.Writer
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -31,6 +32,9 @@ func (o *output) Write(p []byte) (int, error) {
 		p = bytes.Clone(o.b.Bytes()[searched+i+len(begun):])
 		o.b.Reset()
 		o.begun = true
+	}
+	if o.live != nil {
+		_, _ = o.live.Write(p) // a closed terminal must not end the script
 	}
 	n, _ := o.b.Write(p[:min(len(p), max(0, OutputLimit-o.b.Len()))]) // never fails
 	o.lost += int64(len(p) - n)

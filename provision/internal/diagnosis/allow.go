@@ -22,6 +22,8 @@ const (
 	Heal
 	// Salvage stops all members to build the cluster again from the data of one.
 	Salvage
+	// Reboot takes a host away, whose member must then start by itself.
+	Reboot
 )
 
 // Operation is an action on the members or the hosts with some names.
@@ -61,6 +63,8 @@ func Allow(op Operation, o Observation) error {
 		}
 	case Salvage:
 		return d.maySalvage()
+	case Reboot:
+		return d.mayReboot(op.Names[0])
 	}
 	return nil
 }
@@ -85,6 +89,23 @@ func (d *diagnosis) mayInterrupt(op Operation) error {
 		cause += "; " + risked[0] + ": " + problem
 	}
 	return &Refusal{cause, "run muster status, and the same command again when the members answer; if a member hangs, stop it on its host first"}
+}
+
+// mayReboot leaves the quorum to the step that takes the member away, which waits for it.
+func (d *diagnosis) mayReboot(name string) error {
+	found := Of(d.Observation)
+	if f, outdated := found.With(MembersDiffer).First(); outdated && len(d.Outsiders) > 0 { // it hides the findings about the hosts
+		return &Refusal{f.What, f.Remedy}
+	}
+	if f, fragile := found.Having(NoRestart).About(name); fragile {
+		return &Refusal{name + ": " + f.What, f.Remedy}
+	}
+	for _, g := range d.Gaps {
+		if g.Where == name && (g.Topic == HostState || g.Topic == UnitSettings) {
+			return &Refusal{"it is not known whether the member would start again: " + g.String(), status.run()}
+		}
+	}
+	return nil
 }
 
 func (d *diagnosis) mayLeaveOut(left []string) error {

@@ -1,0 +1,287 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube"
+	"muster/provision/internal/observe"
+	"muster/provision/inventory"
+	"muster/provision/preflight"
+)
+
+// DefaultReturnTimeout is the default of RollingOptions.ReturnTimeout. A server can take minutes to test its memory.
+const DefaultReturnTimeout = 20 * time.Minute
+
+// RollingOptions say how ExecRolling takes the hosts.
+type RollingOptions struct {
+	// Hosts are the names of controllers, and of machines under kubernetes.apiservers. None means all controllers.
+	Hosts []string
+	// Siblings makes the controllers of the sibling clusters count as such hosts, too.
+	Siblings bool
+	// ReturnTimeout bounds the wait for a host after the command has ended there.
+	ReturnTimeout time.Duration
+	// ConfirmPause is asked about a cluster that accepts no writes while one of its members is away. Nil to go on.
+	ConfirmPause func(cluster string, voters int) (bool, error)
+	// Output, unless it is nil, returns where the output of a host is written as it comes.
+	Output func(host string) (stdout, stderr io.Writer)
+}
+
+// RollingError is the failure that has ended ExecRolling.
+type RollingError struct {
+	Err error
+	// Remaining are the hosts on which the command has not succeeded.
+	Remaining []string
+}
+
+func (e *RollingError) Error() string { return e.Err.Error() }
+func (e *RollingError) Unwrap() error { return e.Err }
+
+// ExecRolling runs a command that may reboot a host or restart its member, on one host at a time. It goes on
+// when the members and kube-apiservers of that host work again, including those of sibling clusters. It calls
+// each for every host on which the command has run. The error of a run that began is a *RollingError.
+func ExecRolling(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecOptions, how RollingOptions, each func(ExecResult)) error {
+	o = o.withDefaults()
+	r := &rolling{exec: exec, how: how, each: each}
+	r.how.ReturnTimeout = cmp.Or(how.ReturnTimeout, DefaultReturnTimeout)
+	for _, c := range append([]*inventory.Cluster{cluster}, cluster.Siblings()...) {
+		s, err := begin("exec", c, o)
+		if err != nil {
+			return err
+		}
+		defer finish(s, o)
+		r.all = append(r.all, s)
+	}
+	if err := r.choose(); err != nil {
+		return err
+	}
+	err := r.all[0].Do(ctx, engine.Together("connect", r.connect), engine.Together("check", r.confirmPauses), engine.Together("run", r.run))
+	if errors.Is(err, ErrDeclined) {
+		return ErrDeclined
+	}
+	if err != nil {
+		return &RollingError{Err: withJournals(ctx, r.all[0].Run, err), Remaining: engine.Names(r.left)}
+	}
+	return nil
+}
+
+// rolling is a run of ExecRolling.
+type rolling struct {
+	exec ExecOptions
+	how  RollingOptions
+	each func(ExecResult)
+	// all has the cluster, and then its siblings that have a member on one of the machines.
+	all []*converge.State
+	// left are the machines on which the command has yet to succeed.
+	left []*engine.Host
+}
+
+// seat is a member on a machine.
+type seat struct {
+	*converge.State
+	host *engine.Host
+}
+
+// seats returns the members that a machine has.
+func (r *rolling) seats(machine *engine.Host) (seats []seat) {
+	for _, s := range r.all {
+		if c, found := s.Cluster.Controller(inventory.APIServer{Address: machine.Address, SSH: machine.SSH}); found {
+			for _, h := range slices.Concat(s.Hosts, s.Absent) {
+				if h.Name == c.Name {
+					seats = append(seats, seat{s, h})
+				}
+			}
+		}
+	}
+	return seats
+}
+
+func (r *rolling) seatsLeft() (seats []seat) {
+	for _, machine := range r.left {
+		seats = append(seats, r.seats(machine)...)
+	}
+	return seats
+}
+
+func (r *rolling) choose() error {
+	var controllers []*engine.Host
+	for i, s := range r.all {
+		if i == 0 || r.how.Siblings {
+			controllers = append(controllers, s.Hosts...)
+		}
+	}
+	names := r.how.Hosts
+	if len(names) == 0 {
+		names = engine.Names(controllers)
+	}
+	machines := slices.Concat(controllers, r.all[0].APIServers)
+	for _, name := range names {
+		at := slices.IndexFunc(machines, func(h *engine.Host) bool { return h.Name == name })
+		if at < 0 {
+			return fmt.Errorf("there is no host %q in cluster %s", name, r.all[0].Cluster.Name)
+		}
+		h := machines[at]
+		if seats := r.seats(h); len(seats) > 0 {
+			h = seats[0].host
+		}
+		if !slices.Contains(r.left, h) {
+			r.left = append(r.left, h)
+		}
+	}
+	seats := r.seatsLeft()
+	r.all = append(r.all[:1:1], slices.DeleteFunc(slices.Clone(r.all[1:]), func(sibling *converge.State) bool {
+		return !slices.ContainsFunc(seats, func(one seat) bool { return one.State == sibling })
+	})...)
+	return nil
+}
+
+// connect locks and reads the hosts. It leaves out those that are away and are not to run the command.
+func (r *rolling) connect(ctx context.Context) error {
+	seats := r.seatsLeft()
+	for _, s := range r.all {
+		ca, client, err := s.PKI.OpenClient()
+		if err != nil {
+			return engine.Local(err)
+		}
+		s.Members.CA, s.Members.Client = ca, client
+		var failed engine.Errors
+		errors.As(s.On(s.Hosts, func(h *engine.Host) error { return engine.Connect(ctx, h) }), &failed)
+		for _, e := range failed {
+			h := s.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
+			if slices.Contains(seats, seat{s, h}) || len(failed) == len(s.Cluster.Hosts) {
+				return failed
+			}
+			s.LeaveOut(h, fmt.Sprintf("this host cannot be reached: %v", e.Err))
+		}
+		if err := s.Lock(ctx); err != nil {
+			return err
+		}
+		if err := s.On(s.Hosts, func(h *engine.Host) error { return converge.Glance(ctx, h) }); err != nil {
+			return err
+		}
+	}
+	return r.all[0].On(r.left, func(h *engine.Host) error {
+		if h.Remote == nil {
+			if err := engine.Connect(ctx, h); err != nil {
+				return err
+			}
+		}
+		found, err := preflight.Examiner{Run: r.all[0].Run, Store: r.all[0].PKI}.Examine([]*engine.Host{h}, preflight.Privilege)
+		if err != nil {
+			return err
+		}
+		return found.OrNil()
+	})
+}
+
+func (r *rolling) confirmPauses(ctx context.Context) error {
+	const fragile = 2
+	seats := r.seatsLeft()
+	for _, s := range r.all {
+		if !slices.ContainsFunc(seats, func(one seat) bool { return one.State == s }) {
+			continue
+		}
+		voters := len(observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true}).Voters)
+		if s.Findings = s.Seen.Findings; voters > fragile || r.how.ConfirmPause == nil {
+			continue
+		}
+		if err := refuseOtherCluster(s); err != nil {
+			return err
+		}
+		if ok, err := r.how.ConfirmPause(s.Cluster.Name, voters); err != nil {
+			return engine.Local(err)
+		} else if !ok {
+			return ErrDeclined
+		}
+	}
+	return nil
+}
+
+func (r *rolling) run(ctx context.Context) error {
+	for total := len(r.left); len(r.left) > 0; {
+		machine, err := r.next(ctx)
+		if err != nil {
+			return err
+		}
+		working, err := r.prepare(ctx, machine)
+		if err != nil {
+			return engine.OnHost(machine.Name, err)
+		}
+		machine.Note(fmt.Sprintf("running the command (host %d of %d)", total-len(r.left)+1, total))
+		t := &turn{rolling: r, machine: machine, working: working}
+		if err := t.take(ctx); err != nil {
+			return engine.OnHost(machine.Name, err)
+		}
+	}
+	return nil
+}
+
+// next returns a machine whose member is down, which costs no quorum, or else one without a leader.
+func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
+	rank := map[*engine.Host]int{}
+	for _, s := range r.all {
+		c, err := s.Members.Converse()
+		if err != nil {
+			return nil, err
+		}
+		views := c.AskAll(ctx).Views
+		c.Close()
+		for _, machine := range r.left {
+			for _, one := range r.seats(machine) {
+				switch v := views[one.host.Name]; {
+				case one.State != s:
+				case v.Leader == 0:
+					rank[machine] -= 2 * len(r.all)
+				case v.Leader == v.MemberID && s == r.all[0]:
+					rank[machine] += len(r.all)
+				case v.Leader == v.MemberID:
+					rank[machine]++
+				}
+			}
+		}
+	}
+	return slices.MinFunc(r.left, func(a, b *engine.Host) int { return rank[a] - rank[b] }), nil
+}
+
+// prepare returns when the clusters can do without a machine.
+func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
+	seats := r.seats(machine)
+	for _, one := range seats {
+		one.Findings = observe.Run(ctx, one.State, observe.Options{Fitness: true, Undecided: true}).Findings
+		if err := refuseOtherCluster(one.State); err != nil {
+			return kube.Working{}, err
+		}
+		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Seen.Observation); err != nil {
+			return kube.Working{}, engine.Local(err)
+		}
+	}
+	working, err := r.all[0].ControlPlane().BeforeOutage(ctx, machine)
+	if err != nil {
+		return working, err
+	}
+	for _, one := range seats {
+		if err := one.prepareStop(ctx); err != nil {
+			return working, engine.Local(hint.Add(err, cmp.Or(hint.Of(err), "run muster status")))
+		}
+	}
+	return working, nil
+}
+
+func (s seat) prepareStop(ctx context.Context) error {
+	c, err := s.Members.Converse()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.PrepareStop(ctx, s.host)
+	return err
+}

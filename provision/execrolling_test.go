@@ -1,0 +1,102 @@
+package provision
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision/engine"
+)
+
+func (l *lab) execRolling(command string, how RollingOptions) (results []ExecResult, err error) {
+	l.events.reset()
+	err = ExecRolling(l.context(), l.cluster, l.opts, ExecOptions{Command: []string{command}}, how, func(r ExecResult) { results = append(results, r) })
+	return results, err
+}
+
+// onWrite calls a function for the output of a command, while that runs.
+type onWrite func(text string)
+
+func (f onWrite) Write(p []byte) (int, error) {
+	f(string(p))
+	return len(p), nil
+}
+
+func TestExecRolling(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	all := []string{"controller-0", "controller-1", "controller-2"}
+	stops := func(t *testing.T, command string, how RollingOptions, cause string, ran int, remaining ...string) {
+		t.Helper()
+		results, err := l.execRolling(command, how)
+		var stopped *RollingError
+		if !errors.As(err, &stopped) || !strings.Contains(err.Error(), cause) || len(results) != ran || !slices.Equal(stopped.Remaining, remaining) {
+			t.Fatalf("got %v after %+v, want %q; %+v", err, results, cause, stopped)
+		}
+	}
+	l.row("reboots under load", func(t *testing.T) {
+		w := l.startCounter(0, 1, 2)
+		var locked error
+		how := RollingOptions{Output: func(host string) (io.Writer, io.Writer) {
+			return onWrite(func(string) { // the command waits for this, so its output has come before its end
+				_, locked = Apply(l.context(), l.cluster, l.opts)
+				_ = os.WriteFile(l.hosts[slices.Index(all, host)].Path("/run/go"), nil, 0o600)
+			}), nil
+		}}
+		results, err := l.execRolling("echo begun; until [ -e /run/go ]; do sleep 0.1; done; reboot", how)
+		if err != nil {
+			l.fatal(err)
+		}
+		w.mustHaveAll(0)
+		if len(results) != len(all) || slices.ContainsFunc(results, func(r ExecResult) bool { return !r.Rebooted }) || !errors.Is(locked, engine.ErrLocked) {
+			t.Errorf("got %+v, and apply meanwhile: %v", results, locked)
+		}
+		handovers := slices.DeleteFunc(l.events.texts(engine.Note), func(text string) bool { return !strings.Contains(text, "transferred the leadership") })
+		if len(handovers) != 1 || !strings.HasPrefix(handovers[0], results[2].Host) {
+			t.Errorf("the last host is %s, and the handovers are %q", results[2].Host, handovers)
+		}
+	})
+	l.row("the command fails", func(t *testing.T) {
+		stops(t, "exit 3", RollingOptions{}, "exit status 3", 1, all...)
+	})
+	l.row("a member would not start again", func(t *testing.T) {
+		l.console(l.hosts[1], "systemctl disable musterd")
+		defer l.console(l.hosts[1], "systemctl enable musterd")
+		stops(t, "reboot", RollingOptions{Hosts: all[1:2]}, "controller-1", 0, all[1])
+	})
+	l.row("a reboot is scheduled", func(t *testing.T) {
+		defer os.RemoveAll(filepath.Dir(l.hosts[0].Path("/run/systemd/shutdown/scheduled")))
+		stops(t, "mkdir -p /run/systemd/shutdown; echo USEC=1 >/run/systemd/shutdown/scheduled", RollingOptions{Hosts: all[:1], ReturnTimeout: time.Millisecond}, "reboot is scheduled", 1)
+	})
+	change(t, &l.opts.ReadyTimeout, 3*time.Second)
+	l.row("the member stays down", func(t *testing.T) {
+		stops(t, "systemctl stop musterd", RollingOptions{Hosts: all[:1]}, "is inactive", 1)
+	})
+	l.row("the others have no quorum", func(t *testing.T) {
+		stops(t, "reboot", RollingOptions{Hosts: all[1:2]}, "would leave 1 healthy voting members", 0, all[1])
+	})
+	l.opts.ReadyTimeout = 30 * time.Second
+	l.row("the host whose member is down comes first", func(t *testing.T) {
+		if results, err := l.execRolling("systemctl start musterd", RollingOptions{Hosts: []string{all[1], all[0]}}); err != nil || results[0].Host != all[0] {
+			t.Errorf("got %+v, %v", results, err)
+		}
+	})
+}
+
+func TestExecRollingAsksAboutAPause(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	for _, agrees := range []bool{false, true} {
+		results, err := l.execRolling("reboot", RollingOptions{ConfirmPause: func(_ string, voters int) (bool, error) { return agrees && voters == 1, nil }})
+		if errors.Is(err, ErrDeclined) == agrees || agrees && (err != nil || !results[0].Rebooted) || !agrees && len(results) > 0 {
+			t.Errorf("agreed %t: %+v, %v", agrees, results, err)
+		}
+	}
+}
