@@ -68,7 +68,12 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("move data", s.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	restart := controlPlaneSteps(s, func(ctx context.Context) error { return s.ControlPlane().RestartPlanned(ctx, s.Plan.Changes) })
+	restart := controlPlaneSteps(s, func(ctx context.Context) error {
+		if err := s.ControlPlane().Follow(ctx, s.Plan.Changes); err != nil {
+			return err
+		}
+		return s.ControlPlane().RestartPlanned(ctx, s.Plan.Changes)
+	})
 	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
 }
 
@@ -129,6 +134,8 @@ type Report struct {
 	Status  Status
 	// Open is what a cluster that this run has created still needs before it is left alone.
 	Open []Finding
+	// Endpoints are the client URLs of the members, if this run has changed them.
+	Endpoints []string
 }
 
 // Apply makes the hosts what the inventory says and verifies the cluster they
@@ -192,7 +199,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	s.Replaces = replaces
 	creates, show := false, o.Show
 	o.Show = func(p *plan.Plan) { // before the first change
-		if creates = len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
+		if creates = len(s.ControlPlane().Members.Leaving)+len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
 			show(p)
 		}
 	}
@@ -215,9 +222,15 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	report = &Report{Status: verified(ctx, s)}
 	if creates {
 		report.Open = findingsOf(doctor.OpenPoints(cluster, report.Status.Members[0].CertificateExpires, RenewalAdvice(cluster)))
+	} else if len(s.ControlPlane().Members.Leaving) > 0 || len(replaces) == 0 && slices.ContainsFunc(s.Plan.Changes, isPromotion) {
+		for _, h := range cluster.Hosts {
+			report.Endpoints = append(report.Endpoints, h.ClientURL())
+		}
 	}
 	return report, s.Changes(), nil
 }
+
+func isPromotion(c plan.Change) bool { return c.Kind == plan.Member && c.Action == plan.Promote }
 
 // finish runs the hooks after an operation and closes its connections. The operation is over:
 // a connection that does not close cleanly is only logged.

@@ -22,7 +22,7 @@ var ErrExisted = errors.New("apply would create an empty cluster")
 
 // bare reports whether no host has, or is known to have had, a member.
 func bare(s *converge.State) bool {
-	return len(s.Replaces) == 0 && !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+	return len(s.Replaces)+len(s.Members.Former) == 0 && !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		return h.Facts.Data == observed.DataFilled || h.Facts.Unit.Running() || h.Facts.Record.ClusterID != ""
 	})
 }

@@ -18,7 +18,10 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 	var seen *evidence.Result
 	return []engine.Step{
 		engine.Together("survey", func(ctx context.Context) error {
-			seen = findCauses(ctx, s)
+			s.Members.Former = nil
+			if seen = findCauses(ctx, s); !o.NewCluster && len(s.Replaces) == 0 && seen.Original != nil && seen.Original.Moves {
+				return surveyMove(ctx, s, seen)
+			}
 			if err := refuseOtherCluster(s); err != nil {
 				return withFindingFix(s, err)
 			}

@@ -157,7 +157,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 	}
 	reset.tellKept(r)
 	s.Note(func(e *workstation.Ledger) {
-		e.Members = slices.DeleteFunc(e.Members, func(m workstation.Member) bool { return m.Name == host })
+		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
 	})
 	return r.Changes(), nil
 }

@@ -11,6 +11,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/inventory"
@@ -91,7 +92,11 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.Together("deliver", deliverIfPossible(s.State)),
 		// A component that fails must not leave the restore unfinished.
 		engine.Together(kube.Step, func(ctx context.Context) error {
-			outcome := s.ControlPlane().DropCaches(ctx)
+			plane := s.ControlPlane()
+			for _, url := range s.Moves().Gone {
+				plane.Members.Leaving = append(plane.Members.Leaving, evidence.HostAt("", url))
+			}
+			outcome := plane.DropCaches(ctx)
 			outcome.Left = append(restarts.Left, outcome.Left...)
 			*restarts = ControlPlane(outcome)
 			return ctx.Err()

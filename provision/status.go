@@ -34,6 +34,39 @@ type Status struct {
 	Problem string `json:"problem,omitempty"`
 	// Backups is missing if the inventory has no backup.
 	Backups *BackupStatus `json:"backups,omitempty"`
+	// APIServers are the kube-apiservers that muster has found. They are missing in the result of an operation.
+	APIServers []APIServerStatus `json:"apiServers,omitempty"`
+}
+
+// APIServerStatus says which members a kube-apiserver uses.
+type APIServerStatus struct {
+	Machine string `json:"machine"`
+	// StartedBy is "static pod", the name of a systemd unit, or empty.
+	StartedBy string `json:"startedBy,omitempty"`
+	// Ready is "yes", "no" or "unknown".
+	Ready string `json:"ready"`
+	// Members are the names of those in its list, and Others the remaining addresses there.
+	Members []string `json:"members"`
+	Others  []string `json:"others,omitempty"`
+}
+
+func apiServersOf(found []diagnosis.APIServer) (all []APIServerStatus) {
+	for _, a := range found {
+		one := APIServerStatus{Machine: a.Machine, StartedBy: a.Unit, Ready: "unknown", Members: append([]string{}, a.Members...), Others: a.Others}
+		if a.Pod || a.Waits {
+			one.StartedBy = "static pod"
+		}
+		switch {
+		case len(a.Members)+len(a.Others) == 0 && !a.Waits: // none runs on the machine
+			continue
+		case a.Ready:
+			one.Ready = "yes"
+		case a.NoStore || a.NoOverride || a.Waits:
+			one.Ready = "no"
+		}
+		all = append(all, one)
+	}
+	return all
 }
 
 // Verdict says whether clients can write now, and how many more members may fail.
@@ -121,7 +154,7 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
 	}
 	status.summarize(views, found.Disagreement)
-	status.Findings = findingsOf(found.Findings)
+	status.Findings, status.APIServers = findingsOf(found.Findings), apiServersOf(found.APIServers)
 	f, failed := found.Findings.First()
 	if failed && status.Healthy { // the members alone do not show it
 		status.Problem = f.What

@@ -16,7 +16,9 @@ type StatusPage struct {
 	Summary   string // one sentence
 	Problems  []string
 	Members   []PageMember
-	Usage     PageUsage
+	// APIServers are the kube-apiservers, with the members that they use.
+	APIServers []PageAPIServer
+	Usage      PageUsage
 	// Certificates are in the order in which they are to be read.
 	Certificates []PageCertificate
 	// Plan is what apply would change now, one line each; PlanSummary says how
@@ -37,6 +39,11 @@ type PageMember struct {
 	Healthy                                   bool
 	DB, Term, Index                           string
 	Certificate                               string
+}
+
+// PageAPIServer is one row of the kube-apiservers. Ready is "yes", "no" or "unknown".
+type PageAPIServer struct {
+	Machine, StartedBy, Ready, Uses string
 }
 
 // PageUsage is what fills the store. Shares are in percent.

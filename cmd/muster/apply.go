@@ -41,6 +41,9 @@ inventory, and resumes a run that failed or was killed.
 
   - New hosts join as learners and are promoted when they have caught up.
   - Members that are no longer in the inventory are removed from the cluster.
+    If it has only new hosts, the cluster moves to them.
+  - A kube-apiserver in a static pod gets the list of the members before any of
+    them leaves. For one in a systemd unit, apply prints the flag.
   - Members are restarted one at a time while the others keep the quorum, the
     leader last. If the first one does not start with the new files, it is
     rolled back.
@@ -128,6 +131,9 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		printMembers(w, report.Status)
 		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
+		if len(report.Endpoints) > 0 {
+			fmt.Fprint(w, "\n"+a.advice.Complete(followersText(report.Endpoints)))
+		}
 		if len(report.Open) > 0 {
 			fmt.Fprint(w, "\n"+openText(report.Open))
 		}
@@ -138,11 +144,23 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 type appliedResult struct {
 	applyResult
 	Open []provision.Finding `json:"open,omitempty"`
+	// Endpoints are the client URLs of the members, if the run has changed them.
+	Endpoints []string `json:"endpoints,omitempty"`
 }
 
 func newAppliedResult(advice paste.Completer, r *provision.Report) appliedResult {
 	completeFindings(advice, r.Open)
-	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open}
+	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints}
+}
+
+// followersText names what has the addresses of the members, and is not changed by muster.
+func followersText(endpoints []string) string {
+	if len(endpoints) == 0 {
+		return ""
+	}
+	return "the members are now at " + strings.Join(endpoints, ",") + "; these must follow:\n" +
+		"  Prometheus: run muster monitoring DIR, and load its files\n" +
+		"  load balancers, DNS records, firewall rules, and clients that are not under kubernetes.apiservers\n"
 }
 
 func openText(open []provision.Finding) string {

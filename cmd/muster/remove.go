@@ -22,7 +22,8 @@ func newRemoveCommand(a *app) *cobra.Command {
 		Long: `remove transfers the leadership if the member of the host has it, removes the member
 from the cluster, and then removes the server, its unit and its certificates from
 the host. It lists what it will remove and asks for confirmation. Nothing is changed
-if the other members would lose the quorum.
+if the other members would lose the quorum, or a kube-apiserver its last member.
+A kube-apiserver in a static pod first gets the list of the other members.
 
 The data stays on the host unless --data is given. Scheduled snapshots stay even then: remove
 names them, and the command that deletes them. Remove the host from the inventory
@@ -66,7 +67,14 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s", host, cluster.Name, stays.text(), keepNames(cluster, host)))
+	var endpoints []string
+	for _, h := range cluster.Hosts {
+		if h.Name != host {
+			endpoints = append(endpoints, h.ClientURL())
+		}
+	}
+	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s%[5]s",
+		host, cluster.Name, stays.text(), keepNames(cluster, host), a.advice.Complete(keepHostKey(cluster, host)+followersText(endpoints))))
 }
 
 // keepNames warns of the hosts that may be named after their position, which the removal of an entry would change.
@@ -82,4 +90,14 @@ func keepNames(cluster *inventory.Cluster, removed string) (text string) {
 		return ""
 	}
 	return "the later entries must keep their names, so write these if they have none:\n" + text
+}
+
+// keepHostKey warns if the entry of a kube-apiserver has its SSH settings from the entry that is to be deleted.
+func keepHostKey(cluster *inventory.Cluster, removed string) string {
+	for _, a := range cluster.APIServers() {
+		if h, found := cluster.Controller(a); found && h.Name == removed && h.SSH.HostKey != "" {
+			return "then run muster trust: the machine stays under kubernetes.apiservers, and its host key may be only in the deleted entry\n"
+		}
+	}
+	return ""
 }

@@ -207,7 +207,8 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 // restartsText lists the restarts of the control plane before the confirmation.
 func restartsText(cluster *inventory.Cluster) string {
 	if machines := controlPlaneNames(cluster); machines != "" {
-		return "afterwards muster restarts the kube-apiserver, kube-controller-manager and kube-scheduler of this cluster, one at a time, on " + machines + "\n"
+		return "afterwards muster restarts the kube-apiserver, kube-controller-manager and kube-scheduler of this cluster, one at a time, on " + machines + "\n" +
+			"a kube-apiserver in a static pod gets the hosts of the inventory, if its list has other members\n"
 	}
 	return ""
 }
@@ -228,7 +229,7 @@ func movesText(m restore.Moves) string {
 		fmt.Fprintf(&b, "  %s (%s)\n", left.Name, left.ClientURL)
 	}
 	if len(m.Gone) > 0 {
-		fmt.Fprintf(&b, "every client that uses %s needs the new endpoints, also a kube-apiserver (--etcd-servers):\n  %s\n", strings.Join(m.Gone, " or "), strings.Join(m.Endpoints, ","))
+		fmt.Fprintf(&b, "every client that uses %s needs the new endpoints, also Prometheus (muster monitoring DIR) and a kube-apiserver that muster has not changed (--etcd-servers):\n  %s\n", strings.Join(m.Gone, " or "), strings.Join(m.Endpoints, ","))
 	}
 	return b.String()
 }

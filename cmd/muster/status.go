@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -37,8 +38,8 @@ and changes nothing on the hosts. For each problem it prints the cause and the n
 command. The exit code is 1 unless every member is healthy, all agree, and the
 backups of the inventory work. VERSION is the release of musterd, or of etcd.
 
--o wide adds the IDs and endpoints of the members, and the state of raft. -o yaml
-has the same content as -o json.
+-o wide adds the IDs and endpoints of the members, the state of raft, and the members
+that each kube-apiserver uses. -o yaml has the same content as -o json.
 
 --watch repeats the query, without the comparison of the keys, until it is
 interrupted. -o html writes a web page with the members, the output of muster top,
@@ -102,11 +103,23 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 	printVerdict(w, s)
 	fmt.Fprintf(w, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
 	printMemberTable(w, s, wide)
+	if wide && len(s.APIServers) > 0 {
+		t := newTable("KUBE-APISERVER", "STARTED BY", "READY", "USES")
+		for _, a := range s.APIServers {
+			t.AppendRow(table.Row{a.Machine, orDash(a.StartedBy), a.Ready, storesText(a)})
+		}
+		fmt.Fprintln(w)
+		printTable(w, t)
+	}
 	printUsage(w, s)
 	if text := backupText(s); text != "" {
 		fmt.Fprintln(w, text)
 	}
 	printProblems(w, s)
+}
+
+func storesText(a provision.APIServerStatus) string {
+	return orDash(strings.Join(slices.Concat(a.Members, a.Others), ", "))
 }
 
 func printVerdict(w io.Writer, s provision.Status) {

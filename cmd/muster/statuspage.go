@@ -33,6 +33,9 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 	for _, m := range status.Members {
 		page.Members = append(page.Members, pageMember(m, now))
 	}
+	for _, a := range status.APIServers {
+		page.APIServers = append(page.APIServers, templates.PageAPIServer{Machine: a.Machine, StartedBy: orDash(a.StartedBy), Ready: a.Ready, Uses: storesText(a)})
+	}
 	page.Continuous = backupText(*status)
 	page.Usage = a.pageUsage(ctx, cluster)
 	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))

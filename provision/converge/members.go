@@ -42,7 +42,16 @@ func (s roller) checkPruned(members plan.Members) error {
 // ChangeMembers makes the changes of the members that the plan lists, and then the restarts that Roll
 // has left until a new member votes.
 func (s *State) ChangeMembers(ctx context.Context) error {
-	if err := s.roller().changer().Complete(ctx); err != nil || !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Role == engine.Rolls }) {
+	changer, prepared := s.roller().changer(), false
+	changer.Allow = func(move plan.Move) error {
+		err := s.roller().allow(move)
+		if err != nil || prepared || s.Plan == nil || move.Action != plan.Remove || !move.Alive {
+			return err
+		}
+		prepared = true
+		return s.roller().beforeRemoval(ctx)
+	}
+	if err := changer.Complete(ctx); err != nil || !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Role == engine.Rolls }) {
 		return err
 	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role.New() }) { // it has joined in an earlier run

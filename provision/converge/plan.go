@@ -54,6 +54,11 @@ func (s *State) MakePlan(ctx context.Context) error {
 		p.Changes = append(p.Changes, a.Planned...)
 	}
 	p.Changes = append(p.Changes, s.planner().planControlPlane(ctx, p.Changes)...)
+	for _, c := range p.Changes { // the manifest of a kube-apiserver that has its certificates from another cluster
+		if c.Host != "" && !slices.Contains(p.Hosts, c.Host) {
+			p.Hosts = append(p.Hosts, c.Host)
+		}
+	}
 	s.planner().markShared(p)
 	moves, err := s.planner().planMoves()
 	if err != nil {

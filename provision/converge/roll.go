@@ -73,6 +73,9 @@ func (s *State) Roll(ctx context.Context) error {
 		return err
 	}
 	for i, h := range c.LeaderLast(ctx, due) {
+		if err := s.roller().beforeRestart(ctx, h); err != nil {
+			return err
+		}
 		if err := s.roller().roll(ctx, c, h, i == 0); err != nil {
 			if i > 0 {
 				err = &StoppedError{error: err, Done: i, Left: len(due) - i}

@@ -45,8 +45,9 @@ type State struct {
 	Copy Copy
 
 	approved   *plan.Plan
-	wrongData  map[string]uint64 // IDs of the members to replace whose data is wrong, by host
-	toMake     []pki.Change      // certificates that do not exist yet
+	succession evidence.Succession // the members that the plan takes away
+	wrongData  map[string]uint64   // IDs of the members to replace whose data is wrong, by host
+	toMake     []pki.Change        // certificates that do not exist yet
 	bootstraps map[string]desired.Bootstrap
 	images     map[string]string // names of the container images, by host
 	// leftOut are the hosts that the run goes on without, and postponed those that its plan cannot bring up to date.

@@ -56,7 +56,7 @@ func (s *State) ConnectMembers(ctx context.Context) {
 // is to be renewed, so it uses the one in the directory.
 func (s surveyor) askRunning(ctx context.Context) error {
 	running := s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
-	if len(running) == 0 {
+	if len(running)+len(s.Members.Former) == 0 {
 		return nil
 	}
 	client, err := s.PKI.ValidClient()
@@ -64,7 +64,7 @@ func (s surveyor) askRunning(ctx context.Context) error {
 	case err == nil:
 		s.Members.Client = client
 		return s.Ask(ctx, running)
-	case len(s.Replaces) > 0:
+	case len(s.Replaces)+len(s.Members.Former) > 0:
 		return s.cannotAsk(err)
 	}
 	return nil // apply creates the certificate, and asks then
@@ -123,7 +123,7 @@ func hasBegun(h *engine.Host) bool {
 // founding returns what the founding members were told about the cluster; begun reports whether
 // one of them has started.
 func (s surveyor) founding() (b desired.Bootstrap, begun bool) {
-	b = desired.Founding(s.Cluster)
+	b, begun = desired.Founding(s.Cluster), len(s.Members.Former) > 0
 	for _, h := range s.Hosts {
 		if h.Facts.Record.ClusterID != "" {
 			begun = true

@@ -118,7 +118,7 @@ func (c *Conversation) do(ctx context.Context, what, sentence string, done func(
 		if done(now.Members) {
 			return nil
 		}
-		client, err := c.leaderClient(now)
+		client, err := c.leaderClient(ctx, now)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (c *Conversation) do(ctx context.Context, what, sentence string, done func(
 
 // leaderClient returns a client of a member that can change the members: the leader, if it is on
 // a host of the inventory.
-func (c *Conversation) leaderClient(now Roster) (*clientv3.Client, error) {
+func (c *Conversation) leaderClient(ctx context.Context, now Roster) (*clientv3.Client, error) {
 	var from *engine.Host
 	for _, h := range c.Hosts {
 		v, ok := now.Views[h.Name]
@@ -147,10 +147,13 @@ func (c *Conversation) leaderClient(now Roster) (*clientv3.Client, error) {
 			from = h
 		}
 	}
-	if from == nil {
-		return nil, errors.New("no voting member of the inventory answers")
+	if from != nil {
+		return c.ClientOf(from)
 	}
-	return c.ClientOf(from)
+	if url, _ := c.askFormer(ctx); url != "" {
+		return c.client(c.Hosts[0], url)
+	}
+	return nil, errors.New("no voting member of the inventory answers")
 }
 
 func (c *Conversation) add(ctx context.Context, h *engine.Host, move plan.Move) error {

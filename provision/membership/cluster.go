@@ -51,6 +51,9 @@ type Cluster struct {
 	Replaced []uint64
 	// KeepOthers leaves the members as they are that are on no host of the run.
 	KeepOthers bool
+	// Former are the client URLs of the members when the whole cluster moves to new hosts. They are
+	// asked through the first host, until a new member votes.
+	Former []string
 
 	saved bool // a snapshot was taken before the first member was disturbed
 }

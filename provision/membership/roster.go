@@ -90,16 +90,16 @@ func (c *Conversation) AskOthers(ctx context.Context, hosts []*engine.Host, know
 	}
 	answer := Roster{Views: views}
 	var from *engine.Host
-	for _, h := range hosts {
-		v, ok := views[h.Name]
-		if !ok || v.Leader == 0 || len(v.Members) == 0 {
-			continue
-		}
-		from, answer.Leader, answer.ClusterID = h, v.Leader, v.ClusterID
-		for _, m := range v.Members {
-			answer.Members = append(answer.Members, plan.Listed{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner, Replaced: slices.Contains(c.Replaced, m.ID), Ignored: c.isAbsent(m)})
-		}
-		break
+	var v member.View
+	if at := slices.IndexFunc(hosts, func(h *engine.Host) bool { return hasList(views[h.Name]) }); at >= 0 {
+		from, v = hosts[at], views[hosts[at].Name]
+	} else if len(c.Former) > 0 {
+		from = c.Hosts[0]
+		_, v = c.askFormer(ctx)
+	}
+	answer.Leader, answer.ClusterID = v.Leader, v.ClusterID
+	for _, m := range v.Members {
+		answer.Members = append(answer.Members, plan.Listed{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner, Replaced: slices.Contains(c.Replaced, m.ID), Ignored: c.isAbsent(m)})
 	}
 	var wg sync.WaitGroup
 	for i := range answer.Members {
@@ -115,6 +115,28 @@ func (c *Conversation) AskOthers(ctx context.Context, hosts []*engine.Host, know
 	}
 	wg.Wait()
 	return answer
+}
+
+func hasList(v member.View) bool { return v.Leader != 0 && len(v.Members) > 0 }
+
+// askFormer returns the first of Former that has a leader, and its view. The URL is empty if none has.
+func (c *Conversation) askFormer(ctx context.Context) (url string, _ member.View) {
+	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
+	defer cancel()
+	views := make([]member.View, len(c.Former))
+	answered := make(chan int, len(views))
+	for i, at := range c.Former {
+		go func() {
+			views[i], _ = ask(ctx, c, c.Hosts[0], at, member.Look) // the others may answer
+			answered <- i
+		}()
+	}
+	for range views {
+		if i := <-answered; hasList(views[i]) {
+			return c.Former[i], views[i]
+		}
+	}
+	return "", member.View{}
 }
 
 // isAbsent reports whether the operation leaves a listed member as it is.

@@ -62,7 +62,22 @@ func (c *Cluster) SaveFirst(ctx context.Context) error {
 // write that was acknowledged before. The recipient of the inventory encrypts it, unless the place
 // names a file without the suffix .age.
 func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Saved, error) {
-	return c.SaveFrom(ctx, place, c.sources(ctx)...)
+	sources := c.sources(ctx)
+	if len(sources) > 0 || len(c.Former) == 0 {
+		return c.SaveFrom(ctx, place, sources...)
+	}
+	conversation, err := c.Converse()
+	if err != nil {
+		return nil, err
+	}
+	url, _ := conversation.askFormer(ctx)
+	if url == "" {
+		return nil, ErrNoMember
+	}
+	through := c.Hosts[0] // its own member has not started
+	defer func(own string) { through.Serving.ClientURL = own }(through.Serving.ClientURL)
+	through.Serving.ClientURL = url
+	return c.SaveFrom(ctx, place, through)
 }
 
 // SaveFrom is Save with the hosts to ask, in their order.

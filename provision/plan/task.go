@@ -42,6 +42,8 @@ const (
 	MoveData
 	// RemoveLink gives the name of a tool back to the host's own program.
 	RemoveLink
+	// FollowMembers gives a kube-apiserver the addresses of the members, or tells the operator to.
+	FollowMembers
 )
 
 // IsOneOf reports whether the change has one of the tasks.

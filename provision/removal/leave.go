@@ -18,9 +18,13 @@ func (r *Removal) Leave(host string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		i := slices.IndexFunc(r.Hosts, func(h *engine.Host) bool { return h.Name == host })
 		h := r.Hosts[i]
+		r.Host = host
 		move, err := r.leaving(h)
 		if err != nil {
 			return engine.OnHost(host, err)
+		}
+		if err := r.releaseAPIServers(ctx, move); err != nil {
+			return err
 		}
 		if move != nil {
 			c, err := r.Members.Converse()
@@ -55,16 +59,15 @@ func (r *Removal) leaving(h *engine.Host) (*plan.Move, error) {
 	return &move, members.MayRemove(move)
 }
 
-// CheckLeaving refuses, before the operator is asked, a removal that would cost the quorum.
+// CheckLeaving refuses, before the operator is asked, a removal that would cost the quorum, or the last
+// member of a kube-apiserver.
 func (r *Removal) CheckLeaving(host string) func(context.Context) error {
-	return func(context.Context) error {
-		for _, h := range r.Hosts {
-			if h.Name == host {
-				if _, err := r.leaving(h); err != nil {
-					return engine.OnHost(host, err)
-				}
-			}
+	return func(ctx context.Context) error {
+		move, err := r.leaving(r.Only(func(h *engine.Host) bool { return h.Name == host })[0])
+		if err != nil {
+			return engine.OnHost(host, err)
 		}
-		return nil
+		r.Host = host
+		return r.checkAPIServers(ctx, move)
 	}
 }

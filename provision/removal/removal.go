@@ -36,6 +36,8 @@ type Removal struct {
 	copies map[string][]string // earlier data directories, by host
 	voters map[string]int      // members that stay in the cluster, by the host of a voter
 
+	lists []plan.Change // of the kube-apiservers
+
 	mu        sync.Mutex
 	leftovers map[string]leftovers // by host
 }
@@ -167,7 +169,7 @@ func (r *Removal) Preflight(context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The removal of one host neither connects to the machines of the kube-apiservers nor changes them.
+	// The removal of one host leaves the certificates on the machines of the kube-apiservers.
 	changed := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return r.Host != "" || a.Controller() != nil || a.OnlyCalls })
 	more, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(changed, preflight.Privilege)
 	if err != nil {
@@ -220,6 +222,11 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 		for _, a := range r.APIServers {
 			if paths := apiserver.Delivered(a, r.PKI); len(paths) > 0 {
 				removal[a.Name] = append(removal[a.Name], paths...)
+			}
+		}
+		for _, c := range r.lists {
+			if c.Action == plan.Update {
+				removal[r.Host] = append(removal[r.Host], fmt.Sprintf("its address from %s on %s (%s)", c.Name, c.Host, strings.Join(c.Details, "; ")))
 			}
 		}
 		if len(removal) == 0 {

@@ -24,6 +24,12 @@ type APIServer struct {
 	// Members are the names of those in its Flag, and Others the remaining addresses there.
 	Flag            string
 	Members, Others []string
+	// Instruction says how a person corrects its flags; empty if they are right. Follows reports that apply does it.
+	Instruction string `json:",omitzero"`
+	Follows     bool   `json:",omitzero"`
+	// Pod reports that the kubelet starts it, and Unit names the systemd unit that does.
+	Pod  bool   `json:",omitzero"`
+	Unit string `json:",omitzero"`
 	// NoStore reports that its check of etcd fails. NotReady is any other failure of its health check.
 	Ready, NoStore bool
 	// NoOverride reports that only its check of another cluster fails, such as that for events.
@@ -100,22 +106,24 @@ func (d *diagnosis) newFiles(a APIServer, f Finding) Finding {
 }
 
 func (d *diagnosis) apiServerEndpoints(a APIServer) (Finding, bool) {
-	var urls, faults []string
-	for _, h := range d.hosts {
-		urls = append(urls, h.ClientURL)
-	}
-	balanced, local := len(a.Members) == 0 && !a.NoStore, slices.Equal(a.Members, []string{a.Machine}) && len(a.Others) == 0
+	var faults []string
 	if lacking := d.only(func(h host) bool { return !slices.Contains(a.Members, h.Name) }); len(lacking) > 0 {
 		faults = append(faults, "lacks "+names(lacking, ", "))
 	}
 	if len(a.Others) > 0 {
 		faults = append(faults, "has "+strings.Join(a.Others, ", ")+", which the inventory does not know")
 	}
-	return Finding{
+	f := Finding{
 		Where: a.Machine, Code: APIServerOutdated, Warning: true, Needs: Inspection, Next: status,
-		What:   a.Flag + " of the kube-apiserver " + strings.Join(faults, ", and "),
-		Remedy: "enter " + strings.Join(urls, ",") + " in its unit or manifest, on one machine at a time",
-	}, len(faults) > 0 && !balanced && !local
+		What: a.Flag + " of the kube-apiserver " + strings.Join(faults, ", and "), Remedy: a.Instruction + ", on one machine at a time",
+	}
+	if len(faults) == 0 {
+		f.What = "--etcd-servers-overrides of the kube-apiserver has other members than the cluster"
+	}
+	if a.Follows {
+		f.Needs, f.Next, f.Remedy = "", apply, apply.run()+" to correct its manifest"
+	}
+	return f, a.Instruction != ""
 }
 
 func apiServerHealth(a APIServer) (Finding, bool) {

@@ -38,11 +38,12 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 		"old CA file":     {"problem apiserver-locked-out: apply", []accident{server(APIServer{Distrusts: true, Delivered: true})}},
 		"stale":           {"warning apiserver-outdated: apply", []accident{server(APIServer{Stale: true, Restartable: true})}},
 		"stale and out":   {"problem apiserver-locked-out: apply", []accident{server(APIServer{Stale: true, Restartable: true, NoStore: true})}},
-		"former member":   {"warning apiserver-outdated: status", []accident{server(APIServer{Members: []string{"a", "b"}, Others: []string{"x:2379"}})}},
-		"all gone":        {"problem apiserver-locked-out: status", []accident{server(APIServer{Others: []string{"x:2379"}, NoStore: true})}},
 		"load balancer":   {"", []accident{server(APIServer{Others: []string{"x:2379"}, Ready: true})}},
 		"its own member":  {"", []accident{server(APIServer{Members: []string{"a"}})}},
 		"no answer":       {"warning apiserver-not-ready: status", []accident{server(APIServer{NotReady: "timeout"})}},
+		"former member":   {"warning apiserver-outdated: status", []accident{server(APIServer{Members: []string{"a", "b"}, Others: []string{"x:2379"}, Instruction: "set it"})}},
+		"static pod":      {"warning apiserver-outdated: apply", []accident{server(APIServer{Members: []string{"a", "b"}, Instruction: "set it", Follows: true})}},
+		"all gone":        {"problem apiserver-locked-out: status", []accident{server(APIServer{Others: []string{"x:2379"}, NoStore: true, Instruction: "set it"})}},
 	} {
 		o := healthy(3)
 		for _, happen := range c.accidents {

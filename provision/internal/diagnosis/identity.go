@@ -28,6 +28,9 @@ func (d *diagnosis) otherClusters() bool {
 	case d.Original != nil:
 		f.What = fmt.Sprintf("no host of this inventory serves, but cluster %s runs on other machines: %s", d.Original.ClusterID, strings.Join(d.Original.Endpoints, ", "))
 		f.Remedy = "get the current inventory of that cluster; for a copy of it on these hosts, run muster restore with one of its backups"
+		if d.Original.Moves {
+			f.Remedy = "if that cluster is to move to these hosts, run muster apply; otherwise " + f.Remedy
+		}
 		// Without a ledger, only the operator knows which of the clusters in a shared place is meant.
 		for _, s := range ofKind(d.sources(""), Continuous) {
 			if s.Holds.Cluster != d.Original.ClusterID {

@@ -265,7 +265,7 @@ func table() []rule {
 				Fix:   "`certs renew`, `apply` or `doctor`, by the cause"},
 			{Code: APIServerOutdated,
 				Cause: "A kube-apiserver started before its CA file changed, or its `--etcd-servers` differs from the members. This is a warning.",
-				Fix:   "`apply`; correct the flag"},
+				Fix:   "`apply`; for a systemd unit, set the printed flag"},
 			{Code: APIServerNotReady,
 				Cause: "A kube-apiserver has no process, cannot use the cluster for its events, or is not ready for another reason. This is a warning.",
 				Fix:   "Read its log."},

@@ -51,6 +51,8 @@ type Stranger struct{ Name, ID string }
 type Original struct {
 	ClusterID string
 	Endpoints []string
+	// Moves reports that the inventory was that of the cluster, and got new hosts in the place of all members.
+	Moves bool `json:",omitzero"`
 }
 
 // Mismatch says why a host is not the member that the inventory describes, and what to do.

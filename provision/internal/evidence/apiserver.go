@@ -54,20 +54,28 @@ func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnos
 	if err != nil {
 		return nil, err
 	}
-	waits := false
+	next := diagnosis.APIServer{Machine: c.Name, Delivered: true}
 	for _, p := range machine.Processes {
 		switch {
 		case p.Name != APIServer:
 		case p.PID == "":
-			waits = true
+			next.Waits = true
+			named := p.Endpoints(owner.Cluster, c.Name)
+			next.Members, next.Others = named.Members, named.Others
+			if err := c.compareStores(ctx, host, owner, p, &next); err != nil {
+				return nil, err
+			}
 		default:
-			servers = append(servers, c.running(ctx, host, owner, p))
+			a := c.running(ctx, host, owner, p)
+			if err := c.compareStores(ctx, host, owner, p, &a); err != nil {
+				return nil, err
+			}
+			servers = append(servers, a)
 		}
 	}
 	if len(servers) > 0 {
 		return servers, nil
 	}
-	next := diagnosis.APIServer{Machine: c.Name, Waits: waits, Delivered: true}
 	ours, err := owner.PKI.Ours([]byte(machine.Delivered.Text))
 	if ours && !owner.IsCopy {
 		next.Client = certificateIn(machine.Delivered.Path, []byte(machine.Delivered.Text))
@@ -80,11 +88,8 @@ func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPla
 	a := diagnosis.APIServer{
 		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(),
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
-		Members: named.Members, Others: named.Others, Flag: "--etcd-servers",
+		Members: named.Members, Others: named.Others, Unit: p.Unit, Pod: p.Pod,
 		ServesUntil: Expiry([]byte(p.Serving.Text)),
-	}
-	if !main {
-		a.Flag += "-overrides"
 	}
 	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {
 		a.Distrusts = len(pki.NameCAs(trusted, []byte(p.CA.Text))) == len(pki.NameCAs(trusted))
@@ -100,4 +105,20 @@ func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPla
 		a.NotReady = err.Error()
 	}
 	return a
+}
+
+// compareStores notes how the lists of a kube-apiserver should change.
+func (c Caller) compareStores(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) error {
+	if a.Flag = "--" + serversFlag; len(owner.Cluster.Resources()) > 0 {
+		a.Flag = "--" + overridesFlag
+	}
+	members := Succession{Staying: owner.Cluster.Hosts}
+	stores, err := owner.ReadStores(ctx, host, c.Name, p, members)
+	if !stores.Outdated() && a.NoStore && len(a.Members) == 0 { // its load balancer fails, or the ledger lacks the former members
+		stores = stores.WithMembers(0, members)
+	}
+	if stores.Outdated() {
+		a.Instruction, a.Follows = stores.Instruction(), stores.Manifest != nil && !stores.Broken
+	}
+	return err
 }

@@ -1,10 +1,7 @@
 package evidence
 
 import (
-	"net"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -95,37 +92,18 @@ type ComponentEndpoints struct {
 
 // Endpoints needs the name of the machine in the inventory, to understand loopback addresses.
 func (p Component) Endpoints(cluster *inventory.Cluster, machine string) (e ComponentEndpoints) {
-	urls := p.values("etcd-servers")
-	if len(cluster.Resources()) > 0 {
-		urls = nil
-		for _, override := range p.values("etcd-servers-overrides") {
-			if resource, servers, _ := strings.Cut(override, "#"); slices.Contains(cluster.Resources(), strings.TrimPrefix(resource, "/")) {
-				urls = append(urls, strings.Split(servers, ";")...)
+	for _, l := range p.storeLists() {
+		if !l.IsFor(cluster) {
+			continue
+		}
+		l.findMembers(Succession{Staying: cluster.Hosts}, machine)
+		for _, s := range l.Have {
+			if s.Role == OtherStore {
+				e.Others = append(e.Others, s.Address())
+			} else if !slices.Contains(e.Members, s.Member.Name) {
+				e.Members = append(e.Members, s.Member.Name)
 			}
 		}
 	}
-	for _, text := range urls {
-		address := path.Base(text)
-		at := slices.IndexFunc(cluster.Hosts, func(h inventory.Host) bool { return isAddressOf(h, address, machine) })
-		if at < 0 {
-			e.Others = append(e.Others, address)
-		} else if name := cluster.Hosts[at].Name; !slices.Contains(e.Members, name) {
-			e.Members = append(e.Members, name)
-		}
-	}
 	return e
-}
-
-func isAddressOf(h inventory.Host, address, machine string) bool {
-	if address == path.Base(h.ClientURL()) {
-		return true
-	}
-	host, port, err := net.SplitHostPort(address)
-	if err != nil || port != strconv.Itoa(h.Server.ClientPort) {
-		return false
-	}
-	if host == "localhost" || net.ParseIP(host).IsLoopback() {
-		return h.Name == machine
-	}
-	return host == h.Address || host == h.Name || strings.HasPrefix(host, h.Name+".")
 }

@@ -92,7 +92,7 @@ func serverIn(kubeconfig string) string {
 // ControlPlane.Read. Behind a load balancer or an unknown name, the certificate identifies the
 // kube-apiserver. An error means that it is unknown.
 func (p Component) Uses(ctx context.Context, host *remote.Host, target string, servers []Component) (bool, error) {
-	return p.uses(target, servers, func() (*x509.Certificate, error) { return certificateAt(ctx, host, target) })
+	return p.uses(target, servers, func() (*x509.Certificate, error) { return CertificateAt(ctx, host, target) })
 }
 
 func (p Component) uses(target string, servers []Component, shown func() (*x509.Certificate, error)) (bool, error) {
@@ -128,7 +128,8 @@ func (p Component) listensAt(target, machine string) bool {
 	}
 }
 
-func certificateAt(ctx context.Context, host *remote.Host, address string) (*x509.Certificate, error) {
+// CertificateAt returns the certificate that a machine is shown at an address. Nobody has verified it.
+func CertificateAt(ctx context.Context, host *remote.Host, address string) (*x509.Certificate, error) {
 	ctx, cancel := within(ctx, host.Limit(askLimit))
 	defer cancel()
 	conn, err := host.DialContext(ctx, "tcp", address)

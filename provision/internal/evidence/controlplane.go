@@ -23,6 +23,9 @@ type ControlPlane struct {
 func (o ControlPlane) Read(ctx context.Context, host *remote.Host, name string) (ControlPlaneMachine, error) {
 	m, err := ReadComponents(ctx, host)
 	if err == nil {
+		err = fillWaiting(ctx, host, m.Processes)
+	}
+	if err == nil {
 		m.Processes, err = o.own(name, m.Processes)
 	}
 	m.InEngine = slices.DeleteFunc(m.InEngine, func(p Component) bool { return len(p.Endpoints(o.Cluster, name).Members) == 0 })
@@ -50,7 +53,7 @@ func (o ControlPlane) own(machine string, all []Component) (own []Component, err
 		if err != nil {
 			return nil, err
 		}
-		if len(p.Endpoints(o.Cluster, machine).Members) > 0 || !sharesCA && (trusts || p.PID == "") {
+		if len(p.Endpoints(o.Cluster, machine).Members) > 0 || !sharesCA && (trusts || p.PID == "") || len(o.Cluster.Resources()) > 0 && o.namesFormer(p) {
 			own = append(own, p)
 		} else {
 			here.foreign = append(here.foreign, p)

@@ -34,7 +34,7 @@ func (c *reader) findOriginal(ctx context.Context) (_ diagnosis.Original, unknow
 			known = append(known, diagnosis.Original{ClusterID: h.Facts.Value.ClusterID, Endpoints: []string{h.Clone.Value}})
 		}
 	}
-	known = append(known, diagnosis.Original{ClusterID: c.Ledger.Value.ClusterID, Endpoints: endpoints(c.Ledger.Value.Members)})
+	known = append(known, diagnosis.Original{ClusterID: c.Ledger.Value.ClusterID, Endpoints: endpoints(c.Ledger.Value.Members), Moves: c.replacesAllMembers()})
 	for _, span := range c.foreignEnds() {
 		known = append(known, originalOf(span))
 	}

@@ -22,6 +22,8 @@ const Step = "control plane"
 type Plane struct {
 	Run   *engine.Run
 	Owner evidence.ControlPlane
+	// Members are those that the kube-apiservers are to use.
+	Members evidence.Succession
 	// Patience is how long a component may take to become ready.
 	Patience time.Duration
 }
@@ -56,6 +58,8 @@ type component struct {
 	host *engine.Host
 	// open reports that its health check has answered before.
 	open bool
+	// flags are values that a new process must have.
+	flags map[string]string
 }
 
 func (c component) String() string { return "the " + c.Name + " on " + c.host.Name }

@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 )
 
@@ -33,7 +34,8 @@ func KubeadmOf(r *engine.Run) Kubeadm {
 	replacing := r.Only(func(h *engine.Host) bool {
 		return r.Cluster.Topology == inventory.Stacked || h.Facts.Adoption.Installer == string(found.Kubeadm)
 	})
-	return Kubeadm{slices.Concat(replacing, r.APIServers), useCluster(r.Cluster, len(replacing) > 0)}
+	known := evidence.ReadLedger(r.Cluster).Value
+	return Kubeadm{slices.Concat(replacing, r.APIServers), useCluster(r.Cluster, len(replacing) > 0, known.ClientURLs()...)}
 }
 
 // AdoptedKubeadm returns the configuration for a cluster that replaces kubeadm's etcd on the nodes.

@@ -60,10 +60,10 @@ type edit func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChang
 
 // useCluster makes kubeadm use the cluster as an external etcd. replacesLocal says that the cluster
 // has taken the place of kubeadm's etcd. Otherwise a local etcd is another cluster.
-func useCluster(c *inventory.Cluster, replacesLocal bool) edit {
+func useCluster(c *inventory.Cluster, replacesLocal bool, former ...string) edit {
 	return func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error) {
 		if etcd.External != nil {
-			return etcd.External.follow(c), nil
+			return etcd.External.follow(c, former), nil
 		}
 		if !replacesLocal {
 			return nil, nil
@@ -88,13 +88,14 @@ func useCluster(c *inventory.Cluster, replacesLocal bool) edit {
 	}
 }
 
-// follow updates a list that names members. Other lists, such as a load balancer, are the user's.
-func (e *external) follow(c *inventory.Cluster) *KubeadmChange {
+// follow updates a list that names members, or only former ones. Other lists, such as a load balancer, are the user's.
+func (e *external) follow(c *inventory.Cluster, former []string) *KubeadmChange {
+	isNew := func(url string) bool { return !slices.Contains(former, url) }
 	have, want := e.Endpoints, memberURLs(c)
 	switch {
 	case c.Topology == inventory.Stacked && len(have) == 1 && strings.HasPrefix(have[0], loopback):
 		want = Endpoints(c)
-	case !slices.ContainsFunc(have, func(url string) bool { return slices.Contains(want, url) }):
+	case !slices.ContainsFunc(have, func(url string) bool { return slices.Contains(want, url) }) && (len(have) == 0 || slices.ContainsFunc(have, isNew)):
 		return nil
 	}
 	if slices.Equal(slices.Sorted(slices.Values(have)), slices.Sorted(slices.Values(want))) {
@@ -105,7 +106,7 @@ func (e *external) follow(c *inventory.Cluster) *KubeadmChange {
 	}
 	e.Endpoints = want
 	return &KubeadmChange{
-		Detail: fmt.Sprintf("etcd.external.endpoints: %s -> %s; a kube-apiserver uses them after kubeadm upgrade node on its host",
+		Detail: fmt.Sprintf("etcd.external.endpoints: %s -> %s",
 			strings.Join(have, ","), strings.Join(want, ",")),
 		Problem: fmt.Sprintf("has the endpoints %s, but the members are at %s", strings.Join(have, ","), strings.Join(want, ",")),
 	}

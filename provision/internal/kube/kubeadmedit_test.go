@@ -24,6 +24,7 @@ func TestUseCluster(t *testing.T) {
 		"adopted as external": {inventory.External, true, "etcd: {local: {}}", members},
 		"another local etcd":  {inventory.External, false, "etcd: {local: {}}", ""},
 		"a load balancer":     {inventory.External, false, "etcd: {external: {endpoints: ['https://lb:2379']}}", ""},
+		"after a move":        {inventory.External, false, "etcd: {external: {endpoints: ['https://former:2379']}}", members},
 		"another order":       {inventory.Stacked, true, "etcd: {external: {endpoints: ['https://b:2379', 'https://a:2379']}}", ""},
 		"a new member":        {inventory.External, false, "etcd: {external: {endpoints: ['https://a:2379'], httpEndpoints: ['https://a:2379'], caFile: /own}}", members + " caFile"},
 	} {
@@ -31,12 +32,12 @@ func TestUseCluster(t *testing.T) {
 		cluster := &inventory.Cluster{Topology: c.topology, Hosts: []inventory.Host{{InternalAddress: "a", Server: server}, {InternalAddress: "b", Server: server}}}
 		var cm configMap
 		cm.Data.ClusterConfiguration = others + c.have
-		change, err := cm.apply(useCluster(cluster, c.replacesLocal))
+		change, err := cm.apply(useCluster(cluster, c.replacesLocal, "https://former:2379"))
 		got := cm.Data.ClusterConfiguration
 		if err != nil || (change == nil) != (c.want == "") || !strings.HasPrefix(got, others) || !strings.Contains(strings.Join(strings.Fields(got), " "), c.want) {
 			t.Errorf("%s: %v, %v:\n%s", name, change, err, got)
 		}
-		if again, err := cm.apply(useCluster(cluster, c.replacesLocal)); again != nil || err != nil {
+		if again, err := cm.apply(useCluster(cluster, c.replacesLocal, "https://former:2379")); again != nil || err != nil {
 			t.Errorf("%s: the second edit: %v, %v", name, again, err)
 		}
 	}

@@ -34,6 +34,11 @@ while runs "$@" && [ "$left" -gt 0 ]; do
 done
 ! runs "$@" || kill -9 "$1" || true`
 
+func (c component) stopArguments() []string {
+	forBalancers, _ := time.ParseDuration(c.Flag("shutdown-delay-duration"))
+	return []string{c.PID, c.PodUID, strconv.Itoa(int((forBalancers + stopGrace).Seconds()))}
+}
+
 // restart returns when a new process of the component is ready.
 func (p Plane) restart(ctx context.Context, c component) error {
 	if c.PID == "" {
@@ -41,9 +46,7 @@ func (p Plane) restart(ctx context.Context, c component) error {
 	}
 	command := remote.Command{Label: "restart the " + c.Name, Script: `systemctl restart --no-block "$1"`, Args: []string{c.Unit}}
 	if c.Pod { // the kubelet starts it again
-		forBalancers, _ := time.ParseDuration(c.Flag("shutdown-delay-duration"))
-		command.Functions, command.Script = hostdata.StarterFunctions, stopScript
-		command.Args = []string{c.PID, c.PodUID, strconv.Itoa(int((forBalancers + stopGrace).Seconds()))}
+		command.Functions, command.Script, command.Args = hostdata.StarterFunctions, stopScript, c.stopArguments()
 	}
 	if c.Stale() { // the start of a process is known only to the second
 		command.Script = "sleep 1\n" + command.Script
@@ -93,7 +96,7 @@ func (p Plane) ask(ctx context.Context, c component, ended string) error {
 		return err
 	}
 	for _, now := range machine.Processes {
-		if now.PID != "" && now.PID != ended && now.Continues(c.Component) {
+		if now.PID != "" && now.PID != ended && now.Continues(c.Component) && now.HasFlags(c.flags) {
 			return now.Ask(ctx, c.host.Remote)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -42,11 +41,8 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 	}
 	var cutOff []*engine.Host
 	for _, c := range brokenFirst(ctx, servers) {
-		if p.reachesStore(ctx, c) {
-			p.restartFor(ctx, &o, c)
-		} else {
+		if !p.restartWithMembers(ctx, &o, c) {
 			cutOff = append(cutOff, c.host)
-			o.Left = append(o.Left, fmt.Sprintf("give %s the present members in --etcd-servers, and restart it", c))
 		}
 	}
 	if slices.ContainsFunc(servers, func(c component) bool { return c.PID == "" }) {
@@ -78,21 +74,43 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 func (p Plane) restartFor(ctx context.Context, o *Outcome, c component) {
 	if o.Failed || !c.Supervised() {
 		o.Left = append(o.Left, "restart "+c.String())
-	} else if err := p.restart(ctx, c); err != nil {
+	} else {
+		o.note(c, p.restart(ctx, c))
+	}
+}
+
+func (o *Outcome) note(c component, err error) {
+	if err != nil {
 		o.Failed, o.Left = true, append(o.Left, strings.TrimSuffix(err.Error()+"; "+hint.Of(err), "; "))
 	} else {
 		o.Ready = append(o.Ready, c.Name+" on "+c.host.Name)
 	}
 }
 
-// reachesStore is false if a kube-apiserver has only the addresses of machines that are gone.
-func (p Plane) reachesStore(ctx context.Context, c component) bool {
-	named := c.Endpoints(p.Run.Cluster, c.host.Name)
-	return c.PID == "" || len(named.Members) > 0 || slices.ContainsFunc(named.Others, func(address string) bool {
-		conn, err := c.host.Remote.DialWithin(ctx, address, 2*time.Second)
-		if err == nil {
-			_ = conn.Close() // nothing was sent
-		}
-		return err == nil
+// restartWithMembers restarts a kube-apiserver, with new lists if it is a static pod. It returns false
+// if that one is left without a store.
+func (p Plane) restartWithMembers(ctx context.Context, o *Outcome, c component) bool {
+	stores, err := p.Owner.ReadStores(ctx, c.host.Remote, c.host.Name, c.Component, p.Members)
+	if err != nil {
+		c.host.Warn("it is not known whether the kube-apiserver has the present members: " + err.Error())
+	}
+	if stores.Manifest != nil && !o.Failed {
+		o.note(c, p.rewrite(ctx, caller{c, stores}))
+		return true
+	}
+	lost := slices.IndexFunc(stores.Lists, func(l evidence.StoreList) bool {
+		return l.IsFor(p.Run.Cluster) && len(l.Have) > 0 && !slices.ContainsFunc(l.Have, func(s evidence.Store) bool {
+			return s.Role == evidence.StayingMember || s.Role == evidence.OtherStore && s.Accepts(ctx, c.host.Remote)
+		})
 	})
+	if lost >= 0 && !stores.Lists[lost].Outdated() {
+		stores = stores.WithMembers(lost, p.Members)
+	}
+	if stores.Outdated() {
+		o.Left = append(o.Left, stores.Instruction())
+	}
+	if lost < 0 {
+		p.restartFor(ctx, o, c)
+	}
+	return lost < 0
 }

@@ -13,20 +13,23 @@ import (
 	"muster/provision/plan"
 )
 
-// PlanRestarts returns a change for each kube-apiserver whose CA file has changed, or is among the changes.
-func (p Plane) PlanRestarts(ctx context.Context, changes []plan.Change) (restarts []plan.Change) {
+// PlanAPIServers returns the changes of PlanLists. With restarts it adds one for each kube-apiserver whose CA file
+// has changed, or is among the changes.
+func (p Plane) PlanAPIServers(ctx context.Context, changes []plan.Change, restarts bool) []plan.Change {
 	readable := slices.DeleteFunc(Machines(p.Run), func(h *engine.Host) bool { return h.Remote == nil || h.Remote.Privilege().Problem != "" })
-	for _, c := range p.readOrWarn(ctx, "plan", readable) {
+	servers := p.readOrWarn(ctx, "plan", readable)
+	planned := p.planLists(ctx, servers)
+	for _, c := range servers {
 		written := slices.ContainsFunc(changes, func(w plan.Change) bool {
 			return w.Host == c.host.Name && w.Task == plan.WriteFile && w.Name == c.CA.Path
 		})
-		if c.Supervised() && (written || c.Stale()) {
-			restarts = append(restarts, plan.Change{
+		if restarts && c.Supervised() && (written || c.Stale()) {
+			planned = append(planned, plan.Change{
 				Host: c.host.Name, Action: plan.Restart, Kind: plan.Service, Name: c.Name, Details: []string{"it reads " + c.CA.Path + " only when it starts"},
 			})
 		}
 	}
-	return restarts
+	return planned
 }
 
 func (p Plane) readOrWarn(ctx context.Context, step string, machines []*engine.Host) []component {
@@ -37,7 +40,7 @@ func (p Plane) readOrWarn(ctx context.Context, step string, machines []*engine.H
 	return servers
 }
 
-// RestartPlanned makes the changes of PlanRestarts.
+// RestartPlanned makes the restarts of PlanAPIServers.
 func (p Plane) RestartPlanned(ctx context.Context, changes []plan.Change) error {
 	var planned []string
 	for _, c := range changes {

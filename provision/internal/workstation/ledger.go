@@ -35,6 +35,9 @@ type Ledger struct {
 	// LeftBehind are members of those clusters whose machines were not in the inventory then.
 	LeftBehind []Member `json:"leftBehind,omitempty"`
 
+	// Former are the client URLs of the latest members that have left. A kube-apiserver may still have them.
+	Former []string `json:"former,omitempty"`
+
 	// RenewalRun is when certs renew or heal has last left no certificate due.
 	RenewalRun time.Time `json:"renewalRun,omitzero"`
 	// Spares is the backup place of the original, in the ledger of a copy.
@@ -69,7 +72,8 @@ func (e *Ledger) Saved(clusterID string, revision int64) {
 // End notes that the cluster was ended on purpose. Its successor can have the same ID. The
 // highest revision stays: clients may remember it.
 func (e *Ledger) End() {
-	*e = Ledger{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, RenewalRun: e.RenewalRun, Spares: e.Spares}
+	e.SetMembers(nil)
+	*e = Ledger{Revision: e.Revision, Replaced: e.Replaced, LeftBehind: e.LeftBehind, Former: e.Former, RenewalRun: e.RenewalRun, Spares: e.Spares}
 }
 
 // Delete is End for a cluster whose data an operator has given up. A later restore replaces it, so
@@ -91,12 +95,34 @@ func (e *Ledger) Verified(members []Member) {
 	if len(e.Members) > 0 && slices.ContainsFunc(members, func(m Member) bool { return !e.Has(m.ClientURL) }) {
 		e.MembersChanged = time.Now().UTC()
 	}
-	e.Members = members
+	e.SetMembers(members)
 	// A cluster that is created again has the ID of the first one.
 	e.Replaced = slices.DeleteFunc(e.Replaced, func(id string) bool { return id == e.ClusterID })
 	e.LeftBehind = slices.DeleteFunc(e.LeftBehind, func(old Member) bool {
 		return slices.ContainsFunc(members, func(m Member) bool { return m.ClientURL == old.ClientURL })
 	})
+}
+
+// SetMembers replaces Members, and adds those that have left to Former.
+func (e *Ledger) SetMembers(members []Member) {
+	const kept = 30
+	for _, m := range e.Members {
+		e.Former = union(e.Former, []string{m.ClientURL})
+	}
+	e.Members = members
+	e.Former = slices.DeleteFunc(slices.Clone(e.Former), e.Has)
+	if e.Former = e.Former[max(0, len(e.Former)-kept):]; len(e.Former) == 0 {
+		e.Former = nil
+	}
+}
+
+// ClientURLs returns those of all members that the cluster has or had.
+func (e *Ledger) ClientURLs() []string {
+	urls := slices.Clone(e.Former)
+	for _, m := range slices.Concat(e.Members, e.LeftBehind) {
+		urls = append(urls, m.ClientURL)
+	}
+	return urls
 }
 
 // Ended reports whether a cluster was replaced or deleted.

@@ -25,7 +25,7 @@ func apiServerRows() []row {
 	return []row{{
 		code: "apiserver-outdated", long: true,
 		cause: func(s *scene) { s.startAPIServer(s.endpoints(2)) },
-		says:  "in its unit or manifest",
+		says:  "in kube-apiserver.service on",
 		fix:   func(s *scene, _ provision.Finding) { s.restartAPIServer(s.endpoints()) },
 	}, {
 		code: "apiserver-not-ready", long: true,

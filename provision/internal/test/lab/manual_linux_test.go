@@ -14,19 +14,21 @@ import (
 
 var update = flag.Bool("lab.update", false, "write the output of the commands into the pages of the manual")
 
-// manualPages are followed in this order, on one cluster.
-var manualPages = []string{"docs/tutorial.md", "docs/hosts.md", "docs/certificates.md", "docs/partial-restore.md", "docs/backup-restore.md", "README.md"}
+// manualPages are followed in this order, on one cluster. The last one moves it to other machines.
+var manualPages = []string{"docs/tutorial.md", "docs/certificates.md", "docs/partial-restore.md", "docs/backup-restore.md", "README.md", "docs/hosts.md"}
 
 const exampleStart = "<!-- make test-manual -->\n```console\n"
 
 var (
 	example = regexp.MustCompile("(?s)" + exampleStart + ".*?```")
+	// waiting matches lines that depend on the moment at which muster has looked.
+	waiting = regexp.MustCompile(`(?m)^.* waiting: .*\n`)
 	// varying matches what differs between two runs: numbers with their units, IDs, times and roles.
 	varying = regexp.MustCompile(`\S*\d\S*( [KMG]?i?B\b)?|not verified yet|last verification unknown|verified|leader|follower|degraded|\bok\b|s\b| +`)
 )
 
 func TestManual(t *testing.T) {
-	w := newcomer(t)
+	w := newcomer(t, 20, 21, 22)
 	for _, page := range manualPages {
 		file := filepath.Join("../../../..", page)
 		text, err := os.ReadFile(file)
@@ -58,7 +60,7 @@ func runExample(t *testing.T, w *realhost.Workstation, command, documented strin
 	if err != nil {
 		t.Fatalf("%s: %v", command, err)
 	}
-	out = strings.ReplaceAll(out, w.Dir, "/srv/etcd")
+	out = waiting.ReplaceAllString(strings.ReplaceAll(out, w.Dir, "/srv/etcd"), "")
 	for line := range strings.Lines(documented) {
 		if !*update && !strings.Contains(varying.ReplaceAllString(out, ""), varying.ReplaceAllString(line, "")) {
 			t.Errorf("%s does not print %q; run make test-manual TESTFLAGS=-lab.update\n%s", command, line, out)

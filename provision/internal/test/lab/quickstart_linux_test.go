@@ -11,14 +11,15 @@ import (
 )
 
 // newcomer returns a workstation with the three empty machines of the manual, which share /mnt/backup.
-func newcomer(t *testing.T) *realhost.Workstation {
+// Further machines are given by the last part of their addresses.
+func newcomer(t *testing.T, further ...int) *realhost.Workstation {
 	t.Helper()
 	needHosts(t)
 	w, shared := realhost.NewWorkstation(t, *programs+"/muster", *programs+"/musterd", *programs+"/musterctl"), t.TempDir()
 	// ssh takes the home directory from the account, not from HOME.
 	w.Write("bin/ssh", "#!/bin/sh\n"+`exec /usr/bin/ssh -F none -i ~/.ssh/id_ed25519 -o "UserKnownHostsFile=$HOME/.ssh/known_hosts" "$@"`)
-	for i := range 3 {
-		h := w.NewHost(*rootfs, fmt.Sprint("machine", i), 10+i)
+	for i, number := range append([]int{10, 11, 12}, further...) {
+		h := w.NewHost(*rootfs, fmt.Sprint("machine", i), number)
 		h.Mount(shared, "/mnt/backup", "rw")
 		h.Boot()
 	}

@@ -1,0 +1,173 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/plan"
+	"muster/provision/simulated"
+)
+
+func TestClusterMovesToNewHosts(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 5)
+	old, next := l.hosts[:3], l.hosts[3:]
+	l.loadHosts("", old...)
+	id := l.mustApply().Status.ClusterID
+	w := l.startCounter(0, 1)
+	sibling := filepath.Join(l.dir, "production.yaml")
+	text := fmt.Sprintf("cluster: test\ncontrollers: [{address: 127.0.0.1, server: {clientPort: %d}}]\n", old[0].Ports().Client)
+	if err := os.WriteFile(sibling, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.loadHosts("", next...)
+	if _, err := l.apply(); !errors.Is(err, ErrExisted) {
+		t.Fatalf("with a copy of the inventory: %v", err)
+	}
+	if err := os.Remove(sibling); err != nil {
+		t.Fatal(err)
+	}
+	l.cluster.Hosts[0].Name = old[0].Name()
+	l.mustFail("has the name of a running member")
+
+	l.loadHosts("", next...)
+	l.console(old[2], "systemctl stop musterd") // it is removed before a new member can save the snapshot
+	for _, end := range []string{"added controller-3 as a learner", "started ", "controller-3 has caught up", "removed the member"} {
+		ctx, cancel := context.WithCancel(l.context())
+		opts := l.opts
+		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: end, cancel: cancel}
+		_, err := Apply(ctx, l.cluster, opts)
+		if cut := ctx.Err() != nil; err == nil || !cut {
+			t.Fatalf("the run that was to end with %q: %v", end, err)
+		}
+		cancel()
+	}
+	report := l.mustApply()
+	if report.Status.ClusterID != id || len(report.Endpoints) != len(next) || len(report.Open) > 0 {
+		t.Errorf("cluster %s became %+v", id, report)
+	}
+	w.mustHaveAll(0)
+	l.mustBeDone()
+}
+
+// uses gives the kube-apiserver a list of stores.
+func (a apiServer) uses(urls ...string) {
+	a.t.Helper()
+	ca, err := os.ReadFile(filepath.Join(a.cluster.PKI.Dir, "ca.crt"))
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.start("/user.slice/session-1.scope", "0")
+	a.write("root/ca.crt", string(ca))
+	a.write("cmdline", "kube-apiserver\x00--secure-port=0\x00--etcd-cafile=/ca.crt\x00--etcd-servers="+strings.Join(urls, ","))
+}
+
+// balancer forwards connections to the port that it has.
+func balancer(t *testing.T, port *atomic.Int64) (url string) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
+			go func() {
+				defer in.Close()
+				if out, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port.Load())); err == nil {
+					go func() { _, _ = io.Copy(out, in); _ = out.Close() }()
+					_, _ = io.Copy(in, out)
+				}
+			}()
+		}
+	}()
+	return "https://" + listener.Addr().String()
+}
+
+func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 4), 3}
+	api := fmt.Sprintf("kubernetes: {apiservers: [{name: api, address: 127.0.0.1, ssh: {port: %d, hostKey: %q}}]}\n", a.hosts[3].Ports().SSH, a.hosts[3].Fingerprint())
+	url := func(h *simulated.Host) string { return fmt.Sprint("https://127.0.0.1:", h.Ports().Client) }
+	stops := func(err error, fix string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), "the kube-apiserver on api would reach no member") || !strings.Contains(hint.Of(err), fix) {
+			t.Fatalf("got %v; %s\nwant a stop with %q", err, hint.Of(err), fix)
+		}
+	}
+	first, second, third := a.hosts[0], a.hosts[1], a.hosts[2]
+	a.loadHosts(api, first)
+	a.mustApply()
+	a.uses(url(first))
+
+	a.loadHosts(api, first, second)
+	both := "on api, set --etcd-servers=" + url(first) + "," + url(second) + " and restart it"
+	if notes := a.mustPlan().Of("api"); len(notes) != 1 || notes[0].Action != plan.Note || !strings.HasSuffix(notes[0].Details[0], both) {
+		t.Errorf("the plan has %+v", notes)
+	}
+	if a.mustApply(); !slices.ContainsFunc(a.events.texts(engine.Warning), func(text string) bool { return strings.HasSuffix(text, both) }) {
+		t.Errorf("the warnings are %q", a.events.texts(engine.Warning))
+	}
+	status, err := GetStatus(a.context(), a.cluster, a.opts)
+	if err != nil || len(status.APIServers) != 1 || !slices.Equal(status.APIServers[0].Members, []string{first.Name()}) || !strings.Contains(fmt.Sprint(status.Findings), both) {
+		t.Errorf("status: %+v, %v", status, err)
+	}
+
+	remove := func() error {
+		_, err := Remove(a.context(), a.cluster, a.opts, first.Name(), ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }})
+		return err
+	}
+	stops(remove(), "set --etcd-servers="+url(second)+" ")
+	a.loadHosts(api, second)
+	_, err = a.apply()
+	stops(err, "set --etcd-servers="+url(second)+" ")
+
+	// A load balancer may have other members than the one that it prefers, but not after a move.
+	var port atomic.Int64
+	port.Store(int64(first.Ports().Client))
+	balanced := balancer(t, &port)
+	a.uses(balanced)
+	a.loadHosts(api, first, second)
+	if err := remove(); err != nil {
+		a.fatal(err)
+	}
+	port.Store(int64(second.Ports().Client))
+	a.loadHosts(api, third)
+	_, err = a.apply()
+	stops(err, "make "+balanced+" lead to the members that stay")
+	port.Store(int64(third.Ports().Client))
+	a.mustApply()
+
+	// The only member gets the port of one that has left.
+	a.uses(url(third))
+	a.cluster.Hosts[0].Server.ClientPort = first.Ports().Client
+	_, err = a.apply()
+	stops(err, "set --etcd-servers="+url(third)+","+url(first)+" ")
+}
+
+func TestMoveStopsForAPIServersThatTheInventoryLacks(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.loadHosts("", l.hosts[0])
+	l.mustApply()
+	const lease = "/registry/masterleases/192.0.2.7"
+	if _, err := l.client(0).Put(l.context(), lease, ""); err != nil {
+		t.Fatal(err)
+	}
+	l.loadHosts("", l.hosts[1])
+	l.mustFail("could stop Kubernetes: it has a kube-apiserver at 192.0.2.7")
+	if _, err := l.client(0).Delete(l.context(), lease); err != nil {
+		t.Fatal(err)
+	}
+	l.mustApply()
+}
