@@ -48,7 +48,7 @@ func apiServerRows() []row {
 			s.root("ssh-keygen -q -t ecdsa -m PEM -N '' -f next; cat next >>accounts; rm next next.pub", 0)
 		},
 	}, {
-		code: "no-renewal", long: true,
+		code: "no-renewal", name: "after kubeadm upgrade", long: true,
 		cause: func(s *scene) {
 			s.startAPIServer(s.endpoints())
 			s.forgetRenewals()
