@@ -24,12 +24,16 @@ func (r *repair) disagreement(f finding) string {
 	switch command := strings.Fields(f.Next)[1]; {
 	case plan.code != 1 && !slices.Contains([]string{"recover", "restore"}, command):
 	case plan.code == 1 && command != "apply" && f.Needs != "backup-store" && strings.Contains(last, f.Next):
+	case plan.code == 1 && command == "apply" && partialPlan.MatchString(plan.text):
 	case plan.code == 1 && f.Needs == "backup-store" && strings.Contains(last, "check the backup store"):
 	default:
 		return fmt.Sprintf("status: %s; plan exits with %d: %s", describe(f), plan.code, last)
 	}
 	return ""
 }
+
+// partialPlan has changes for the other hosts while one is away. Its exit code is 1.
+var partialPlan = regexp.MustCompile(`changes? on \d+ hosts? now; the plan is incomplete`)
 
 var removalLine = regexp.MustCompile(`removed the member (\S+) \(\w+ at https://([\d.]+):`)
 
