@@ -83,7 +83,9 @@ func (p Plane) requireOneLeft(ctx context.Context, all []caller, r Removal) erro
 		return p.await(ctx, staying[0].component, "")
 	}
 	fix := "list their machines under kubernetes.apiservers, and run the same command again"
-	if stacked {
+	if !stacked {
+		fix += "; if muster cannot see them, keep the former members in the inventory, run muster apply, give the kube-apiservers the new members, and only then delete the former ones"
+	} else {
 		fix = "keep the former nodes in the inventory, start the control plane of another node with muster kubeadm join NODE, and retire each former one with muster kubeadm reset NODE; if the kube-apiservers run elsewhere, " + fix
 	}
 	return engine.Local(hint.Add(fmt.Errorf("the removal of %s could stop Kubernetes: it has a kube-apiserver at %s, and none on a machine that stays in the inventory",
