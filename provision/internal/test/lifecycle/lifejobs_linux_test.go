@@ -94,7 +94,28 @@ func (l *life) changeControllers(arriving, leaving []*realhost.Host) {
 	if len(arriving) > 0 {
 		l.muster("trust --yes")
 	}
+	if l.pods && l.apart && !l.events && len(arriving) > 0 && len(leaving) > 0 {
+		l.applyWithFalseMembers(arriving)
+	}
 	l.muster("apply --yes")
+}
+
+// applyWithFalseMembers lets something else answer a kube-apiserver at the addresses of the new members.
+// It does not become ready with them, and must get its manifest back.
+func (l *life) applyWithFalseMembers(arriving []*realhost.Host) {
+	const folder = "cd " + manifests + "; ls -A; cat *"
+	m := l.plane.machines()[0]
+	before := m.Must(folder)
+	m.Must("systemd-run --unit false-member systemd-socket-activate --accept --listen 2379 true")
+	for _, member := range arriving { // an address of its own would answer the other machines, too
+		m.Must("ip rule add iif lo to " + member.Address + " table 7")
+	}
+	m.Must("ip route add local default dev lo src " + m.Address + " table 7")
+	out, err := l.try("apply --yes --timeout 15s")
+	if err == nil || !strings.Contains(out, "it has its old manifest again") || strings.Contains(out, "removed the member") || m.Must(folder) != before {
+		l.fatalf("the manifest on %s was not put back: %v", m.Name, err)
+	}
+	m.Must("systemctl stop false-member; ip route flush table 7")
 }
 
 // vacate does the part of kubeadm join and kubeadm reset: the control plane of a stacked cluster
@@ -117,11 +138,13 @@ func (l *life) vacate(leaving []*realhost.Host) {
 func (l *life) remove() {
 	leaving := l.someControllers(1)
 	l.vacate(leaving)
+	printed := ""
 	for _, cluster := range l.clusters() {
-		l.muster("remove --yes --cluster " + cluster + " " + memberName(cluster, leaving[0]))
+		printed += l.muster("remove --yes --cluster " + cluster + " " + memberName(cluster, leaving[0]))
 	}
 	l.controllers = without(l.controllers, leaving)
 	l.listControllers()
+	l.trustIfAsked(printed)
 }
 
 // replace loses a machine, or only the data if the machine has a kube-apiserver.

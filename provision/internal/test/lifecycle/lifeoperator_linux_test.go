@@ -50,13 +50,23 @@ func (l *life) muster(args string) string {
 	l.t.Helper()
 	for range 3 {
 		out, err := l.try(args)
-		if changed := l.changeUnits(out); err == nil || !changed {
+		if changed := l.changeUnits(out); err == nil || !l.trustIfAsked(out) && !changed {
 			l.check(err)
 			return out
 		}
 	}
 	l.fatalf("muster %s stops for other changes each time", args)
 	return ""
+}
+
+// trustIfAsked is for a machine with a kube-apiserver whose host key was in the deleted entry of a controller.
+func (l *life) trustIfAsked(printed string) bool {
+	asked := strings.Contains(printed, "run muster trust")
+	if asked {
+		_, err := l.try("trust --yes")
+		l.check(err)
+	}
+	return asked
 }
 
 func (l *life) changeUnits(printed string) (changed bool) {
