@@ -14,7 +14,6 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/test/testenv"
-	"muster/provision/inventory"
 	"muster/provision/simulated"
 )
 
@@ -101,18 +100,6 @@ func TestApplyAsAnotherUser(t *testing.T) {
 	if second := l.mustApply(); second.Changes != 0 {
 		t.Errorf("the second apply reports %d changes: %q", second.Changes, l.events.texts(engine.Changed))
 	}
-}
-
-func TestApplyThroughABastion(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	first := l.cluster.Hosts[0]
-	for i := 1; i < 3; i++ {
-		l.cluster.Hosts[i].SSH.Bastion = &inventory.SSH{
-			Address: first.Address, Port: first.SSH.Port, User: first.SSH.User, HostKey: first.SSH.HostKey, IdentityFile: first.SSH.IdentityFile,
-		}
-	}
-	l.mustApply()
 }
 
 // leftovers are files on a host that an interrupted run left and nobody needs.

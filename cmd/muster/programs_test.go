@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -55,14 +56,22 @@ func addPrograms(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	from, err := launchers()
 	ts.Check(err)
-	muster, err := exec.LookPath("muster")
-	ts.Check(err)
 	dir := filepath.Join(ts.Getenv("WORK"), ".programs")
 	ts.Check(os.Mkdir(dir, 0o700))
-	// muster would follow a symbolic link to its own directory.
-	ts.Check(os.Link(muster, filepath.Join(dir, "muster")))
-	for _, name := range []string{"musterd", "musterctl"} {
-		ts.Check(os.Symlink(filepath.Join(from, name), filepath.Join(dir, name)))
-	}
+	ts.Check(installBeside(filepath.Join(dir, "muster"), from))
 	ts.Setenv("PATH", dir+string(os.PathListSeparator)+ts.Getenv("PATH"))
+}
+
+// installBeside creates a muster that has the musterd and musterctl of a directory beside it.
+func installBeside(path, programs string) error {
+	muster, err := exec.LookPath("muster")
+	if err != nil {
+		return err
+	}
+	// muster would follow a symbolic link to its own directory.
+	err = os.Link(muster, path)
+	for _, name := range []string{"musterd", "musterctl"} {
+		err = errors.Join(err, os.Symlink(filepath.Join(programs, name), filepath.Join(filepath.Dir(path), name)))
+	}
+	return err
 }
