@@ -103,6 +103,8 @@ func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
 		l.store.giveRole(m)
 	} else {
 		m.Mount(filepath.Join(l.Dir, "shared"), backupDirectory, "rw")
+		// A shared directory needs the same user ID on all hosts, and two clusters create their users in any order.
+		l.Must(`useradd --prefix "$1" --system --uid 900 --user-group muster`, m.Path("/"))
 	}
 	m.Mount(*kubernetes, kubernetesPrograms, "ro")
 	if forKubernetes && l.pods {
