@@ -167,7 +167,7 @@ func newRaft(config *raft.Config, machineAdapter raft.FSM, log raftlog.Checked, 
 	if err != nil {
 		return nil, err
 	}
-	return raft.NewRaft(config, machineAdapter, recent, log, snapshots, transport)
+	return raft.NewRaft(config, machineAdapter, termFence{recent}, log, snapshots, transport)
 }
 
 // followLeadership updates the known leader until the instance is replaced or the
@@ -188,6 +188,7 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 		term, leader := e.viewBesideDisk()
 		if leader != 0 {
 			e.leadership.noteTerm(term)
+			e.leadership.noteLeader(leader, term)
 		}
 		if leader != e.leadership.current() {
 			e.leadership.set(leader)
@@ -255,6 +256,7 @@ func (e *engine) replaceRaft() {
 		e.fail(err)
 		return
 	}
+	e.waiters.skipped()
 	applied, _ := e.machine.Applied()
 	e.progress.advance(applied)
 	e.membersChanged()
@@ -286,12 +288,13 @@ func (e *engine) view() (term, leader uint64) {
 	if instance == nil {
 		return 0, 0
 	}
+	term = instance.CurrentTerm() // first: raft forgets a leader before it takes a later term
 	_, id := instance.LeaderWithID()
 	leader, err := raftconfig.MemberID(id)
 	if err != nil {
 		leader = 0
 	}
-	return instance.CurrentTerm(), leader
+	return term, leader
 }
 
 // viewBesideDisk is view with the messages of a new leader that wait in raft's queue. raft stores the

@@ -55,9 +55,15 @@ func (f *forwarder) to(ctx context.Context, leader uint64) (*link, error) {
 		end()
 		return nil, err
 	}
-	f.current = &link{leader: leader, stream: stream, end: end, onCommit: f.onCommit, waiting: map[uint64]chan *peerpb.ProposeResponse{}, ended: make(chan struct{})}
-	f.running.Go(f.current.receive)
-	return f.current, nil
+	opened := &link{leader: leader, stream: stream, end: end, onCommit: f.onCommit, waiting: map[uint64]chan *peerpb.ProposeResponse{}, ended: make(chan struct{})}
+	f.running.Go(opened.receive)
+	// The leader may never answer a batch, so an empty one asks for its promise first.
+	greeting, err := opened.exchange(&peerpb.ProposeRequest{})
+	if err != nil {
+		return nil, err
+	}
+	opened.keepsTerm, f.current = greeting.GetKeepsTerm(), opened
+	return opened, nil
 }
 
 // link is a stream of batches to one leader. It is safe for concurrent use.
@@ -66,6 +72,8 @@ type link struct {
 	stream   grpc.BidiStreamingClient[peerpb.ProposeRequest, peerpb.ProposeResponse]
 	end      context.CancelFunc
 	onCommit func(commit)
+	// keepsTerm says that the leader appends a batch only in the term that the batch names.
+	keepsTerm bool
 
 	sending sync.Mutex
 	last    uint64 // number of the request sent last
@@ -147,13 +155,13 @@ func (p *proposer) forward(ctx context.Context, leader uint64, batch []proposal)
 	if len(own) == 0 {
 		return
 	}
-	term := p.raft().CurrentTerm()
 	link, err := p.forwarder.to(ctx, leader)
-	if err != nil {
+	term, leads := p.leadership.termOf(leader)
+	if err != nil || !leads {
 		p.notAppended(ctx, own)
 		return
 	}
-	request := &peerpb.ProposeRequest{Origin: p.self, Requests: make([][]byte, len(own))}
+	request := &peerpb.ProposeRequest{Origin: p.self, Term: term, Requests: make([][]byte, len(own))}
 	for i, item := range own {
 		request.Requests[i] = item.request
 	}
@@ -161,12 +169,12 @@ func (p *proposer) forward(ctx context.Context, leader uint64, batch []proposal)
 	response, err := link.exchange(request)
 	if err != nil {
 		p.metrics.Peers.Failed(leader)
-		settle(own, unknownOutcome{term, err})
+		settle(own, unknownOutcome{term, link.keepsTerm, err})
 		return
 	}
 	rejected, taken := pick(own, response.GetNotAppended())
 	if response.GetLost() {
-		settle(taken, unknownOutcome{term, errForwardLost})
+		settle(taken, unknownOutcome{term, link.keepsTerm, errForwardLost})
 	}
 	if len(rejected) > 0 {
 		p.notAppended(ctx, rejected)

@@ -37,7 +37,7 @@ func (c forwardCodec) Marshal(message any) (mem.BufferSlice, error) {
 			parts, copied = append(parts, mem.SliceBuffer(copied), mem.SliceBuffer(request)), nil
 		}
 	}
-	copied, err := proto.MarshalOptions{}.MarshalAppend(copied, &peerpb.ProposeRequest{Origin: batch.Origin, Number: batch.Number})
+	copied, err := proto.MarshalOptions{}.MarshalAppend(copied, &peerpb.ProposeRequest{Origin: batch.Origin, Number: batch.Number, Term: batch.Term})
 	return append(parts, mem.SliceBuffer(copied)), err
 }
 

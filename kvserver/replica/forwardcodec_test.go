@@ -11,9 +11,9 @@ import (
 )
 
 func TestForwardCodecAgreesWithProtobuf(t *testing.T) {
-	batch := &peerpb.ProposeRequest{Origin: 7, Number: 300, Requests: [][]byte{[]byte("small"), []byte(compressible), {}, []byte("last")}}
-	if n := batch.ProtoReflect().Descriptor().Fields().Len(); n != 3 {
-		t.Fatalf("Marshal knows 3 of %d fields", n)
+	batch := &peerpb.ProposeRequest{Origin: 7, Number: 300, Term: 9, Requests: [][]byte{[]byte("small"), []byte(compressible), {}, []byte("last")}}
+	if n := batch.ProtoReflect().Descriptor().Fields().Len(); n != 4 {
+		t.Fatalf("Marshal knows 4 of %d fields", n)
 	}
 	codec := newForwardCodec()
 	encoded, _ := proto.Marshal(batch)

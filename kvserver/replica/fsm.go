@@ -129,6 +129,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	defer source.Close()
 	f.metrics.SnapshotInstalls.Inc()
 	defer f.metrics.SnapshotInstalls.Dec()
+	defer f.waiters.skipped()
 	if err := f.snapshots.Restore(); err != nil {
 		if !errors.Is(err, snapshotstore.ErrDiscarded) {
 			f.fail(err) // raft would continue with a record that does not match the store

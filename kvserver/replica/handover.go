@@ -37,11 +37,7 @@ func (h *handover) run(ctx context.Context) {
 
 // patienceLeft returns how much longer the pending write of the log may take.
 func (h *handover) patienceLeft() time.Duration {
-	patience := h.config.ElectionTimeout
-	if h.config.HandOverWhenSlow {
-		patience = patience * 3 / 4
-	}
-	return patience - h.log.Stalled(time.Now())
+	return h.config.ElectionTimeout - h.log.Stalled(time.Now())
 }
 
 func (h *handover) waitsForDisk() bool { return h.patienceLeft() <= 0 || h.stalled() }

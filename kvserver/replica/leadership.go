@@ -27,6 +27,7 @@ type leadership struct {
 	since   time.Time
 	term    uint64
 	changes []time.Time
+	noted   struct{ leader, term uint64 }
 }
 
 func newLeadership(self uint64) *leadership {
@@ -57,6 +58,21 @@ func (l *leadership) noteTerm(term uint64) {
 		l.changes = append(l.changes[max(0, len(l.changes)+1-maxLeaderChanges):], time.Now())
 	}
 	l.term = max(l.term, term)
+}
+
+// noteLeader records a leader together with its term.
+func (l *leadership) noteLeader(leader, term uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.noted.leader, l.noted.term = leader, term
+}
+
+// termOf returns the term of a leader, unless another leader has been noted since. This member's own
+// term can be later already, and a batch for that term would count as lost only after one more election.
+func (l *leadership) termOf(leader uint64) (term uint64, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.noted.term, l.noted.leader == leader
 }
 
 func (l *leadership) changesSince(since time.Time) []time.Time {

@@ -41,6 +41,8 @@ var errNotLeader = errors.New("this member is not the leader")
 // may not be in the log.
 type unknownOutcome struct {
 	term uint64
+	// bound says that the request can be in no entry of another term. A leader before 0.6.0 does not promise that.
+	bound bool
 	error
 }
 
@@ -234,7 +236,7 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		payload = compressed.Batch(payload)
 	}
 	began := time.Now()
-	future := p.raft().Apply(payload, 0)
+	future := p.raft().ApplyLog(entryFor(term, payload), 0)
 	err := await(ctx, future)
 	switch {
 	case err == nil:
@@ -243,12 +245,11 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 			item.settle(future.Index(), nil)
 		}
 		p.onCommit(future.Index())
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, errOtherTerm):
 		p.notAppended(ctx, batch)
 	default:
-		// Lost leadership with the entry in the log: it may yet commit. It is
-		// never proposed again; whoever waits sees it applied or is told.
-		settle(batch, unknownOutcome{term, err})
+		// Lost leadership with the entry in the log: it may yet commit.
+		settle(batch, unknownOutcome{term, true, err})
 	}
 }
 

@@ -37,7 +37,8 @@ var (
 	// write may still take effect: its outcome is unknown.
 	ErrTimeout = errors.New("request timed out")
 	// ErrLeaderLost is the outcome of a request whose leader was lost while it
-	// was under way. A write may still have taken effect.
+	// was under way, unless it is certain that the request was lost too. A write may
+	// still have taken effect.
 	ErrLeaderLost = errors.New("the leader was lost while it processed the request")
 	// ErrNotLeading is returned when a request was not appended because this
 	// member does not lead the term it was for.
@@ -189,7 +190,7 @@ func (r *Replica) Propose(ctx context.Context, request *pb.InternalRaftRequest) 
 
 // ProposeLeading is Propose for what only the leader of the term may ask: the
 // request is appended while this member leads the term, or not at all. The
-// error is ErrNotLeading when it was certainly not appended.
+// error is ErrNotLeading when it certainly has no effect.
 func (r *Replica) ProposeLeading(ctx context.Context, term uint64, request *pb.InternalRaftRequest) (Outcome, error) {
 	return r.submit(ctx, term, request)
 }

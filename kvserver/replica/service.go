@@ -84,9 +84,10 @@ func (s *peerService) propose(ctx context.Context, request *peerpb.ProposeReques
 			}
 			answer(response)
 		}
-		items[i] = proposal{abandoned: ctx.Done(), request: encoded, origin: request.GetOrigin(), settled: settled}
+		items[i] = proposal{abandoned: ctx.Done(), request: encoded, origin: request.GetOrigin(), onlyTerm: request.GetTerm(), settled: settled}
 	}
 	if len(items) == 0 {
+		response.KeepsTerm = true
 		answer(response)
 		return
 	}

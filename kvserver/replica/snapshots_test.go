@@ -431,7 +431,7 @@ func TestInstallReplacesRaftWhenTheLogDiverged(t *testing.T) {
 				t.Fatal(err)
 			}
 			replaced := false
-			adapter := &fsm{machine: m, snapshots: into, log: log, progress: &progress{}, metrics: metrics.NewReplica(nil), slow: time.Hour, replace: func() { replaced = true }, membersChanged: func() {}}
+			adapter := &fsm{machine: m, snapshots: into, log: log, progress: &progress{}, waiters: newWaiters(), metrics: metrics.NewReplica(nil), slow: time.Hour, replace: func() { replaced = true }, membersChanged: func() {}}
 			if err := adapter.Restore(io.NopCloser(strings.NewReader(""))); err != nil {
 				t.Fatal(err)
 			}

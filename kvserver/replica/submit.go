@@ -51,31 +51,36 @@ func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before [
 			items = append(items, proposal{abandoned: ctx.Done(), request: encoded, origin: s.Member(), onlyTerm: onlyTerm})
 		}
 	}
-	applied := s.waiters.register(id)
 	defer s.waiters.forget(id)
 	items[len(before)].settled = func(_ uint64, err error) {
 		var unknown unknownOutcome
 		switch {
 		case errors.As(err, &unknown):
-			s.waiters.markUnknown(id, unknown.term)
+			s.waiters.markUnknown(id, unknown)
 		case errors.Is(err, errNotLeader):
 			s.waiters.reject(id)
 		}
 	}
-	if err := s.proposer.add(items...); err != nil {
-		return Outcome{}, err
-	}
-	select {
-	case outcome := <-applied:
-		if errors.Is(outcome.Err, ErrNotLeading) {
-			return Outcome{}, ErrNotLeading
+	for {
+		applied := s.waiters.register(id)
+		if err := s.proposer.add(items...); err != nil {
+			return Outcome{}, err
 		}
-		s.config.Metrics.WriteSeconds.Observe(time.Since(began).Seconds())
-		return outcome, nil
-	case <-ctx.Done():
-		return Outcome{}, timeoutOf(ctx)
-	case <-s.ctx.Done():
-		return Outcome{}, ErrStopped
+		select {
+		case outcome := <-applied:
+			if errors.Is(outcome.Err, errLost) {
+				continue
+			}
+			if errors.Is(outcome.Err, ErrNotLeading) {
+				return Outcome{}, ErrNotLeading
+			}
+			s.config.Metrics.WriteSeconds.Observe(time.Since(began).Seconds())
+			return outcome, nil
+		case <-ctx.Done():
+			return Outcome{}, timeoutOf(ctx)
+		case <-s.ctx.Done():
+			return Outcome{}, ErrStopped
+		}
 	}
 }
 

@@ -213,7 +213,9 @@ type ProposeRequest struct {
 	// The id of the member whose clients wait for the results.
 	Origin uint64 `protobuf:"varint,2,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The answer has the same number; each is used once in a stream.
-	Number        uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	// Unless 0, the only term in which the requests may be appended; see keeps_term.
+	Term          uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +271,13 @@ func (x *ProposeRequest) GetNumber() uint64 {
 	return 0
 }
 
+func (x *ProposeRequest) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 type ProposeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Positions of the requests that were certainly not appended, so that they
@@ -282,7 +291,10 @@ type ProposeResponse struct {
 	Term      uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	// True when the leader lost its place, and with it sight of some of the
 	// requests: they may commit or not.
-	Lost          bool `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost bool `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`
+	// True in the answer to an empty batch if this member obeys the term of a
+	// batch. Members before 0.6.0 ignore it.
+	KeepsTerm     bool `protobuf:"varint,6,opt,name=keeps_term,json=keepsTerm,proto3" json:"keeps_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +360,13 @@ func (x *ProposeResponse) GetTerm() uint64 {
 func (x *ProposeResponse) GetLost() bool {
 	if x != nil {
 		return x.Lost
+	}
+	return false
+}
+
+func (x *ProposeResponse) GetKeepsTerm() bool {
+	if x != nil {
+		return x.KeepsTerm
 	}
 	return false
 }
@@ -1067,17 +1086,20 @@ var File_peer_proto protoreflect.FileDescriptor
 const file_peer_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"peer.proto\x12\x0emuster.peer.v1\"\\\n" +
+	"peer.proto\x12\x0emuster.peer.v1\"p\n" +
 	"\x0eProposeRequest\x12\x1a\n" +
 	"\brequests\x18\x01 \x03(\fR\brequests\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\x04R\x06origin\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\x92\x01\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\"\xb1\x01\n" +
 	"\x0fProposeResponse\x12!\n" +
 	"\fnot_appended\x18\x01 \x03(\rR\vnotAppended\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1c\n" +
 	"\tcommitted\x18\x03 \x01(\x04R\tcommitted\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04lost\x18\x05 \x01(\bR\x04lost\"V\n" +
+	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x1d\n" +
+	"\n" +
+	"keeps_term\x18\x06 \x01(\bR\tkeepsTerm\"V\n" +
 	"\x10ReadIndexRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x04R\x06origin\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\x04R\x06commit\x12\x12\n" +

@@ -27,6 +27,7 @@ var plants = []string{
 	"plant_deposed_revoke",
 	"plant_wiped_member",
 	"plant_sealed_segment",
+	"plant_proposed_twice",
 }
 
 var errUnnoticed = errors.New("the checks did not find every planted bug")
