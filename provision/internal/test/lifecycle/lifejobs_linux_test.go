@@ -94,28 +94,30 @@ func (l *life) changeControllers(arriving, leaving []*realhost.Host) {
 	if len(arriving) > 0 {
 		l.muster("trust --yes")
 	}
-	if l.pods && l.apart && !l.events && len(arriving) > 0 && len(leaving) > 0 {
-		l.applyWithFalseMembers(arriving)
+	if l.pods && l.apart && !l.events && len(arriving) == 0 {
+		l.applyWithFalseMembers()
 	}
 	l.muster("apply --yes")
 }
 
-// applyWithFalseMembers lets something else answer a kube-apiserver at the addresses of the new members.
+// applyWithFalseMembers lets something else answer a kube-apiserver at the addresses of the members that stay.
 // It does not become ready with them, and must get its manifest back.
-func (l *life) applyWithFalseMembers(arriving []*realhost.Host) {
+func (l *life) applyWithFalseMembers() {
 	const folder = "cd " + manifests + "; ls -A; cat *"
 	m := l.plane.machines()[0]
 	before := m.Must(folder)
-	m.Must("systemd-run --unit false-member systemd-socket-activate --accept --listen 2379 true")
-	for _, member := range arriving { // an address of its own would answer the other machines, too
-		m.Must("ip rule add iif lo to " + member.Address + " table 7")
+	m.Must("systemd-run --unit false-member systemd-socket-activate --accept --listen 0.0.0.0:2379 true; until ss -ltn | grep -q :2379; do sleep 0.1; done")
+	nft := "ip netns exec host" + strings.TrimPrefix(m.Address, realhost.Subnet) + " nft "
+	l.Must(nft + "'add table ip false; add chain ip false out { type nat hook output priority 0; }'")
+	for _, member := range l.controllers {
+		l.Must(nft + "add rule ip false out ip daddr " + member.Address + " tcp dport 2379 dnat to " + m.Address)
 	}
-	m.Must("ip route add local default dev lo src " + m.Address + " table 7")
 	out, err := l.try("apply --yes --timeout 15s")
 	if err == nil || !strings.Contains(out, "it has its old manifest again") || strings.Contains(out, "removed the member") || m.Must(folder) != before {
 		l.fatalf("the manifest on %s was not put back: %v", m.Name, err)
 	}
-	m.Must("systemctl stop false-member; ip route flush table 7")
+	m.Must("systemctl stop false-member")
+	l.Must(nft + "delete table ip false")
 }
 
 // vacate does the part of kubeadm join and kubeadm reset: the control plane of a stacked cluster
