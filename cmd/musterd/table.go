@@ -285,7 +285,7 @@ func (o *options) formerRows() []row {
 		gate("experimental-enable-lease-checkpoint-persist", false, "Same as feature gate LeaseCheckpointPersist.", "the remaining TTL of leases is always stored"),
 		gate("experimental-stop-grpc-service-on-defrag", false, "Same as feature gate StopGRPCServiceOnDefrag.", "requests are served during defragmentation"),
 		gate("experimental-txn-mode-write-with-shared-buffer", true, "Same as feature gate TxnModeWriteWithSharedBuffer.", bolt),
-		gate("experimental-set-member-localaddr", false, "Same as feature gate SetMemberLocalAddr.", "the operating system chooses the local address of connections"),
+		gate("experimental-set-member-localaddr", false, "Same as feature gate SetMemberLocalAddr.", "a member always prefers its advertised address as the source"),
 		{name: "experimental-wait-cluster-ready-timeout", value: span{new(5 * time.Second)}, usage: "Maximum time to wait for the cluster at start.", noEffect: "a member waits until it has joined the cluster, without a timeout"},
 		{name: "enable-v2", value: boolean{&o.config.EnableV2}, usage: "Serve the v2 API."},
 		{name: "experimental-enable-v2v3", value: text{new("")}, usage: "Serve the v2 API from v3 keys under this prefix.", noEffect: noV2V3},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -51,9 +52,14 @@ func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn
 // Knock connects to the member that listens at address, whichever it is,
 // with the protocol Join. clientTLS is as in Config. The error can be ErrRefused.
 func Knock(ctx context.Context, clientTLS *tls.Config, address string) (net.Conn, error) {
+	return KnockFrom(ctx, netip.Addr{}, clientTLS, address)
+}
+
+// KnockFrom is Knock with Config.Source.
+func KnockFrom(ctx context.Context, source netip.Addr, clientTLS *tls.Config, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	return dial(ctx, Config{ClientTLS: clientTLS}, address, opening{protocol: Join})
+	return dial(ctx, Config{ClientTLS: clientTLS, Source: source}, address, opening{protocol: Join})
 }
 
 func dial(ctx context.Context, own Config, address string, line opening) (_ net.Conn, err error) {
@@ -67,7 +73,7 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 		}
 	}
 	return connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
-		conn, err := (&net.Dialer{}).DialContext(ctx, network, at)
+		conn, err := dialFrom(ctx, own.Source, network, at)
 		if err != nil {
 			return nil, err
 		}

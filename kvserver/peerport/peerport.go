@@ -19,6 +19,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -81,6 +82,10 @@ type Config struct {
 	// CheckAddress checks the address from which a client certificate is used. Nil
 	// accepts any address.
 	CheckAddress func(context.Context, *x509.Certificate, net.Addr) error
+	// Owners, unless nil, returns the members of a certificate that CheckAddress has refused. They can prove it.
+	Owners func(*x509.Certificate) []Owner
+	// Source, if it is valid, is the address from which this member prefers to connect.
+	Source netip.Addr
 	// Authorize checks a verified client certificate; it is called only when the
 	// client presented one. Nil accepts all certificates signed by the CA.
 	Authorize func(*x509.Certificate) error
@@ -315,6 +320,7 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 	}
 	conn := raw
 	var negotiated string
+	var certificate *x509.Certificate
 	var unauthorized error
 	if p.config.ServerTLS != nil {
 		secured := tls.Server(raw, p.config.ServerTLS)
@@ -324,7 +330,9 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		state := secured.ConnectionState()
 		negotiated = state.NegotiatedProtocol
 		if len(state.PeerCertificates) > 0 {
-			unauthorized = p.admits(state.PeerCertificates[0], raw.RemoteAddr())
+			if certificate = state.PeerCertificates[0]; p.config.Authorize != nil {
+				unauthorized = p.config.Authorize(certificate)
+			}
 		}
 		if p.config.Secured != nil {
 			p.config.Secured(secured)
@@ -351,7 +359,13 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 	case unauthorized != nil: // the client has a certificate of the CA, so it may learn the reason
 		err = unauthorized
 	default:
-		if err = p.judge(line, negotiated); err == nil && p.config.Admit != nil {
+		if certificate != nil {
+			err = p.checkSource(certificate, raw.RemoteAddr(), line.protocol)
+		}
+		if err == nil {
+			err = p.judge(line, negotiated)
+		}
+		if err == nil && p.config.Admit != nil {
 			err = p.config.Admit(line.protocol, line.from)
 		}
 	}
@@ -369,20 +383,6 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 
 func (p *Port) isRemoved(line opening) bool {
 	return line.cluster == p.config.Cluster && p.config.Removed != nil && p.config.Removed(line.from)
-}
-
-func (p *Port) admits(certificate *x509.Certificate, from net.Addr) error {
-	if p.config.Authorize != nil {
-		if err := p.config.Authorize(certificate); err != nil {
-			return err
-		}
-	}
-	if p.config.CheckAddress == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), p.config.OpenTimeout) // names may have to be looked up
-	defer cancel()
-	return p.config.CheckAddress(ctx, certificate, from)
 }
 
 func (p *Port) judge(line opening, negotiated string) error {

@@ -82,7 +82,7 @@ func (c *dataLossCheck) ask(ctx context.Context, member uint64) error {
 	if asked {
 		return nil
 	}
-	response, err := askMembers(ctx, c.config.ClientTLS, c.peerURLs(member))
+	response, err := askMembers(ctx, &c.config, c.peerURLs(member))
 	if err != nil {
 		return fmt.Errorf("ask member %x whether this member had data before: %w", member, err)
 	}

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -74,7 +73,7 @@ func discover(ctx context.Context, config Config) (Config, error) {
 		if peer.Name == config.Self.Name {
 			continue
 		}
-		response, err := askMembers(ctx, config.ClientTLS, peer.PeerURLs)
+		response, err := askMembers(ctx, &config, peer.PeerURLs)
 		if err != nil {
 			reasons = append(reasons, err)
 			continue
@@ -129,14 +128,14 @@ func checkNotStarted(member *peerpb.MemberInfo, dir string) error {
 }
 
 // askMembers asks whoever listens at one of the peer URLs for the member list.
-func askMembers(ctx context.Context, clientTLS *tls.Config, peerURLs []string) (*peerpb.MembersResponse, error) {
+func askMembers(ctx context.Context, config *Config, peerURLs []string) (*peerpb.MembersResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	conn, err := grpc.NewClient("passthrough:///join",
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the peer port has done TLS
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return transport.DialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
-				return peerport.Knock(ctx, clientTLS, address)
+				return peerport.KnockFrom(ctx, peerport.SourceOf(config.Self.PeerURLs), config.ClientTLS, address)
 			})
 		}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxPeerMessage)),

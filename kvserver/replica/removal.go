@@ -16,6 +16,7 @@ import (
 	"muster/kvserver/peerport"
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
+	"muster/kvserver/sockets"
 )
 
 // guard controls access to the peer port: it accepts members, disconnects removed
@@ -108,7 +109,7 @@ func (g *guard) queryMembers(ctx context.Context) {
 			if client, err := g.peers.client(member.ID, member.PeerURLs); err == nil {
 				_, _ = client.Term(attempt, &peerpb.TermRequest{}) // to connect is what matters
 			}
-			if response, err := askMembers(attempt, g.config.ClientTLS, member.PeerURLs); err == nil && response.GetCluster() == g.Cluster() {
+			if response, err := askMembers(attempt, &g.config, member.PeerURLs); err == nil && response.GetCluster() == g.Cluster() {
 				told = append(told, membersOfInfos(response.GetMembers())...)
 			}
 			cancel()
@@ -168,4 +169,21 @@ func (g *guard) authorize(certificate *x509.Certificate) error {
 		}
 	}
 	return fmt.Errorf("the certificate of %q does not belong to a member of this cluster", certificate.Subject.CommonName)
+}
+
+// owners returns the members whose peer URL a certificate is valid for.
+func (g *guard) owners(certificate *x509.Certificate) (owners []peerport.Owner) {
+	listed, seen := g.machine.Members(), map[string]bool{}
+	for _, member := range g.knownMembers() {
+		owner := peerport.Owner{Started: !slices.ContainsFunc(listed, func(m machine.Member) bool { return m.ID == member.ID && len(m.ClientURLs) == 0 })}
+		for _, peerURL := range member.PeerURLs {
+			if !seen[peerURL] && certificate.VerifyHostname(hostOf(peerURL)) == nil {
+				seen[peerURL], owner.Addresses = true, append(owner.Addresses, sockets.Address(peerURL))
+			}
+		}
+		if len(owner.Addresses) > 0 {
+			owners = append(owners, owner)
+		}
+	}
+	return owners
 }

@@ -149,6 +149,7 @@ func (r *Replica) open() error {
 	if r.port, err = peerport.Listen(r.config.PeerListen, peerport.Config{
 		Cluster: uint64(r.identity.Cluster), Member: r.Member(), Compressed: r.config.CompressLog,
 		ServerTLS: r.config.ServerTLS, ClientTLS: r.config.ClientTLS, CheckAddress: r.config.CheckAddress, Secured: r.config.Secured,
+		Owners: r.guard.owners, Source: peerport.SourceOf(r.config.Self.PeerURLs),
 		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history, Silence: peerSilence * max(time.Second, r.config.ElectionTimeout),
 		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.ConnectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
 	}); err != nil {

@@ -1,0 +1,162 @@
+package peerport
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/netip"
+	"net/url"
+	"time"
+)
+
+// sourceHeadStart is how long a connection from the advertised address is tried alone. A network can drop
+// packets whose source does not belong to the interface by which they leave.
+const sourceHeadStart = 200 * time.Millisecond
+
+// SourceOf returns the first IP address in the peer URLs of a member; the zero Addr if they have only names.
+func SourceOf(peerURLs []string) netip.Addr {
+	for _, text := range peerURLs {
+		if u, err := url.Parse(text); err == nil {
+			if ip, err := netip.ParseAddr(u.Hostname()); err == nil && !ip.IsUnspecified() {
+				return ip
+			}
+		}
+	}
+	return netip.Addr{}
+}
+
+// dialFrom prefers a source address, which the other member expects. The kernel chooses one if that is
+// not local, as behind NAT, or does not get through.
+func dialFrom(ctx context.Context, source netip.Addr, network, at string) (net.Conn, error) {
+	if !source.IsValid() || network == "unix" {
+		return new(net.Dialer).DialContext(ctx, network, at)
+	}
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan result)
+	attempt := func(dialer *net.Dialer) {
+		conn, err := dialer.DialContext(ctx, network, at)
+		select {
+		case results <- result{conn, err}:
+		case <-ctx.Done():
+			if conn != nil {
+				_ = conn.Close()
+			}
+		}
+	}
+	go attempt(&net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))})
+	underWay := 1
+	select {
+	case r := <-results:
+		if r.err == nil {
+			return r.conn, nil
+		}
+		underWay--
+	case <-time.After(sourceHeadStart):
+	}
+	go attempt(new(net.Dialer))
+	for ; ; underWay-- {
+		select {
+		case r := <-results:
+			if r.err == nil || underWay == 0 {
+				return r.conn, r.err
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// Owner is a member to which a certificate was issued.
+type Owner struct {
+	// Addresses are those of its peer URLs.
+	Addresses []string
+	// Started is false while it joins. It does not listen yet then.
+	Started bool
+}
+
+// checkSource accepts a certificate from an address that it has. From any other one, the member at the
+// owner's peer URL must have the same key: a machine that the member has left keeps a certificate for it.
+func (p *Port) checkSource(certificate *x509.Certificate, from net.Addr, protocol Protocol) error {
+	if p.config.CheckAddress == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), p.config.OpenTimeout) // names may have to be looked up
+	defer cancel()
+	if p.config.Owners == nil {
+		return p.config.CheckAddress(ctx, certificate, from)
+	}
+	owners := p.config.Owners(certificate)
+	verdicts, pending := make(chan error, 1), 0
+	go func() { verdicts <- p.config.CheckAddress(ctx, certificate, from) }()
+	var refusal error
+	select {
+	case refusal = <-verdicts:
+		if refusal == nil {
+			return nil
+		}
+	case <-time.After(sourceHeadStart): // a name server that is down must not keep a member out
+		pending++
+	}
+	proofs := make(chan bool)
+	for _, owner := range owners {
+		if protocol == Join && !owner.Started {
+			return nil // it only learns the member list
+		}
+		for _, address := range owner.Addresses {
+			pending++
+			go func() {
+				select {
+				case proofs <- p.serves(ctx, address, certificate):
+				case <-ctx.Done():
+				}
+			}()
+		}
+	}
+	for ; pending > 0; pending-- {
+		select {
+		case refusal = <-verdicts:
+			if refusal == nil {
+				return nil
+			}
+		case proven := <-proofs:
+			if proven {
+				return nil
+			}
+		case <-ctx.Done():
+			return errors.Join(refusal, ctx.Err())
+		}
+	}
+	return refusal
+}
+
+// serves reports whether the member at an address has the key of a certificate. It sends no opening line, so
+// that member does not check this connection in turn.
+func (p *Port) serves(ctx context.Context, address string, certificate *x509.Certificate) bool {
+	secure := p.config.ClientTLS.Clone()
+	name, err := serverName(address)
+	if secure == nil || err != nil {
+		return false
+	}
+	secure.ServerName, secure.NextProtos = name, []string{string(Join)}
+	conn, err := connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
+		return dialFrom(ctx, p.config.Source, network, at)
+	})
+	if err != nil {
+		return false
+	}
+	secured := tls.Client(conn, secure)
+	defer secured.Close() //nolint:errcheck // only a handshake was sent
+	if secured.HandshakeContext(ctx) != nil {
+		return false
+	}
+	served := secured.ConnectionState().PeerCertificates
+	return len(served) > 0 && bytes.Equal(served[0].RawSubjectPublicKeyInfo, certificate.RawSubjectPublicKeyInfo)
+}
