@@ -176,7 +176,7 @@ const dnsNameTag = 2
 func (ca authority) issue(want leaf, algorithm Algorithm, now time.Time, lifetime time.Duration) (Pair, error) {
 	quietly()
 	request, key, err := csr.ParseRequest(&csr.CertificateRequest{
-		CN: want.commonName, Hosts: want.sans, KeyRequest: algorithm.request(),
+		CN: want.commonName, Names: want.subject(), Hosts: want.sans, KeyRequest: algorithm.request(),
 	})
 	if err != nil {
 		return Pair{}, err

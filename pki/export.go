@@ -3,6 +3,7 @@ package pki
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,9 +24,22 @@ type File struct {
 }
 
 // ExportOf is what a client of the cluster needs: the CAs to trust and a pair,
-// whose files get the name.
+// whose files get the name. The key is in PKCS#8, the only form that Java reads.
 func ExportOf(ca []byte, name string, pair Pair) []File {
-	return []File{{caCert, ca, publicMode}, {name + ".crt", pair.Cert, publicMode}, {name + ".key", pair.Key, secretMode}}
+	return []File{{caCert, ca, publicMode}, {name + ".crt", pair.Cert, publicMode}, {name + ".key", pkcs8(pair.Key), secretMode}}
+}
+
+// pkcs8 leaves a key as it is that it cannot convert, such as one from an external CA in a form of its own.
+func pkcs8(text []byte) []byte {
+	key, err := helpers.ParsePrivateKeyPEM(text)
+	if err != nil {
+		return text
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return text
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
 // APIServerName is what kubeadm calls the files of a kube-apiserver's client.

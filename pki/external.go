@@ -148,7 +148,7 @@ func (r *issuing) request(want leaf) error {
 		return err
 	}
 	text, err := csr.Generate(signer, &csr.CertificateRequest{
-		CN: want.commonName, Hosts: want.sans, Extensions: []pkix.Extension{usages},
+		CN: want.commonName, Names: want.subject(), Hosts: want.sans, Extensions: []pkix.Extension{usages},
 	})
 	if err != nil {
 		return err

@@ -254,10 +254,19 @@ var clientName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 // Client returns the certificate of one more client, made when it is not there
 // or does not fit. The name becomes its common name.
 func (s *Store) Client(ctx context.Context, spec Spec, name string) (Pair, []Change, error) {
+	return s.furtherClient(ctx, spec, name, client)
+}
+
+// NamelessClient is Client without a common name. While authentication is on, the JSON gateway accepts only such certificates.
+func (s *Store) NamelessClient(ctx context.Context, spec Spec, name string) (Pair, []Change, error) {
+	return s.furtherClient(ctx, spec, name, namelessClient)
+}
+
+func (s *Store) furtherClient(ctx context.Context, spec Spec, name string, kind func(string) leaf) (Pair, []Change, error) {
 	if !clientName.MatchString(name) {
 		return Pair{}, nil, &Error{fmt.Errorf("%q is not a valid client name", name), "write letters, digits, dots, hyphens and underscores, at most 64"}
 	}
-	return s.ensureClient(ctx, spec, client(name))
+	return s.ensureClient(ctx, spec, kind(name))
 }
 
 func (s *Store) ensureClient(ctx context.Context, spec Spec, want leaf) (Pair, []Change, error) {

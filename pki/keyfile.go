@@ -107,7 +107,7 @@ func (d directory) has(file string) bool {
 // hosts. Other files may be the user's identity itself, which must stay as it is.
 func (d directory) keys() []string {
 	var names []string
-	for _, stem := range []string{healthcheckClient, apiserverEtcdClient, nextClient, retiredClient, hostsDir + "/*/*", clientsDir + "/*", monitoring().path} {
+	for _, stem := range []string{healthcheckClient, apiserverEtcdClient, nextClient, retiredClient, hostsDir + "/*/*", clientsDir + "/*", namelessDir + "/*", monitoring().path} {
 		names = append(names, stem+".key")
 	}
 	return slices.Concat(d.matching(append(names, caKey, nextKey, retiredKey)...), d.versions(kubernetesDir+"/*"), d.versions(kubernetesDir+"/*/*"))

@@ -1,12 +1,15 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/cloudflare/cfssl/csr"
 )
 
 // Files of a PKI directory. Operators copy them by these names.
@@ -62,7 +65,7 @@ func (l leaf) load(b Bundle) Pair {
 	case apiserverEtcdClient:
 		return b.APIServerEtcdClient
 	}
-	return b.Clients[l.commonName]
+	return b.Clients[cmp.Or(l.commonName, l.path)]
 }
 
 func (l leaf) certPath() string { return l.path + ".crt" }
@@ -100,19 +103,39 @@ func client(name string) leaf {
 	return leaf{filepath.Join(clientsDir, name), Client, "", name, nil, usages, func(b *Bundle, p Pair) { b.Clients[name] = p }}
 }
 
+// namelessDir is apart, because older releases would issue a file in clients/ again with a common name.
+const namelessDir = clientsDir + "/no-common-name"
+
+// namelessClient is a client whose certificate names no user.
+func namelessClient(name string) leaf {
+	l := client("")
+	l.path = filepath.Join(namelessDir, name)
+	l.store = func(b *Bundle, p Pair) { b.Clients[l.path] = p }
+	return l
+}
+
+// subject gives a certificate without a common name another attribute: it needs a subject.
+func (l leaf) subject() []csr.Name {
+	if l.commonName != "" {
+		return nil
+	}
+	return []csr.Name{{OU: filepath.Base(l.path)}}
+}
+
 // clients lists the certificates of further clients that the directory holds.
-func (d directory) clients() ([]leaf, error) {
-	entries, err := os.ReadDir(d.path(clientsDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var all []leaf
-	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), ".crt"); ok && clientName.MatchString(name) {
-			all = append(all, client(name))
+func (d directory) clients() (all []leaf, _ error) {
+	for _, kind := range []struct {
+		dir  string
+		leaf func(name string) leaf
+	}{{clientsDir, client}, {namelessDir, namelessClient}} {
+		entries, err := os.ReadDir(d.path(kind.dir))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, e := range entries {
+			if name, ok := strings.CutSuffix(e.Name(), ".crt"); ok && clientName.MatchString(name) {
+				all = append(all, kind.leaf(name))
+			}
 		}
 	}
 	if _, err := os.Stat(d.path(monitoring().certPath())); err == nil {

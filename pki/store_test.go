@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"os"
@@ -257,5 +258,22 @@ func TestExport(t *testing.T) {
 	wantError(t, err, "is not from this cluster's CA", "another directory")
 	if _, err := os.Stat(filepath.Join(to, "apiserver-etcd-client.key")); err == nil {
 		t.Error("half of it was written")
+	}
+}
+
+func TestNamelessClientIsExportedForJavaAndFollowsTheCA(t *testing.T) {
+	dir, spec := filepath.Join(t.TempDir(), "pki"), threeHosts()
+	mustEnsure(t, dir, spec)
+	s := Open(dir, Keys{})
+	_, _, err := s.NamelessClient(t.Context(), spec, "patroni")
+	must(t, err)
+	must(t, rotate(t, s, spec))
+	pair, changes, err := s.NamelessClient(t.Context(), spec, "patroni")
+	must(t, err)
+	files := ExportOf(nil, "patroni", pair)
+	loaded, err := tls.X509KeyPair(files[1].Content, files[2].Content)
+	must(t, err)
+	if len(changes) > 0 || loaded.Leaf.Subject.String() != "OU=patroni" || !strings.HasPrefix(string(files[2].Content), "-----BEGIN PRIVATE KEY-----") {
+		t.Errorf("after the rotation: %v, subject %v, key %.30s", changes, loaded.Leaf.Subject, files[2].Content)
 	}
 }

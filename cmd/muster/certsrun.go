@@ -314,6 +314,7 @@ const controlPlane = "control-plane"
 
 func newCertsExportCommand(c certs) *cobra.Command {
 	var purpose, client string
+	var nameless bool
 	cmd := &cobra.Command{
 		Use:   "export DIR|-",
 		Short: "export the files that a client of the cluster needs",
@@ -325,7 +326,7 @@ directory, or as a tar archive to standard output:
 
 --client creates a certificate for another client, with NAME as its common name.
 It is kept on this workstation in clients/, and renewed and replaced with all
-others. export never overwrites a ca.crt of another CA.
+others. Keys are written in PKCS#8. export never overwrites a ca.crt of another CA.
 
 --for control-plane writes the keys of Kubernetes that apply has saved
 (kubernetes.saveKeys), for a new control plane. DIR must be new or empty.`,
@@ -336,16 +337,19 @@ others. export never overwrites a ca.crt of another CA.
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.export(cmd.Context(), purpose, client, args[0])
+			return c.export(cmd.Context(), purpose, client, args[0], nameless)
 		},
 	}
 	cmd.Flags().StringVar(&purpose, "for", "", "export for "+kubeAPIServer+" or "+controlPlane)
 	cmd.Flags().StringVar(&client, "client", "", "export for another client with this name")
+	cmd.Flags().BoolVar(&nameless, "no-common-name", false, "with --client, omit the common name, for a client of the JSON API that logs in with a password")
 	return cmd
 }
 
-func (c certs) export(ctx context.Context, purpose, client, to string) error {
+func (c certs) export(ctx context.Context, purpose, client, to string, nameless bool) error {
 	switch {
+	case nameless && client == "":
+		return usage.Error(errors.New("--no-common-name needs --client"), "add --client NAME, which names the files")
 	case (purpose == "") == (client == ""):
 		return usage.Error(errors.New("export needs either --for or --client"), "pass either --for "+kubeAPIServer+" or --client NAME")
 	case purpose != "" && purpose != kubeAPIServer && purpose != controlPlane:
@@ -365,7 +369,7 @@ func (c certs) export(ctx context.Context, purpose, client, to string) error {
 			err = certificates.NewDirectory(to)
 		}
 	} else {
-		files, err = certificates.ClientFiles(ctx, cluster, store, client)
+		files, err = certificates.ClientFiles(ctx, cluster, store, client, nameless)
 	}
 	if err != nil {
 		return err

@@ -102,7 +102,7 @@ func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (
 	if i := slices.IndexFunc(cluster.Hosts, runsAnotherServer); i >= 0 {
 		fmt.Fprintf(a.err, "warning: the key of Prometheus can read and delete all data of cluster %s, because %s cannot restrict it\nhint: protect the key, or scrape %s/metrics on each host instead\n",
 			cluster.Name, cluster.Hosts[i].Server.Binary, cluster.Hosts[i].MetricsURL())
-		files, err := certificates.ClientFiles(ctx, cluster, store, monitoringClient)
+		files, err := certificates.ClientFiles(ctx, cluster, store, monitoringClient, false)
 		return store, files, err
 	}
 	if err := certificates.CheckExisting(cluster, store); err != nil {

@@ -15,15 +15,20 @@ import (
 
 // ClientFiles are what a client of the cluster with this name needs, a kube-apiserver
 // when there is none. They are created when they are missing.
-func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, client string) ([]pki.File, error) {
+func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, client string, nameless bool) ([]pki.File, error) {
 	if err := CheckExisting(cluster, store); err != nil {
 		return nil, err
 	}
 	spec := desired.Certificates(cluster)
-	if client != "" {
-		if _, _, err := store.Client(ctx, spec, client); err != nil {
-			return nil, err
-		}
+	var pair pki.Pair
+	var err error
+	if nameless {
+		pair, _, err = store.NamelessClient(ctx, spec, client)
+	} else if client != "" {
+		pair, _, err = store.Client(ctx, spec, client)
+	}
+	if err != nil {
+		return nil, err
 	}
 	bundle, _, err := store.Ensure(ctx, spec)
 	if err != nil {
@@ -32,7 +37,7 @@ func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Sto
 	if client == "" {
 		return pki.ExportOf(bundle.CA, pki.APIServerName, bundle.APIServerEtcdClient), nil
 	}
-	return pki.ExportOf(bundle.CA, client, bundle.Clients[client]), nil
+	return pki.ExportOf(bundle.CA, client, pair), nil
 }
 
 // CheckExisting returns an error unless the cluster has a CA.
