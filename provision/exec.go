@@ -56,7 +56,9 @@ type ExecResult struct {
 // Exec runs a command on every host, and calls each, one call at a time, as
 // soon as a host has ended.
 func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecOptions, each func(ExecResult)) error {
-	o = o.withDefaults()
+	if o = o.withDefaults(); exec.AsLogin {
+		o.SSH.Sudo = nil
+	}
 	r, err := beginWithoutKeys("exec", cluster, o)
 	if err != nil {
 		return err
@@ -88,7 +90,7 @@ func execOn(ctx context.Context, h *engine.Host, command remote.Command) ExecRes
 		}
 	}
 	if p := h.Remote.Privilege(); p.Problem != "" && !command.AsLogin {
-		out.Error, out.Hint = p.User+" cannot become root without a password ("+p.Problem+")", "allow sudo without a password, or pass --as-login"
+		out.Error, out.Hint = p.User+" cannot become root without a password ("+p.Problem+")", "run muster on a terminal to type the password, allow sudo without a password, or pass --as-login"
 		return out
 	}
 	command.Functions += "PATH=$PATH:" + cmp.Or(h.Server.ProgramDir, desired.OtherProgramDir) + "\n"

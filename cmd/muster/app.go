@@ -19,6 +19,7 @@ import (
 	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/inventory"
+	"muster/provision/remote"
 )
 
 // Exit codes. Scripts depend on them: do not renumber.
@@ -43,6 +44,9 @@ const (
 // app holds what the subcommands share: the streams, the common flags and the
 // state derived from them.
 type app struct {
+	sudo     *remote.Sudo
+	sudoOnce sync.Once
+
 	streams
 
 	// files are inventory files and directories of them.

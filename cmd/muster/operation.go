@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -96,7 +97,7 @@ func (p *readyTimeout) String() string {
 // with the context.
 func (a *app) options(ctx context.Context, f operationFlags, r reporter) provision.Options {
 	o := provision.Options{
-		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout},
+		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx)},
 		CAKeys:         a.caKeys(ctx),
 		BinaryDir:      f.binaryDir,
 		Concurrency:    f.concurrency,
@@ -107,6 +108,9 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		EtcdPrefix:     f.etcdPrefix,
 		Reporter:       a.reporter(r),
 		Log:            a.log,
+	}
+	if dir, err := os.UserCacheDir(); err == nil {
+		o.SSH.CacheDir = filepath.Join(dir, "muster")
 	}
 	if o.Reporter != nil {
 		o.Reporter = adviceReporter{a.advice, o.Reporter}

@@ -6,7 +6,7 @@
 // # What a host is asked to run
 //
 // All scripts are POSIX sh, run by "sh -c SCRIPT muster ARG..." as the login
-// user, or as root behind "sudo -n" or "doas -n". They use these commands and
+// user, or as root behind "sudo -n", "sudo -k -S" or "doas -n". They use these commands and
 // no others, with these options:
 //
 //	[                    -e -d -f -L -S -n -z -s, = and !=
@@ -21,7 +21,7 @@
 //	doas, sudo           -n COMMAND ARG...
 //	echo, printf, exit, set -eu, shift, trap EXIT, trap '' SIGNAL, umask, read -r, case, for, while
 //	flock                -n FILE COMMAND ARG...
-//	getent               passwd NAME, group NAME, hosts NAME
+//	getent               passwd NAME, group NAME, hosts NAME, -s SERVICES ahosts NAME
 //	grep                 [-E] [-q] PATTERN, of standard input
 //	groupadd             --system NAME
 //	gzip                 -dc FILE

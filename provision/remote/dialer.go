@@ -24,6 +24,10 @@ type Options struct {
 	Log *slog.Logger
 	// Prompt asks for a passphrase; nil without a terminal.
 	Prompt Prompt
+	// Sudo has the password for hosts whose sudo asks for one; nil for none.
+	Sudo *Sudo
+	// CacheDir, unless it is empty, remembers which key of a host has a pinned fingerprint. That saves connections.
+	CacheDir string
 	// SSHDir has the default identities and known_hosts. Default is .ssh in $HOME, or
 	// in the home directory of the account if only that has one.
 	SSHDir string
@@ -126,7 +130,10 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 		return nil, err
 	}
 	h := newHost(t.Name, last.host, client, login, d.opts.Log)
-	if err := h.examine(ctx); err != nil {
+	if err = h.examine(ctx); err == nil && d.opts.Sudo != nil && needsPassword(h.privilege) {
+		err = d.opts.Sudo.try(ctx, h, last.user+"@"+last.address())
+	}
+	if err != nil {
 		_ = h.Close()
 		return nil, err
 	}
@@ -215,12 +222,17 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 		tried := len(l.tried)
 		client, err := d.attempt(ctx, via, l, check, check.offers[i])
 		if err == nil {
+			if refused != nil {
+				check.rememberType(check.offers[i])
+			}
 			return client, nil
 		}
 		switch {
 		case errors.Is(err, ErrHostKey):
 			if refused == nil {
-				refused = err
+				if refused = err; check.wasRefused(err) {
+					return nil, err
+				}
 			}
 			i++
 		case l.closedEarly(err) && len(l.tried) > tried:
@@ -233,6 +245,7 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 			return nil, d.loginError(ctx, l, err)
 		}
 	}
+	check.rememberRefusal(refused)
 	return nil, refused
 }
 

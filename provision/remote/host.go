@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,7 @@ type Host struct {
 	client     *ssh.Client
 	log        *slog.Logger
 	privilege  Privilege
+	password   []byte // of sudo; nil if it needs none
 	sessions   chan struct{}
 	conns      *connections
 	relay      string   // the program that relayScript uses; empty for none
@@ -107,8 +109,12 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 
 	stdout, stderr := output{live: c.Stdout}, output{live: c.Stderr}
 	session.Stdin, session.Stdout, session.Stderr = c.Stdin, &stdout, &stderr
+	line, first := h.elevate(c)
+	if first != nil {
+		session.Stdin = io.MultiReader(first, cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
+	}
 	ended := make(chan error, 1)
-	go func() { ended <- session.Run(c.line(h.privilege.Become)) }()
+	go func() { ended <- session.Run(line) }()
 	select {
 	case err = <-ended:
 	case <-ctx.Done():
@@ -156,7 +162,10 @@ func (h *Host) Start(c Command) (*Process, error) {
 		var stdout io.Reader
 		if stdout, err = session.StdoutPipe(); err == nil {
 			p.Stdout = &outputReader{r: bufio.NewReader(stdout)}
-			err = session.Start(c.line(h.privilege.Become))
+			line, first := h.elevate(c)
+			if err = session.Start(line); err == nil && first != nil {
+				_, err = io.Copy(p.Stdin, first)
+			}
 		}
 	}
 	if err != nil {
@@ -241,8 +250,7 @@ type Privilege struct {
 	Root bool
 	// Become goes before a command to run it as root; empty for root.
 	Become []string
-	// Problem says why the user cannot become root without a password; empty if
-	// that works.
+	// Problem says why the user cannot become root; empty if that works.
 	Problem string
 }
 

@@ -107,6 +107,7 @@ func (d *Dialer) newHostKeyCheck(ctx context.Context, h hop) *hostKeyCheck {
 				c.offers = c.offers[at : at+1]
 			}
 		}
+		c.preferRememberedType()
 		c.verify = c.verifyPinned
 		return c
 	}

@@ -46,6 +46,7 @@ type server struct {
 	// confined lets every connect(2) of sshd fail, as SELinux does.
 	confined atomic.Bool
 	logins   atomic.Int32 // authentications tried, successful or not
+	accepted atomic.Int32 // connections
 	conns    sync.WaitGroup
 }
 
@@ -103,6 +104,7 @@ func (s *server) serve(listener net.Listener) {
 		if err != nil {
 			return
 		}
+		s.accepted.Add(1)
 		if limit := s.cutAfter.Load(); limit > 0 {
 			conn = &cutConn{Conn: conn, left: limit}
 		}
