@@ -57,7 +57,13 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	}
 	defer finish(s, o)
 	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.Look)...)
-	if err := s.Do(ctx, append(steps, planSteps(o, s)...)...); err != nil {
+	if err := s.Do(ctx, steps...); err != nil {
+		return nil, withJournals(ctx, s.Run, err)
+	}
+	if hosts := unformed(ctx, s); len(hosts) > 0 {
+		return planAnew(s, hosts), nil
+	}
+	if err := s.Do(ctx, planSteps(o, s)...); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	if f, sick := s.Findings.Having(diagnosis.Unexplained).First(); sick {

@@ -8,6 +8,7 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/observe"
@@ -135,6 +136,10 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 				return err
 			}
 			s.Findings = observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true}).Findings
+			s.Findings = slices.DeleteFunc(s.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
+				m := s.Seen.Of(f.Where).Facts.Value.Mismatch
+				return m != nil && m.Copy
+			})
 			return refuseOtherCluster(s)
 		}),
 		engine.Together("look", r.Look),

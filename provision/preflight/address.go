@@ -24,7 +24,7 @@ func Name(e *Exam) error {
 	}
 	const setting = "set internalAddress: %s for this host in the inventory"
 	login := e.Remote.Address()
-	if login != e.InternalAddress && !isForeign(e.Facts, login) {
+	if login != e.InternalAddress && !isForeign(e.Facts, login) && !isForwarded(login) {
 		e.Problem(cause, fmt.Sprintf(setting, login))
 		e.suggest(login)
 		return nil
@@ -39,6 +39,12 @@ func Name(e *Exam) error {
 		e.Problem(cause, "set internalAddress in the inventory to the address of this host that the other members reach: "+strings.Join(own, " or "))
 	}
 	return nil
+}
+
+// isForwarded reports a login at a loopback address of the workstation, such as a forwarded port of Vagrant.
+func isForwarded(login string) bool {
+	ip, _ := netip.ParseAddr(login)
+	return ip.IsLoopback() || login == "localhost"
 }
 
 // suggest offers an address for the last problem. To move a member is the operator's decision.

@@ -146,18 +146,6 @@ func (d *diagnosis) leftBehind() {
 	}
 }
 
-func (d *diagnosis) closedPorts() {
-	for _, h := range d.hosts {
-		for _, to := range d.only(func(to host) bool { return slices.Contains(h.Closed, to.Name) }) {
-			d.add(Finding{
-				Where: h.Name + " -> " + to.Name, Code: PortClosed, Needs: Network, Next: status,
-				What:   fmt.Sprintf("%s listens at %s, but %s cannot connect to it", to.Name, to.InstalledPeerURL, h.Name),
-				Remedy: "allow these connections in the firewalls on and between the hosts, and check internalAddress in the inventory",
-			})
-		}
-	}
-}
-
 // moved reports whether the cluster knows the member of a host by another address than the inventory.
 func (d *diagnosis) moved(h host) bool {
 	if h.hasOldAddress() && d.replaced(h.data.cluster) { // the member list may be that of the later cluster

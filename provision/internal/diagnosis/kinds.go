@@ -182,8 +182,8 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).closedPorts, repair: true, kinds: []Kind{
 			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
-				Cause: "A host cannot connect to the peer port of another one.",
-				Fix:   "Open the port."},
+				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, a firewall refuses or drops the connection, large packets are lost, or another machine answers.",
+				Fix:   "as the finding says"},
 		}},
 		{find: (*diagnosis).denied, repair: true, kinds: []Kind{
 			{Code: AuthDenied, Alerts: []string{"MusterBackupOld"},

@@ -56,7 +56,11 @@ type Original struct {
 }
 
 // Mismatch says why a host is not the member that the inventory describes, and what to do.
-type Mismatch struct{ Text, Hint string }
+type Mismatch struct {
+	Text, Hint string
+	// Copy reports a clone of the machine of another member.
+	Copy bool `json:",omitzero"`
+}
 
 // Consumer is a resource in a namespace, or a prefix, with the bytes of its keys and values.
 type Consumer struct {
@@ -196,6 +200,8 @@ type Host struct {
 	Member Member
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.
 	Closed []string
+	// Paths say why.
+	Paths []Path `json:",omitzero"`
 }
 
 // Settings compares the settings in effect with the inventory.

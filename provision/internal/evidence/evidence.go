@@ -67,6 +67,8 @@ type OfHost struct {
 	Settings  Reading[Settings]         `json:",omitzero"`
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.
 	Closed Reading[[]string] `json:",omitzero"`
+	// Paths say why.
+	Paths []diagnosis.Path `json:",omitzero"`
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed.
 	SnapshotLog Reading[string]     `json:",omitzero"`
 	Scheduled   Reading[[]Snapshot] `json:",omitzero"`

@@ -3,7 +3,7 @@ package evidence
 import (
 	"cmp"
 	"context"
-	"errors"
+	"path"
 	"slices"
 
 	"muster/provision/internal/diagnosis"
@@ -25,25 +25,30 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 		if !open[i] {
 			return
 		}
-		var names []string
-		var failed error
+		paths, errs := make([]*diagnosis.Path, len(c.hosts)), make([]error, len(c.hosts))
+		var tries []func()
 		for j, other := range seen.Hosts {
 			if i == j || !open[j] || !suspect(seen.Hosts[i]) && !suspect(other) {
 				continue
 			}
-			// Twice, and the port is checked again: a member that fails at start listens for a moment.
-			closed := func() bool {
-				err := through(from).listens(ctx, other.InstalledPeerURL)
-				if errors.As(err, new(absence)) || errors.Is(err, errNoConnection) {
-					return listens(j)
-				}
-				failed = cmp.Or(failed, err)
-				return false
+			port := Port{
+				Name: other.Name, Address: path.Base(other.InstalledPeerURL), Host: c.hosts[j].Remote, Networked: len(c.hosts[j].Facts.Network.Addresses) > 0,
+				Serves: !other.Starting && !seen.Hosts[i].Starting,
 			}
-			if first := closed(); first && closed() {
-				names = append(names, other.Name)
+			tries = append(tries, func() {
+				// The port is checked again: a member that fails at start listens for a moment.
+				if paths[j], errs[j] = TryPath(ctx, from.Remote, port); paths[j] != nil && !listens(j) {
+					paths[j] = nil
+				}
+			})
+		}
+		together(tries...)
+		var names []string
+		for _, p := range paths {
+			if p != nil {
+				names, to.Paths = append(names, p.To), append(to.Paths, *p)
 			}
 		}
-		to.Closed = readingOf(names, failed)
+		to.Closed = readingOf(names, cmp.Or(errs...))
 	})
 }

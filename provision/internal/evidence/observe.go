@@ -92,7 +92,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	}
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
 	h.Log, h.Crash, h.Starting = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Starting
-	h.Surroundings = of.Settings.Value.Surroundings
+	h.Surroundings, h.Paths = of.Settings.Value.Surroundings, of.Paths
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
 	}

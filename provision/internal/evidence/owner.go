@@ -11,10 +11,12 @@ import (
 
 	"muster/kvserver/report"
 	"muster/pki"
+	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/observed"
+	"muster/provision/plan"
 )
 
 // Owner is the cluster that an inventory describes. A cluster is known by its CA and its IDs. Its name
@@ -29,6 +31,8 @@ type Owner struct {
 	ids []string
 	// remembered is the ID in the ledger.
 	remembered string
+	// hosts are those of the inventory.
+	hosts []Host
 }
 
 // Owner determines the cluster from the workstation and the records of the hosts. The CA counts most,
@@ -44,7 +48,7 @@ func allCAs(dir string) ([]string, error) {
 }
 
 func (s Subject) owner(known workstation.Ledger) Owner {
-	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).Value, remembered: known.ClusterID}, s.Hosts
+	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).Value, remembered: known.ClusterID, hosts: s.Hosts}, s.Hosts
 	votes, most := map[string]int{}, 0
 	for _, h := range hosts {
 		record := h.Facts.Record
@@ -124,10 +128,23 @@ func (o Owner) Mismatch(name string, f observed.Facts) *diagnosis.Mismatch {
 			Text: fmt.Sprintf("this host belongs to cluster %q (token %q), not to %q (token %q)", record.Cluster, record.Token, o.cluster.Name, o.cluster.Token),
 			Hint: fmt.Sprintf("a token cannot change: write token: %s in the inventory, or enter other hosts", record.Token),
 		}
+	case record.Member != name && o.isCopy(f):
+		return &diagnosis.Mismatch{
+			Text: fmt.Sprintf("this host is a copy of %s: it has the installation and the data of that member", record.Member), Copy: true,
+			Hint: fmt.Sprintf("run muster remove %s --data, which clears only this copy; keep its entry, and muster apply then adds it as a new member", name),
+		}
 	case record.Member != name:
 		return &diagnosis.Mismatch{Text: fmt.Sprintf("this host is member %q and cannot be renamed to %q", record.Member, name), Hint: fmt.Sprintf("write name: %s in the inventory", record.Member)}
 	}
 	return nil
+}
+
+// isCopy reports whether the member of a host is also on the machine that the inventory and the unit have for it.
+func (o Owner) isCopy(f observed.Facts) bool {
+	return f.Record.MemberID != "" && slices.ContainsFunc(o.hosts, func(h Host) bool {
+		installed := plan.Addresses(f.Files[h.unit().Path].Text, desired.Member{})
+		return h.Name == f.Record.Member && h.Facts.Record.MemberID == f.Record.MemberID && h.Facts.Data == observed.DataFilled && installed.PeerURL == h.Want.Member.PeerURL
+	})
 }
 
 func memberFile(f observed.Facts) (file report.MemberFile, err error) {

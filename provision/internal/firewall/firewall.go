@@ -1,30 +1,28 @@
-// Package firewall finds closed ports between machines before their members run. It creates no
-// file on a host.
+// Package firewall tries the paths between machines before their members run: the names, the ports, and
+// large packets. It creates no file on a host.
 package firewall
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
-	"time"
-
-	"golang.org/x/crypto/ssh"
+	"sync/atomic"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+	"muster/provision/observed"
 	"muster/provision/preflight"
 	"muster/provision/remote"
 )
-
-// patience is how long a connection may take. TCP sends its first packet three times in that time.
-const patience = 5 * time.Second
 
 // route is the way from a machine to a port of a member.
 type route struct {
@@ -33,8 +31,10 @@ type route struct {
 	address  string
 	// needed is false for the client port between members, which work without it.
 	needed bool
-	// closed is the reason why there is no connection; empty if the route is open, or unknown.
-	closed string
+	// cause and fix are empty if the route is open, or unknown.
+	cause, fix string
+	// unnamed reports that the name of the host is the cause.
+	unnamed bool
 }
 
 // Check tries the ports of the members from each other and from the machines with a kube-apiserver.
@@ -45,29 +45,109 @@ func Check(ctx context.Context, members, apiServers []*engine.Host, isNew func(*
 	if len(routes) == 0 {
 		return nil
 	}
+	better := make([]alternatives, len(members))
 	var wg sync.WaitGroup
-	for _, h := range members {
+	for i, h := range members {
 		wg.Go(func() {
-			if isNew(h) {
-				defer listen(ctx, h)()
+			toHost := slices.DeleteFunc(slices.Clone(routes), func(r *route) bool { return r.to != h })
+			tryAll(ctx, h, toHost, isNew(h))
+			if slices.ContainsFunc(toHost, func(r *route) bool { return r.cause != "" && r.needed }) {
+				better[i] = otherAddresses(ctx, h, members, toHost)
 			}
-			var tries sync.WaitGroup
-			for _, r := range routes {
-				if r.to == h {
-					tries.Go(func() { r.closed = r.try(ctx) })
-				}
-			}
-			tries.Wait()
 		})
 	}
 	wg.Wait()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return report(slices.DeleteFunc(routes, func(r *route) bool { return r.closed == "" }))
+	return report(slices.DeleteFunc(routes, func(r *route) bool { return r.cause == "" }), func(h *engine.Host) alternatives { return better[slices.Index(members, h)] })
 }
 
-// routesOf returns the routes to try. Those to one port follow each other.
+func tryAll(ctx context.Context, to *engine.Host, routes []*route, standsIn bool) {
+	echoes := false
+	if standsIn && !to.Facts.Unit.Running() {
+		addresses := []string{addressOf(to.PeerListenURL())}
+		for _, u := range to.ClientListenURLs() {
+			addresses = append(addresses, addressOf(u))
+		}
+		var stop func()
+		echoes, stop = standIn(ctx, to, addresses...)
+		defer stop()
+	}
+	var tries sync.WaitGroup
+	for _, r := range routes {
+		tries.Go(func() { r.try(ctx, echoes) })
+	}
+	tries.Wait()
+}
+
+func (r *route) try(ctx context.Context, echoes bool) {
+	from := r.from.Remote
+	if r.from.Controller() == r.to {
+		from = r.to.Remote
+	}
+	closed, err := evidence.TryPath(ctx, from, evidence.Port{
+		Name: r.to.Name, Address: r.address, Host: r.to.Remote, Networked: len(r.to.Facts.Network.Addresses) > 0,
+		Echoes: echoes, Serves: r.port == "peer" && r.to.Facts.Unit.Running(),
+	})
+	if closed != nil {
+		r.cause, r.fix = closed.Cause(), closed.Fix()
+		r.unnamed = closed.Fault == diagnosis.NoSuchName || closed.Fault == diagnosis.NameForLoopback
+	} else if errors.Is(err, remote.ErrNoForwarding) && len(r.from.Want.Units) == 0 { // preflight checks only members
+		r.cause, r.fix = remote.ErrNoForwarding.Error(), "on "+r.from.Name+", "+hint.Of(remote.ErrNoForwarding)
+	}
+}
+
+// alternatives is what the other addresses of a host have shown.
+type alternatives struct {
+	// working are those at which all machines that need it reach its peer port.
+	working []string
+	// fault is that of the first one, if none works.
+	fault *diagnosis.Path
+}
+
+func otherAddresses(ctx context.Context, h *engine.Host, members []*engine.Host, routes []*route) (found alternatives) {
+	candidates := slices.DeleteFunc(slices.Clone(h.Facts.Network.Addresses), func(a observed.InterfaceAddress) bool {
+		return a.IP.String() == h.InternalAddress || slices.ContainsFunc(members, func(other *engine.Host) bool {
+			return other != h && slices.ContainsFunc(other.Facts.Network.Addresses, func(b observed.InterfaceAddress) bool { return a.IP == b.IP })
+		})
+	})
+	if len(candidates) == 0 || h.Facts.Unit.Running() {
+		return found
+	}
+	port := strconv.Itoa(h.Server.PeerPort)
+	echoes, stop := standIn(ctx, h, net.JoinHostPort(anyAddress, port))
+	defer stop()
+	if !echoes {
+		return found
+	}
+	failed := make([]atomic.Pointer[diagnosis.Path], len(candidates))
+	var tries sync.WaitGroup
+	for i, a := range candidates {
+		for _, r := range slices.DeleteFunc(slices.Clone(routes), func(r *route) bool { return !r.needed }) {
+			tries.Go(func() {
+				other := evidence.Port{Name: h.Name, Address: net.JoinHostPort(a.IP.String(), port), Host: h.Remote, Echoes: true}
+				if closed, err := evidence.TryPath(ctx, r.from.Remote, other); closed != nil || err != nil {
+					failed[i].Store(cmp.Or(closed, &diagnosis.Path{}))
+				}
+			})
+		}
+	}
+	tries.Wait()
+	for i, a := range candidates {
+		if failed[i].Load() == nil {
+			found.working = append(found.working, a.IP.String())
+		}
+	}
+	if slices.Contains(found.working, h.Remote.Address()) {
+		found.working = []string{h.Remote.Address()}
+	} else if len(found.working) == 0 && failed[0].Load().Fault != "" {
+		found.fault = failed[0].Load()
+	}
+	return found
+}
+
+// routesOf returns the routes to try.
 func routesOf(members, apiServers []*engine.Host, isNew func(*engine.Host) bool) (routes []*route) {
 	for _, to := range members {
 		peer, client := addressOf(to.Want.Member.PeerURL), addressOf(to.Want.Member.ClientURL)
@@ -87,97 +167,37 @@ func routesOf(members, apiServers []*engine.Host, isNew func(*engine.Host) bool)
 	return routes
 }
 
-// report names each closed port once.
-func report(closed []*route) error {
-	found := &preflight.Error{}
+// report names each cause once for each port.
+func report(closed []*route, better func(*engine.Host) alternatives) error {
+	found := &preflight.Error{InternalAddresses: map[string]string{}}
 	for len(closed) > 0 {
 		first, needed := closed[0], false
 		var names []string
-		for ; len(closed) > 0 && closed[0].address == first.address; closed = closed[1:] {
-			names, needed = append(names, closed[0].from.Name), needed || closed[0].needed
-		}
+		closed = slices.DeleteFunc(closed, func(r *route) bool {
+			same := r.address == first.address && r.cause == first.cause
+			if same {
+				names, needed = append(names, r.from.Name), needed || r.needed
+			}
+			return same
+		})
 		slices.Sort(names)
-		text := fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", first.port, first.to.Name, strings.Join(slices.Compact(names), ", "), first.closed)
-		fix := diagnosis.OpenPort(first.to.Name, first.address)
-		if first.closed == remote.ErrNoForwarding.Error() {
-			fix = "on " + first.from.Name + ", " + hint.Of(remote.ErrNoForwarding)
+		text, fix := fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", first.port, first.to.Name, strings.Join(slices.Compact(names), ", "), first.cause), first.fix
+		switch other := better(first.to); {
+		case len(other.working) > 0:
+			fix = "set internalAddress: " + strings.Join(other.working, " or ") + " for this host in the inventory, where all machines reach it; or " + fix
+			if len(other.working) == 1 && first.to.Facts.Record.ClusterID == "" { // to move a member is the operator's decision
+				found.InternalAddresses[first.to.Name] = other.working[0]
+			}
+		case other.fault != nil && first.unnamed: // the next run would find this
+			text, fix = text+"; and at "+other.fault.Address+": "+other.fault.Cause(), fix+"; also "+other.fault.Fix()
 		}
 		if needed {
 			found.Add(first.to.Name, text, fix)
-		} else {
+		} else if !first.unnamed {
 			first.to.Warn(text + "; " + fix)
 		}
 	}
 	return found.OrNil()
-}
-
-// filtered matches the errors that a port without a listener does not cause.
-var filtered = regexp.MustCompile(`(?i)no route|unreachable|denied|not permitted|timed out`)
-
-// try returns why the route is closed. It must fail twice, because a member may be restarting.
-func (r *route) try(ctx context.Context) (reason string) {
-	for range 2 {
-		err := connect(ctx, r.from, r.address)
-		var failed *ssh.OpenChannelError
-		switch {
-		case errors.Is(err, context.DeadlineExceeded):
-			reason = fmt.Sprintf("no answer within %v", patience)
-		case errors.Is(err, remote.ErrNoForwarding) && len(r.from.Want.Units) == 0: // preflight checks only members
-			return remote.ErrNoForwarding.Error()
-		case !errors.As(err, &failed) || failed.Reason != ssh.ConnectionFailed:
-			return ""
-		case filtered.MatchString(failed.Message) || connect(ctx, r.to, r.address) == nil:
-			reason = failed.Message
-		default:
-			return ""
-		}
-	}
-	return reason
-}
-
-func connect(ctx context.Context, from *engine.Host, address string) error {
-	conn, err := from.Remote.DialWithin(ctx, address, patience)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
-	}
-	return err
-}
-
-// listenScript accepts connections at its arguments until standard input ends, for two minutes at
-// most. It prints a line for each address: that it listens, or why not.
-const listenScript = `command -v systemd-socket-activate >/dev/null || exit 0
-pids=
-for address in "$@"; do
-	systemd-socket-activate --accept --listen "$address" true 2>&1 &
-	pids="$pids $!"
-done
-timeout 120 cat >/dev/null
-kill $pids
-wait`
-
-// listen stands in for a member that does not run, until stop is called. Without a listener, a
-// firewall that rejects connections looks like an open port.
-func listen(ctx context.Context, h *engine.Host) (stop func()) {
-	if h.Facts.Unit.Running() {
-		return func() {}
-	}
-	addresses := []string{addressOf(h.PeerListenURL())}
-	for _, u := range h.ClientListenURLs() {
-		addresses = append(addresses, addressOf(u))
-	}
-	p, err := h.Remote.Start(remote.Command{Label: "listen on the ports of the member", Script: listenScript, Args: addresses, AsLogin: true})
-	if err != nil {
-		return func() {} // the next command reports the cause
-	}
-	stop = sync.OnceFunc(func() { _ = p.Close() })
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
-	defer cancel()
-	defer context.AfterFunc(ctx, stop)()
-	lines := bufio.NewScanner(p.Stdout)
-	for range addresses {
-		lines.Scan()
-	}
-	return stop
 }
 
 func addressOf(text string) string {

@@ -3,6 +3,7 @@ package inventories
 import (
 	"errors"
 	"os"
+	"slices"
 
 	"muster/provision/inventory"
 	"muster/provision/preflight"
@@ -20,7 +21,7 @@ type Completion struct {
 // Complete returns the inventory that solves every problem of a failed run, or nil.
 func Complete(cluster *inventory.Cluster, failure error) *Completion {
 	var found *preflight.Error
-	if !errors.As(failure, &found) || len(found.InternalAddresses) != len(found.Problems) {
+	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return found.InternalAddresses[p.Host] == "" }) {
 		return nil
 	}
 	c := &Completion{file: cluster.File()}

@@ -1,0 +1,93 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"muster/provision/converge"
+	"muster/provision/desired"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/sources"
+	"muster/provision/observed"
+	"muster/provision/plan"
+)
+
+// unformed returns the hosts with the data of a first apply whose members have never had a leader, if the inventory
+// has other members since. Only a leader can change the members, so that cluster could never form.
+func unformed(ctx context.Context, s *converge.State) []*engine.Host {
+	begun := s.Only(func(h *engine.Host) bool { return h.Facts.Data == observed.DataFilled })
+	differs := slices.ContainsFunc(begun, func(h *engine.Host) bool {
+		installed, known := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		return known && installed.State == "new" && installed != desired.Founding(s.Cluster)
+	})
+	used := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		record := h.Facts.Record
+		ours := record.Cluster == s.Cluster.Name && record.Member == h.Name
+		return record.ClusterID != "" || h.Facts.Restoring != (observed.Restoring{}) || h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
+	})
+	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 || evidence.ReadLedger(s.Cluster).Value.ClusterID != "" {
+		return nil
+	}
+	tools := &sources.Reader{Unlocked: true}
+	defer tools.TidyAll(ctx, s.Run)
+	err := s.On(begun, func(h *engine.Host) error {
+		data, err := tools.Inspect(ctx, s, h)
+		if err == nil && data != nil && (data.Term > 1 || data.Revision > 1 || data.LogLost) { // the first leader has the second term
+			err = errors.New("it has had a leader")
+		}
+		return err
+	})
+	if err != nil {
+		s.Log.Debug("the cluster is not known to be unformed", "error", err)
+		return nil
+	}
+	return begun
+}
+
+func planAnew(s *converge.State, hosts []*engine.Host) *plan.Plan {
+	p := &plan.Plan{Cluster: s.Cluster.Name, Hosts: engine.Names(s.Hosts)}
+	for _, h := range hosts {
+		p.Changes = append(p.Changes, plan.Change{
+			Host: h.Name, Action: plan.Update, Kind: plan.Directory, Name: h.Want.Member.DataDir, Task: plan.MoveDataAside,
+			Details: []string{"the member stops, and its data is moved aside: it has never had a leader, and has other addresses than the inventory"},
+		})
+	}
+	p.Changes = append(p.Changes, plan.Change{Action: plan.Note, Kind: plan.Member, Name: s.Cluster.Name, Details: []string{"a second plan then creates the cluster"}})
+	return p
+}
+
+// startAnew clears the hosts of a cluster that has never formed.
+func startAnew(o Options, s *converge.State) func(context.Context) error {
+	return func(ctx context.Context) error {
+		hosts := unformed(ctx, s)
+		if len(hosts) == 0 {
+			return nil
+		}
+		p := planAnew(s, hosts)
+		if o.Approved != "" && o.Approved != p.Fingerprint() {
+			return nil // the comparison of the plans refuses
+		}
+		if o.Confirm != nil {
+			s.Plan = p
+			if err := s.Approve(o.Confirm)(ctx); err != nil {
+				return err
+			}
+			if err := errors.Join(s.Lock(ctx), s.On(s.Hosts, func(h *engine.Host) error { return converge.Look(ctx, h) })); err != nil {
+				return err
+			}
+			hosts = unformed(ctx, s) // the operator may have taken long
+		}
+		err := s.On(hosts, func(h *engine.Host) error {
+			h.Role, h.Planned = engine.Replaced, p.Of(h.Name)
+			defer func() { h.Role = engine.Stays }()
+			return errors.Join(converge.MakeRoom(ctx, h), converge.Look(ctx, h))
+		})
+		if err == nil && o.Approved != "" {
+			return engine.Local(hint.Add(errors.New("the hosts are cleared, and the cluster needs a second plan"), "run muster plan"))
+		}
+		return err
+	}
+}

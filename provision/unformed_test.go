@@ -1,0 +1,76 @@
+package provision
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/plan"
+	"muster/provision/simulated"
+)
+
+func TestOnlyAClusterThatNeverHadALeaderStartsAnew(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.opts.ReadyTimeout = 3 * time.Second
+	l.hosts[1].Inject(simulated.Faults{FailCommands: map[string]string{"systemd-analyze": "broken"}})
+	l.loadHosts("", l.hosts[:2]...)
+	l.mustFail("broken")
+	l.opts.ReadyTimeout = 30 * time.Second
+	l.console(l.hosts[0], "systemctl start --no-block musterd; until [ -e /var/lib/muster/member.json ]; do sleep 0.1; done")
+	anew := func() bool {
+		p, _ := Plan(l.context(), l.cluster, l.opts)
+		return p != nil && slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Task == plan.MoveDataAside })
+	}
+	l.loadHosts("", l.hosts[0], l.hosts[2])
+	if !anew() {
+		t.Fatal("the plan keeps the data")
+	}
+	l.mustApply()
+	if !slices.ContainsFunc(l.events.texts(engine.Changed), func(text string) bool { return strings.Contains(text, "moved the data") }) {
+		t.Errorf("the changes are %q", l.events.texts(engine.Changed))
+	}
+	l.mustBeDone()
+
+	// A run that has ended before it recorded the IDs leaves a cluster that clients may have used.
+	for _, h := range []*simulated.Host{l.hosts[0], l.hosts[2]} {
+		text, err := os.ReadFile(h.Path("/etc/muster/cluster.json"))
+		if err != nil || os.WriteFile(h.Path("/etc/muster/cluster.json"), []byte(strings.NewReplacer("clusterID", "a", "memberID", "b").Replace(string(text))), 0o600) != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Remove(filepath.Join(l.dir, "test-backups", "ledger.json")); err != nil {
+		t.Fatal(err)
+	}
+	l.loadHosts("", l.hosts...)
+	if anew() {
+		t.Error("the plan moves the data of a cluster with a leader aside")
+	}
+}
+
+func TestCopyOfAMemberIsCleared(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.loadHosts("", l.hosts[0])
+	l.mustApply()
+	l.console(l.hosts[0], "systemctl stop musterd")
+	for _, dir := range []string{"/etc/muster", "/etc/systemd/system", "/var/lib/muster"} {
+		if err := os.CopyFS(l.hosts[1].Path(dir), os.DirFS(l.hosts[0].Path(dir))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.console(l.hosts[0], "systemctl start musterd")
+	l.loadHosts("", l.hosts...)
+	if fix := hint.Of(l.mustFail("this host is a copy of controller-0")); !strings.Contains(fix, "muster remove controller-1 --data") {
+		t.Fatalf("the hint is %q", fix)
+	}
+	if _, err := Remove(l.context(), l.cluster, l.opts, "controller-1", ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
+		l.fatal(err)
+	}
+	l.mustApply()
+}
