@@ -39,7 +39,7 @@ SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-life test-hosts test-adoption fuzz
+  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-life test-networks test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -273,6 +273,9 @@ test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random cl
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath $(LIFE_PROGRAMS)) -life.released $(abspath $(RELEASED_PROGRAMS)) \
 	  -life.kubernetes $(abspath $(KUBERNETES))/bin -life.logs $(abspath $(LIFE_LOGS)) \
 	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
+
+test-networks: ## install clusters on 40 random networks by muster's hints alone, and move them to another one (root; LIFE_SEEDS=N,N repeats)
+	$(MAKE) test-life LIVES=40 LIFE_LOGS=.cache/networks TESTFLAGS='-life.networks $(TESTFLAGS)'
 
 test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (root)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client

@@ -34,6 +34,10 @@ func TestLife(t *testing.T) {
 	if *kubernetes == "" {
 		t.Skip("make test-life runs it")
 	}
+	if *ownSeed != 0 && *networks {
+		liveOnNetwork(t, *ownSeed)
+		return
+	}
 	if *ownSeed != 0 {
 		live(t, *ownSeed)
 		return
@@ -61,7 +65,7 @@ func TestLife(t *testing.T) {
 			}
 			t.Log("\n" + report)
 			if failure != nil || err != nil {
-				t.Errorf("read %s; make test-life LIFE_SEEDS=%d repeats it", log.Name(), seed)
+				t.Errorf("read %s; LIFE_SEEDS=%d repeats it", log.Name(), seed)
 			}
 		})
 	}

@@ -1,0 +1,130 @@
+package lifecycle
+
+import (
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var networks = flag.Bool("life.networks", false, "let TestLife install clusters on the networks of its seeds, without Kubernetes")
+
+// liveOnNetwork installs a cluster by following only the hints of muster, and moves it to another network.
+func liveOnNetwork(t *testing.T, seed uint64) {
+	s := &site{life: newLife(t, layout{}, seed), network: networkOf(seed)}
+	fmt.Printf(summary+"seed %d: %v\n", seed, s.network)
+	s.build()
+	s.writeFirstInventory()
+	s.mustRun("trust --yes")
+	const furtherRuns = 2
+	for run := 0; ; run++ {
+		began := time.Now()
+		out, err := s.run("apply --yes")
+		fmt.Printf(summary+"apply %d: %.0f s, %v\n", run+1, time.Since(began).Seconds(), map[bool]string{true: "verified", false: "stopped"}[err == nil])
+		if err == nil {
+			break
+		}
+		if _, changed := s.hosts[0].Run("[ ! -e /etc/muster ] && [ ! -e /usr/local/bin/musterd ]"); changed != nil || run == furtherRuns || !strings.Contains(out, "found before any change") {
+			s.fatalf("%v", err)
+		}
+		s.followHints(out)
+	}
+	s.mustRun("ctl -- put written before")
+	if !s.private {
+		s.moveToPrivateNetwork()
+	}
+	if out := s.mustRun("ctl -- get written") + s.mustRun("status"); !strings.Contains(out, "before") {
+		s.fatalf("the key is lost")
+	}
+}
+
+func (s *site) run(args string) (string, error) {
+	s.Must("rm -f asked")
+	s.Write("bin/asking", "#!/bin/sh\nMUSTER_SUDO_ASKPASS=$HOME/askpass exec muster \"$@\"\n")
+	s.logf("$ muster %s", args)
+	out, err := s.Run("asking " + args)
+	s.logf("%s", out)
+	if asked := s.Must("cat asked 2>/dev/null || true"); strings.Count(asked, "\n") > 1 || strings.Contains(out, "top secret") || panicked.MatchString(out) {
+		s.fatalf("muster %s has panicked, printed the password, or asked for it twice", args)
+	}
+	if err != nil {
+		err = fmt.Errorf("muster %s: %s", args, errorLine.FindString(out))
+	}
+	return out, err
+}
+
+func (s *site) mustRun(args string) string {
+	out, err := s.run(args)
+	s.check(err)
+	return out
+}
+
+func (s *site) writeFirstInventory() {
+	var entries []any
+	for _, n := range s.numbers() {
+		entry := document{"name": hostName(n), "address": hostName(n)}
+		if s.naming == "addresses" {
+			entry["address"] = s.public(n)
+		}
+		if s.private {
+			entry["internalAddress"] = s.address(n, true, s.family == "IPv6")
+		}
+		entries = append(entries, entry)
+	}
+	s.writeInventory([]document{{"cluster": mainCluster, "ssh": document{"user": map[bool]string{true: "admin", false: "root"}[s.password]}, "controllers": entries}})
+}
+
+func (s *site) setInternalAddress(name, address string) {
+	all := s.readInventory()
+	for _, entry := range all[0]["controllers"].([]any) {
+		if entry.(document)["name"] == name {
+			entry.(document)["internalAddress"] = address
+		}
+	}
+	s.writeInventory(all)
+}
+
+var (
+	problemWithHint = regexp.MustCompile(`(?m)^ +(node\d+): .*\n +hint: (.*)`)
+	proposedAddress = regexp.MustCompile(`^set internalAddress(?:: | in the inventory to the address of this host that the other members reach: )([0-9a-f.:]+)`)
+	portToOpen      = regexp.MustCompile("on node(\\d+) run .*?`ufw allow (\\d+)/tcp`")
+)
+
+// followHints takes the first way that each hint names.
+func (s *site) followHints(out string) {
+	for _, problem := range problemWithHint.FindAllStringSubmatch(out, -1) {
+		switch host, fix := problem[1], problem[2]; {
+		case proposedAddress.MatchString(fix):
+			s.setInternalAddress(host, proposedAddress.FindStringSubmatch(fix)[1])
+		case strings.Contains(fix, "in /etc/hosts of every machine"):
+			for _, m := range s.hosts {
+				m.Write("/etc/hosts", s.hostsFile(s.numbers()...))
+			}
+		}
+	}
+	for _, n := range s.numbers() {
+		if strings.Contains(out, "smallest MTU") {
+			s.inNetworkOf(n, fmt.Sprint("for i in $(ls /sys/class/net | grep eth); do ip link set $i mtu ", pathMTU, "; done"))
+		}
+		for _, port := range []string{"2379", "2380"} {
+			if slices.ContainsFunc(portToOpen.FindAllStringSubmatch(out, -1), func(m []string) bool { return m[1] == fmt.Sprint(n) && m[2] == port }) {
+				s.inNetworkOf(n, "nft 'delete element inet lab closed { "+port+" }' || true")
+			}
+		}
+	}
+}
+
+func (s *site) moveToPrivateNetwork() {
+	for _, n := range s.numbers() {
+		s.addPrivate(n)
+		if s.smallMTU {
+			s.inNetworkOf(n, fmt.Sprint("ip link set eth1 mtu ", pathMTU))
+		}
+		s.setInternalAddress(hostName(n), s.address(n, true, s.family == "IPv6"))
+	}
+	s.mustRun("apply --yes")
+	fmt.Println(summary + "moved to the private network")
+}
