@@ -113,7 +113,10 @@ func (p Component) uses(target string, servers []Component, shown func() (*x509.
 
 // listensAt reports whether a client on a machine reaches a kube-apiserver at an address.
 func (p Component) listensAt(target, machine string) bool {
-	host, port, _ := net.SplitHostPort(target)
+	host, port, err := net.SplitHostPort(target)
+	if err != nil {
+		return false
+	}
 	if host == "localhost" {
 		host = "127.0.0.1"
 	}
@@ -137,7 +140,10 @@ func CertificateAt(ctx context.Context, host *remote.Host, address string) (*x50
 		return nil, err
 	}
 	defer conn.Close() //nolint:errcheck // only a handshake was sent
-	name, _, _ := net.SplitHostPort(address)
+	name, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
 	client := tls.Client(conn, &tls.Config{ServerName: name, InsecureSkipVerify: true}) // the caller compares the certificate
 	if err := client.HandshakeContext(ctx); err != nil {
 		return nil, err

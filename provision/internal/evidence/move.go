@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,13 +39,16 @@ func describedBeside(cluster *inventory.Cluster, known workstation.Ledger) bool 
 			continue
 		}
 		name := filepath.Join(cluster.Dir(), entry.Name())
-		file, err := os.Open(name)
+		text, err := os.ReadFile(name)
 		if err != nil {
 			continue
 		}
-		others, _, _ := inventory.LoadAll(name, file, inventory.AllowLoopback(), inventory.OptionalStoreKeys()) // most files are no inventories
-		_ = file.Close()
-		if slices.ContainsFunc(others, func(other *inventory.Cluster) bool { return hasMemberOf(other, known) }) {
+		others, _, err := inventory.LoadAll(name, bytes.NewReader(text), inventory.AllowLoopback(), inventory.OptionalStoreKeys())
+		// An inventory can be invalid here, for example without its variables.
+		invalid := err != nil && bytes.Contains(text, []byte("controllers")) && slices.ContainsFunc(known.Members, func(m workstation.Member) bool {
+			return bytes.Contains(text, []byte(HostAt(m.Name, m.ClientURL).Address))
+		})
+		if invalid || slices.ContainsFunc(others, func(other *inventory.Cluster) bool { return hasMemberOf(other, known) }) {
 			return true
 		}
 	}

@@ -59,9 +59,9 @@ case $? in 0 | 2 | 124) ;; *) getent hosts "$1" ;; esac
 true`
 
 func resolve(ctx context.Context, from *remote.Host, to Port) (fault diagnosis.PathFault, detail string, err error) {
-	name, _, _ := net.SplitHostPort(to.Address)
-	if _, notIP := netip.ParseAddr(name); notIP == nil {
-		return "", "", nil
+	name, _, err := net.SplitHostPort(to.Address)
+	if _, notIP := netip.ParseAddr(name); notIP == nil || err != nil {
+		return "", "", err
 	}
 	result, err := from.Run(ctx, remote.Command{Label: "look up " + name, Script: resolveScript, Args: []string{name}, AsLogin: true})
 	if err != nil {
@@ -122,7 +122,7 @@ func exchangeOnce(ctx context.Context, from *remote.Host, to Port) (diagnosis.Pa
 // closeAfter ends a connection of SSH, which has no deadlines. The function reports whether the time was enough.
 func closeAfter(ctx context.Context, conn net.Conn, limit time.Duration) (inTime func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	stop := context.AfterFunc(ctx, func() { release(conn) })
 	return func() bool {
 		defer cancel()
 		return stop()
@@ -132,8 +132,8 @@ func closeAfter(ctx context.Context, conn net.Conn, limit time.Duration) (inTime
 func echo(ctx context.Context, conn net.Conn, limit time.Duration, name string) (diagnosis.PathFault, string, error) {
 	inTime := closeAfter(ctx, conn, 2*limit) // the stand-in starts a process
 	message := make([]byte, largeMessage)
-	_, _ = rand.Read(message)                  // never fails
-	go func() { _, _ = conn.Write(message) }() // the reader notices a failure
+	_, _ = rand.Read(message) // never fails
+	go conn.Write(message)    //nolint:errcheck // the reader notices a failure
 	greeting, answer := make([]byte, len(name)+1), make([]byte, len(message))
 	_, err := io.ReadFull(conn, greeting)
 	if err == nil && string(greeting) == name+"\n" {
@@ -178,6 +178,6 @@ func largeHandshake(ctx context.Context, conn net.Conn, limit time.Duration) (sh
 		shown = state.PeerCertificates[0]
 		return nil
 	}
-	_ = tls.Client(conn, config).Handshake() // the member refuses a client without a certificate
+	tls.Client(conn, config).Handshake() //nolint:errcheck // the member refuses a client without a certificate
 	return shown, inTime()
 }

@@ -31,7 +31,7 @@ func HostAt(name, clientURL string) inventory.Host {
 	h := inventory.Host{Name: name}
 	if u, err := url.Parse(clientURL); err == nil {
 		h.Address, h.InternalAddress = u.Hostname(), u.Hostname()
-		h.Server.ClientPort, _ = strconv.Atoi(u.Port())
+		h.Server.ClientPort, _ = strconv.Atoi(u.Port()) //nolint:errcheck // without a port it matches no address
 	}
 	return h
 }
@@ -60,8 +60,8 @@ func (s Store) Address() string { return path.Base(s.URL) }
 
 // isLoopback is false for a member that advertises such an address.
 func (s Store) isLoopback() bool {
-	host, _, _ := net.SplitHostPort(s.Address())
-	return (host == "localhost" || net.ParseIP(host).IsLoopback()) && (s.Member.Address == "" || s.Address() != path.Base(s.Member.ClientURL()))
+	host, _, err := net.SplitHostPort(s.Address())
+	return err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback()) && (s.Member.Address == "" || s.Address() != path.Base(s.Member.ClientURL()))
 }
 
 // StoreList is --etcd-servers, or the part of --etcd-servers-overrides for one resource.

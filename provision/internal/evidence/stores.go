@@ -101,7 +101,7 @@ func (o ControlPlane) namesFormer(p Component) bool {
 func (s Store) Accepts(ctx context.Context, from *remote.Host) bool {
 	conn, err := from.DialWithin(ctx, s.Address(), storePatience)
 	if err == nil {
-		_ = conn.Close() // nothing was sent
+		release(conn)
 	}
 	return err == nil
 }
