@@ -83,7 +83,7 @@ func TestBareHostsAreRefused(t *testing.T) {
 			l.t.Cleanup(func() { _ = os.Remove(filepath.Join(l.hosts[1].Path("/var/lib"), "muster")) })
 		}, []int{1}, []string{"controller-1: /var/lib/muster is a symbolic link", "set dataDir to the real directory"}},
 		{"name unknown to the host", func() { change(l.t, &l.cluster.Hosts[1].InternalAddress, "node1.invalid") }, []int{1},
-			[]string{"controller-1: the name node1.invalid does not resolve on this host", "set internalAddress: 127.0.0.1"}},
+			[]string{"controller-1: the name node1.invalid does not resolve on this host", "set internalAddress in the inventory to an address of this host"}},
 	} {
 		l.row(c.name, func(t *testing.T) {
 			c.cause()

@@ -93,7 +93,7 @@ var steps = map[string]declared{
 	"resume":                  {"resuming the previous run", "check for an interrupted run", 0},
 	"revision":                {"raising the revision", "raise the revision", 0},
 	"roll":                    {"restarting members one at a time", "restart members one at a time", 0},
-	"run":                     {"running the command, one host at a time", "run the command", waits},
+	"run":                     {"running on one host at a time", "run the command", waits},
 	"save":                    {"saving the present state", "save", 0},
 	"seal":                    {"refusing writes", "block writes", 0},
 	"show":                    {"showing the plan", "show", 0},

@@ -88,7 +88,7 @@ func (r *route) try(ctx context.Context, echoes bool) {
 	}
 	closed, err := evidence.TryPath(ctx, from, evidence.Port{
 		Name: r.to.Name, Address: r.address, Host: r.to.Remote, Networked: len(r.to.Facts.Network.Addresses) > 0,
-		Echoes: echoes, Serves: r.port == "peer" && r.to.Facts.Unit.Running(),
+		Echoes: echoes, Serves: r.port == "peer" && r.to.Facts.Unit.Running() && !r.from.Facts.Unit.Running(), // status reports on two members that run
 	})
 	if closed != nil {
 		r.cause, r.fix = closed.Cause(), closed.Fix()
