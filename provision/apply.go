@@ -30,7 +30,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 	steps := []engine.Step{connectStep(s)}
 	if o.Confirm != nil {
 		steps = append(steps, readSteps(s, "look", converge.Look)...)
-		steps = append(steps, engine.Together("start anew", startAnew(o, s)))
+		steps = append(steps, engine.Together("clear unformed", clearUnformed(o, s)))
 		steps = append(steps, planSteps(o, s)...)
 		steps = append(steps, engine.Together("confirm", s.Approve(o.Confirm)))
 	}
@@ -40,7 +40,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 	}))
 	steps = append(steps, readSteps(s, "facts", converge.GatherFacts)...)
 	if o.Confirm == nil {
-		steps = append(steps, engine.Together("start anew", startAnew(o, s)))
+		steps = append(steps, engine.Together("clear unformed", clearUnformed(o, s)))
 	}
 	steps = append(steps, planSteps(o, s)...)
 	steps = append(steps,

@@ -61,7 +61,7 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	if hosts := unformed(ctx, s); len(hosts) > 0 {
-		return planAnew(s, hosts), nil
+		return planClearing(s, hosts), nil
 	}
 	if err := s.Do(ctx, planSteps(o, s)...); err != nil {
 		return nil, withJournals(ctx, s.Run, err)

@@ -28,7 +28,10 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 		ours := record.Cluster == s.Cluster.Name && record.Member == h.Name
 		return record.ClusterID != "" || h.Facts.Restoring != (observed.Restoring{}) || h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
 	})
-	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 || evidence.ReadLedger(s.Cluster).Value.ClusterID != "" {
+	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 {
+		return nil
+	}
+	if ledger := evidence.ReadLedger(s.Cluster); ledger.State == evidence.Failed || ledger.Value.ClusterID != "" {
 		return nil
 	}
 	tools := &sources.Reader{Unlocked: true}
@@ -47,7 +50,7 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 	return begun
 }
 
-func planAnew(s *converge.State, hosts []*engine.Host) *plan.Plan {
+func planClearing(s *converge.State, hosts []*engine.Host) *plan.Plan {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Hosts: engine.Names(s.Hosts)}
 	for _, h := range hosts {
 		p.Changes = append(p.Changes, plan.Change{
@@ -59,14 +62,14 @@ func planAnew(s *converge.State, hosts []*engine.Host) *plan.Plan {
 	return p
 }
 
-// startAnew clears the hosts of a cluster that has never formed.
-func startAnew(o Options, s *converge.State) func(context.Context) error {
+// clearUnformed clears the hosts of a cluster that has never formed.
+func clearUnformed(o Options, s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
 		hosts := unformed(ctx, s)
 		if len(hosts) == 0 {
 			return nil
 		}
-		p := planAnew(s, hosts)
+		p := planClearing(s, hosts)
 		if o.Approved != "" && o.Approved != p.Fingerprint() {
 			return nil // the comparison of the plans refuses
 		}

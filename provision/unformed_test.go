@@ -14,7 +14,7 @@ import (
 	"muster/provision/simulated"
 )
 
-func TestOnlyAClusterThatNeverHadALeaderStartsAnew(t *testing.T) {
+func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.opts.ReadyTimeout = 3 * time.Second

@@ -14,7 +14,7 @@ import (
 // askpassVariable is not SUDO_ASKPASS, whose program gives the password of the workstation.
 const askpassVariable = "MUSTER_SUDO_ASKPASS"
 
-// sudoPassword returns the source of the password for all hosts; nil if there is none.
+// sudoPassword returns the source of the password for all hosts; nil without a terminal or an askpass program.
 func (a *app) sudoPassword(ctx context.Context) *remote.Sudo {
 	a.sudoOnce.Do(func() {
 		if program := os.Getenv(askpassVariable); program != "" {

@@ -56,7 +56,7 @@ func ReadAftermath(ctx context.Context, host *remote.Host, commandID string) (a 
 // Stopping reports that the machine shuts down.
 func (a Aftermath) Stopping() bool { return slices.Contains(a.lines, "stopping") }
 
-// Pending names one thing to wait for that was not there before the command; empty if there is none.
+// Pending names one problem that the command caused and that has not ended; empty once the cluster has recovered.
 // After a reboot, the jobs and units are those of the start.
 func (a Aftermath) Pending(before Aftermath) string {
 	for _, line := range a.lines {

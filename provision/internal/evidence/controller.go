@@ -62,7 +62,7 @@ func (p Component) Target(ctx context.Context, host *remote.Host) (string, error
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")), nil
 }
 
-// serverIn returns the server of the current context; empty if there is none.
+// serverIn returns the server URL of the kubeconfig's current context; empty if the context names no server.
 func serverIn(kubeconfig string) string {
 	var config struct {
 		Current  string `yaml:"current-context"`
@@ -131,7 +131,7 @@ func (p Component) listensAt(target, machine string) bool {
 	}
 }
 
-// CertificateAt returns the certificate that a machine is shown at an address. Nobody has verified it.
+// CertificateAt returns the certificate that a machine is shown at an address. It is not checked against a CA.
 func CertificateAt(ctx context.Context, host *remote.Host, address string) (*x509.Certificate, error) {
 	ctx, cancel := within(ctx, host.Limit(askLimit))
 	defer cancel()

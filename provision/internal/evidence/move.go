@@ -2,9 +2,11 @@ package evidence
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
@@ -40,8 +42,11 @@ func describedBeside(cluster *inventory.Cluster, known workstation.Ledger) bool 
 		}
 		name := filepath.Join(cluster.Dir(), entry.Name())
 		text, err := os.ReadFile(name)
-		if err != nil {
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.EISDIR) {
 			continue
+		}
+		if err != nil {
+			return true // the file may describe those members
 		}
 		others, _, err := inventory.LoadAll(name, bytes.NewReader(text), inventory.AllowLoopback(), inventory.OptionalStoreKeys())
 		// An inventory can be invalid here, for example without its variables.

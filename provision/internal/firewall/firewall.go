@@ -45,14 +45,14 @@ func Check(ctx context.Context, members, apiServers []*engine.Host, isNew func(*
 	if len(routes) == 0 {
 		return nil
 	}
-	better := make([]alternatives, len(members))
+	proposals := make([]alternatives, len(members))
 	var wg sync.WaitGroup
 	for i, h := range members {
 		wg.Go(func() {
 			toHost := slices.DeleteFunc(slices.Clone(routes), func(r *route) bool { return r.to != h })
 			tryAll(ctx, h, toHost, isNew(h))
 			if slices.ContainsFunc(toHost, func(r *route) bool { return r.cause != "" && r.needed }) {
-				better[i] = otherAddresses(ctx, h, members, toHost)
+				proposals[i] = otherAddresses(ctx, h, members, toHost)
 			}
 		})
 	}
@@ -60,7 +60,7 @@ func Check(ctx context.Context, members, apiServers []*engine.Host, isNew func(*
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return report(slices.DeleteFunc(routes, func(r *route) bool { return r.cause == "" }), func(h *engine.Host) alternatives { return better[slices.Index(members, h)] })
+	return report(slices.DeleteFunc(routes, func(r *route) bool { return r.cause == "" }), func(h *engine.Host) alternatives { return proposals[slices.Index(members, h)] })
 }
 
 func tryAll(ctx context.Context, to *engine.Host, routes []*route, standsIn bool) {
@@ -168,7 +168,7 @@ func routesOf(members, apiServers []*engine.Host, isNew func(*engine.Host) bool)
 }
 
 // report names each cause once for each port.
-func report(closed []*route, better func(*engine.Host) alternatives) error {
+func report(closed []*route, proposalsFor func(*engine.Host) alternatives) error {
 	found := &preflight.Error{InternalAddresses: map[string]string{}}
 	for len(closed) > 0 {
 		first, needed := closed[0], false
@@ -182,7 +182,7 @@ func report(closed []*route, better func(*engine.Host) alternatives) error {
 		})
 		slices.Sort(names)
 		text, fix := fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", first.port, first.to.Name, strings.Join(slices.Compact(names), ", "), first.cause), first.fix
-		switch other := better(first.to); {
+		switch other := proposalsFor(first.to); {
 		case len(other.working) > 0:
 			fix = "set internalAddress: " + strings.Join(other.working, " or ") + " for this host in the inventory, where all machines reach it; or " + fix
 			if len(other.working) == 1 && first.to.Facts.Record.ClusterID == "" { // to move a member is the operator's decision
