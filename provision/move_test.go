@@ -128,6 +128,9 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 		return err
 	}
 	stops(remove(), "set --etcd-servers="+url(second)+" ")
+	a.hosts[3].Inject(simulated.Faults{Filtered: []int{first.Ports().Client}}) // a timeout proves nothing
+	stops(remove(), "set --etcd-servers="+url(second)+" ")
+	a.hosts[3].Inject(simulated.Faults{})
 	a.loadHosts(api, second)
 	_, err = a.apply()
 	stops(err, "set --etcd-servers="+url(second)+" ")
@@ -143,6 +146,20 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 	}
 	port.Store(int64(second.Ports().Client))
 	a.loadHosts(api, third)
+	_, err = a.apply()
+	stops(err, "make "+balanced+" lead to the members that stay")
+
+	// A firewall lets the machine reach only the load balancer.
+	a.hosts[3].Inject(simulated.Faults{Unreachable: []int{second.Ports().Client}})
+	_, err = a.apply()
+	stops(err, "make "+balanced+" lead to the members that stay")
+	a.hosts[3].Inject(simulated.Faults{})
+
+	// Without the ledger it is not known that this is a move.
+	ledger := filepath.Join(a.dir, "test-backups", "ledger.json")
+	if err := os.WriteFile(ledger, []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	_, err = a.apply()
 	stops(err, "make "+balanced+" lead to the members that stay")
 	port.Store(int64(third.Ports().Client))

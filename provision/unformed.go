@@ -38,7 +38,7 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 	defer tools.TidyAll(ctx, s.Run)
 	err := s.On(begun, func(h *engine.Host) error {
 		data, err := tools.Inspect(ctx, s, h)
-		if err == nil && data != nil && (data.Term > 1 || data.Revision > 1 || data.LogLost) { // the first leader has the second term
+		if err == nil && (data == nil || data.Term > 1 || data.Revision > 1 || data.LogLost) { // the first leader has the second term
 			err = errors.New("it has had a leader")
 		}
 		return err

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,16 @@ func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 	if !anew() {
 		t.Fatal("the plan keeps the data")
 	}
+	ledger := filepath.Join(l.dir, "test-backups", "ledger.json")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(ledger), 0o700), os.WriteFile(ledger, []byte("{"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if anew() {
+		t.Error("the plan moves the data aside although the ledger cannot be read")
+	}
+	if err := os.Remove(ledger); err != nil {
+		t.Fatal(err)
+	}
 	l.mustApply()
 	if !slices.ContainsFunc(l.events.texts(engine.Changed), func(text string) bool { return strings.Contains(text, "moved the data") }) {
 		t.Errorf("the changes are %q", l.events.texts(engine.Changed))
@@ -44,7 +55,7 @@ func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Remove(filepath.Join(l.dir, "test-backups", "ledger.json")); err != nil {
+	if err := os.Remove(ledger); err != nil {
 		t.Fatal(err)
 	}
 	l.loadHosts("", l.hosts...)

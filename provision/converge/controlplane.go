@@ -44,14 +44,15 @@ func (s planner) planControlPlane(ctx context.Context, changes []plan.Change) []
 
 // beforeRemoval prepares the kube-apiservers for the removal of all members that the inventory lacks.
 func (s roller) beforeRemoval(ctx context.Context) error {
-	known := evidence.ReadLedger(s.Cluster).Value
-	r := kube.Removal{Changes: s.Plan.Changes}
+	ledger := evidence.ReadLedger(s.Cluster)
+	known, r := ledger.Value, kube.Removal{Changes: s.Plan.Changes}
 	r.Moves = len(known.Members) > 0 && !slices.ContainsFunc(s.Cluster.Hosts, func(h inventory.Host) bool { return known.Has(h.ClientURL()) })
 	for _, h := range s.succession.Leaving {
 		if !slices.Contains(engine.Names(s.Hosts), h.Name) {
 			r.Members = append(r.Members, h)
 		}
 	}
+	r.Moves = r.Moves || ledger.State == evidence.Failed && len(r.Members) > 0 // only the ledger can rule a move out
 	if r.Moves && len(s.leftOut) > 0 {
 		return engine.Local(hint.Add(errors.New("the former members stay, because it is not known which of them the kube-apiserver on "+s.leftOut[0].Host+" uses"),
 			"repair the access to that machine, or delete it from the inventory if it is gone; then run muster apply again"))

@@ -348,6 +348,9 @@ func (s *sshServer) forward(ctx context.Context, c ssh.NewChannel) {
 	case slices.Contains(f.Unreachable, int(to.Port)):
 		_ = c.Reject(ssh.ConnectionFailed, "No route to host") // as above
 		return
+	case slices.Contains(f.Filtered, int(to.Port)):
+		<-ctx.Done()
+		return
 	}
 	var d net.Dialer
 	target, err := d.DialContext(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))))

@@ -66,6 +66,8 @@ type Faults struct {
 	NoForwarding bool
 	// Unreachable are ports that the host cannot connect to. Open connections to them end.
 	Unreachable []int
+	// Filtered are ports at which a new connection of the host gets no answer.
+	Filtered []int
 	// ChangedHostKey presents another host key.
 	ChangedHostKey bool
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"muster/provision/remote"
 )
 
@@ -99,11 +101,19 @@ func (o ControlPlane) namesFormer(p Component) bool {
 
 // Accepts reports whether a machine can connect to the address.
 func (s Store) Accepts(ctx context.Context, from *remote.Host) bool {
+	accepts, _ := s.Try(ctx, from)
+	return accepts
+}
+
+// Try is Accepts, and also reports whether the result is known. After a timeout or a failure of SSH it is not.
+func (s Store) Try(ctx context.Context, from *remote.Host) (accepts, known bool) {
 	conn, err := from.DialWithin(ctx, s.Address(), storePatience)
 	if err == nil {
 		release(conn)
+		return true, true
 	}
-	return err == nil
+	var failed *ssh.OpenChannelError
+	return false, errors.As(err, &failed) && failed.Reason == ssh.ConnectionFailed && !strings.Contains(failed.Message, "timed out")
 }
 
 // Outdated reports whether one of the lists should be another one.

@@ -52,10 +52,8 @@ func (p Plane) BeforeRemoval(ctx context.Context, r Removal) error {
 	if err := p.refuseCutOff(ctx, slices.DeleteFunc(slices.Clone(all), follows), r); err != nil {
 		return err
 	}
-	if len(unread) == 0 {
-		if err := p.requireOneLeft(ctx, all, r); err != nil {
-			return err
-		}
+	if err := p.requireOneLeft(ctx, all, unread, r); err != nil {
+		return err
 	}
 	for _, c := range all {
 		if p.retires(c) && c.PID != "" {
@@ -69,10 +67,14 @@ const hintUnread = "repair the access to that machine, or delete it from the inv
 
 // requireOneLeft refuses to remove members if all kube-apiservers may go with them. Those on machines that
 // have left the inventory cannot be read, but have a lease in the store.
-func (p Plane) requireOneLeft(ctx context.Context, all []caller, r Removal) error {
+func (p Plane) requireOneLeft(ctx context.Context, all []caller, unread engine.Errors, r Removal) error {
 	stacked := p.Run.Cluster.Topology == inventory.Stacked
 	staying := slices.DeleteFunc(slices.Clone(all), p.retires)
 	if !stacked && !r.Moves || len(p.Run.Cluster.Resources()) > 0 || slices.ContainsFunc(staying, func(c caller) bool { return c.open }) {
+		return nil
+	}
+	// A kube-apiserver that has a lease although none that leaves runs is on a machine that cannot be read.
+	if len(unread) > 0 && !slices.ContainsFunc(all, func(c caller) bool { return p.retires(c) && c.PID != "" }) {
 		return nil
 	}
 	registered, err := r.Registered(ctx)
@@ -81,6 +83,10 @@ func (p Plane) requireOneLeft(ctx context.Context, all []caller, r Removal) erro
 	}
 	if len(staying) > 0 {
 		return p.await(ctx, staying[0].component, "")
+	}
+	if len(unread) > 0 {
+		return engine.Local(hint.Add(fmt.Errorf("the removal of %s could stop Kubernetes: it is not known whether another kube-apiserver works on %s: %w",
+			namesOf(r.Members), unread[0].Host, unread[0].Err), hintUnread))
 	}
 	fix := "list their machines under kubernetes.apiservers, and run the same command again"
 	if !stacked {
@@ -172,10 +178,16 @@ func (p Plane) cutOff(ctx context.Context, c caller, going []inventory.Host, str
 	return slices.IndexFunc(c.stores.Lists, func(l evidence.StoreList) bool {
 		loses := false
 		for _, s := range l.Have {
-			switch goes := slices.ContainsFunc(going, func(h inventory.Host) bool {
+			if s.Role == evidence.FormerMember {
+				continue
+			}
+			goes := slices.ContainsFunc(going, func(h inventory.Host) bool {
 				return s.Role == evidence.LeavingMember && h.ClientURL() == s.Member.ClientURL()
-			}); {
-			case s.Role == evidence.FormerMember || !s.Accepts(ctx, c.host.Remote):
+			})
+			switch accepts, known := s.Try(ctx, c.host.Remote); {
+			case !known: // the connection that the kube-apiserver has open may still work
+				loses = loses || goes && p.certificateOf(ctx, c, s.Member) != nil || strict && s.Role == evidence.OtherStore && l.IsFor(p.Run.Cluster)
+			case !accepts:
 			case goes || s.Role == evidence.OtherStore && p.leadsOnlyTo(ctx, c, s, going, strict):
 				loses = true
 			default:
@@ -186,13 +198,25 @@ func (p Plane) cutOff(ctx context.Context, c caller, going []inventory.Host, str
 	})
 }
 
+// certificateOf returns the certificate of a member, or nil if it answers no machine. A firewall may let
+// the machine of a kube-apiserver reach only a load balancer.
+func (p Plane) certificateOf(ctx context.Context, c caller, member inventory.Host) *x509.Certificate {
+	others := p.Run.Only(func(h *engine.Host) bool { return h != c.host && h.Remote != nil })
+	for _, from := range append(others[:min(2, len(others))], c.host) {
+		if cert, err := evidence.CertificateAt(ctx, from.Remote, evidence.Store{URL: member.ClientURL()}.Address()); err == nil {
+			return cert
+		}
+	}
+	return nil
+}
+
 // leadsOnlyTo reports whether only members that are about to go answer at an address that muster does not know. A
 // load balancer may prefer one member and have others. So that counts only if strict is set, or if the certificate
 // of a member that stays is not valid for the address.
 func (p Plane) leadsOnlyTo(ctx context.Context, c caller, s evidence.Store, going []inventory.Host, strict bool) bool {
 	var theirs []*x509.Certificate
 	for _, h := range going {
-		if cert, err := evidence.CertificateAt(ctx, c.host.Remote, evidence.Store{URL: h.ClientURL()}.Address()); err == nil {
+		if cert := p.certificateOf(ctx, c, h); cert != nil {
 			theirs = append(theirs, cert)
 		}
 	}
@@ -209,7 +233,7 @@ func (p Plane) leadsOnlyTo(ctx context.Context, c caller, s evidence.Store, goin
 		return seen
 	}
 	return !slices.ContainsFunc(p.Members.Staying, func(h inventory.Host) bool {
-		cert, err := evidence.CertificateAt(ctx, c.host.Remote, evidence.Store{URL: h.ClientURL()}.Address())
-		return err != nil || cert.VerifyHostname(address.Hostname()) == nil
+		cert := p.certificateOf(ctx, c, h)
+		return cert == nil || cert.VerifyHostname(address.Hostname()) == nil
 	})
 }
