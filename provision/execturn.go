@@ -12,6 +12,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
 	"muster/provision/remote"
@@ -119,7 +120,7 @@ func (t *turn) awaitReturn(ctx context.Context) error {
 			told = w.what
 			t.machine.Note("waiting: " + told)
 		}
-		if err := pause(ctx, returnPoll); err != nil {
+		if err := clock.Pause(ctx, returnPoll); err != nil {
 			return err
 		}
 	}
@@ -157,7 +158,7 @@ func (t *turn) look(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := pause(ctx, quietTime); err != nil {
+	if err := clock.Pause(ctx, quietTime); err != nil {
 		return err
 	}
 	for _, step := range []func(context.Context) error{t.idle, t.serves} {
@@ -235,13 +236,4 @@ func (t *turn) serves(ctx context.Context) error {
 		}
 	}
 	return t.working.Await(ctx)
-}
-
-func pause(ctx context.Context, length time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(length):
-		return nil
-	}
 }

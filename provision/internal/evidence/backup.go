@@ -7,6 +7,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 )
 
@@ -22,7 +23,7 @@ func (c *reader) awaitFirstBackup(ctx context.Context) {
 	}
 	limit := time.Now().Add(firstBackupLimit)
 	c.each(func(h *Host, to *OfHost) {
-		for c.Setup.BackupTo != "" && h.Remote != nil && pending(to.Metrics.Value.Values) && time.Now().Before(limit) && pause(ctx, 200*time.Millisecond) {
+		for c.Setup.BackupTo != "" && h.Remote != nil && pending(to.Metrics.Value.Values) && time.Now().Before(limit) && clock.Pause(ctx, 200*time.Millisecond) == nil {
 			to.Metrics = ReadMetrics(ctx, *h)
 		}
 	})

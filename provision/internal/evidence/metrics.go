@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"muster/kvserver/report"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 )
 
@@ -93,7 +94,7 @@ const recentContact, lostContact = time.Second, 5 * time.Second
 func (c *reader) confirmContacts(ctx context.Context, seen *Result) {
 	vouched := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Unknown && h.Member.Heard }) ||
 		slices.ContainsFunc(c.Outsiders, func(m Outsider) bool { return m.Led.State != Present && c.contact(m.ID).Heard })
-	if !vouched || !pause(ctx, recentContact) {
+	if !vouched || clock.Pause(ctx, recentContact) != nil {
 		return
 	}
 	c.each(func(h *Host, to *OfHost) {

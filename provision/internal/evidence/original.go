@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/provision/archive"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 )
 
@@ -94,7 +95,7 @@ func (c *reader) hasQuorum(ctx context.Context, cluster diagnosis.Original) (boo
 func (c *reader) findWriter(ctx context.Context) {
 	interval := min(c.Setup.BackupEvery*3/2, time.Minute) + time.Second
 	recent := slices.DeleteFunc(c.foreignEnds(), func(span archive.Span) bool { return time.Since(span.To) > 2*interval })
-	if len(recent) == 0 || !pause(ctx, interval) {
+	if len(recent) == 0 || clock.Pause(ctx, interval) != nil {
 		return
 	}
 	c.readStore(ctx)

@@ -73,13 +73,3 @@ func together(tasks ...func()) {
 	}
 	all.Wait()
 }
-
-// pause reports whether the time has passed before the context has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
