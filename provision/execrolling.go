@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/inventory"
@@ -39,7 +41,7 @@ type RollingOptions struct {
 // RollingError is the failure that has ended ExecRolling.
 type RollingError struct {
 	Err error
-	// Remaining are the hosts on which the command has not succeeded.
+	// Remaining are the hosts on which the command has failed or has not run.
 	Remaining []string
 }
 
@@ -49,6 +51,7 @@ func (e *RollingError) Unwrap() error { return e.Err }
 // ExecRolling runs a command that may reboot a host or restart its member, on one host at a time. It goes on
 // when the members and kube-apiservers of that host work again, including those of sibling clusters. It calls
 // each for every host on which the command has run. The error of a run that began is a *RollingError.
+// If a reboot cuts the command off before it has called one itself, the run goes on, and ends with an error.
 func ExecRolling(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecOptions, how RollingOptions, each func(ExecResult)) error {
 	o = o.withDefaults()
 	r := &rolling{exec: exec, how: how, each: each}
@@ -83,6 +86,8 @@ type rolling struct {
 	all []*converge.State
 	// left are the machines on which the command has yet to succeed.
 	left []*engine.Host
+	// unknown names those on which a reboot has ended the command at an unknown point.
+	unknown []string
 }
 
 // seat is a member on a machine.
@@ -222,6 +227,10 @@ func (r *rolling) run(ctx context.Context) error {
 			return engine.OnHost(machine.Name, err)
 		}
 	}
+	if len(r.unknown) > 0 {
+		err := fmt.Errorf("all hosts work, but it is not known whether the command has succeeded on %s: a reboot has cut it off", strings.Join(r.unknown, ", "))
+		return engine.Local(hint.Add(err, "check its result there; muster knows the result if the command itself calls the reboot, as in './patch && reboot'"))
+	}
 	return nil
 }
 
@@ -268,12 +277,40 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 	if err != nil {
 		return working, err
 	}
+	if err := r.refuseUnfinished(ctx); err != nil {
+		return working, err
+	}
 	for _, one := range seats {
 		if err := one.prepareStop(ctx); err != nil {
 			return working, engine.Local(hint.Add(err, cmp.Or(hint.Of(err), "run muster status")))
 		}
 	}
 	return working, nil
+}
+
+// refuseUnfinished keeps a run from taking a host while the command of a run that has stopped can still reboot another.
+func (r *rolling) refuseUnfinished(ctx context.Context) error {
+	machines := kube.Machines(r.all[0].Run)
+	for _, s := range r.all {
+		machines = append(machines, s.Hosts...)
+	}
+	var asked []*engine.Host
+	for _, h := range machines {
+		// The checks of the quorum and of the kube-apiservers have dealt with a machine that cannot be read.
+		if slices.Contains(asked, h) || isLost(h) || h.Remote.Privilege().Problem != "" {
+			continue
+		}
+		asked = append(asked, h)
+		pending, err := evidence.ReadUnfinished(ctx, h.Remote)
+		if err != nil {
+			return engine.Local(fmt.Errorf("%s: %w", h.Name, err))
+		}
+		if pending != "" {
+			return engine.Local(hint.Add(fmt.Errorf("%s is not done with an earlier command: %s", h.Name, pending),
+				"wait until that has ended and the host works again, or delete "+evidence.CommandMark+" there if it restarts nothing"))
+		}
+	}
+	return nil
 }
 
 func (s seat) prepareStop(ctx context.Context) error {

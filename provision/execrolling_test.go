@@ -2,6 +2,7 @@ package provision
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -73,6 +74,23 @@ func TestExecRolling(t *testing.T) {
 	l.row("a reboot is scheduled", func(t *testing.T) {
 		defer os.RemoveAll(filepath.Dir(l.hosts[0].Path("/run/systemd/shutdown/scheduled")))
 		stops(t, "mkdir -p /run/systemd/shutdown; echo USEC=1 >/run/systemd/shutdown/scheduled", RollingOptions{Hosts: all[:1], ReturnTimeout: time.Millisecond}, "reboot is scheduled", 1)
+		stops(t, "true", RollingOptions{Hosts: all[1:]}, "controller-0 is not done with an earlier command: a shutdown or reboot is scheduled", 0, all[1:]...)
+	})
+	l.row("its own reboot cuts the command off", func(t *testing.T) {
+		results, err := l.execRolling("true && reboot; sleep 600", RollingOptions{Hosts: all[:1]})
+		if err != nil || results[0].ExitStatus == 0 || !strings.Contains(fmt.Sprint(l.events.texts(engine.Note)), "left it no exit status") {
+			t.Errorf("got %+v, %v", results, err)
+		}
+		if left, _ := filepath.Glob(l.hosts[0].Path("/var/tmp") + "/muster.reboot.*"); len(left) > 0 {
+			t.Errorf("%q are left", left)
+		}
+	})
+	l.row("the machine crashes during the command", func(t *testing.T) {
+		l.console(l.hosts[0], "touch /run/crash")
+		how := RollingOptions{Hosts: all[:2], Output: func(string) (io.Writer, io.Writer) {
+			return onWrite(func(string) { go l.hosts[0].Reboot() }), nil
+		}}
+		stops(t, "if [ -e /run/crash ]; then echo begun; sleep 600 && reboot; fi", how, "not known whether the command has succeeded on controller-0:", 2)
 	})
 	change(t, &l.opts.ReadyTimeout, 3*time.Second)
 	l.row("the member stays down", func(t *testing.T) {

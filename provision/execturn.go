@@ -43,18 +43,14 @@ type turn struct {
 // take runs the command, and waits until the machine works again.
 func (t *turn) take(ctx context.Context) (err error) {
 	t.id = rand.Text()
-	mark := remote.Command{Label: "mark the start of the command", Script: `echo "$1" >"$2"`, Args: []string{t.id, evidence.CommandMark}}
-	if _, err := t.machine.Remote.Run(ctx, mark); err != nil {
-		return err
-	}
-	if t.before, err = evidence.ReadAftermath(ctx, t.machine.Remote, t.id); err != nil {
+	if t.before, err = evidence.MarkCommand(ctx, t.machine.Remote, t.id); err != nil {
 		return err
 	}
 	if t.before.Stopping() {
 		return hint.Add(fmt.Errorf("%s is shutting down", t.machine.Name), "wait until it is back")
 	}
 	command := t.exec.command()
-	command.Functions = "export " + evidence.CommandVariable + "=" + t.id + "\n"
+	command.Functions = evidence.CommandPrelude(t.id)
 	if t.how.Output != nil {
 		command.Stdout, command.Stderr = t.how.Output(t.machine.Name)
 	}
@@ -74,6 +70,20 @@ func (t *turn) take(ctx context.Context) (err error) {
 // done takes the machine from those on which the command has yet to succeed.
 func (t *turn) done() {
 	t.left = slices.DeleteFunc(t.left, func(h *engine.Host) bool { return h == t.machine })
+}
+
+// endedByReboot settles a command without an exit status. If it has reached its own call of a reboot, it has done
+// what comes before that. Otherwise a script may have rebooted at its end, or the machine may have crashed midway.
+func (t *turn) endedByReboot(asked bool) {
+	t.cutOff, t.result.Error, t.result.Hint = false, "", ""
+	t.done()
+	if asked {
+		t.machine.Note("the command has run up to its reboot, which left it no exit status")
+		return
+	}
+	t.result.Error = "a reboot has cut the command off, and it is not known how far it got"
+	t.machine.Warn(t.result.Error)
+	t.unknown = append(t.unknown, t.machine.Name)
 }
 
 func (t *turn) commandFailed() error {
@@ -166,7 +176,7 @@ func (t *turn) look(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := t.machine.Remote.Run(ctx, remote.Command{Label: "remove the mark of the command", Script: `rm -f -- "$1"`, Args: []string{evidence.CommandMark}}); err != nil {
+	if err := evidence.UnmarkCommand(ctx, t.machine.Remote, t.id); err != nil {
 		return err
 	}
 	if t.result.Rebooted {
@@ -198,8 +208,7 @@ func (t *turn) idle(ctx context.Context) error {
 		return waiting{"the host does not answer", err}
 	}
 	if t.result.Rebooted = now.Rebooted; t.cutOff && now.Rebooted {
-		t.cutOff, t.result.Error, t.result.Hint = false, "", ""
-		t.done()
+		t.endedByReboot(now.AskedForReboot)
 	}
 	if pending := now.Pending(t.before); pending != "" {
 		t.quietSince = time.Time{}
