@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -105,6 +108,26 @@ func TestExecRolling(t *testing.T) {
 			t.Errorf("got %+v, %v", results, err)
 		}
 	})
+}
+
+func TestExecRollingWaitsForAnAPIServerThatDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	a := newAPIServer(t)
+	a.describe("", "")
+	a.mustApply()
+	silent := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	_, port, _ := net.SplitHostPort(silent.Listener.Addr().String())
+	a.start("/user.slice/session-1.scope", "0")
+	a.write("cmdline", "kube-apiserver\x00--secure-port="+port+"\x00--etcd-servers="+a.cluster.Hosts[0].ClientURL())
+	a.opts.ReadyTimeout = 500 * time.Millisecond
+	// On its own machine, the command may be the cure.
+	for host, runs := range map[string]int{"controller-0": 0, "cp": 1} {
+		results, err := a.execRolling("true", RollingOptions{Hosts: []string{host}})
+		if err == nil || !strings.Contains(err.Error(), "the kube-apiserver on cp is not ready") || len(results) != runs {
+			t.Errorf("on %s: got %+v, %v", host, results, err)
+		}
+	}
 }
 
 func TestExecRollingAsksAboutAPause(t *testing.T) {

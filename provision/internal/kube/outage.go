@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"errors"
+	"net"
 
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
@@ -14,7 +15,8 @@ type Working struct {
 	servers []component
 }
 
-// BeforeOutage finds the kube-apiservers that work. It fails only if the machine itself cannot be read.
+// BeforeOutage finds the kube-apiservers that work. It fails if the machine itself cannot be read,
+// or if it remains unknown whether a kube-apiserver on another machine works.
 func (p Plane) BeforeOutage(ctx context.Context, machine *engine.Host) (Working, error) {
 	servers, _, err := p.read(ctx, Machines(p.Run))
 	var unread engine.Errors
@@ -30,7 +32,17 @@ func (p Plane) BeforeOutage(ctx context.Context, machine *engine.Host) (Working,
 		if c.PID != "" {
 			err = c.Ask(ctx, c.host.Remote)
 		}
-		if c.open = err == nil; !c.open && !errors.Is(err, evidence.ErrPrivate) {
+		c.open = err == nil
+		var network net.Error
+		switch timedOut := errors.As(err, &network) && network.Timeout(); {
+		case c.open || errors.Is(err, evidence.ErrPrivate):
+		case timedOut && c.host == machine: // the command may be the cure, and Await asks again
+		case timedOut:
+			c.host.Note("waiting: the kube-apiserver does not answer its health check")
+			if err := p.await(ctx, c, ""); err != nil {
+				return Working{}, err
+			}
+		default:
 			c.host.Warn("the kube-apiserver is not ready, so muster does not wait for it: " + err.Error())
 			continue
 		}
