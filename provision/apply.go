@@ -89,7 +89,7 @@ func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
 		engine.EachHost("account", install.Account),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
-	}, between, []engine.Step{engine.EachHost("files", converge.ExceptRolling(s.InstallFiles))})
+	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})
 }
 
 // connectStep connects to the hosts, and leaves out a minority that cannot be reached.

@@ -42,6 +42,9 @@ func (s *State) MakeCertificates(ctx context.Context) error {
 	if err == nil && spec.PostponeRenewal {
 		err = s.surveyor().warnOfPostponed()
 	}
+	if err == nil {
+		err = s.surveyor().signInterims(ctx)
+	}
 	if err != nil {
 		return engine.Local(err)
 	}

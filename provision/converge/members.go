@@ -122,7 +122,8 @@ func unitContent(h *engine.Host) []byte {
 	return h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == h.Unit().Path })].Content
 }
 
-// Verify verifies that every member is healthy, and records the IDs on the hosts.
+// Verify verifies that every member is healthy, and records the IDs on the hosts. The members then
+// need their former addresses no longer.
 func (s *State) Verify(ctx context.Context) error {
 	views, err := s.Members.Verify(ctx)
 	if err != nil {
@@ -133,7 +134,7 @@ func (s *State) Verify(ctx context.Context) error {
 		return err
 	}
 	s.roller().remember()
-	return nil
+	return s.On(s.Hosts, func(h *engine.Host) error { return s.roller().writePeerFiles(ctx, h, plan.WriteAfterMove) })
 }
 
 // recordIDs compares the member with what the host remembers, and records its IDs.

@@ -18,7 +18,7 @@ import (
 // decides what changes.
 func (s *State) MakePlan(ctx context.Context) error {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Changes: []plan.Change{}}
-	s.postponed = nil
+	s.postponed, s.interims = nil, map[string]interim{}
 	if err := s.planner().planSharing(p); err != nil {
 		return err
 	}
@@ -32,9 +32,11 @@ func (s *State) MakePlan(ctx context.Context) error {
 		if s.Seen.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
 			h.MarkRestartDue(true)
 		}
+		before, after := s.planner().planInterim(h)
 		if err := s.Compare(ctx, h); err != nil {
 			return err
 		}
+		h.Planned = slices.Concat(before, h.Planned, after)
 		if err := s.planner().planOldData(ctx, h); err != nil {
 			return err
 		}

@@ -48,6 +48,7 @@ type State struct {
 	succession evidence.Succession // the members that the plan takes away
 	wrongData  map[string]uint64   // IDs of the members to replace whose data is wrong, by host
 	toMake     []pki.Change        // certificates that do not exist yet
+	interims   map[string]interim  // by host
 	bootstraps map[string]desired.Bootstrap
 	images     map[string]string // names of the container images, by host
 	// leftOut are the hosts that the run goes on without, and postponed those that its plan cannot bring up to date.

@@ -44,6 +44,10 @@ const (
 	RemoveLink
 	// FollowMembers gives a kube-apiserver the addresses of the members, or tells the operator to.
 	FollowMembers
+	// WriteBeforeMove gives a member a peer certificate for both its addresses, before any member changes its address.
+	WriteBeforeMove
+	// WriteAfterMove gives it the one without the former address, when the cluster has been verified.
+	WriteAfterMove
 )
 
 // IsOneOf reports whether the change has one of the tasks.
