@@ -352,8 +352,7 @@ func (s *sshServer) forward(ctx context.Context, c ssh.NewChannel) {
 		<-ctx.Done()
 		return
 	}
-	var d net.Dialer
-	target, err := d.DialContext(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))))
+	target, err := s.host.dialer(to.Host).DialContext(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))))
 	if err != nil {
 		_ = c.Reject(ssh.ConnectionFailed, err.Error()) // as above
 		return

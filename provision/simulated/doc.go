@@ -13,5 +13,6 @@
 //
 // A host listens only on loopback addresses. It has four consecutive ports and
 // keeps the first one, for SSH, open while it runs. Therefore no two processes
-// use the same ports.
+// use the same ports. Forwarded connections and those of its tools come from
+// its address. A unit chooses its own source: musterd takes its advertised address.
 package simulated

@@ -467,6 +467,29 @@ func TestForwardingReachesLoopbackOnly(t *testing.T) {
 	}
 }
 
+func TestHostConnectsFromItsAddress(t *testing.T) {
+	o := newOperator(t)
+	c := o.login(t, o.start(t, simulated.HostOptions{Address: "127.0.75.1"}), "root")
+	for to, want := range map[string]string{"127.0.75.2": "127.0.75.1", "127.0.0.1": "127.0.0.1"} {
+		l, err := net.Listen("tcp", to+":0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close() //nolint:errcheck // ends with the test
+		if _, err := c.Dial("tcp", l.Addr().String()); err != nil {
+			t.Fatal(err)
+		}
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()); from != want {
+			t.Errorf("the connection to %s comes from %s", to, from)
+		}
+		_ = conn.Close()
+	}
+}
+
 func TestHundredHosts(t *testing.T) {
 	o := newOperator(t)
 	begin := time.Now()

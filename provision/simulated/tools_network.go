@@ -6,8 +6,18 @@ import (
 	"crypto/x509"
 	"flag"
 	"io"
+	"net"
 	"net/netip"
 )
+
+// dialer connects from the address of the host, as a real one does. Linux would choose 127.0.0.1 for
+// every loopback address.
+func (h *Host) dialer(to string) *net.Dialer {
+	if ip := net.ParseIP(to).To4(); ip == nil || ip.Equal(net.IPv4(127, 0, 0, 1)) {
+		return &net.Dialer{}
+	}
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(h.address)}}
+}
 
 // opensslTool is openssl s_client -quiet -verify_return_error, for loopback addresses.
 func opensslTool(c *call) error {
@@ -23,14 +33,15 @@ func opensslTool(c *call) error {
 	if err := f.Parse(c.args[1:]); err != nil {
 		return err
 	}
-	if to, err := netip.ParseAddrPort(*address); err != nil || !to.Addr().IsLoopback() {
+	to, err := netip.ParseAddrPort(*address)
+	if err != nil || !to.Addr().IsLoopback() {
 		return c.fail(1, "simulated host: only loopback addresses can be reached")
 	}
 	ca, err := c.readFile(*caFile)
 	if err != nil {
 		return err
 	}
-	dialer := tls.Dialer{Config: &tls.Config{ServerName: *name, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}}
+	dialer := tls.Dialer{NetDialer: c.host.dialer(to.Addr().String()), Config: &tls.Config{ServerName: *name, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}}
 	dialer.Config.RootCAs.AppendCertsFromPEM(ca)
 	conn, err := dialer.DialContext(c.ctx, "tcp", *address)
 	if err != nil {
