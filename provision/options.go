@@ -139,6 +139,9 @@ func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o
 		r.Dialer = o.Fleet.dialer
 		return converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster))
 	}
+	if cluster.Practice { // each backup verify has a new host, whose entry would stay
+		o.SSH.CacheDir = ""
+	}
 	dialer, err := remote.NewDialer(o.SSH)
 	if err != nil {
 		return nil, err

@@ -222,9 +222,6 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 		tried := len(l.tried)
 		client, err := d.attempt(ctx, via, l, check, check.offers[i])
 		if err == nil {
-			if refused != nil {
-				check.rememberType(check.offers[i])
-			}
 			return client, nil
 		}
 		switch {

@@ -100,14 +100,13 @@ func (d *Dialer) newHostKeyCheck(ctx context.Context, h hop) *hostKeyCheck {
 			}
 			c.offers = append(c.offers, offer)
 		}
-		// If known_hosts tells the type, one connection is enough.
+		// If known_hosts or an earlier login tells the type, one connection is enough.
 		for _, k := range readKnownKeys(slices.Concat(h.trust.userFiles, h.trust.globalFiles), c.name()) {
-			at := slices.IndexFunc(c.offers, func(offer []string) bool { return plainType(offer[0]) == k.key.Type() })
-			if at >= 0 && ssh.FingerprintSHA256(k.key) == h.trust.fingerprint {
-				c.offers = c.offers[at : at+1]
+			if ssh.FingerprintSHA256(k.key) == h.trust.fingerprint {
+				c.offerOnly(k.key.Type())
 			}
 		}
-		c.preferRememberedType()
+		c.offerOnly(c.cached())
 		c.verify = c.verifyPinned
 		return c
 	}
@@ -121,6 +120,7 @@ func (c *hostKeyCheck) verifyPinned(_ net.Addr, key ssh.PublicKey) error {
 		key = cert.Key
 	}
 	if ssh.FingerprintSHA256(key) == c.hop.trust.fingerprint {
+		c.cache(key.Type())
 		return nil
 	}
 	return c.refuse(key, "host key does not match the fingerprint pinned in the inventory, "+c.hop.trust.fingerprint,

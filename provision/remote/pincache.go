@@ -39,12 +39,10 @@ func (c *hostKeyCheck) cached() string {
 	return string(text)
 }
 
-func (c *hostKeyCheck) rememberType(offer []string) { c.cache(offer[0]) }
-
-func (c *hostKeyCheck) preferRememberedType() {
-	known := c.cached()
-	if at := slices.IndexFunc(c.offers, func(offer []string) bool { return offer[0] == known }); at > 0 {
-		c.offers[0], c.offers[at] = c.offers[at], c.offers[0]
+// offerOnly ends the search before it begins, if an offer asks for that type of key first.
+func (c *hostKeyCheck) offerOnly(keyType string) {
+	if at := slices.IndexFunc(c.offers, func(offer []string) bool { return plainType(offer[0]) == keyType }); at >= 0 {
+		c.offers = c.offers[at : at+1]
 	}
 }
 

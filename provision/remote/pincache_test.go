@@ -35,3 +35,29 @@ func TestTheSearchForAPinnedKeyIsNotRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestAPinnedKeyThatHasWorkedIsRefusedInOneConnection(t *testing.T) {
+	w := newWorkstation(t)
+	first, _ := ed25519Key(t)
+	second := ecdsaKey(t)
+	s, cache := newServer(t, w.key.PublicKey(), first, second), t.TempDir()
+	target := s.target("controller-0")
+	target.HostKey = ssh.FingerprintSHA256(first.PublicKey())
+	dial := func() (*Host, error) {
+		d := w.dialer()
+		d.opts.CacheDir = cache
+		return d.Dial(testContext(t), target)
+	}
+	h, err := dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = h.Close()
+	s.conns.Wait()
+	reinstalled, _ := ed25519Key(t)
+	s.config.AddHostKey(reinstalled)
+	s.accepted.Store(0)
+	if _, err := dial(); !errors.Is(err, ErrHostKey) || s.accepted.Load() != 1 {
+		t.Errorf("after %d connections: %v", s.accepted.Load(), err)
+	}
+}
