@@ -12,6 +12,8 @@ import (
 
 var networks = flag.Bool("life.networks", false, "let TestLife install clusters on the networks of its seeds, without Kubernetes")
 
+const tracesOfMuster = `find /etc /opt /usr/local /var/lib -maxdepth 3 -name '*muster*'; grep muster /etc/passwd /etc/group || true`
+
 // liveOnNetwork installs a cluster by following only the hints of muster, and moves it to another network.
 func liveOnNetwork(t *testing.T, seed uint64) {
 	s := &site{life: newLife(t, layout{}, seed), network: networkOf(seed)}
@@ -19,16 +21,26 @@ func liveOnNetwork(t *testing.T, seed uint64) {
 	s.build()
 	s.writeFirstInventory()
 	s.mustRun("trust --yes")
-	const furtherRuns = 2
+	const furtherRuns, longestStop = 2, 30 * time.Second
 	for run := 0; ; run++ {
 		began := time.Now()
 		out, err := s.run("apply --yes")
-		fmt.Printf(summary+"apply %d: %.0f s, %v\n", run+1, time.Since(began).Seconds(), map[bool]string{true: "verified", false: "stopped"}[err == nil])
+		took := time.Since(began)
+		fmt.Printf(summary+"apply %d: %.0f s, %v\n", run+1, took.Seconds(), map[bool]string{true: "verified", false: "stopped"}[err == nil])
 		if err == nil {
 			break
 		}
-		if _, changed := s.hosts[0].Run("[ ! -e /etc/muster ] && [ ! -e /usr/local/bin/musterd ]"); changed != nil || run == furtherRuns || !strings.Contains(out, "found before any change") {
+		// A timeout is an error without these words.
+		if run == furtherRuns || !strings.Contains(out, "found before any change") {
 			s.fatalf("%v", err)
+		}
+		for _, m := range s.hosts {
+			if found := m.Must(tracesOfMuster); found != "" {
+				s.fatalf("apply has stopped, and has changed %s: %q", m.Name, found)
+			}
+		}
+		if took > longestStop {
+			s.fatalf("apply took more than %v to stop", longestStop)
 		}
 		s.followHints(out)
 	}
