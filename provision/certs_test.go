@@ -21,6 +21,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/inventory"
+	"muster/provision/simulated"
 )
 
 // writer writes all the time, over a connection that stays and over one made
@@ -251,6 +252,9 @@ func (l *lab) rotated(w *writer) {
 		}
 		w.await(3)
 		l.mustChangeNothing()
+		if phase == pki.Issuing {
+			l.dropsOneAtATime(string(before))
+		}
 	}
 	if report := l.rotate(""); report.Phase != pki.Settled {
 		t.Errorf("in the end: %+v", report)
@@ -268,6 +272,20 @@ func (l *lab) rotated(w *writer) {
 		if got := l.sh(i, "cat /etc/muster/pki/ca.crt"); got != string(after) || strings.Contains(got, string(before)) {
 			t.Errorf("%s trusts\n%s", h.Name, got)
 		}
+	}
+}
+
+// dropsOneAtATime holds the first member back. A member closes all connections that began with the old CA when it
+// drops that CA, so the others must wait.
+func (l *lab) dropsOneAtATime(oldCA string) {
+	l.t.Helper()
+	l.hosts[0].Inject(simulated.Faults{FailCommands: map[string]string{"mv": "Input/output error"}})
+	defer l.hosts[0].Inject(simulated.Faults{})
+	if _, err := RotateCA(l.context(), l.cluster, l.opts, pki.Dropping); err == nil || !strings.Contains(err.Error(), "ca.crt") {
+		l.t.Errorf("got %v, want that ca.crt cannot be written", err)
+	}
+	if !strings.Contains(l.sh(1, "cat /etc/muster/pki/ca.crt"), oldCA) {
+		l.t.Error("the second member has dropped the old CA before the first")
 	}
 }
 

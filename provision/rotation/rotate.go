@@ -17,6 +17,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/member"
@@ -225,7 +226,7 @@ func (r *Rotation) HasExpired() bool {
 // member admits clients of the new one. Members that are down because of expired
 // certificates are not asked: RollCertificates restarts them.
 func (r *Rotation) TrustNewCA(ctx context.Context) error {
-	if err := r.installBundle(ctx); err != nil {
+	if err := r.installBundle(ctx, r.Hosts); err != nil {
 		return err
 	}
 	if r.CA.Expired {
@@ -238,8 +239,8 @@ func (r *Rotation) TrustNewCA(ctx context.Context) error {
 	return r.awaitLoaded(ctx, hosts, trusts(r.CA.NewClient))
 }
 
-func (r *Rotation) installBundle(ctx context.Context) error {
-	return r.On(r.Hosts, func(h *engine.Host) error {
+func (r *Rotation) installBundle(ctx context.Context, hosts []*engine.Host) error {
+	return r.On(hosts, func(h *engine.Host) error {
 		err := converge.Look(ctx, h)
 		if err == nil {
 			err = r.installCertificates(ctx, h, onlyTheBundle)
@@ -284,8 +285,12 @@ func (r *Rotation) ProveNewLeaves(ctx context.Context) error {
 	})
 }
 
+// reconnectTime lets a member close the connections that began with the old CA, and its clients open new ones.
+const reconnectTime = time.Second
+
 // DropOldCA takes the old CA out of the bundle everywhere, and proves that no
-// member admits its clients any more.
+// member admits its clients any more. It takes one member at a time, so that a
+// kube-apiserver keeps its connections to the others.
 func (r *Rotation) DropOldCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Issuing {
 		if err := r.ControlPlane().RequireCertificates(ctx, r.CA.NewCA); err != nil {
@@ -301,10 +306,21 @@ func (r *Rotation) DropOldCA(ctx context.Context) error {
 	if r.CA.Phase != pki.Dropping {
 		return engine.Local(hint.Add(errors.New("another process changed the certificate directory"), "run the command again"))
 	}
-	if err := r.installBundle(ctx); err != nil {
-		return err
+	for i, h := range r.Hosts {
+		if i > 0 {
+			if err := clock.Pause(ctx, reconnectTime); err != nil {
+				return err
+			}
+		}
+		one := []*engine.Host{h}
+		if err := r.installBundle(ctx, one); err != nil {
+			return err
+		}
+		if err := r.awaitLoaded(ctx, one, trustsNoMore(r.CA.OldClient)); err != nil {
+			return err
+		}
 	}
-	return r.awaitLoaded(ctx, r.Hosts, trustsNoMore(r.CA.OldClient))
+	return nil
 }
 
 // FindOldKeys warns of the old CA's key where kubeadm has left it, in the stacked
