@@ -100,6 +100,7 @@ func checkMoved(seen diagnosis.Observation, findings diagnosis.Findings) error {
 // have less than a third of their lifetime left or do not fit any more; these
 // are included in any case.
 type Renewal struct {
+	// All leaves the client certificates that siblings share to the one without kubernetes.resources.
 	All bool
 	// Within includes those that expire within that time from now.
 	Within time.Duration
@@ -107,11 +108,37 @@ type Renewal struct {
 	Host string
 }
 
-func (w Renewal) due(path string, expires time.Time) bool {
-	if w.Host != "" && !strings.HasPrefix(path, "hosts/"+w.Host+"/") {
-		return false
+// dueIn lets only one of several siblings renew the leaves that they share. A later one would replace them
+// again, and could not install them on the machines of the first.
+func (w Renewal) dueIn(cluster *inventory.Cluster) func(path string, expires time.Time) bool {
+	follows := mainSibling(cluster) != nil
+	return func(path string, expires time.Time) bool {
+		if w.Host != "" && !strings.HasPrefix(path, "hosts/"+w.Host+"/") {
+			return false
+		}
+		return w.All && (!follows || strings.HasPrefix(path, "hosts/")) || time.Until(expires) < w.Within
 	}
-	return w.All || time.Until(expires) < w.Within
+}
+
+// mainSibling returns nil unless the cluster stores only some resources, and a sibling the rest.
+func mainSibling(cluster *inventory.Cluster) *inventory.Cluster {
+	for _, sibling := range cluster.Siblings() {
+		if len(cluster.Resources()) > 0 && len(sibling.Resources()) == 0 {
+			return sibling
+		}
+	}
+	return nil
+}
+
+// noteShared says what remains to do for the leaves that siblings share.
+func noteShared(s *converge.State) {
+	if main := mainSibling(s.Cluster); main != nil {
+		s.Report(engine.Note, "certificates", "", "the client certificates are shared; muster certs renew --all --cluster "+main.Name+" renews them")
+		return
+	}
+	for _, sibling := range s.Cluster.Siblings() {
+		s.Report(engine.Note, "certificates", "", "the client certificates are shared; muster certs renew --cluster "+sibling.Name+" installs them there")
+	}
 }
 
 // CertificateReport is the outcome of an operation on certificates.
@@ -132,13 +159,16 @@ func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 	return certificates(ctx, "certs renew", cluster, o, func(r *rotation.Rotation) error {
 		_, deliver := apiServerSteps(r.State)
 		steps := append(renewalSteps(r),
-			engine.Together("certificates", r.RenewCertificates(which.due)),
+			engine.Together("certificates", r.RenewCertificates(which.dueIn(cluster))),
 			engine.Together("take up", r.RollCertificates),
 			engine.Together("ready", r.Members.AwaitReady),
 			engine.Together("verify", r.Verify))
 		err := r.Do(ctx, append(steps, deliver...)...)
 		if err == nil && r.Incomplete() == nil {
 			noteRenewalRun(cluster, o)
+		}
+		if err == nil && which.All && which.Host == "" {
+			noteShared(r.State)
 		}
 		if err == nil {
 			err = warnOfCA(r.State)
