@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/pemfile"
 	"muster/provision/plan"
 )
@@ -133,4 +134,27 @@ func TestMoveWithoutTheCAKey(t *testing.T) {
 	}
 	l.mustApply()
 	l.mustBeDone()
+}
+
+// A member that is known by a name listens on all addresses, and has a certificate for only some.
+func TestAnAddressWithoutACertificateIsNoMemberOfAnAPIServer(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 3), 2}
+	a.loadHosts(fmt.Sprintf("kubernetes: {apiservers: [{name: api, address: 127.0.0.1, ssh: {port: %d, hostKey: %q}}]}\n", a.hosts[2].Ports().SSH, a.hosts[2].Fingerprint()), a.hosts[:2]...)
+	urls := func() []string { return []string{a.cluster.Hosts[0].ClientURL(), a.cluster.Hosts[1].ClientURL()} }
+	stops := func(list ...string) {
+		t.Helper()
+		_, err := a.apply()
+		if err == nil || !strings.Contains(err.Error(), "would reach no member") || !strings.Contains(hint.Of(err), "--etcd-servers="+strings.Join(list, ",")+" ") {
+			t.Fatalf("got %v; %s\nwant a stop for the list %v", err, hint.Of(err), list)
+		}
+	}
+	a.moveToNetwork(76)
+	a.mustApply()
+	a.uses(urls()...)
+	for i := range a.cluster.Hosts {
+		a.cluster.Hosts[i].InternalAddress = "localhost"
+	}
+	stops(urls()...)
+	stops(urls()...) // the member list no longer has the former address of the first member
 }

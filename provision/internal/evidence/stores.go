@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -70,13 +71,14 @@ func works(ctx context.Context, host *remote.Host, p Component) bool {
 }
 
 // findFormer marks the addresses of former members. Such an address accepts no connection, and either the ledger
-// knows it, or it stands beside a member. One that does accept them may have become that of a load balancer.
+// knows it, or it stands beside a member. One that does accept them may have become that of a load balancer, unless
+// the certificate there lacks it.
 func (o ControlPlane) findFormer(ctx context.Context, host *remote.Host, l StoreList, besideMember bool) {
 	var asks []func()
 	for i, s := range l.Have {
 		if s.Role == OtherStore && (besideMember || o.remembers(s)) {
 			asks = append(asks, func() {
-				if !s.Accepts(ctx, host) {
+				if !s.Accepts(ctx, host) || o.remembers(s) && s.Misnamed(ctx, host) {
 					l.Have[i].Role = FormerMember
 				}
 			})
@@ -114,6 +116,17 @@ func (s Store) Try(ctx context.Context, from *remote.Host) (accepts, known bool)
 	}
 	var failed *ssh.OpenChannelError
 	return false, errors.As(err, &failed) && failed.Reason == ssh.ConnectionFailed && !strings.Contains(failed.Message, "timed out")
+}
+
+// Misnamed reports whether the server at the address shows a certificate that lacks it, so that no client uses it. A
+// member that is known by a name listens on all addresses: on its former one, and on its next one before the move.
+func (s Store) Misnamed(ctx context.Context, from *remote.Host) bool {
+	name, _, err := net.SplitHostPort(s.Address())
+	if err != nil {
+		return false
+	}
+	cert, err := CertificateAt(ctx, from, s.Address())
+	return err == nil && cert.VerifyHostname(name) != nil
 }
 
 // Outdated reports whether one of the lists should be another one.

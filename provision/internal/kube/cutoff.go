@@ -190,6 +190,7 @@ func (p Plane) cutOff(ctx context.Context, c caller, going []inventory.Host, str
 			case !accepts:
 			case goes || s.Role == evidence.OtherStore && p.leadsOnlyTo(ctx, c, s, going, strict):
 				loses = true
+			case s.Role != evidence.StayingMember && s.Misnamed(ctx, c.host.Remote):
 			default:
 				return false
 			}

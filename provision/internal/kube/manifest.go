@@ -68,7 +68,10 @@ func (p Plane) rewrite(ctx context.Context, c caller) error {
 }
 
 func (c component) reachesAny(ctx context.Context, urls []string) bool {
-	return slices.ContainsFunc(urls, func(url string) bool { return evidence.Store{URL: url}.Accepts(ctx, c.host.Remote) })
+	return slices.ContainsFunc(urls, func(url string) bool {
+		s := evidence.Store{URL: url}
+		return s.Accepts(ctx, c.host.Remote) && !s.Misnamed(ctx, c.host.Remote)
+	})
 }
 
 func (p Plane) putBack(ctx context.Context, c component, from, to evidence.Manifest) error {
