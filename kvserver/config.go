@@ -114,7 +114,7 @@ type Config struct {
 	// the alarm when there is space again. Members may differ in it.
 	AutoDisarmNoSpace bool
 	// A member that is much slower than a quorum of the others gives up leadership with
-	// HandOverWhenSlow, and sends clients to their other endpoints with RedirectWhenSlow.
+	// HandOverWhenSlow, and answers its clients through a healthy member with RedirectWhenSlow.
 	HandOverWhenSlow, RedirectWhenSlow bool
 	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
 	// Earlier releases refuse the data directory until the member has started without it.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,7 +21,7 @@ import (
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
 	"muster/kvserver/internal/budget"
-	"muster/kvserver/internal/redirect"
+	"muster/kvserver/internal/relay"
 	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/lease"
 	"muster/kvserver/metrics"
@@ -62,7 +63,8 @@ type Server struct {
 	// backupProbe and backupFailure are nil without a continuous backup.
 	backupProbe   http.Handler
 	backupFailure func() error
-	redirector    *redirect.Redirector // nil if it is off
+	relay         atomic.Pointer[relay.Relay] // holds nil if it is off
+	relayed       *grpc.Server                // for the requests of slow members
 	trackClient   func(*tls.Conn)
 	failed        chan error
 	serving       sync.WaitGroup
@@ -112,6 +114,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	s := &Server{config: config, started: time.Now(), failed: make(chan error, 1), stop: stop, trackClient: trackClient}
 	s.sockets = sockets.New(sockets.Options{ReusePort: config.SocketReusePort, Inherited: config.Inherited})
 	replicaConfig.Sockets = s.sockets.Listen
+	replicaConfig.Relays = func() bool { return s.relay.Load().Route().Relays() }
 	s.metrics, s.peerTLS = newMetrics(config), replicaConfig.ServerTLS
 	replicaConfig.Metrics = s.metrics.replica
 	var leases *lease.Service
@@ -166,15 +169,14 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	s.watches = watch.Start(store, watch.Options{})
 	responses := budget.New(s.config.responseBudget())
 	metrics.RegisterBudget(s.metrics.registry, responses)
-	s.redirector = s.redirectWhenSlow(ctx)
+	s.watches = watch.Start(store, watch.Options{Source: s.relayWhenSlow(ctx, responses)})
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
-		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.redirector,
+		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.relay.Load(), ServeMembers: s.answerSlowMembers,
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}
 	s.grpc, frequent = etcdapi.NewServer(ctx, api)
@@ -317,6 +319,8 @@ func (s *Server) Close() error {
 	if s.v2 != nil {
 		s.v2.Close()
 	}
+	var draining sync.WaitGroup
+	draining.Go(func() { drain(ctx, s.relayed) })
 	var errs []error
 	for _, port := range s.clients {
 		errs = append(errs, port.Close(ctx))
@@ -327,18 +331,26 @@ func (s *Server) Close() error {
 	if s.front != nil {
 		s.front.Stop(ctx)
 	}
-	if s.grpc != nil {
-		stopped := make(chan struct{})
-		go func() { s.grpc.GracefulStop(); close(stopped) }()
-		select {
-		case <-stopped:
-		case <-ctx.Done():
-			s.grpc.Stop()
-		}
-	}
+	drain(ctx, s.grpc)
+	draining.Wait()
 	if s.gateway != nil {
 		errs = append(errs, s.gateway.Close())
 	}
 	s.serving.Wait()
+	s.relay.Load().Close()
 	return errors.Join(append(errs, s.replica.Close())...)
+}
+
+// drain stops a server, unless it is nil, and lets its requests run until ctx ends.
+func drain(ctx context.Context, server *grpc.Server) {
+	if server == nil {
+		return
+	}
+	stopped := make(chan struct{})
+	go func() { server.GracefulStop(); close(stopped) }()
+	select {
+	case <-stopped:
+	case <-ctx.Done():
+		server.Stop()
+	}
 }

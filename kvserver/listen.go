@@ -77,7 +77,7 @@ func (s *Server) listenClient(at endpoint, clientTLS *tls.Config, monitoring cli
 	}
 	port, err := clientport.Listen(at.address, clientport.Config{
 		TLS: clientTLS, Secured: s.trackClient, Plain: at.plain, Handler: handler, Restriction: monitoring, Logger: s.config.Logger, Sockets: s.sockets.Listen,
-		MaxConns: maxClients(), MaxConcurrentStreams: s.config.MaxConcurrentStreams, Admit: s.redirector.Admit,
+		MaxConns: maxClients(), MaxConcurrentStreams: s.config.MaxConcurrentStreams,
 	})
 	if err != nil {
 		return err

@@ -36,25 +36,35 @@ func (a *api) identity(ctx context.Context) (auth.Identity, error) {
 	if !a.store.Auth().Enabled() {
 		return auth.Identity{}, nil
 	}
-	md, ok := metadata.FromIncomingContext(ctx)
-	if !ok {
-		return auth.Identity{}, nil
+	if a.forMembers {
+		return a.relayedIdentity(ctx)
 	}
-	for _, name := range []string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
-		if shown := md.Get(name); len(shown) > 0 {
-			return a.access.Tokens.Owner(ctx, strings.TrimPrefix(shown[0], "Bearer "), a.authRevision)
-		}
-	}
-	// Otherwise every client of the gateway would be authenticated as the user in
-	// the gateway's certificate (CVE-2018-16886).
-	if !a.access.ClientCertAuth || len(md.Get(gatewayHeader)) > 0 {
-		return auth.Identity{}, nil
+	if shown, ok := shownToken(ctx); ok {
+		return a.access.Tokens.Owner(ctx, shown, a.authRevision)
 	}
 	revision := a.authRevision()
-	if name, ok := certifiedName(ctx); ok {
+	if name, ok := a.certifiedUser(ctx); ok {
 		return auth.Identity{User: name, Revision: revision}, nil
 	}
 	return auth.Identity{}, nil
+}
+
+func shownToken(ctx context.Context) (string, bool) {
+	for _, name := range []string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
+		if shown := metadata.ValueFromIncomingContext(ctx, name); len(shown) > 0 {
+			return strings.TrimPrefix(shown[0], "Bearer "), true
+		}
+	}
+	return "", false
+}
+
+// certifiedUser is certifiedName if certificates name users. Clients of the gateway must not be
+// authenticated as the user in the gateway's certificate (CVE-2018-16886).
+func (a *api) certifiedUser(ctx context.Context) (string, bool) {
+	if !a.access.ClientCertAuth || len(metadata.ValueFromIncomingContext(ctx, gatewayHeader)) > 0 {
+		return "", false
+	}
+	return certifiedName(ctx)
 }
 
 func (a *api) authRevision() uint64 { return a.store.Auth().Revision() }

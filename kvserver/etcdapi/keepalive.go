@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"muster/kvserver/internal/relay"
 	"muster/kvserver/lease"
 	"muster/kvserver/replica"
 )
@@ -19,9 +20,7 @@ const maxRenewals = 1024
 // LeaseKeepAlive implements etcdserverpb.LeaseServer. A lease that does not
 // exist is answered with TTL 0, and the stream goes on.
 func (s *leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	ctx, done := s.redirector.Stream(stream.Context(), nil) // the client pauses before it opens another one
-	defer done()
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	waiting := make(chan int64, maxRenewals)
 	go func() { // Recv returns when the call does
@@ -64,14 +63,43 @@ func receiveRenewals(ctx context.Context, stream pb.Lease_LeaseKeepAliveServer, 
 	}
 }
 
-// renewTogether lets the renewals share their wait for the quorum and the state machine. It answers
-// in the order of the requests.
+// renewTogether answers in the order of the requests. A renewal may be repeated, so it begins again
+// whenever the route changes or fails.
 func (s *leaseService) renewTogether(ctx context.Context, stream pb.Lease_LeaseKeepAliveServer, ids []int64) error {
 	ctx, cancel := context.WithTimeout(ctx, s.limits.RequestTimeout)
 	defer cancel()
+	for {
+		route := s.relay.Route()
+		responses, err := s.renewOn(ctx, route, ids)
+		for _, response := range responses {
+			if err := stream.Send(response); err != nil {
+				return err
+			}
+		}
+		ids = ids[len(responses):]
+		if again := route.Replaced() || errors.Is(err, relay.ErrNotSent) || errors.Is(err, relay.ErrUnknown); err != nil && again && route.Pause(ctx) == nil {
+			continue
+		}
+		if err = timedOut(ctx, err); errors.Is(err, replica.ErrTimeout) && !s.hasLeader() {
+			return rpctypes.ErrGRPCNoLeader
+		}
+		return err
+	}
+}
+
+// renewOn returns the responses up to the first error. The renewals share their wait for the quorum
+// and the state machine.
+func (s *leaseService) renewOn(ctx context.Context, route *relay.Route, ids []int64) (responses []*pb.LeaseKeepAliveResponse, _ error) {
+	ctx, cancel := route.While(ctx)
+	defer cancel()
+	if relays(ctx, route) {
+		from := s.describe(ctx)
+		from.NeedsLeader = false // an open stream outlasts an election
+		return route.Renew(ctx, from, ids)
+	}
 	// The header is older than the renewal: a client must not see a lease
 	// renewed at a revision at which it was revoked.
-	header := s.headerNow()
+	header := s.headerFor(ctx)
 	ttls, errs := make([]int64, len(ids)), make([]error, len(ids))
 	var renewing sync.WaitGroup
 	for i := 1; i < len(ids); i++ {
@@ -80,17 +108,12 @@ func (s *leaseService) renewTogether(ctx context.Context, stream pb.Lease_LeaseK
 	ttls[0], errs[0] = s.renew(ctx, ids[0])
 	renewing.Wait()
 	for i, err := range errs {
-		if errors.Is(err, replica.ErrTimeout) && !s.hasLeader() {
-			return rpctypes.ErrGRPCNoLeader
-		}
-		if err == nil {
-			err = stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: ids[i], TTL: ttls[i]})
-		}
 		if err != nil {
-			return err
+			return responses, err
 		}
+		responses = append(responses, &pb.LeaseKeepAliveResponse{Header: header, ID: ids[i], TTL: ttls[i]})
 	}
-	return nil
+	return responses, nil
 }
 
 func (s *leaseService) renew(ctx context.Context, id int64) (int64, error) {

@@ -14,6 +14,8 @@ import (
 type kvService struct {
 	pb.UnimplementedKVServer
 	*api
+	// inProcess is set for the calls of locks and elections, which pass no interceptor.
+	inProcess bool
 }
 
 var _ pb.KVServer = (*kvService)(nil)
@@ -55,7 +57,7 @@ func (s *kvService) read(ctx context.Context, r *pb.RangeRequest, fn func() erro
 	if err := machine.CheckRange(r); err != nil {
 		return err
 	}
-	if err := s.awaitRead(ctx, r.GetSerializable()); err != nil {
+	if err := s.awaitRelayableRead(ctx, r.GetSerializable()); err != nil {
 		return err
 	}
 	return s.permittedRead(ctx, func(rights auth.Rights) error {
@@ -102,7 +104,7 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 	if !machine.TxnIsReadOnly(r) {
 		return write[*pb.TxnResponse](ctx, s.api, &pb.InternalRaftRequest{Txn: r})
 	}
-	if err := s.awaitRead(ctx, machine.TxnIsSerializable(r)); err != nil {
+	if err := s.awaitRelayableRead(ctx, machine.TxnIsSerializable(r)); err != nil {
 		return nil, wireError(err)
 	}
 	var response *pb.TxnResponse

@@ -89,8 +89,8 @@ func (l *leaderRule) stream(server any, stream grpc.ServerStream, _ *grpc.Stream
 	return handle(server, streamWithContext{stream, ctx})
 }
 
-// outlastElection gives a new stream the patience of an open one. A slow leader ends its streams at the
-// moment of its handover, and a client gives a watch up for good if the next stream finds no leader.
+// outlastElection gives a new stream the patience of an open one. A slow leader causes an election by its
+// handover, and a client gives a watch up for good if its stream finds no leader.
 func (l *leaderRule) outlastElection(ctx context.Context) {
 	for l.lostAt != nil && !l.hasLeader() && time.Since(l.lostAt()) < patience*l.interval {
 		select {

@@ -7,7 +7,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/internal/redirect"
 	"muster/kvserver/lease"
 )
 
@@ -28,9 +27,8 @@ type Confirmer interface {
 type leaseService struct {
 	pb.UnimplementedLeaseServer
 	*api
-	keeper     LeaseKeeper
-	renewals   Confirmer            // may be nil
-	redirector *redirect.Redirector // may be nil
+	keeper   LeaseKeeper
+	renewals Confirmer // may be nil
 }
 
 var _ pb.LeaseServer = (*leaseService)(nil)
@@ -65,7 +63,7 @@ func (s *leaseService) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiv
 			return nil, wireError(timedOut(ctx, err))
 		}
 	}
-	response := &pb.LeaseTimeToLiveResponse{Header: s.headerNow(), ID: r.GetID()}
+	response := &pb.LeaseTimeToLiveResponse{Header: s.headerFor(ctx), ID: r.GetID()}
 	granted, left, err := s.keeper.TimeToLive(ctx, r.GetID())
 	if err == nil && r.GetKeys() {
 		if err = s.replica.Linearize(ctx); err == nil {
@@ -104,7 +102,7 @@ func (s *leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 		return nil, wireError(err)
 	}
 	s.keeper.SortByExpiry(ids)
-	response := &pb.LeaseLeasesResponse{Header: s.headerNow()}
+	response := &pb.LeaseLeasesResponse{Header: s.headerFor(ctx)}
 	for _, id := range ids {
 		response.Leases = append(response.Leases, &pb.LeaseStatus{ID: id})
 	}

@@ -2,6 +2,7 @@ package etcdapi
 
 import (
 	"context"
+	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/relay"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
 )
@@ -28,10 +30,22 @@ func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 		return wireError(err)
 	}
 	ctx := stream.Context()
-	if err := s.awaitRead(ctx, r.GetSerializable()); err != nil {
+	var err error
+	route := s.relay.Route()
+	if !relays(ctx, route) {
+		err = s.awaitRelayableRead(ctx, r.GetSerializable())
+		route = s.relay.Route()
+	}
+	if relays(ctx, route) {
+		if err := route.Range(ctx, s.describe(ctx), r, stream.Send); !errors.Is(err, relay.ErrNotSent) {
+			return err
+		}
+		err = s.awaitRead(ctx, r.GetSerializable())
+	}
+	if err != nil {
 		return wireError(err)
 	}
-	err := s.permittedRead(ctx, func(rights auth.Rights) error {
+	err = s.permittedRead(ctx, func(rights auth.Rights) error {
 		return rights.Read(r.GetKey(), r.GetRangeEnd())
 	}, func() error {
 		return s.streamRange(ctx, r, func(response *pb.RangeResponse) error {

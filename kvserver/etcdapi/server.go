@@ -24,7 +24,7 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/internal/budget"
-	"muster/kvserver/internal/redirect"
+	"muster/kvserver/internal/relay"
 	"muster/kvserver/internal/runaway"
 	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/machine"
@@ -111,6 +111,8 @@ type api struct {
 	largeWrites *largeWrites
 	compactor   NoSpaceProposer // may be nil
 	growth      *runaway.Guard  // may be nil
+	relay       *relay.Relay    // may be nil
+	forMembers  bool            // see newMemberServer
 }
 
 // Config is what the services serve. All fields before Responses are required.
@@ -141,8 +143,10 @@ type Config struct {
 	Growth *runaway.Guard
 	// SlowPeriods receives the slow requests.
 	SlowPeriods *slowperiod.Recorder
-	// Redirector sends clients to other members while this one is slow.
-	Redirector *redirect.Redirector
+	// Redirector passes requests to another member while this one is slow.
+	Redirector *relay.Relay
+	// ServeMembers receives the server for the requests that other members pass on. Only members may reach it.
+	ServeMembers func(*grpc.Server)
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -163,7 +167,7 @@ type Frequent struct {
 // when the member stops.
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
 	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger}, c.Limits
-	a.largeWrites, a.compactor, a.growth = newLargeWrites(), c.Compactor, c.Growth
+	a.largeWrites, a.compactor, a.growth, a.relay = newLargeWrites(), c.Compactor, c.Growth, c.Redirector
 	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
 	if limits.KeepAliveMinTime > 0 {
 		options = append(options, grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: limits.KeepAliveMinTime}))
@@ -173,9 +177,9 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	}
 	learner := learnerRule{isLearner: func() bool { return c.Store.Membership().IsLearner(c.Replica.Member()) }}
 	leaders := newLeaderRule(a.hasLeader, limits, c.Replica.Ready())
-	unary := []grpc.UnaryServerInterceptor{learner.unary, (&slowRequests{expected: c.SlowRequest, periods: c.SlowPeriods, logger: c.Logger, client: a.clientName}).watch, leaders.unary, a.guardUnary}
+	unary := []grpc.UnaryServerInterceptor{learner.unary, a.slowRequests(c).watch, leaders.unary, a.guardUnary}
 	if c.Redirector != nil {
-		unary = slices.Insert(unary, 0, c.Redirector.Unary)
+		unary = slices.Insert(unary, 1, a.relayUnary)
 		leaders.lostAt = func() time.Time { return c.Replica.Status().LeaderSince }
 	}
 	if c.Responses != nil {
@@ -192,23 +196,20 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 		grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(streams...),
 	)...)
-	kv, leases, watches := &kvService{api: a}, &leaseService{api: a, keeper: c.Leases, renewals: c.Renewals}, &watchService{api: a, watches: c.Watches, responses: c.Responses}
-	pb.RegisterKVServer(server, kv)
+	kv, leases, watches := a.registerData(ctx, server, c)
 	pb.RegisterClusterServer(server, &clusterService{api: a})
 	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a})
-	pb.RegisterWatchServer(server, watches)
-	pb.RegisterLeaseServer(server, leases)
-	pb.RegisterAuthServer(server, &authService{api: a})
-	leases.redirector, watches.redirector = c.Redirector, c.Redirector
-	registerConcurrency(ctx, server, kv, &leaseService{api: a, keeper: c.Leases, renewals: c.Renewals}, &watchService{api: a, watches: c.Watches})
 	healthpb.RegisterHealthServer(server, newHealth(ctx, c.Replica.Ready()))
 	c.Metrics.Know(server)
+	if c.ServeMembers != nil {
+		c.ServeMembers(newMemberServer(ctx, *a, c, learner, leaders))
+	}
 	frequent = Frequent{rpcserver.Methods{}, rpcserver.Streams{}, func(ctx context.Context) context.Context {
 		return context.WithValue(c.Metrics.Prepare(ctx), leaderRequired{}, requiresLeader(ctx))
 	}}
 	unary = append(c.Metrics.Unary(), unary...)
 	frequent.Methods.Add(&pb.KV_ServiceDesc, kv, unary, "Put", "DeleteRange", "Txn")
-	frequent.Methods.Add(&pb.Lease_ServiceDesc, leases, unary, "LeaseGrant") // for the Redirector, which ends its wait
+	frequent.Methods.Add(&pb.Lease_ServiceDesc, leases, unary, "LeaseGrant")
 	rpcserver.Handle(frequent.Methods, pb.KV_Range_FullMethodName, unary, kv.encodedRange)
 	streams = append(c.Metrics.Streams(), streams...)
 	frequent.Streams.Add(&pb.Watch_ServiceDesc, watches, streams, "Watch")
@@ -267,9 +268,13 @@ func limit(ctx context.Context, timeout time.Duration) (context.Context, context
 func (a *api) awaitRead(ctx context.Context, serializable bool) error {
 	ctx, cancel := limit(ctx, a.limits.RequestTimeout)
 	defer cancel()
-	if !serializable {
+	if !serializable || a.isBehindClient(ctx) {
 		return a.replica.Linearize(ctx)
 	}
+	return a.awaitReady(ctx)
+}
+
+func (a *api) awaitReady(ctx context.Context) error {
 	select {
 	case <-a.replica.Ready():
 		return nil

@@ -32,6 +32,10 @@ type slowRequests struct {
 	client   func(context.Context) string
 }
 
+func (a *api) slowRequests(c Config) *slowRequests {
+	return &slowRequests{expected: c.SlowRequest, periods: c.SlowPeriods, logger: c.Logger, client: a.clientName}
+}
+
 func (s *slowRequests) watch(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	began := time.Now()
 	response, err := handle(ctx, request)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/budget"
-	"muster/kvserver/internal/redirect"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/rpcserver"
 	"muster/kvserver/token"
@@ -26,8 +24,7 @@ type watchService struct {
 	*api
 	watches *watch.Registry
 	// responses is nil for clients in this process, which cannot receive encoded events.
-	responses  *budget.Budget
-	redirector *redirect.Redirector // may be nil
+	responses *budget.Budget
 }
 
 var _ pb.WatchServer = (*watchService)(nil)
@@ -35,14 +32,8 @@ var _ pb.WatchServer = (*watchService)(nil)
 // Watch implements etcdserverpb.WatchServer. A client that has no more to ask
 // may close its side and goes on to receive.
 func (s *watchService) Watch(client pb.Watch_WatchServer) error {
-	var opened atomic.Pointer[watch.Stream]
-	ctx, done := s.redirector.Stream(client.Context(), func() bool {
-		stream := opened.Load()
-		return stream == nil || stream.Resumable()
-	})
-	defer done()
-	// A member that has just started would show its past as the present.
-	if err := s.awaitRead(ctx, true); err != nil {
+	ctx := client.Context()
+	if err := s.awaitPresent(ctx); err != nil {
 		return watchError(ctx, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -51,7 +42,6 @@ func (s *watchService) Watch(client pb.Watch_WatchServer) error {
 	go func() { // opening and closing can wait for a write to the store, and the client must be able to leave
 		stream := s.watches.NewStream()
 		defer stream.Close()
-		opened.Store(stream)
 		go func() {
 			if err := s.receive(ctx, client, stream); !errors.Is(err, io.EOF) {
 				ended <- err
@@ -67,6 +57,19 @@ func (s *watchService) Watch(client pb.Watch_WatchServer) error {
 	case <-ctx.Done():
 		return watchError(ctx, ctx.Err())
 	}
+}
+
+// awaitPresent keeps a member that has just started from showing its past as the present.
+func (s *watchService) awaitPresent(ctx context.Context) error {
+	switch {
+	case s.relay.Route().Relays():
+		return nil
+	case s.forMembers:
+		return s.awaitRead(ctx, true)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.limits.RequestTimeout)
+	defer cancel()
+	return s.awaitReady(ctx)
 }
 
 // watchError tells the client that canceled so in etcd's words, and passes on
@@ -108,11 +111,38 @@ func (s *watchService) receive(ctx context.Context, client pb.Watch_WatchServer,
 // create asks for the permission after looking at the start, as etcd does.
 func (s *watchService) create(ctx context.Context, r *pb.WatchCreateRequest, stream *watch.Stream) error {
 	if r.GetStartRevision() >= 0 {
-		if err := s.mayWatch(ctx, r); err != nil {
-			return stream.Refuse(ctx, refusal(err))
+		if reason := s.objection(ctx, r); reason != "" {
+			return stream.Refuse(ctx, reason)
 		}
 	}
 	return stream.Create(ctx, watchRequest(r))
+}
+
+// objection returns why the client may not watch, or an empty string. A refusal is final for the
+// client, so a check that the route has interrupted begins again.
+func (s *watchService) objection(ctx context.Context, r *pb.WatchCreateRequest) string {
+	for {
+		route := s.relay.Route()
+		if relays(ctx, route) {
+			reason, err := route.MayWatch(ctx, s.describe(ctx), r.GetKey(), r.GetRangeEnd())
+			if err == nil {
+				return reason
+			}
+			if err := route.Pause(ctx); err != nil {
+				return refusal(err)
+			}
+			continue
+		}
+		during, cancel := route.While(ctx)
+		err := s.mayWatch(during, r)
+		cancel()
+		if err == nil {
+			return ""
+		}
+		if !route.Replaced() {
+			return refusal(err)
+		}
+	}
 }
 
 // refusal is the reason etcd gives for err: the error as gRPC prints it.

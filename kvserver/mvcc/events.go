@@ -16,6 +16,8 @@ type EventQuery struct {
 	From, To int64
 	// Match selects by key; nil selects all. Other keys cost little.
 	Match func(key []byte) bool
+	// Key and End bound the keys before Match does. An empty End is no bound.
+	Key, End []byte
 	// PrevKV asks for what the key was before the event.
 	PrevKV bool
 }
@@ -84,7 +86,7 @@ func (v *PinnedView) events(ctx context.Context, q EventQuery, fn func(int64, []
 		if !ok {
 			return q.To, nil
 		}
-		if q.Match != nil && !q.Match(record.key) {
+		if bytes.Compare(record.key, q.Key) < 0 || len(q.End) > 0 && bytes.Compare(record.key, q.End) >= 0 || q.Match != nil && !q.Match(record.key) {
 			continue
 		}
 		event, err := v.event(versions, record, q.PrevKV)

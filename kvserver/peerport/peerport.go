@@ -21,6 +21,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,9 +40,11 @@ const (
 	// Join is for a member that knows only an address: the cluster and member IDs in
 	// its opening line are ignored.
 	Join Protocol = "muster-join/1"
+	// Relay carries the requests of the clients of a slow member.
+	Relay Protocol = "muster-relay/1"
 )
 
-var protocols = []Protocol{Raft, RPC, Join}
+var protocols = []Protocol{Raft, RPC, Join, Relay}
 
 // Protocols are the names that a ServerTLS has to negotiate.
 func Protocols() []string {
@@ -388,7 +391,7 @@ func (p *Port) isRemoved(line opening) bool {
 func (p *Port) judge(line opening, negotiated string) error {
 	switch {
 	case !slices.Contains(protocols, line.protocol):
-		return fmt.Errorf("protocol %q is not supported: this member supports %s, %s and %s", line.protocol, Raft, RPC, Join)
+		return fmt.Errorf("protocol %q is not supported: this member supports %s", line.protocol, strings.Join(Protocols(), ", "))
 	case p.config.ServerTLS != nil && negotiated != string(line.protocol):
 		return fmt.Errorf("protocol %q does not match the negotiated %q", line.protocol, negotiated)
 	case line.protocol == Join:

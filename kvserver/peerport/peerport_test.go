@@ -116,7 +116,7 @@ func TestOpeningIsJudged(t *testing.T) {
 	}{
 		"another cluster":  {8, 1, Raft, "cluster ID mismatch: the connecting member has 8, this member has 7; check --initial-cluster, --initial-cluster-token and --restore-snapshot"},
 		"another member":   {7, 3, Raft, "member ID mismatch: the connection is for member 3, this is member 1; check the peer URLs"},
-		"another protocol": {7, 1, "muster-raft/2", `protocol \"muster-raft/2\" is not supported: this member supports muster-raft/1, muster-peer/1 and muster-join/1`},
+		"another protocol": {7, 1, "muster-raft/2", `protocol \"muster-raft/2\" is not supported: this member supports muster-raft/1, muster-peer/1, muster-join/1, muster-relay/1`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, _ := open(t, Config{Cluster: test.cluster, Member: 2})

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -234,20 +235,23 @@ func TestInterruptedStartIsCompleted(t *testing.T) {
 	c.members[0].Replica = started
 }
 
-// A member whose disk has been hanging for too long ends.
+// A member whose disk has been hanging for too long ends, once it does not relay.
 func TestHangingDiskStopsTheMember(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	slow := newFaultyDisk()
 	c.members[0].config.disk = slow
 	c.members[0].config.WriteTimeout = testElection
+	const whileRelaying = 3
+	var checks atomic.Int64
+	c.members[0].config.Relays = func() bool { return checks.Add(1) <= whileRelaying }
 	c.start(0)
 	c.awaitReady(0)
 	release := slow.hold()
 	defer release()
 	flushed := wait.Background(func() { _ = c.members[0].machine.Flush() })
-	if err := c.awaitFailure(0); !strings.Contains(err.Error(), "a write to the disk has not ended for") {
-		t.Errorf("the error is %v", err)
+	if err := c.awaitFailure(0); !strings.Contains(err.Error(), "a write to the disk has not ended for") || checks.Load() <= whileRelaying {
+		t.Errorf("the error after %d checks is %v", checks.Load(), err)
 	}
 	release()
 	wait.Closed(t, "the flush", flushed)

@@ -35,6 +35,11 @@ func (p *progress) advance(index uint64) {
 // wait returns once the state machine has applied index, or with ctx's error or
 // ErrStopped.
 func (p *progress) wait(ctx context.Context, index uint64) error {
+	return p.waitUnless(ctx, index, nil)
+}
+
+// waitUnless returns ErrTimeout instead of waiting once interrupt is closed.
+func (p *progress) waitUnless(ctx context.Context, index uint64, interrupt <-chan struct{}) error {
 	for {
 		p.mu.Lock()
 		if p.applied >= index {
@@ -48,6 +53,8 @@ func (p *progress) wait(ctx context.Context, index uint64) error {
 		p.mu.Unlock()
 		select {
 		case <-changed:
+		case <-interrupt:
+			return ErrTimeout
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-p.stopped:

@@ -107,6 +107,9 @@ type Config struct {
 	HastenElection bool
 	// HandOverWhenSlow lets a leader that is Slow transfer its leadership.
 	HandOverWhenSlow bool
+	// Relays, unless nil, reports whether another member answers the clients of this one. A disk that
+	// hangs does not stop the member meanwhile.
+	Relays func() bool
 	// SnapshotEntries and SnapshotBytes are how much the log grows before a snapshot
 	// is taken and the log is truncated.
 	SnapshotEntries, SnapshotBytes uint64

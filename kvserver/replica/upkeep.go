@@ -124,8 +124,8 @@ func halfTime(ctx context.Context) (pause func()) {
 
 // watchDisk logs once per incident that the disk does not respond; the transport
 // stops acting as the leader in the meantime. If the disk does not recover, the
-// member stops. One observation is not enough: after a pause of the process, every write
-// in progress is as old as the pause.
+// member stops, unless it relays. One observation is not enough: after a pause of the process, every
+// write in progress is as old as the pause.
 func (u *upkeep) watchDisk(ctx context.Context) {
 	var reported, stalledBefore bool
 	var longestBefore time.Duration
@@ -135,7 +135,7 @@ func (u *upkeep) watchDisk(ctx context.Context) {
 		if stalled && stalledBefore && !reported {
 			u.logger.Error("the disk does not respond", "for", longest)
 		}
-		if min(longest, longestBefore) > u.config.WriteTimeout {
+		if min(longest, longestBefore) > u.config.WriteTimeout && (u.config.Relays == nil || !u.config.Relays()) {
 			u.fail(hint.Add(fmt.Errorf("a read or a write to the disk has not ended for %v", longest.Round(time.Second)), "check the disk of %s, then start the member again", u.config.Dir))
 			return
 		}

@@ -55,6 +55,8 @@ func (r *Replica) Slow() bool { return r.survey.verdict().slow }
 
 // SlowAlone is Slow, if this member votes and no other voter can be slow.
 // That is true for at most one member.
+//
+// Deprecated: musterd uses only Slow.
 func (r *Replica) SlowAlone() bool {
 	others := r.survey.speeds()
 	doubtful := func(p peerSpeed) bool { return p.TermResponse == nil || p.GetSuspect() }
@@ -62,6 +64,8 @@ func (r *Replica) SlowAlone() bool {
 }
 
 // Starved reports whether this member keeps waiting for a processor, and not mainly for its disk.
+//
+// Deprecated: musterd uses only Slow.
 func (r *Replica) Starved() bool {
 	return starved(&r.survey.starvation.Operations, &r.log.Writes, time.Now())
 }

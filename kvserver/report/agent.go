@@ -1,5 +1,5 @@
 package report
 
-// OneEndpointAgent is a part of a gRPC user agent. It tells a slow member not to send the
-// client to other members.
+// OneEndpointAgent is a part of a gRPC user agent. It tells a slow member to answer
+// the requests of the client itself.
 const OneEndpointAgent = "muster-one-endpoint"

@@ -25,6 +25,8 @@ type Client struct{ conn *conn }
 
 // GoClient returns the client of a request, if its connection to this server has the settings of
 // grpc-go. The user agent alone does not tell that, because proxies pass it on.
+//
+// Deprecated: musterd treats all clients alike.
 func GoClient(ctx context.Context) (_ Client, ok bool) {
 	s, ok := ctx.Value(requestKey{}).(*stream)
 	if !ok || s.conn.setsPush {

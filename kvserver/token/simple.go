@@ -64,6 +64,13 @@ func (s *simple) Owner(ctx context.Context, token string, revision func() uint64
 	return auth.Identity{}, ErrInvalid
 }
 
+// KnownOwner is Owner without the wait for an unknown token, whose owner is empty.
+func (s *simple) KnownOwner(token string) string {
+	var who auth.Identity
+	s.use(token, &who)
+	return who.User
+}
+
 // use fills in the owner of a token and keeps it alive.
 func (s *simple) use(token string, who *auth.Identity) bool {
 	s.mu.Lock()

@@ -35,7 +35,7 @@ type cohort struct {
 // catchUp serves the first watcher, and the others that need the same part of the history.
 func (c *cohort) catchUp() {
 	r := c.registry
-	c.began, c.current, c.compacted = time.Now(), r.machine.Revision(), r.machine.CompactedRevision()
+	c.began, c.current, c.compacted = time.Now(), r.source.Revision(), r.source.CompactedRevision()
 	for _, t := range c.topics {
 		t.parts.prune(c.compacted)
 	}
@@ -100,6 +100,7 @@ func (c *cohort) scan(read *span) (_ map[*topic]*batch, err error) {
 	query := mvcc.EventQuery{From: read.from, To: read.last}
 	for _, w := range c.unserved {
 		if read.has(w.next) && matches[w.topic] == nil {
+			w.topic.widen(&query, len(matches) == 0)
 			matches[w.topic] = g.add(w.topic)
 			query.PrevKV = query.PrevKV || w.PrevKV
 		}

@@ -35,6 +35,9 @@ func (f *feed) add(rev int64, events []*mvccpb.Event) {
 	r := revision{rev: rev, events: events, applied: time.Now(), size: eventsSize(events)}
 	f.mu.Lock()
 	if len(f.waiting) > 0 && f.size+r.size > f.limit {
+		for _, dropped := range f.waiting { // a Source can repeat revisions
+			rev = max(rev, dropped.rev)
+		}
 		r = revision{rev: rev, applied: f.waiting[0].applied}
 		f.waiting, f.size = nil, 0
 	}

@@ -32,9 +32,11 @@ type Options struct {
 	// Scans is how many scans of the history may run at the same time; twice
 	// the number of processors.
 	Scans int
+	// Source has the events; those of the state machine.
+	Source Source
 }
 
-// history is machine.History, except in tests that delay reads.
+// history is the Source, except in tests that delay reads.
 type history interface {
 	Events(ctx context.Context, q mvcc.EventQuery, fn func(int64, []*mvccpb.Event) (bool, error)) (last int64, err error)
 	AddPrevious(ctx context.Context, e *mvccpb.Event) error
@@ -42,14 +44,15 @@ type history interface {
 
 // audience is the streams of a registry and their topics.
 type audience struct {
-	streams map[*Stream]struct{}
-	topics  map[selector]*topic
-	stop    context.CancelFunc // ends all of them; it needs no lock
+	streams   map[*Stream]struct{}
+	topics    map[selector]*topic
+	followers map[*feed]struct{} // count as watchers
+	stop      context.CancelFunc // ends all of them; it needs no lock
 }
 
 // Registry manages all watchers of one state machine.
 type Registry struct {
-	machine     *machine.Machine
+	source      Source
 	streamBytes int
 	feed        *feed
 	history     history
@@ -83,12 +86,15 @@ func Start(m *machine.Machine, opts Options) *Registry {
 	if opts.Scans == 0 {
 		opts.Scans = 2 * runtime.GOMAXPROCS(0)
 	}
+	if opts.Source == nil {
+		opts.Source = SourceOf(m)
+	}
 	r := &Registry{
-		machine:     m,
+		source:      opts.Source,
 		streamBytes: opts.StreamBytes,
 		feed:        newFeed(opts.FeedBytes),
-		history:     m.History(),
-		audience:    &audience{streams: map[*Stream]struct{}{}, topics: map[selector]*topic{}},
+		history:     opts.Source,
+		audience:    &audience{streams: map[*Stream]struct{}{}, topics: map[selector]*topic{}, followers: map[*feed]struct{}{}},
 		group:       newGroup(),
 		readers:     make(chan *watcher),
 	}
@@ -146,10 +152,15 @@ func (r *Registry) dispatch(revision revision, offered map[*Stream]struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if revision.rev <= r.dispatched {
-		return // left over from before the machine was observed again
+		return
 	}
 	if revision.events == nil {
-		r.resync(revision)
+		r.resync(revision.rev, revision.applied)
+	} else if revision.rev > r.dispatched+1 {
+		r.resync(revision.rev-1, revision.applied)
+	}
+	for follower := range r.followers {
+		follower.add(revision.rev, revision.events)
 	}
 	for _, m := range r.group.match(delivered(revision)) {
 		b := m.take()
@@ -171,11 +182,11 @@ func (r *Registry) dispatch(revision revision, offered map[*Stream]struct{}) {
 }
 
 // resync makes every watcher that has not seen a revision catch up.
-func (r *Registry) resync(to revision) {
+func (r *Registry) resync(rev int64, since time.Time) {
 	for _, t := range r.topics {
 		for w := range t.synced {
-			if next := max(w.next, r.dispatched+1); next <= to.rev {
-				r.fallBehind(w, next, to.applied)
+			if next := max(w.next, r.dispatched+1); next <= rev {
+				r.fallBehind(w, next, since)
 			}
 		}
 	}
@@ -255,7 +266,7 @@ func (r *Registry) enter() (rev int64, err error) {
 		}
 	}
 	r.watchers++
-	return max(r.dispatched, r.machine.Revision()), nil
+	return max(r.dispatched, r.source.Revision()), nil
 }
 
 // leave forgets a watcher that is not gone yet. The caller holds mu and the
@@ -267,6 +278,11 @@ func (r *Registry) leave(w *watcher) {
 		delete(r.topics, w.topic.selector)
 		r.group.remove(w.topic)
 	}
+	r.exit()
+}
+
+// exit undoes enter.
+func (r *Registry) exit() {
 	r.watchers--
 	if r.watchers == 0 && !r.isClosed() {
 		_ = r.observe(nil) // as in Close
@@ -276,7 +292,7 @@ func (r *Registry) leave(w *watcher) {
 // observe starts or stops observing the machine. That slows down writes, so it is on
 // only while there are watchers.
 func (r *Registry) observe(observer machine.Observer) error {
-	rev, err := r.machine.History().ObserveLazily(observer)
+	rev, err := r.source.ObserveLazily(observer)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrClosed, err)
 	}

@@ -19,7 +19,7 @@ type Stats struct {
 // Stats returns the present numbers.
 func (r *Registry) Stats() Stats {
 	r.mu.Lock()
-	streams, watchers := int64(len(r.streams)), int64(r.watchers)
+	streams, watchers := int64(len(r.streams)), int64(r.watchers-len(r.followers))
 	slow := watchers - int64(r.synced)
 	r.mu.Unlock()
 	return Stats{

@@ -178,7 +178,7 @@ func (s *Stream) Refuse(ctx context.Context, reason string) error {
 }
 
 func (s *Stream) refuse(reason string) {
-	s.say(Response{WatchID: noID, Revision: s.registry.machine.Revision(), Created: true, Canceled: true, Reason: reason})
+	s.say(Response{WatchID: noID, Revision: s.registry.source.Revision(), Created: true, Canceled: true, Reason: reason})
 }
 
 // objection returns why a watcher cannot be created, or an empty string.
@@ -224,7 +224,7 @@ func (s *Stream) Cancel(ctx context.Context, id int64) error {
 	if !w.gone {
 		s.registry.leave(w)
 	}
-	s.say(Response{WatchID: id, Revision: s.registry.machine.Revision(), Canceled: true})
+	s.say(Response{WatchID: id, Revision: s.registry.source.Revision(), Canceled: true})
 	return nil
 }
 
@@ -270,7 +270,7 @@ func (s *Stream) isCurrent(w *watcher, rev int64) bool {
 // dispatched. Like etcd it says nothing to a client that does not read: the
 // next progress will do.
 func (s *Stream) progress(ctx context.Context, fn func(rev int64)) error {
-	for rev := s.registry.machine.Revision(); ; {
+	for rev := s.registry.source.Revision(); ; {
 		err := s.registry.awaitDispatched(ctx, rev)
 		if err != nil {
 			return err
@@ -356,8 +356,10 @@ func (s *Stream) take() (responses []Response, due []*watcher, err error) {
 
 // Resumable reports whether the history still has what the watchers need to continue on another stream.
 // It never waits, and is false while the stream is busy.
+//
+// Deprecated: musterd moves no watcher to another stream.
 func (s *Stream) Resumable() bool {
-	compacted := s.registry.machine.CompactedRevision()
+	compacted := s.registry.source.CompactedRevision()
 	if !s.mu.TryLock() {
 		return false
 	}

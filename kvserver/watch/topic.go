@@ -3,6 +3,8 @@ package watch
 import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/pkg/v3/adt"
+
+	"muster/kvserver/mvcc"
 )
 
 // selector is the part of a request that decides which events a watcher gets.
@@ -22,6 +24,22 @@ func (s *selector) interval() adt.Interval {
 		return adt.NewBytesAffineInterval([]byte(s.key), end)
 	}
 	return adt.NewBytesAffineInterval([]byte(s.key), nil)
+}
+
+// widen makes the bounds of a query include the keys.
+func (s *selector) widen(q *mvcc.EventQuery, first bool) {
+	end := s.end
+	if s.single() {
+		end = s.key + "\x00"
+	} else if isUnbounded([]byte(end)) {
+		end = ""
+	}
+	if first || s.key < string(q.Key) {
+		q.Key = []byte(s.key)
+	}
+	if first || end == "" || len(q.End) > 0 && end > string(q.End) {
+		q.End = []byte(end)
+	}
 }
 
 func (s *selector) drops(e *mvccpb.Event) bool {

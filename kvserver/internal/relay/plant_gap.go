@@ -1,0 +1,5 @@
+//go:build plant_watch_gap
+
+package relay
+
+const plantWatchGap = true

@@ -1,0 +1,5 @@
+//go:build plant_lost_identity
+
+package relay
+
+const plantLostIdentity = true
