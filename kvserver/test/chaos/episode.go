@@ -75,6 +75,11 @@ func (s *stage) prepare(ctx context.Context, episode int) (int64, error) {
 	s.age++
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
+	if s.age == 1 && s.founded%4 < 2 { // half of the clusters of one release, and half of the others
+		if err := s.cluster.EnableUsers(ctx); err != nil {
+			return 0, err
+		}
+	}
 	return s.cluster.Healthy(ctx)
 }
 
@@ -151,7 +156,7 @@ func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error
 	var follower sync.WaitGroup
 	follower.Go(func() { s.followLeader(following, e) })
 
-	clients := load.Start(s.cluster, h, s.options.seed+uint64(number))
+	clients := load.Start(s.cluster, h, s.options.seed+uint64(number), s.checker(e).Violate)
 	if s.options.calm {
 		err = leaveAlone(ctx)
 	} else {
@@ -228,7 +233,7 @@ func (s *stage) breakThings(ctx context.Context, e *report.Episode) error {
 		span.To = e.History.Now()
 		for i, err := range errs {
 			if err != nil {
-				e.Violate("recovery", "%s: %v", step.Faults[i], err)
+				s.checker(e).Violate("recovery", "%s: %v", step.Faults[i], err)
 			}
 		}
 		if step.Settle {
@@ -239,12 +244,18 @@ func (s *stage) breakThings(ctx context.Context, e *report.Episode) error {
 			span.Recovery = e.History.Now() - span.To
 		}
 		e.Faults = append(e.Faults, span)
-		if ctx.Err() != nil || len(e.Violations) > 0 {
+		if ctx.Err() != nil || s.violated(e) {
 			return ctx.Err()
 		}
 	}
 	s.recover(ctx, e, "the last fault")
 	return ctx.Err()
+}
+
+func (s *stage) violated(e *report.Episode) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(e.Violations) > 0
 }
 
 // recover waits until the cluster is healthy, which it has to be in time.
@@ -253,7 +264,7 @@ func (s *stage) recover(ctx context.Context, e *report.Episode, after string) bo
 	ctx, cancel := s.clock.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if _, err := s.cluster.Healthy(ctx); err != nil {
-		e.Violate("recovery", "the cluster is not healthy %v after the end of %s: %v", recoveryTimeout, after, err)
+		s.checker(e).Violate("recovery", "the cluster is not healthy %v after the end of %s: %v", recoveryTimeout, after, err)
 		return false
 	}
 	return true

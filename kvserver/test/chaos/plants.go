@@ -28,6 +28,8 @@ var plants = []string{
 	"plant_wiped_member",
 	"plant_sealed_segment",
 	"plant_proposed_twice",
+	"plant_watch_gap",
+	"plant_lost_identity",
 }
 
 var errUnnoticed = errors.New("the checks did not find every planted bug")

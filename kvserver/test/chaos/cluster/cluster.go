@@ -43,15 +43,21 @@ type Cluster struct {
 	options Options
 	host    string
 	names   sync.Map // by member ID
+	tokens  sync.Map // by user
 
 	mu      sync.Mutex
 	members []*Member
-	conns   map[string]*grpc.ClientConn // by address
+	conns   map[string]*grpc.ClientConn // by address and user agent
 	named   int
 }
 
 // Start founds a cluster in an empty directory.
 func Start(options Options) (*Cluster, error) {
+	flags, err := tokenFlags(options.Dir)
+	if err != nil {
+		return nil, err
+	}
+	options.Flags = slices.Concat(options.Flags, flags)
 	c := &Cluster{options: options, host: host(), conns: map[string]*grpc.ClientConn{}}
 	c.Network = proxy.New(c.origin)
 	for range options.Size {
@@ -135,8 +141,11 @@ func (c *Cluster) Close() error {
 
 // Dial returns a new connection to one member that never tries another. While
 // the member is down requests fail at once.
-func Dial(address string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+address,
+func (c *Cluster) Dial(m *Member, user string) (*grpc.ClientConn, error) { return c.dial(m, user, "") }
+
+func (c *Cluster) dial(m *Member, user, agent string) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+m.Address,
+		grpc.WithPerRPCCredentials(login{c, user}), grpc.WithUserAgent(agent),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDisableRetry(),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: time.Second, Backoff: backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1, MaxDelay: 20 * time.Millisecond}}),
@@ -144,15 +153,22 @@ func Dial(address string) (*grpc.ClientConn, error) {
 }
 
 // conn is a connection for the cluster's own questions.
-func (c *Cluster) conn(m *Member) (*grpc.ClientConn, error) {
+func (c *Cluster) conn(m *Member) (*grpc.ClientConn, error) { return c.connAs(m, "") }
+
+// examine is conn for questions that a slow member must not relay.
+func (c *Cluster) examine(m *Member) (*grpc.ClientConn, error) {
+	return c.connAs(m, "muster-one-endpoint")
+}
+
+func (c *Cluster) connAs(m *Member, agent string) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if conn, ok := c.conns[m.Address]; ok {
+	if conn, ok := c.conns[m.Address+agent]; ok {
 		return conn, nil
 	}
-	conn, err := Dial(m.Address)
+	conn, err := c.dial(m, "root", agent)
 	if err == nil {
-		c.conns[m.Address] = conn
+		c.conns[m.Address+agent] = conn
 	}
 	return conn, err
 }
@@ -215,7 +231,7 @@ func (c *Cluster) HealthyWithout(ctx context.Context, absent *Member) (revision 
 		if m == absent {
 			continue
 		}
-		conn, err := c.conn(m)
+		conn, err := c.examine(m)
 		if err != nil {
 			return 0, err
 		}
@@ -233,7 +249,7 @@ func (c *Cluster) HealthyWithout(ctx context.Context, absent *Member) (revision 
 
 // Contents returns the keys with a prefix that a member holds at a revision.
 func (c *Cluster) Contents(ctx context.Context, m *Member, prefix string, revision int64) (response *pb.RangeResponse, err error) {
-	conn, err := c.conn(m)
+	conn, err := c.examine(m)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 // LastingStorage are the lasting faults that need members with a disk of their own.
 func LastingStorage() []Kind {
 	return []Kind{
-		{Name: "sick disk", Weight: 2, Takes: time.Second, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: lasting(liveness.LongTTL, sickDisk), Alone: true},
+		{Name: "sick disk", Weight: 4, Takes: 3 * time.Second, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: lasting(liveness.LongTTL, sickDisk), Alone: true},
 		{Name: "all disks sick", Weight: 1, Takes: 3 * time.Second, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: lasting(liveness.LongTTL, allDisksSick), Alone: true},
 	}
 }
@@ -36,12 +36,15 @@ func sickDisk(ctx context.Context, t *trial) error {
 		{"has hanging reads", disk.Trouble{ReadDelay: hanging}},
 	}
 	chosen := troubles[t.choose(len(troubles))]
-	t.exclude(m)
+	if chosen.ReadDelay > 0 { // with slow syncs the member must serve through the others
+		t.exclude(m)
+	}
 	t.note(m, chosen.what)
 	m.Disk.Trouble(chosen.Trouble)
 	defer m.Disk.Trouble(disk.Trouble{})
 	wait(ctx, t.Length)
 	t.check(ctx)
+	wait(ctx, 2*time.Second) // the load meets a member that relays
 	return nil
 }
 

@@ -34,6 +34,7 @@ type Load struct {
 	history *history.History
 	cluster *cluster.Cluster
 	seed    uint64
+	violate func(check, format string, args ...any)
 	// reached is the highest revision that some watcher of everything has seen.
 	reached atomic.Int64
 
@@ -49,8 +50,8 @@ type Load struct {
 }
 
 // Start puts the clients to work. All their choices follow from the seed.
-func Start(c *cluster.Cluster, h *history.History, seed uint64) *Load {
-	l := &Load{history: h, cluster: c, seed: seed, finish: make(chan struct{})}
+func Start(c *cluster.Cluster, h *history.History, seed uint64, violate func(check, format string, args ...any)) *Load {
+	l := &Load{history: h, cluster: c, seed: seed, violate: violate, finish: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.watches, l.abandon = context.WithCancel(context.Background())
 	l.reached.Store(h.First)
@@ -68,6 +69,12 @@ func Start(c *cluster.Cluster, h *history.History, seed uint64) *Load {
 			})
 		}
 		l.working.Go(func() { client.Wait(); conns.close() })
+	}
+	for id, m := range c.Members() {
+		l.working.Go(func() { l.stay(m, id) })
+		if c.HasUsers() {
+			l.working.Go(func() { l.visit(m) })
+		}
 	}
 	l.working.Go(l.compact)
 	l.working.Go(l.lease)
@@ -95,7 +102,7 @@ func (c *connections) to(m *cluster.Member) (*grpc.ClientConn, error) {
 	if conn, ok := c.open[m.Address]; ok {
 		return conn, nil
 	}
-	conn, err := cluster.Dial(m.Address)
+	conn, err := c.cluster.Dial(m, "root")
 	if err == nil {
 		c.open[m.Address] = conn
 	}

@@ -65,7 +65,7 @@ func (l *Load) finished(next int64) bool {
 
 // follow runs one watch and returns where the next one has to begin.
 func (l *Load) follow(m *cluster.Member, w *history.Watch, stay time.Duration) int64 {
-	conn, err := cluster.Dial(m.Address)
+	conn, err := l.cluster.Dial(m, "root")
 	if err != nil {
 		return w.From
 	}
