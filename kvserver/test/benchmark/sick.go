@@ -28,16 +28,21 @@ const (
 // sickness makes a member sick until ctx ends.
 type sickness func(ctx context.Context, m *member) error
 
-type dialer func(endpoints ...string) (*clientv3.Client, error)
-
-// sickSteps measures the requests of Kubernetes without a fault, and with each fault that has match in its name.
+// sickSteps measures the requests of Kubernetes without a fault, and with each fault that has match in
+// its name. The client has all endpoints, or only that of the sick member.
 func sickSteps(ctx context.Context, dir, match string, results table) (steps []step) {
-	add := func(name string, ofLeader bool, begin sickness, dial dialer) {
-		steps = append(steps, step{name, func(k kind, _ func() error) error {
-			return measureSick(ctx, dir, k, name, ofLeader, begin, dial, results)
-		}})
+	add := func(fault string, ofLeader bool, begin sickness) {
+		for _, only := range []bool{false, true} {
+			name := fault + map[bool]string{false: ", all endpoints", true: ", one endpoint"}[only]
+			if fault != noSickness && !strings.Contains(name, match) {
+				continue
+			}
+			steps = append(steps, step{name, func(k kind, _ func() error) error {
+				return measureSick(ctx, dir, k, name, ofLeader, only, begin, results)
+			}})
+		}
 	}
-	add("no sick member", false, func(context.Context, *member) error { return nil }, connect)
+	add(noSickness, false, func(context.Context, *member) error { return nil })
 	for _, who := range []string{"leader", "follower"} {
 		for _, each := range []struct {
 			name  string
@@ -49,19 +54,15 @@ func sickSteps(ctx context.Context, dir, match string, results table) (steps []s
 			{"a frozen disk", delayCalls("fsync,fdatasync,pwrite64", 10*time.Minute)},
 			{"a tenth of the processor time", starve},
 		} {
-			if name := who + " with " + each.name; strings.Contains(name, match) {
-				add(name, who == "leader", each.begin, connect)
-			}
-		}
-		// A starved musterd keeps a client away only as long as that waits for a new connection.
-		if name := who + " with a tenth of the processor time, default connect timeout"; strings.Contains(name, match) {
-			add(name, who == "leader", starve, func(endpoints ...string) (*clientv3.Client, error) { return connectWith(endpoints) })
+			add(who+" with "+each.name, who == "leader", each.begin)
 		}
 	}
 	return steps
 }
 
-func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader bool, begin sickness, dial dialer, results table) (err error) {
+const noSickness = "no sick member"
+
+func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader, only bool, begin sickness, results table) (err error) {
 	c, err := startCluster(ctx, dir, k, 3)
 	if err != nil {
 		return err
@@ -69,7 +70,16 @@ func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader 
 	defer func() { err = errors.Join(err, c.stop()) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	client, err := dial(c.endpoints()...)
+	leader, err := c.leader(ctx)
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(c.members, func(m *member) bool { return (m == leader) == ofLeader })
+	sick, endpoints := c.members[at], c.endpoints()
+	if only {
+		endpoints = endpoints[at : at+1]
+	}
+	client, err := connect(endpoints...)
 	if err != nil {
 		return err
 	}
@@ -82,11 +92,6 @@ func measureSick(ctx context.Context, dir string, k kind, name string, ofLeader 
 	if err != nil {
 		return err
 	}
-	leader, err := c.leader(ctx)
-	if err != nil {
-		return err
-	}
-	sick := c.members[slices.IndexFunc(c.members, func(m *member) bool { return (m == leader) == ofLeader })]
 	seen, err := load.Endure(ctx, sickRate, sickSettle, sickLength, func() error { return begin(ctx, sick) })
 	if err != nil {
 		return err
