@@ -39,7 +39,7 @@ SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-kubernetes test-kubeadm test-life test-networks test-hosts test-adoption fuzz
+  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-networks test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -254,6 +254,10 @@ test-partial-restore: build $(KUBERNETES) ## restore namespaces beside a real ku
 
 test-runaway: $(KUBERNETES) ## fill the quota of musterd and of etcd through a real kube-apiserver (10 minutes; micromamba)
 	$(GO) test -count=1 -v -timeout 30m -run TestRunawayController ./kvserver/test/overload -overload.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS)
+
+test-slow-member: $(KUBERNETES) ## run a kube-apiserver and a controller manager on one member with syncs of 2 s (3 minutes; micromamba)
+	examples/lab/require strace:strace
+	$(GO) test -count=1 -v -run TestControlPlaneOfASlowMember ./kvserver/test/overload -overload.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS)
 
 test-kubernetes: test-partial-restore $(LINT) $(ROOTFS)/nodes ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
 	examples/lab/require ip:iproute2 ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc

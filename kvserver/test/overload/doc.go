@@ -1,3 +1,3 @@
-// Package overload tests members under large lists, large writes, clients that do not read, and a
-// full quota.
+// Package overload tests members under large lists, large writes, clients that do not read, a
+// full quota, and a slow disk.
 package overload

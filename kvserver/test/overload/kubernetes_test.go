@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	kubernetes = flag.String("overload.kubernetes", "", "directory with kube-apiserver and kubectl, for TestRunawayController")
+	kubernetes = flag.String("overload.kubernetes", "", "directory with kube-apiserver, kube-controller-manager and kubectl")
 	refusedFor = flag.Duration("overload.refused-for", 5*time.Minute, "how long that test uses the cluster after the first refusal")
 )
 
