@@ -29,6 +29,7 @@ APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
 NFPM_VERSION := v2.45.2
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
+VULN_VERSION := v1.10.0
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
@@ -116,6 +117,9 @@ man: build ## write the manual pages into bin/man
 
 dist: $(NFPM) $(SBOM) ## create archives, packages, SBOMs and checksums in dist/, for all or for PLATFORMS="linux/amd64 ..."
 	NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
+
+vulnerabilities: ## look for known advisories in the programs (needs vuln.go.dev; the workflows run it)
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@$(VULN_VERSION) -tags grpcnotrace $(PROGRAMS:%=./cmd/%)
 
 clean: ## remove what build, dist and lint created
 	rm -rf bin dist .cache

@@ -4,6 +4,8 @@ on:
     tags: ["v*"]
 permissions:
   contents: write
+  id-token: write # signs the attestation
+  attestations: write
 jobs:
   dist:
     runs-on: ubuntu-latest
@@ -14,11 +16,16 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # go.mod names the oldest release that compiles, which lacks security fixes
+          check-latest: true
           cache: false
       - name: Compare the tag with the version in the source
         run: test "$GITHUB_REF_NAME" = "v$(make version)"
+      - run: make vulnerabilities
       - run: make dist
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-path: dist/*
       - name: Create a draft with the archives, packages and SHA256SUMS
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See docs/upgrading.md before you upgrade." dist/*
         env:
