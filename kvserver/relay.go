@@ -29,8 +29,11 @@ func (s *Server) relayWhenSlow(ctx context.Context, responses *budget.Budget) wa
 	return started.Events(ctx, own)
 }
 
-// answerSlowMembers does not depend on the flags of this member.
-func (s *Server) answerSlowMembers(server *grpc.Server) {
+// slowMembers are answered whatever the flags of this member are.
+type slowMembers struct{ *Server }
+
+// Serve implements etcdapi.Config.Members.
+func (s slowMembers) Serve(server *grpc.Server) {
 	s.relayed = server
 	relay.RegisterEvents(server, watch.SourceOf(s.replica.Machine()), s.watches)
 	s.serve("requests of slow members", func() error {

@@ -145,8 +145,8 @@ type Config struct {
 	SlowPeriods *slowperiod.Recorder
 	// Redirector passes requests to another member while this one is slow.
 	Redirector *relay.Relay
-	// ServeMembers receives the server for the requests that other members pass on. Only members may reach it.
-	ServeMembers func(*grpc.Server)
+	// Members serves the requests that other members pass on. No client may reach that server.
+	Members interface{ Serve(*grpc.Server) }
 }
 
 // requestWindow is how many bytes of requests a client may send before they are
@@ -201,8 +201,8 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a})
 	healthpb.RegisterHealthServer(server, newHealth(ctx, c.Replica.Ready()))
 	c.Metrics.Know(server)
-	if c.ServeMembers != nil {
-		c.ServeMembers(newMemberServer(ctx, *a, c, learner, leaders))
+	if c.Members != nil {
+		c.Members.Serve(newMemberServer(ctx, *a, c, learner, leaders))
 	}
 	frequent = Frequent{rpcserver.Methods{}, rpcserver.Streams{}, func(ctx context.Context) context.Context {
 		return context.WithValue(c.Metrics.Prepare(ctx), leaderRequired{}, requiresLeader(ctx))

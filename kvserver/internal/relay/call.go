@@ -36,9 +36,7 @@ func (t *Route) open(ctx context.Context, method string, requests ...any) (grpc.
 		return nil, ErrNotSent
 	}
 	for _, request := range requests {
-		if stream.SendMsg(request) != nil {
-			break // RecvMsg has the cause
-		}
+		_ = stream.SendMsg(request) // RecvMsg has the cause
 	}
 	_ = stream.CloseSend() // never fails
 	return stream, nil
