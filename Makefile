@@ -274,7 +274,7 @@ test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
 
-test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random clusters under Kubernetes through eight routine jobs each (root, micromamba; LIFE_SEEDS=N,N repeats)
+test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random clusters under Kubernetes through eight or nine routine jobs each (root, micromamba; LIFE_SEEDS=N,N repeats)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl nft:nftables
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 0 -parallel $(LIFE_PARALLEL) -run 'TestLife$$' ./provision/internal/test/lifecycle \

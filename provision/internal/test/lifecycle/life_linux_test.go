@@ -124,7 +124,7 @@ func live(t *testing.T, seed uint64) {
 		fmt.Printf(summary+"this cluster cannot do these jobs; the jobs are %v\n", allJobs)
 		t.FailNow()
 	}
-	l := newLife(t, p.layout, seed)
+	l := newLife(t, p, seed)
 	l.step("install", l.install)
 	for _, job := range p.jobs {
 		l.step(job, func() { l.doAndCheck(job) })

@@ -25,6 +25,8 @@ func (l *life) do(job string) {
 		upgrade:  l.upgrade,
 		verify:   l.verify,
 		restore:  l.restore,
+
+		readdress: l.changeNetwork,
 	}[job]()
 }
 
@@ -106,18 +108,14 @@ func (l *life) applyWithFalseMembers() {
 	const folder = "cd " + manifests + "; ls -A; cat *"
 	m := l.plane.machines()[0]
 	before := m.Must(folder)
-	m.Must("systemd-run --unit false-member systemd-socket-activate --accept --listen 0.0.0.0:2379 true; until ss -ltn | grep -q :2379; do sleep 0.1; done")
-	nft := "ip netns exec host" + strings.TrimPrefix(m.Address, realhost.Subnet) + " nft "
-	l.Must(nft + "'add table ip false; add chain ip false out { type nat hook output priority 0; }'")
-	for _, member := range l.controllers {
-		l.Must(nft + "add rule ip false out ip daddr " + member.Address + " tcp dport 2379 dnat to " + m.Address)
-	}
+	m.Must("systemd-run --unit false-member systemd-socket-activate --accept --listen 2379 true; until ss -ltn | grep -q :2379; do sleep 0.1; done")
+	undo := l.divertClients(m)
 	out, err := l.try("apply --yes --timeout 15s")
 	if err == nil || !strings.Contains(out, "it has its old manifest again") || strings.Contains(out, "removed the member") || m.Must(folder) != before {
 		l.fatalf("the manifest on %s was not put back: %v", m.Name, err)
 	}
 	m.Must("systemctl stop false-member")
-	l.Must(nft + "delete table ip false")
+	undo()
 }
 
 // vacate does the part of kubeadm join and kubeadm reset: the control plane of a stacked cluster
@@ -180,6 +178,7 @@ func (l *life) changeQuota() {
 
 // upgrade installs the programs under test. If the members have them, a changed copy is the next release.
 func (l *life) upgrade() {
+	wasReleased := l.released
 	if l.released {
 		l.usePrograms(*programs)
 		l.released = false
@@ -189,6 +188,9 @@ func (l *life) upgrade() {
 	}
 	l.Must("echo next release >>bin/musterd")
 	l.changes(onMembers("tail -c 4096 /proc/$pid/exe | cksum"), "apply --yes")
+	if wasReleased {
+		l.addWhatIsNew(l.machines...)
+	}
 }
 
 func (l *life) verify() {

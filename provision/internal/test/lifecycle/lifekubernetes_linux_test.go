@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -73,16 +74,16 @@ const managerConfig = `{apiVersion: v1, kind: Config, current-context: c, contex
 func (p *controlPlane) start(machines ...*realhost.Host) {
 	urls := func(port string) (all []string) {
 		for _, m := range p.controllers {
-			all = append(all, "https://"+m.Address+port)
+			all = append(all, "https://"+net.JoinHostPort(p.memberAddress(m), port))
 		}
 		return all
 	}
-	stores := []string{"--etcd-servers=" + strings.Join(urls(":2379"), ",")}
+	stores := []string{"--etcd-servers=" + strings.Join(urls("2379"), ",")}
 	if p.stacked {
 		stores = []string{"--etcd-servers=https://127.0.0.1:2379"}
 	}
 	if p.events {
-		stores = append(stores, "--etcd-servers-overrides=/events#"+strings.Join(urls(":3379"), ";"))
+		stores = append(stores, "--etcd-servers-overrides=/events#"+strings.Join(urls("3379"), ";"))
 	}
 	for _, m := range machines {
 		p.Must(`cp kubernetes/* "$1"`, m.Path("/etc/kubernetes/pki"))

@@ -74,7 +74,7 @@ func (l *life) changeUnits(printed string) (changed bool) {
 	for _, m := range l.plane.machines() {
 		flags := map[string]string{}
 		for _, r := range requests {
-			if r[1] == apiServer+".service" && r[2] == m.Name {
+			if r[1] == apiServer+".service" && (r[2] == m.Name || r[2] == memberName(eventsCluster, m)) {
 				flags[r[3]] = r[4]
 			}
 		}
@@ -141,11 +141,14 @@ func (l *life) listControllers() {
 		before, _ := d["controllers"].([]any)
 		var entries []any
 		for _, m := range l.controllers {
-			if at := slices.IndexFunc(before, func(e any) bool { return e.(document)["address"] == m.Address }); at >= 0 {
-				entries = append(entries, before[at])
-			} else {
-				entries = append(entries, document{"name": memberName(d["cluster"].(string), m), "address": m.Address})
+			entry := document{"name": memberName(d["cluster"].(string), m), "address": l.sshAddress(numberOf(m))}
+			if at := slices.IndexFunc(before, func(e any) bool { return e.(document)["address"] == entry["address"] }); at >= 0 {
+				entry = before[at].(document)
 			}
+			if entry["internalAddress"] = l.memberAddress(m); entry["internalAddress"] == entry["address"] {
+				delete(entry, "internalAddress")
+			}
+			entries = append(entries, entry)
 		}
 		d["controllers"] = entries
 	}

@@ -56,9 +56,15 @@ const (
 	upgrade  = "upgrade"
 	verify   = "verify"
 	restore  = "restore"
+	// readdress is a further job of some seeds.
+	readdress = "move-network"
 )
 
-var allJobs = []string{reboot, grow, shrink, remove, replace, move, stepwise, renew, rotate, setting, upgrade, verify, restore}
+var (
+	// drawnJobs are those of which each seed has jobsPerSeed.
+	drawnJobs = []string{reboot, grow, shrink, remove, replace, move, stepwise, renew, rotate, setting, upgrade, verify, restore}
+	allJobs   = append(slices.Clone(drawnJobs), readdress)
+)
 
 // membersAfter returns 0 if a cluster of that size cannot do the job.
 func membersAfter(job string, members int) int {
@@ -78,8 +84,11 @@ func membersAfter(job string, members int) int {
 // plan is what a seed has chosen.
 type plan struct {
 	layout
+	network
 	jobs []string
 }
+
+func (p plan) values() []string { return slices.Concat(p.layout.values(), p.network.values()) }
 
 func (p plan) String() string {
 	return strings.Join(p.values(), " ") + ": " + strings.Join(p.jobs, " ")
@@ -108,28 +117,35 @@ func planOf(seed uint64) plan {
 	p := plan{layout: layout{
 		members: [deck]int{1, 1, 3, 3, 3, 3, 3, 3, 5, 5}[card()],
 		stacked: card() < 3, apart: card() < 6, pods: card() < 5, events: card() < 3,
-		sudo: card() < 5, disk: card() < 5, bucket: card() < 4, released: card() < 3,
-	}}
+	}, network: networkOf(seed)}
+	login := card()
+	p.sudo, p.password = login < 5, login < 2
+	p.disk, p.bucket, p.released = card() < 5, card() < 4, card() < 3
 	if p.stacked {
 		p.apart, p.pods, p.bucket = false, true, true
 	}
-	random, due := rand.New(rand.NewPCG(seed, 1)), allJobs[seed%uint64(len(allJobs))]
+	random, due := rand.New(rand.NewPCG(seed, 1)), drawnJobs[seed%uint64(len(drawnJobs))]
 	// The new release has a plan for the hosts until they are upgraded, so that comes first.
 	for !slices.Contains(p.jobs, due) || !p.possible() || p.released && p.jobs[0] != upgrade {
 		p.jobs = nil
-		for _, i := range random.Perm(len(allJobs))[:jobsPerSeed] {
-			p.jobs = append(p.jobs, allJobs[i])
+		for _, i := range random.Perm(len(drawnJobs))[:jobsPerSeed] {
+			p.jobs = append(p.jobs, drawnJobs[i])
 		}
+	}
+	if card() < 4 {
+		p.jobs = slices.Insert(p.jobs, 1+random.IntN(jobsPerSeed), readdress)
 	}
 	return p
 }
 
 func TestAnyTwentySeedsCoverEverything(t *testing.T) {
-	wanted := slices.Concat(allJobs, layout{members: 1}.values(), layout{members: 3}.values(), layout{5, true, true, true, true, true, true, true, true}.values())
+	wanted := slices.Concat(allJobs, layout{members: 1}.values(), layout{members: 3}.values(), layout{5, true, true, true, true, true, true, true, true}.values(),
+		network{extra: "none", family: "IPv4", naming: "addresses"}.values(), network{true, "second", "IPv6", "DNS", true, true, true, true}.values(),
+		[]string{"extra=virtual", "both", "hosts", "aliases"})
 	var chosen [][]string
 	for seed := range uint64(3000) {
 		p := planOf(seed)
-		if again := planOf(seed); again.String() != p.String() || len(p.jobs) != jobsPerSeed {
+		if again := planOf(seed); again.String() != p.String() || len(p.jobs) < jobsPerSeed {
 			t.Fatalf("seed %d chooses %v, and then %v", seed, p, again)
 		}
 		if chosen = append(chosen, slices.Concat(p.values(), p.jobs)); len(chosen) < 20 {

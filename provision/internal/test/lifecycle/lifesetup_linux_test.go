@@ -24,6 +24,7 @@ const (
 type life struct {
 	*realhost.Workstation
 	layout
+	network
 	t      *testing.T
 	random *rand.Rand
 
@@ -31,14 +32,16 @@ type life struct {
 	machines    []*realhost.Host
 	created     int
 	controllers []*realhost.Host
-	store       *bucket // nil with a directory
-	plane       *controlPlane
-	load        *load
-	checker     kubeworks.Checker
+	// twoInterfaces stays set when the cluster leaves the private network.
+	twoInterfaces bool
+	store         *bucket // nil with a directory
+	plane         *controlPlane
+	load          *load
+	checker       kubeworks.Checker
 }
 
-func newLife(t *testing.T, chosen layout, seed uint64) *life {
-	l := &life{Workstation: realhost.NewWorkstation(t), layout: chosen, t: t, random: rand.New(rand.NewPCG(seed, 2))}
+func newLife(t *testing.T, chosen plan, seed uint64) *life {
+	l := &life{Workstation: realhost.NewWorkstation(t), layout: chosen.layout, network: chosen.network, twoInterfaces: chosen.private, t: t, random: rand.New(rand.NewPCG(seed, 2))}
 	l.plane, l.load = &controlPlane{life: l}, newLoad(l)
 	l.checker = kubeworks.Checker{Pod: absentPod, Patience: settlePatience}
 	return l
@@ -52,6 +55,7 @@ func (l *life) usePrograms(dir string) {
 func (l *life) install() {
 	l.usePrograms(map[bool]string{true: *released, false: *programs}[l.released])
 	l.Must("mkdir -m 777 shared")
+	l.buildNetwork()
 	if l.bucket {
 		l.store = startBucket(l)
 	}
@@ -93,6 +97,7 @@ func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
 	l.machines = append(l.machines, m)
 	l.t.Cleanup(func() { l.explainFailure(m) })
 	l.Must("rm .ssh/known_hosts")
+	l.plugIn(m)
 	if l.sudo {
 		l.check(os.Remove(m.Path("/root/.ssh/authorized_keys")))
 	}
@@ -112,6 +117,9 @@ func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
 	} else {
 		l.check(os.Symlink("/dev/null", m.Path("/etc/systemd/system/containerd.service")))
 		m.Boot()
+	}
+	if !l.released {
+		l.addWhatIsNew(m)
 	}
 	return m
 }
@@ -157,7 +165,7 @@ tail -n 30 /var/log/pods/*/*/*.log || true; pgrep -af 'kube-apiserver -[-]'; } |
 }
 
 func (l *life) login(m *realhost.Host) string {
-	return map[bool]string{true: "admin@", false: "root@"}[l.sudo] + m.Address
+	return map[bool]string{true: "admin@", false: "root@"}[l.sudo] + l.sshAddress(numberOf(m))
 }
 
 // createInventory begins with the file of muster init.
@@ -177,7 +185,7 @@ func (l *life) createInventory(apiServers []*realhost.Host) {
 	}
 	for _, m := range apiServers {
 		list, _ := main.section("kubernetes")["apiservers"].([]any)
-		main.section("kubernetes")["apiservers"] = append(list, document{"name": m.Name, "address": m.Address})
+		main.section("kubernetes")["apiservers"] = append(list, document{"name": m.Name, "address": l.sshAddress(numberOf(m))})
 	}
 	all := []document{main}
 	if l.events {

@@ -16,7 +16,7 @@ const tracesOfMuster = `find /etc /opt /usr/local /var/lib -maxdepth 3 -name '*m
 
 // liveOnNetwork installs a cluster by following only the hints of muster, and moves it to another network.
 func liveOnNetwork(t *testing.T, seed uint64) {
-	s := &site{life: newLife(t, layout{}, seed), network: networkOf(seed)}
+	s := &site{life: newLife(t, plan{network: networkOf(seed)}, seed)}
 	fmt.Printf(summary+"seed %d: %v\n", seed, s.network)
 	s.build()
 	s.writeFirstInventory()
@@ -55,11 +55,10 @@ func liveOnNetwork(t *testing.T, seed uint64) {
 
 func (s *site) run(args string) (string, error) {
 	s.Must("rm -f asked")
-	s.Write("bin/asking", "#!/bin/sh\nMUSTER_SUDO_ASKPASS=$HOME/askpass exec muster \"$@\"\n")
 	s.logf("$ muster %s", args)
-	out, err := s.Run("asking " + args)
+	out, err := s.Run("muster " + args)
 	s.logf("%s", out)
-	if asked := s.Must("cat asked 2>/dev/null || true"); strings.Count(asked, "\n") > 1 || strings.Contains(out, "top secret") || panicked.MatchString(out) {
+	if asked := s.Must("cat asked 2>/dev/null || true"); strings.Count(asked, "\n") > 1 || strings.Contains(out, password) || panicked.MatchString(out) {
 		s.fatalf("muster %s has panicked, printed the password, or asked for it twice", args)
 	}
 	if err != nil {
@@ -77,10 +76,7 @@ func (s *site) mustRun(args string) string {
 func (s *site) writeFirstInventory() {
 	var entries []any
 	for _, n := range s.numbers() {
-		entry := document{"name": hostName(n), "address": hostName(n)}
-		if s.naming == "addresses" {
-			entry["address"] = s.public(n)
-		}
+		entry := document{"name": hostName(n), "address": s.sshAddress(n)}
 		if s.private {
 			entry["internalAddress"] = s.address(n, true, s.family == "IPv6")
 		}
@@ -119,7 +115,7 @@ func (s *site) followHints(out string) {
 	}
 	for _, n := range s.numbers() {
 		if strings.Contains(out, "smallest MTU") {
-			s.inNetworkOf(n, fmt.Sprint("for i in $(ls /sys/class/net | grep eth); do ip link set $i mtu ", pathMTU, "; done"))
+			s.limitMTU(n)
 		}
 		for _, port := range []string{"2379", "2380"} {
 			if slices.ContainsFunc(portToOpen.FindAllStringSubmatch(out, -1), func(m []string) bool { return m[1] == fmt.Sprint(n) && m[2] == port }) {
@@ -132,9 +128,7 @@ func (s *site) followHints(out string) {
 func (s *site) moveToPrivateNetwork() {
 	for _, n := range s.numbers() {
 		s.addPrivate(n)
-		if s.smallMTU {
-			s.inNetworkOf(n, fmt.Sprint("ip link set eth1 mtu ", pathMTU))
-		}
+		s.limitMTU(n)
 		s.setInternalAddress(hostName(n), s.address(n, true, s.family == "IPv6"))
 	}
 	s.mustRun("apply --yes")

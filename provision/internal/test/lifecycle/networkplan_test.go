@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// network is how the hosts of TestNetworks are connected.
+// network is how the hosts of TestLife are connected.
 type network struct {
 	// private is a second interface, which the inventory has as internalAddress.
 	private bool

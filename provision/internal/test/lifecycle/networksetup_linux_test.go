@@ -15,18 +15,18 @@ import (
 // site is three hosts on a network.
 type site struct {
 	*life
-	network
 	hosts []*realhost.Host
 }
 
 const (
-	firstHost = 11
+	// firstHost and lastHost are the numbers that a life can give to machines.
+	firstHost, lastHost = 11, 60
 	// pathMTU is what the network carries between the hosts if its MTU is small.
 	pathMTU = 1300
 )
 
 // address returns that of a host on the first or the private network.
-func (s *site) address(number int, private, v6 bool) string {
+func (l *life) address(number int, private, v6 bool) string {
 	lan := map[bool]int{false: 240, true: 241}[private]
 	if v6 {
 		return fmt.Sprintf("fd00:%d::%d", lan, number)
@@ -35,31 +35,31 @@ func (s *site) address(number int, private, v6 bool) string {
 }
 
 // addresses are those that the name of a host has.
-func (s *site) addresses(number int) []string {
+func (l *life) addresses(number int) []string {
 	return map[string][]string{
-		"IPv4": {s.address(number, false, false)}, "IPv6": {s.address(number, false, true)},
-		"both": {s.address(number, false, false), s.address(number, false, true)},
-	}[s.family]
+		"IPv4": {l.address(number, false, false)}, "IPv6": {l.address(number, false, true)},
+		"both": {l.address(number, false, false), l.address(number, false, true)},
+	}[l.family]
 }
 
 // public is where the workstation reaches a host.
-func (s *site) public(number int) string {
-	if s.nat {
+func (l *life) public(number int) string {
+	if l.nat {
 		return fmt.Sprint("198.51.100.", number)
 	}
-	return s.addresses(number)[0]
+	return l.addresses(number)[0]
 }
 
 func hostName(number int) string { return fmt.Sprint("node", number) }
 
-func (s *site) inNetworkOf(number int, script string) {
-	s.Must(`ip netns exec "$1" bash -euc "$2"`, fmt.Sprint("host", number), script)
+func (l *life) inNetworkOf(number int, script string) {
+	l.Must(`ip netns exec "$1" bash -euc "$2"`, fmt.Sprint("host", number), script)
 }
 
-func (s *site) hostsFile(numbers ...int) string {
+func (l *life) hostsFile(numbers ...int) string {
 	text := "127.0.0.1 localhost\n"
 	for _, n := range numbers {
-		for _, address := range s.addresses(n) {
+		for _, address := range l.addresses(n) {
 			text += address + " " + hostName(n) + "\n"
 		}
 	}
@@ -68,53 +68,99 @@ func (s *site) hostsFile(numbers ...int) string {
 
 func (s *site) numbers() []int { return []int{firstHost, firstHost + 1, firstHost + 2} }
 
+func allNumbers() (all []int) {
+	for n := firstHost; n <= lastHost; n++ {
+		all = append(all, n)
+	}
+	return all
+}
+
+// buildNetwork creates the networks, and tells the workstation the names of all machines that there may be.
+func (l *life) buildNetwork() {
+	l.Must("ip address add fd00:240::1/64 dev hosts nodad; ip link add private up type bridge")
+	known, aliases := "127.0.0.1 localhost\n", ""
+	for _, n := range allNumbers() {
+		if l.naming == "aliases" {
+			aliases += fmt.Sprintf("Host %s\n  HostName %s\n", hostName(n), l.public(n))
+		} else {
+			known += l.public(n) + " " + hostName(n) + "\n"
+		}
+	}
+	l.Write(".ssh/config", aliases)
+	l.Write("hosts", known)
+	l.Write("askpass", "#!/bin/sh\necho asked >>\"$HOME/asked\"\necho '"+password+"'\n")
+	l.Must("mount --bind hosts /etc/hosts")
+	l.t.Cleanup(func() { l.Must("umount /etc/hosts") })
+	if l.naming == "DNS" {
+		l.serveNames()
+	}
+}
+
+const password = "top secret"
+
+// Run is that of the workstation, where muster finds the password of sudo.
+func (l *life) Run(script string, args ...string) (string, error) {
+	return l.Workstation.Run("export MUSTER_SUDO_ASKPASS=$HOME/askpass\n"+script, args...)
+}
+
+func askForPassword(m *realhost.Host) {
+	m.Must("echo 'admin:" + password + "' | chpasswd; echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin")
+}
+
+// sshAddress is the address of a host in the inventory.
+func (l *life) sshAddress(n int) string {
+	if l.naming == "addresses" {
+		return l.public(n)
+	}
+	return hostName(n)
+}
+
 func (s *site) build() {
 	s.usePrograms(*programs)
-	s.Must("ip address add fd00:240::1/64 dev hosts nodad; ip link add private up type bridge")
-	known := "127.0.0.1 localhost\n"
+	s.buildNetwork()
 	for _, n := range s.numbers() {
 		m := s.NewHost(*files+"/rootfs", hostName(n), n)
 		s.hosts = append(s.hosts, m)
 		s.check(os.Symlink("/dev/null", m.Path("/etc/systemd/system/containerd.service")))
-		s.connect(n)
+		s.connect(n, s.private)
+		s.addExtra(n, s.private)
+		s.obstruct(n)
 		s.name(m, n)
-		if s.naming == "aliases" {
-			s.Must(`printf 'Host %s\n  HostName %s\n' "$1" "$2" >>.ssh/config`, m.Name, s.public(n))
-		} else {
-			known += s.public(n) + " " + m.Name + "\n"
-		}
 		m.Boot()
 		if s.password {
-			m.Must("echo 'admin:top secret' | chpasswd; rm -f /etc/sudoers.d/*; echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin")
+			askForPassword(m)
 		}
 	}
-	s.Write("hosts", known)
-	s.Write("askpass", "#!/bin/sh\necho asked >>\"$HOME/asked\"\necho 'top secret'\n")
-	s.Must("mount --bind hosts /etc/hosts; rm .ssh/known_hosts")
-	s.t.Cleanup(func() { s.Must("umount /etc/hosts") })
-	if s.naming == "DNS" {
-		s.serveNames()
+	s.Must("rm .ssh/known_hosts")
+}
+
+// connect gives a host its addresses.
+func (l *life) connect(n int, private bool) {
+	own := l.address(n, false, false)
+	if l.family != "IPv4" {
+		l.inNetworkOf(n, "ip address add "+l.address(n, false, true)+"/64 dev eth0 nodad")
+	}
+	if private {
+		l.addPrivate(n)
+	}
+	if l.nat {
+		l.Must("ip route add " + l.public(n) + " via " + own)
+		l.inNetworkOf(n, "nft 'add table ip nat; add chain ip nat in { type nat hook prerouting priority 0; }; add rule ip nat in ip daddr "+l.public(n)+" dnat to "+own+"'")
 	}
 }
 
-func (s *site) connect(n int) {
-	own := s.address(n, false, false)
-	if s.family != "IPv4" {
-		s.inNetworkOf(n, "ip address add "+s.address(n, false, true)+"/64 dev eth0 nodad")
-	}
-	if s.private {
-		s.addPrivate(n)
-	}
-	if s.extra == "second" || s.extra == "virtual" && n == firstHost {
-		s.preferSource(n, "eth0", false)
-		if s.private {
-			s.preferSource(n, "eth1", true)
+// addExtra gives a host the further addresses that the kernel prefers.
+func (l *life) addExtra(n int, private bool) {
+	if l.extra == "second" || l.extra == "virtual" && n == firstHost {
+		l.preferSource(n, "eth0", false)
+		if private {
+			l.preferSource(n, "eth1", true)
 		}
 	}
-	if s.nat {
-		s.Must("ip route add " + s.public(n) + " via " + own)
-		s.inNetworkOf(n, "nft 'add table ip nat; add chain ip nat in { type nat hook prerouting priority 0; }; add rule ip nat in ip daddr "+s.public(n)+" dnat to "+own+"'")
-	}
+}
+
+// obstruct loses large packets and closes ports, until the hints of muster are followed.
+func (s *site) obstruct(n int) {
 	s.inNetworkOf(n, "nft 'add table inet lab; add chain inet lab in { type filter hook input priority 0; }; add set inet lab closed { type inet_service; }'")
 	if s.smallMTU { // SSH has a path of its own
 		s.inNetworkOf(n, fmt.Sprintf("for i in $(ls /sys/class/net | grep eth); do ip link set $i gso_max_segs 1; done; nft 'add rule inet lab in iifname != lo meta length gt %d tcp dport != 22 drop'", pathMTU))
@@ -125,16 +171,16 @@ func (s *site) connect(n int) {
 	}
 }
 
-func (s *site) addPrivate(n int) {
-	s.Must(fmt.Sprintf("ip link add private%d up master private type veth peer name eth1 netns host%[1]d", n))
-	s.inNetworkOf(n, "ip address add "+s.address(n, true, false)+"/24 dev eth1; ip address add "+s.address(n, true, true)+"/64 dev eth1 nodad; ip link set eth1 up gso_max_segs 1")
+func (l *life) addPrivate(n int) {
+	l.Must(fmt.Sprintf("ip link add private%d up master private type veth peer name eth1 netns host%[1]d", n))
+	l.inNetworkOf(n, "ip address add "+l.address(n, true, false)+"/24 dev eth1; ip address add "+l.address(n, true, true)+"/64 dev eth1 nodad; ip link set eth1 up gso_max_segs 1")
 }
 
-func (s *site) preferSource(n int, device string, private bool) {
+func (l *life) preferSource(n int, device string, private bool) {
 	const apart = 100
-	s.inNetworkOf(n, fmt.Sprintf("ip address add %s/32 dev %s; ip route replace %s/24 dev %[2]s src %[1]s", s.address(n+apart, private, false), device, s.address(0, private, false)))
-	if s.family != "IPv4" {
-		s.inNetworkOf(n, fmt.Sprintf("ip address add %s/128 dev %s nodad; ip route add %s/64 dev %[2]s src %[1]s metric 1", s.address(n+apart, private, true), device, s.address(0, private, true)))
+	l.inNetworkOf(n, fmt.Sprintf("ip address add %s/32 dev %s; ip route replace %s/24 dev %[2]s src %[1]s", l.address(n+apart, private, false), device, l.address(0, private, false)))
+	if l.family != "IPv4" {
+		l.inNetworkOf(n, fmt.Sprintf("ip address add %s/128 dev %s nodad; ip route add %s/64 dev %[2]s src %[1]s metric 1", l.address(n+apart, private, true), device, l.address(0, private, true)))
 	}
 }
 
@@ -152,10 +198,10 @@ func (s *site) name(m *realhost.Host, n int) {
 	}
 }
 
-func (s *site) serveNames() {
+func (l *life) serveNames() {
 	conn, err := net.ListenPacket("udp", realhost.WorkstationAddress+":53")
-	s.check(err)
-	s.t.Cleanup(func() { conn.Close() })
+	l.check(err)
+	l.t.Cleanup(func() { conn.Close() })
 	go func() {
 		packet := make([]byte, 512)
 		for size, from, err := conn.ReadFrom(packet); err == nil; size, from, err = conn.ReadFrom(packet) {
@@ -164,7 +210,7 @@ func (s *site) serveNames() {
 				continue
 			}
 			m.Response, m.RecursionAvailable, m.Additionals = true, true, nil
-			m.Answers, m.RCode = s.answers(m.Questions[0])
+			m.Answers, m.RCode = l.answers(m.Questions[0])
 			if reply, err := m.Pack(); err == nil {
 				conn.WriteTo(reply, from)
 			}
@@ -172,14 +218,14 @@ func (s *site) serveNames() {
 	}()
 }
 
-func (s *site) answers(q dnsmessage.Question) (answers []dnsmessage.Resource, code dnsmessage.RCode) {
+func (l *life) answers(q dnsmessage.Question) (answers []dnsmessage.Resource, code dnsmessage.RCode) {
 	code = dnsmessage.RCodeNameError
-	for _, n := range s.numbers() {
+	for _, n := range allNumbers() {
 		if !strings.EqualFold(q.Name.String(), hostName(n)+".") {
 			continue
 		}
 		code = dnsmessage.RCodeSuccess
-		for _, text := range s.addresses(n) {
+		for _, text := range l.addresses(n) {
 			header := dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class}
 			if ip := netip.MustParseAddr(text); ip.Is4() && q.Type == dnsmessage.TypeA {
 				answers = append(answers, dnsmessage.Resource{Header: header, Body: &dnsmessage.AResource{A: ip.As4()}})
