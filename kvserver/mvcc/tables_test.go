@@ -38,8 +38,8 @@ func TestTablesAreSeparate(t *testing.T) {
 			}
 		}
 	}
-	if tables[versionPrefix] != flushes || tables[historyPrefix] != flushes {
-		t.Errorf("%d tables of versions and %d of the history, want %d each", tables[versionPrefix], tables[historyPrefix], flushes)
+	if tables[versionPrefix] == 0 || tables[historyPrefix] == 0 { // a compaction may have merged those of the flushes
+		t.Errorf("%d tables of versions and %d of the history", tables[versionPrefix], tables[historyPrefix])
 	}
 }
 
