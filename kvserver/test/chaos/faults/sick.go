@@ -12,7 +12,7 @@ import (
 // LastingStorage are the lasting faults that need members with a disk of their own.
 func LastingStorage() []Kind {
 	return []Kind{
-		{Name: "sick disk", Weight: 4, Takes: 3 * time.Second, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: lasting(liveness.LongTTL, sickDisk), Alone: true},
+		{Name: "sick disk", Weight: 2, Takes: 3 * time.Second, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: lasting(liveness.LongTTL, sickDisk), Alone: true},
 		{Name: "all disks sick", Weight: 1, Takes: 3 * time.Second, Shortest: 500 * time.Millisecond, Longest: 3 * time.Second, run: lasting(liveness.LongTTL, allDisksSick), Alone: true},
 	}
 }
