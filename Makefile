@@ -332,7 +332,7 @@ bench-size: ## measure musterd with 1 and 10 GiB, and a deletion of 10 million k
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
 
-bench-faults: ## compare how long musterd and etcd pause after faults (20 minutes; needs root): 100 killed leaders, sick members and more
+bench-faults: ## compare how long musterd and etcd pause after faults (30 minutes; needs root): 100 killed leaders, sick members and more
 	examples/lab/require ip:iproute2 iptables:iptables strace:strace
 	cd kvserver/test/benchmark && $(GO) run . -parts faults,sick $(BENCHFLAGS)
 
