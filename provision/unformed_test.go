@@ -24,19 +24,19 @@ func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 	l.mustFail("broken")
 	l.opts.ReadyTimeout = 30 * time.Second
 	l.console(l.hosts[0], "systemctl start --no-block musterd; until [ -e /var/lib/muster/member.json ]; do sleep 0.1; done")
-	anew := func() bool {
+	plansClearing := func() bool {
 		p, _ := Plan(l.context(), l.cluster, l.opts)
 		return p != nil && slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Task == plan.MoveDataAside })
 	}
 	l.loadHosts("", l.hosts[0], l.hosts[2])
-	if !anew() {
+	if !plansClearing() {
 		t.Fatal("the plan keeps the data")
 	}
 	ledger := filepath.Join(l.dir, "test-backups", "ledger.json")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(ledger), 0o700), os.WriteFile(ledger, []byte("{"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if anew() {
+	if plansClearing() {
 		t.Error("the plan moves the data aside although the ledger cannot be read")
 	}
 	if err := os.Remove(ledger); err != nil {
@@ -59,7 +59,7 @@ func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.loadHosts("", l.hosts...)
-	if anew() {
+	if plansClearing() {
 		t.Error("the plan moves the data of a cluster with a leader aside")
 	}
 }

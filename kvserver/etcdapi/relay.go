@@ -70,7 +70,7 @@ func (a *api) pass(ctx context.Context, route *relay.Route, method string, reque
 	return response, nil
 }
 
-// describe waits for nothing.
+// describe returns the identity of the client without waiting for the store.
 func (a *api) describe(ctx context.Context) relay.Caller {
 	c := relay.Caller{Address: caller(ctx), NeedsLeader: requiresLeader(ctx), Revision: a.store.Revision(), AuthRevision: a.authRevision()}
 	if c.Token, c.HasToken = shownToken(ctx); !c.HasToken {

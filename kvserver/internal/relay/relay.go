@@ -33,7 +33,7 @@ type Member interface {
 	LinearizeUnless(ctx context.Context, interrupt <-chan struct{}) error
 }
 
-// Relay chooses the member that answers. The methods of a nil Relay describe a member that never relays.
+// Relay chooses the member that answers. Route, Seen and Close also work on a nil Relay, which never relays.
 type Relay struct {
 	member    Member
 	responses *budget.Budget

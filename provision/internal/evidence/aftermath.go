@@ -96,7 +96,7 @@ func UnmarkCommand(ctx context.Context, host *remote.Host, commandID string) err
 	return err
 }
 
-// ReadUnfinished returns what Pending says about an earlier command whose end muster has not seen; empty if there is none.
+// ReadUnfinished names a reboot, job or process that an interrupted exec --rolling has left pending on the host, or returns "".
 func ReadUnfinished(ctx context.Context, host *remote.Host) (string, error) {
 	result, err := host.Run(ctx, remote.Command{Label: "look for an earlier command", Script: `[ ! -e "$1" ] || cat "$1"`, Args: []string{CommandMark}})
 	if err != nil || result.Stdout == "" {
@@ -110,7 +110,7 @@ func ReadUnfinished(ctx context.Context, host *remote.Host) (string, error) {
 // Stopping reports that the machine shuts down.
 func (a Aftermath) Stopping() bool { return slices.Contains(a.lines, "stopping") }
 
-// Pending names one thing that the command has begun and that has not ended; empty if there is none.
+// Pending names a reboot, systemd job, unit or process of the command that has not ended, or returns "".
 // After a reboot, the jobs and units are those of the start.
 func (a Aftermath) Pending(before Aftermath) string {
 	for _, line := range a.lines {

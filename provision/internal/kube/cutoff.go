@@ -73,7 +73,7 @@ func (p Plane) requireOneLeft(ctx context.Context, all []caller, unread engine.E
 	if !stacked && !r.Moves || len(p.Run.Cluster.Resources()) > 0 || slices.ContainsFunc(staying, func(c caller) bool { return c.open }) {
 		return nil
 	}
-	// A kube-apiserver that has a lease although none that leaves runs is on a machine that cannot be read.
+	// No readable node that leaves runs a kube-apiserver. The operator has been warned about the unreadable ones.
 	if len(unread) > 0 && !slices.ContainsFunc(all, func(c caller) bool { return p.retires(c) && c.PID != "" }) {
 		return nil
 	}
