@@ -73,9 +73,12 @@ func (p Plane) requireOneLeft(ctx context.Context, all []caller, unread engine.E
 	if !stacked && !r.Moves || len(p.Run.Cluster.Resources()) > 0 || slices.ContainsFunc(staying, func(c caller) bool { return c.open }) {
 		return nil
 	}
-	// No readable node that leaves runs a kube-apiserver. The operator has been warned about the unreadable ones.
-	if len(unread) > 0 && !slices.ContainsFunc(all, func(c caller) bool { return p.retires(c) && c.PID != "" }) {
-		return nil
+	leaves := func(e *engine.Error) bool {
+		return stacked && slices.ContainsFunc(r.Members, func(m inventory.Host) bool { return m.Name == e.Host })
+	}
+	mayLoseOne := slices.ContainsFunc(unread, leaves) || slices.ContainsFunc(all, func(c caller) bool { return p.retires(c) && c.PID != "" })
+	if unread = slices.DeleteFunc(slices.Clone(unread), leaves); len(unread) > 0 && !mayLoseOne {
+		return nil // the operator has been warned about the unreadable machines
 	}
 	registered, err := r.Registered(ctx)
 	if err != nil || len(registered) == 0 {
