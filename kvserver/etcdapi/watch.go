@@ -119,11 +119,11 @@ func (s *watchService) create(ctx context.Context, r *pb.WatchCreateRequest, str
 }
 
 // objection returns why the client may not watch, or an empty string. A refusal is final for the
-// client, so a check that the route has interrupted begins again.
+// client, so a check that the route has interrupted begins again. If the healthy member keeps failing, this one decides.
 func (s *watchService) objection(ctx context.Context, r *pb.WatchCreateRequest) string {
-	for {
+	for began := time.Now(); ; {
 		route := s.relay.Route()
-		if relays(ctx, route) {
+		if relays(ctx, route) && time.Since(began) < s.limits.RequestTimeout {
 			reason, err := route.MayWatch(ctx, s.describe(ctx), r.GetKey(), r.GetRangeEnd())
 			if err == nil {
 				return reason
