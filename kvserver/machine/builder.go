@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -89,13 +88,14 @@ func (b *Builder) V2(key, value []byte) error {
 // Finish completes the state and closes it; compacted is as in
 // mvcc.Loader.Finish. On return it is durable.
 func (b *Builder) Finish(compacted int64) error {
-	err := b.loader.Finish(compacted)
+	loader := b.loader
+	err := loader.Finish(compacted)
 	b.loader = nil
 	if err == nil {
 		err = b.flush()
 	}
 	if err == nil {
-		err = b.attach()
+		err = b.attach(loader)
 	}
 	if err == nil {
 		err = b.store.Charge(b.batch, b.bytes)
@@ -111,7 +111,7 @@ func (b *Builder) Finish(compacted int64) error {
 
 // attach attaches each key to the lease that its newest version names. As in etcd, a
 // lease that does not exist is ignored.
-func (b *Builder) attach() error {
+func (b *Builder) attach(loader *mvcc.Loader) error {
 	var known []int64
 	if err := (leaseTable{b.store.DB()}).each(func(l Lease) error {
 		known = append(known, l.ID)
@@ -120,17 +120,15 @@ func (b *Builder) attach() error {
 		return err
 	}
 	slices.Sort(known)
-	view := b.store.Pin()
-	err := view.Visit(context.Background(), []byte{0}, []byte{0}, func(r mvcc.Record) (bool, error) {
-		if _, found := slices.BinarySearch(known, r.Lease); !found {
-			return true, nil
+	return loader.EachLeased(func(key []byte, lease int64) error {
+		if _, found := slices.BinarySearch(known, lease); !found {
+			return nil
 		}
-		if err := b.leases().move(r.Key, 0, r.Lease); err != nil {
-			return false, err
+		if err := b.leases().move(key, 0, lease); err != nil {
+			return err
 		}
-		return true, b.flushIfLarge()
+		return b.flushIfLarge()
 	})
-	return errors.Join(err, view.Close())
 }
 
 // buildBatchBytes is about how much a Builder keeps in memory.

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"context"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -45,6 +46,26 @@ func (h History) CompactionHashes(ctx context.Context) ([]mvcc.KVHash, error) {
 	}
 	defer g.release()
 	return g.store.CompactionHashes(ctx)
+}
+
+// VerifyStep is mvcc.Store.VerifyStep. The error can be ErrClosed, too.
+func (h History) VerifyStep(ctx context.Context, now time.Time) (done bool, err error) {
+	g, err := h.m.stores.acquire()
+	if err != nil {
+		return false, err
+	}
+	defer g.release()
+	return g.store.VerifyStep(ctx, now)
+}
+
+// Verified is mvcc.Store.Verified.
+func (h History) Verified() time.Time {
+	g, err := h.m.stores.acquire()
+	if err != nil {
+		return time.Time{}
+	}
+	defer g.release()
+	return g.store.Verified()
 }
 
 // Events reads past events; see mvcc.Store.Events. The error can be ErrClosed,

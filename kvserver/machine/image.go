@@ -69,6 +69,11 @@ func (i *Image) Changes(ctx context.Context, fn func(mvcc.Change) error) error {
 	return i.view.Changes(ctx, fn)
 }
 
+// ChangeSizes is mvcc.PinnedView.ChangeSizes.
+func (i *Image) ChangeSizes(ctx context.Context, fn func(c mvcc.Change, size int) error) error {
+	return i.view.ChangeSizes(ctx, fn)
+}
+
 // EachLease calls fn with every lease, by ID taken for unsigned.
 func (i *Image) EachLease(fn func(Lease) error) error {
 	return leaseTable{i.view.Reader()}.each(fn)

@@ -148,7 +148,7 @@ func TestLargeValuesAreNotRead(t *testing.T) {
 			})
 			return errors.Join(err, w.Put([]byte("k00007"), nil, 0), w.Discard())
 		}},
-		"the hash of a compaction": {least: 1, most: 10 + keys/rereadEvery, do: func(s *Store) error {
+		"the hash of a compaction": {least: 0, most: 10, do: func(s *Store) error {
 			change(t, s, fmt.Sprint("compact ", s.Head().Current))
 			_, err := s.CompactionHashes(t.Context())
 			return err

@@ -2,8 +2,8 @@ package mvcc
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"runtime"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -22,160 +22,91 @@ type Change struct {
 // PinAll is Pin for callers that also read the owner's keys: the view and Reader
 // show the same moment, which may be later than that of an earlier Head.
 func (s *Store) PinAll() (*PinnedView, error) {
-	snapshot := s.reads.NewSnapshot()
+	view := s.pin(Head{})
 	// Whatever was removed from the snapshot was compacted in it before, so
 	// nothing that can be read at its own head is missing.
-	head, err := readHead(snapshot)
+	head, err := readHead(view.snapshot)
 	if err != nil {
-		_ = snapshot.Close() // always nil
+		_ = view.Close() // always nil
 		return nil, err
 	}
-	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot}, nil
+	view.head = head
+	return view, nil
 }
 
 // Reader reads everything in the view, the keys of the store's owner included.
 func (v *PinnedView) Reader() pebble.Reader { return v.snapshot }
 
+// keptChange is a change without its record.
+type keptChange struct {
+	historyRecord
+	// sum has the size of the record, and its CRC if summed is set.
+	sum    versionSum
+	summed bool
+}
+
+// eachSized is eachKept for the changes that remain after the compaction. It reads no value.
+func (v *PinnedView) eachSized(ctx context.Context, fn func(keptChange) error) (err error) {
+	sums, err := v.openSums(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = sums.close(err) }()
+	return v.eachKept(ctx, v.head.Current, v.head.Compacted, replacedPortion, func(record historyRecord) (err error) {
+		c := keptChange{historyRecord: record}
+		if c.kind == kindTombstone {
+			return fn(c)
+		}
+		if c.sum, c.summed, err = sums.find(c.rev); err != nil {
+			return err
+		}
+		if !c.summed {
+			if err := sums.versions.find(record); err != nil {
+				return err
+			}
+			c.sum.size = uint32(sums.versions.size())
+		}
+		return fn(c)
+	})
+}
+
+func (c keptChange) with(record []byte) Change {
+	return Change{Rev: c.rev, Tombstone: c.kind == kindTombstone, Key: c.key, Record: record}
+}
+
+// ChangeSizes is Changes with the size of each record instead of the record. It reads no value.
+func (v *PinnedView) ChangeSizes(ctx context.Context, fn func(c Change, size int) error) error {
+	return v.eachSized(ctx, func(c keptChange) error { return fn(c.with(nil), int(c.sum.size)) })
+}
+
 // Changes calls fn with the changes that remain after the compaction, in the order
 // in which they were made, whether or not the others are purged already. They are
 // the complete history: Loader creates an equal store from them. A change is valid
-// only during the call.
-func (v *PinnedView) Changes(ctx context.Context, fn func(Change) error) (err error) {
-	history, err := v.openHistory(ctx, 1, v.head.Current)
-	if err != nil {
-		return err
+// only during the call. The error is ErrDamaged for a value that differs from its sum, unless
+// the store is opened only to read: that is how the last copy of the data is saved.
+func (v *PinnedView) Changes(ctx context.Context, fn func(Change) error) error {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	readers := min(max(runtime.GOMAXPROCS(0)/2, 1), mostReaders)
+	ahead := newReadAhead(v, readers)
+	var listing error
+	tasks.Go(func() { listing = ahead.list(ctx) })
+	for range readers {
+		tasks.Go(func() { ahead.read(ctx) })
 	}
-	defer func() { err = closeIter(history.it, err) }()
-	versions, err := v.openVersions(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = closeIter(versions.it, err) }()
-
-	for {
-		record, ok, err := history.next()
-		if err != nil || !ok {
+	for p := range ahead.ordered {
+		if err := <-p.read; err != nil {
 			return err
 		}
-		raw, kept, err := v.kept(versions, record)
-		if err != nil {
-			return err
+		for i, c := range p.changes {
+			if err := fn(c.with(p.records[i])); err != nil {
+				return err
+			}
 		}
-		if !kept {
-			continue
-		}
-		change := Change{Rev: record.rev, Tombstone: record.kind == kindTombstone, Key: record.key, Record: raw}
-		if err := fn(change); err != nil {
-			return err
-		}
+		ahead.free <- p
 	}
+	tasks.Wait()
+	return listing
 }
-
-// kept reports whether a change remains after the compaction, and what it wrote. Of
-// the compacted changes the newest of each key remain; deletions only if they were
-// made at the compacted revision itself.
-func (v *PinnedView) kept(versions *versionReader, c historyRecord) (raw []byte, kept bool, err error) {
-	compacted := v.head.Compacted
-	if c.rev.Main > compacted {
-		raw, err = versions.at(c)
-		return raw, true, err
-	}
-	if c.kind == kindTombstone && c.rev.Main < compacted {
-		return nil, false, nil
-	}
-	newest, raw, err := versions.newest(c.key, compacted)
-	return raw, newest == c.rev, err
-}
-
-// loadBatchBytes is about how much a Loader keeps in memory.
-const loadBatchBytes = 4 << 20
-
-// Loader fills a new store with existing changes.
-type Loader struct {
-	store *Store
-	batch *pebble.Batch
-	last  Revision
-	bytes int64
-}
-
-// NewLoader begins to fill the store, which must be new. It must end with
-// Finish or Discard.
-func (s *Store) NewLoader() (*Loader, error) {
-	if head := s.Head(); head != (Head{Current: 1, Compacted: noRevision}) {
-		return nil, fmt.Errorf("fill the store: it is not empty, it is at revision %d", head.Current)
-	}
-	return &Loader{store: s, batch: s.db.NewBatch()}, nil
-}
-
-// Add adds a change. Changes must be added in order, and only changes that a
-// compaction removes may be missing. The error is ErrDamaged if the change is
-// inconsistent.
-func (l *Loader) Add(c Change) error {
-	if c.Rev.Main < max(l.last.Main, 1) || c.Rev.Main == l.last.Main && c.Rev.Sub <= l.last.Sub {
-		return fmt.Errorf("%w: revision %d.%d follows %d.%d", ErrDamaged, c.Rev.Main, c.Rev.Sub, l.last.Main, l.last.Sub)
-	}
-	kind := byte(kindTombstone)
-	if !c.Tombstone {
-		record, err := decodeRecord(c.Record)
-		if err != nil {
-			return fmt.Errorf("revision %d.%d: %w", c.Rev.Main, c.Rev.Sub, err)
-		}
-		kind = kindUpdate
-		if record.CreateRevision == record.ModRevision {
-			kind = kindCreate
-		}
-	}
-	key := appendSuffix(appendPrefix(make([]byte, 0, prefixLen(c.Key)+suffixLen), c.Key), c.Rev)
-	if err := l.batch.Set(key, c.Record, nil); err != nil {
-		return fmt.Errorf("write a version: %w", err)
-	}
-	l.store.filter.add(c.Key)
-	value := append([]byte{kind}, c.Key...)
-	if err := l.batch.Set(appendHistoryKey(nil, c.Rev), value, nil); err != nil {
-		return fmt.Errorf("write a history record: %w", err)
-	}
-	l.last = c.Rev
-	l.bytes += versionSize(c.Key, len(c.Record))
-	if l.batch.Len() < loadBatchBytes {
-		return nil
-	}
-	return l.flush()
-}
-
-func (l *Loader) flush() error {
-	if err := l.store.db.Apply(l.batch, pebble.NoSync); err != nil {
-		return fmt.Errorf("fill the store: %w", err)
-	}
-	if err := l.batch.Close(); err != nil {
-		return fmt.Errorf("fill the store: %w", err)
-	}
-	l.batch = l.store.db.NewBatch()
-	return nil
-}
-
-// Finish completes the store: the current revision is that of the last change, or
-// compacted if that is higher. A compacted of -1 means that the store was never
-// compacted.
-func (l *Loader) Finish(compacted int64) error {
-	head := Head{Current: max(l.last.Main, compacted, 1), Compacted: max(compacted, noRevision)}
-	if head != l.store.Head() {
-		if err := l.batch.Set(metaKey(metaHead), head.encode(), nil); err != nil {
-			return fmt.Errorf("write the store's head: %w", err)
-		}
-	}
-	if err := l.store.Charge(l.batch, l.bytes); err != nil {
-		return err
-	}
-	if err := l.flush(); err != nil {
-		return err
-	}
-	l.store.head.Store(&head)
-	return errors.Join(l.Discard(), l.store.tally.recount(head, false))
-}
-
-// Discard releases the loader. Without Finish the store is of no use.
-func (l *Loader) Discard() error { return l.batch.Close() }
-
-// ParseRecord reads an encoded mvccpb.KeyValue in place. The error is
-// ErrDamaged.
-func ParseRecord(raw []byte) (Record, error) { return decodeRecord(raw) }

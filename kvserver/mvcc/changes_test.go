@@ -44,7 +44,7 @@ func contents(t testing.TB, s *Store) []string {
 	}
 	var lines []string
 	for valid := it.First(); valid; valid = it.Next() {
-		if !slices.Contains([]string{metaPurge, metaWritten, metaRemoved}, string(it.Key()[1:])) {
+		if it.Key()[0] != sumPrefix && !slices.Contains([]string{metaPurge, metaWritten, metaRemoved}, string(it.Key()[1:])) {
 			lines = append(lines, fmt.Sprintf("%q = %q", it.Key(), it.Value()))
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // keptHashes is the number of compactions whose hash is kept; the same as in etcd
@@ -68,17 +66,17 @@ func (c *compactions) all() []KVHash {
 	return slices.Clone(c.hashes)
 }
 
-// pin returns the first waiting compaction that is wanted, with a snapshot
-// from before it is purged; nil when there is none.
-func (c *compactions) pin(reads source, wanted func(rev int64) bool) (compaction, *pebble.Snapshot) {
+// pin returns the store as it was before the first waiting compaction that is wanted; nil when there is
+// none. The snapshot may show a later head, but the compaction is not purged yet.
+func (c *compactions) pin(s *Store, wanted func(rev int64) bool) *PinnedView {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, each := range c.pending {
 		if wanted(each.rev) {
-			return each, reads.NewSnapshot()
+			return s.pin(Head{Current: each.rev, Compacted: each.before})
 		}
 	}
-	return compaction{}, nil
+	return nil
 }
 
 // settle remembers the hash of a compaction, which no longer waits.
@@ -107,36 +105,35 @@ func (s *Store) CompactionHashes(ctx context.Context) ([]KVHash, error) {
 
 // hashCompactions computes the hashes of the waiting compactions that are wanted.
 func (s *Store) hashCompactions(ctx context.Context, wanted func(rev int64) bool) error {
+	if err := s.completeSums(ctx); err != nil {
+		return fmt.Errorf("compute missing sums: %w", err)
+	}
 	for {
-		next, snapshot := s.compactions.pin(s.reads, wanted)
-		if snapshot == nil {
+		view := s.compactions.pin(s, wanted)
+		if view == nil {
 			return nil
 		}
-		// The snapshot may show a later head, but the keys are all there.
-		view := PinnedView{View: s.view(snapshot, Head{Current: next.rev, Compacted: next.before}), snapshot: snapshot}
-		h, err := view.hashCompaction(ctx, next.rev, &s.sums)
+		h, err := view.hashCompaction(ctx, view.head.Current)
 		if closeErr := view.Close(); err == nil {
 			err = closeErr
 		}
 		if err != nil {
-			return fmt.Errorf("hash the keys at compaction %d: %w", next.rev, err)
+			return fmt.Errorf("hash the keys at compaction %d: %w", view.head.Current, err)
 		}
 		s.compactions.settle(h)
 	}
 }
 
 // hashCompaction is the hash of a compaction at rev of what the view has.
-func (v *PinnedView) hashCompaction(ctx context.Context, rev int64, sums *sums) (KVHash, error) {
+func (v *PinnedView) hashCompaction(ctx context.Context, rev int64) (KVHash, error) {
 	keptAt, err := v.keptByCompaction(ctx, rev)
 	if err != nil {
 		return KVHash{}, err
 	}
 	hash := newHasher(v)
-	hash.known = new(sums.known())
 	if err := hash.addHistory(ctx, rev, keptAt); err != nil {
 		return KVHash{}, err
 	}
-	sums.replace(rev, hash.used)
 	return KVHash{Hash: hash.sum, Revision: rev, Compacted: v.head.Compacted}, nil
 }
 

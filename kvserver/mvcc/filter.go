@@ -43,6 +43,11 @@ func (p filterPart) add(hash uint64) {
 	word.Or(bits)
 }
 
+func (p filterPart) has(hash uint64) bool {
+	word, bits := p.place(hash)
+	return word.Load()&bits == bits
+}
+
 // startFilter begins a filter. No Writer may have been made before.
 func (s *Store) startFilter() {
 	var keys int64
@@ -103,7 +108,7 @@ func (f *keyFilter) lacks(key []byte) bool {
 	}
 	hash := maphash.Bytes(f.seed, key)
 	for _, part := range f.parts {
-		if word, bits := part.place(hash); word.Load()&bits == bits {
+		if part.has(hash) {
 			return false
 		}
 	}

@@ -22,7 +22,7 @@ type KVHash struct {
 }
 
 // HashKV hashes the store as it was at revision rev, 0 for the current one.
-// It reads everything there is, in bounded memory. Errors are those of
+// It reads the history and the sums, in bounded memory. Errors are those of
 // Range; other than there, a negative revision is not the current one but one
 // before anything happened, as it is for etcd.
 //
@@ -45,6 +45,9 @@ func (s *Store) HashKV(ctx context.Context, rev int64) (KVHash, error) {
 // nothing but the history up to rev and the compacted revision.
 func (s *Store) HashAt(ctx context.Context, rev int64) (_ KVHash, err error) {
 	defer s.cache.beginScan()()
+	if err := s.completeSums(ctx); err != nil {
+		return KVHash{}, fmt.Errorf("compute missing sums: %w", err)
+	}
 	view := s.Pin()
 	defer func() {
 		if closeErr := view.Close(); err == nil {

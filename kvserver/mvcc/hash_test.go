@@ -17,17 +17,18 @@ import (
 
 // TestHashLikeEtcd makes the same random changes and compactions in etcd's
 // store and in ours and compares the hashes at random revisions, with
-// purging at any point. -mvcc.ops=100000 is the long run.
+// purging and restarts at any point. -mvcc.ops=100000 is the long run.
 func TestHashLikeEtcd(t *testing.T) {
 	tier.Slow(t)
 	g := newGenerator(t)
 	judge := newEtcd(t)
-	store := openStore(t, vfs.NewMem())
-	defer closeStore(t, store)
+	fs := vfs.NewMem()
+	store := openStore(t, fs)
+	defer func() { closeStore(t, store) }()
 	ctx := context.Background()
 
 	counts := map[string]int{}
-	musts := []string{"hash", "emptied", "compact", "scrub", ErrCompacted.Error(), ErrFutureRev.Error()}
+	musts := []string{"hash", "emptied", "compact", "scrub", "restart", ErrCompacted.Error(), ErrFutureRev.Error()}
 	for i := 0; i < *judgeOps || i < randomtest.Patience && randomtest.Lacks(counts, musts) != ""; i++ {
 		switch op := g.IntN(100); {
 		case op < 75:
@@ -61,6 +62,20 @@ func TestHashLikeEtcd(t *testing.T) {
 				t.Fatalf("operation %d: %v", i, err)
 			}
 			counts["scrub"]++
+		case op < 86:
+			if err := verifyAll(ctx, store); err != nil {
+				t.Fatalf("operation %d: %v", i, err)
+			}
+			// etcd is not restarted, and remembers the hashes of its compactions.
+			remembered, err := store.CompactionHashes(ctx)
+			must(t, err)
+			if first := g.Int64N(store.Head().Current); g.IntN(2) == 0 {
+				loseSums(t, store, first, first+g.Int64N(1000))
+			}
+			store = reopen(t, store, fs)
+			store.compactions.hashes = remembered
+			storedSums(t, store)
+			counts["restart"]++
 		default:
 			rev := g.revision(store.Head())
 			want, current, wantErr := judge.HashStorage().HashByRev(rev)

@@ -36,6 +36,30 @@ func (v View) openHistory(ctx context.Context, first, last int64) (*historyReade
 	return &historyReader{ctx: ctx, it: it}, nil
 }
 
+// eachChange calls fn with the records from the revision first to last.
+func (v View) eachChange(ctx context.Context, first, last int64, fn func(historyRecord) error) (err error) {
+	if first > last {
+		return nil
+	}
+	history, err := v.openHistory(ctx, first, last)
+	if err != nil {
+		return err
+	}
+	defer func() { err = closeIter(history.it, err) }()
+	for pause := pausesOf(ctx); ; {
+		c, ok, err := history.next()
+		if err != nil || !ok {
+			return err
+		}
+		if err := fn(c); err != nil {
+			return err
+		}
+		if history.steps%ctxCheckInterval == 0 {
+			pause()
+		}
+	}
+}
+
 // next returns false after the last record.
 func (r *historyReader) next() (historyRecord, bool, error) {
 	if r.steps++; r.steps%ctxCheckInterval == 0 && r.ctx.Err() != nil {
@@ -94,14 +118,22 @@ func (r *versionReader) at(c historyRecord) ([]byte, error) {
 	if c.kind == kindTombstone {
 		return nil, nil
 	}
-	r.seek = appendSuffix(appendPrefix(r.seek[:0], c.key), c.rev)
-	if !r.it.SeekPrefixGE(r.seek) || !bytes.Equal(r.it.Key(), r.seek) {
-		if err := r.it.Error(); err != nil {
-			return nil, fmt.Errorf("read a version: %w", err)
-		}
-		return nil, fmt.Errorf("%w: the version that the history lists at revision %d is missing", ErrDamaged, c.rev.Main)
+	if err := r.find(c); err != nil {
+		return nil, err
 	}
 	return r.raw()
+}
+
+// find moves to the version of a change.
+func (r *versionReader) find(c historyRecord) error {
+	r.seek = appendSuffix(appendPrefix(r.seek[:0], c.key), c.rev)
+	if r.it.SeekPrefixGE(r.seek) && bytes.Equal(r.it.Key(), r.seek) {
+		return nil
+	}
+	if err := r.it.Error(); err != nil {
+		return fmt.Errorf("read a version: %w", err)
+	}
+	return fmt.Errorf("%w: the version that the history lists at revision %d is missing", ErrDamaged, c.rev.Main)
 }
 
 // newest returns the newest version of key at or before revision main, empty

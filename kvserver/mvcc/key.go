@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -12,6 +13,7 @@ import (
 const (
 	versionPrefix = 'k' // 'k' escaped(user key) 0x00 0x01 ^main ^sub -> KeyValue, or nothing for a tombstone
 	historyPrefix = 'r' // 'r' main sub -> kind, user key
+	sumPrefix     = 'l' // 'l' main sub -> sums of the puts up to that one, see sums.go
 	metaPrefix    = 'm' // 'm' name -> see meta.go
 	tallyPrefix   = 't' // 't' first user key of an interval -> how many keys exist in it, see tally.go
 )
@@ -29,6 +31,13 @@ const (
 type Revision struct {
 	Main int64
 	Sub  uint32
+}
+
+func compareRevisions(a, b Revision) int {
+	if a.Main != b.Main {
+		return cmp.Compare(a.Main, b.Main)
+	}
+	return cmp.Compare(a.Sub, b.Sub)
 }
 
 // appendPrefix appends the part of a version key that all versions of key

@@ -82,7 +82,7 @@ func TestPrefetch(t *testing.T) {
 }
 
 // Neighbouring keys are in different blob files here, as they are after updates in random order.
-func TestHashReadsOneBlobFileAfterTheOther(t *testing.T) {
+func TestVerificationReadsOneBlobFileAfterTheOther(t *testing.T) {
 	const files, values = 6, 50
 	fs := &watchedBlobs{FS: vfs.NewMem()}
 	s := openStore(t, fs)
@@ -93,9 +93,8 @@ func TestHashReadsOneBlobFileAfterTheOther(t *testing.T) {
 		}
 		must(t, s.Flush())
 	}
-	_, err := s.HashAt(t.Context(), 0)
-	must(t, err)
+	must(t, verifyAll(t.Context(), s))
 	if fs.changes != files {
-		t.Errorf("the hash changed %d times between %d files", fs.changes, files)
+		t.Errorf("the verification changed %d times between %d files", fs.changes, files)
 	}
 }

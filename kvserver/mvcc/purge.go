@@ -19,7 +19,7 @@ import (
 // time.
 //
 // The first step after a compaction computes its hash before anything is deleted,
-// which takes as long as reading all keys and small values. If ctx ends it, the next step starts the
+// which takes as long as reading the history. If ctx ends it, the next step starts the
 // computation again.
 func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error) {
 	state := s.purge
@@ -48,5 +48,9 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 	if err := p.purge(changes); err != nil {
 		return false, fmt.Errorf("remove versions below revision %d: %w", state.target, err)
 	}
-	return s.purge.done == compacted, nil
+	if s.purge.done != compacted {
+		return false, nil
+	}
+	defer s.cache.beginScan()()
+	return true, s.tidySums(ctx)
 }

@@ -145,3 +145,7 @@ func decodeRecord(raw []byte) (Record, error) {
 func damagedRecord(n int) error {
 	return fmt.Errorf("%w: key-value record: %w", ErrDamaged, protowire.ParseError(n))
 }
+
+// ParseRecord reads an encoded mvccpb.KeyValue in place. The error is
+// ErrDamaged.
+func ParseRecord(raw []byte) (Record, error) { return decodeRecord(raw) }

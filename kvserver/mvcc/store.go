@@ -71,13 +71,16 @@ type Store struct {
 	points points
 
 	compactions      compactions
-	sums             sums
+	sums             newSums
+	sumUpkeep        sumUpkeep
+	verified         atomic.Int64 // verifyState.ended
 	written, removed atomic.Int64 // bytes; see InUse
 
 	reclaimed atomic.Int64 // removed, when the disk space was last looked at
 	uncharged atomic.Int64 // bytes of the files beyond InUse after the last Reclaim
 	slack     int64        // reclaimSlack, except in tests
 
+	readOnly   bool
 	stepBytes  int
 	aheadAfter int64 // the constant, except in tests
 }
@@ -115,6 +118,8 @@ func Open(dir string, opts Options) (*Store, error) {
 		tally:  tally{db: db, split: tallySplit, merge: tallyMerge},
 		slack:  reclaimSlack,
 
+		sumUpkeep:  sumUpkeep{turn: make(chan struct{}, 1)},
+		readOnly:   opts.ReadOnly,
 		stepBytes:  cmp.Or(opts.StepBytes, maxStepBytes),
 		aheadAfter: aheadAfter,
 	}
@@ -151,9 +156,15 @@ func (s *Store) load(opts Options) error {
 	}
 	s.head.Store(&head)
 	s.points.reset(&head)
+	s.sumUpkeep.opened = head.Current
 	if s.purge, err = readPurgeState(s.db); err != nil {
 		return err
 	}
+	verification, err := readVerifyState(s.db)
+	if err != nil {
+		return err
+	}
+	s.verified.Store(verification.ended)
 	written, removed, err := loadSize(s.db)
 	if err != nil {
 		return err
@@ -189,7 +200,7 @@ func create(db *pebble.DB, mustExist bool) (err error) {
 }
 
 // DB gives access to the Pebble below, where the owner of the store keeps
-// state of its own. First bytes 'k', 'm', 'r' and 't' of keys belong to this
+// state of its own. First bytes 'k', 'l', 'm', 'r' and 't' of keys belong to this
 // package.
 func (s *Store) DB() *pebble.DB { return s.db }
 
@@ -249,13 +260,19 @@ func (s *Store) view(reader pebble.Reader, head Head) View {
 func (s *Store) Pin() *PinnedView {
 	for {
 		head := s.Head()
-		snapshot := s.reads.NewSnapshot()
+		view := s.pin(head)
 		if s.Head().Compacted == head.Compacted {
-			return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot}
+			return view
 		}
 		// Compacted versions may already be missing from the snapshot.
-		_ = snapshot.Close() // always nil
+		_ = view.Close() // always nil
 	}
+}
+
+func (s *Store) pin(head Head) *PinnedView {
+	unstored := s.sums.current() // first: if it is stored meanwhile, the snapshot has it
+	snapshot := s.reads.NewSnapshot()
+	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, readOnly: s.readOnly}
 }
 
 // Commit makes everything that w has written visible in one step, and releases w.
@@ -277,7 +294,9 @@ func (s *Store) Commit(w *Writer) error {
 	w.ahead = ahead{}
 	s.written.Add(w.bytes)
 	s.files.tables.measure(w.bytes, w.versions)
-	s.sums.add(w.sums)
+	if err := s.sums.add(s.db, w.sums...); err != nil {
+		return errors.Join(err, w.Discard())
+	}
 	s.recent.add(w.Events())
 	s.filter.resize(w.grown)
 	// First, because the hash must be computed before the compaction is purged.

@@ -33,7 +33,7 @@ func TestTablesAreSeparate(t *testing.T) {
 		for _, table := range level {
 			first, last := table.Smallest.UserKey, table.Largest.UserKey
 			tables[first[0]]++
-			if first[0] != last[0] && first[0] <= historyPrefix {
+			if first[0] != last[0] && first[0] <= historyPrefix && (first[0] != sumPrefix || last[0] != metaPrefix) {
 				t.Errorf("a table has keys from %q to %q", first, last)
 			}
 		}

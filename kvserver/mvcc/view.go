@@ -26,7 +26,9 @@ type View struct {
 // PinnedView is a View that holds on to its state until it is closed.
 type PinnedView struct {
 	View
-	snapshot *pebble.Snapshot
+	snapshot     *pebble.Snapshot
+	unstoredSums []byte // see newSums
+	readOnly     bool   // of the store
 }
 
 // Close releases the view.

@@ -40,7 +40,7 @@ type Writer struct {
 	// next change of the key need not seek. The values lie in the batch.
 	written map[string][]byte
 	grown   []growth     // keys that came and went
-	sums    []versionSum // of the large versions
+	sums    []versionSum // of the puts
 	ahead   ahead
 
 	record    *recorder   // nil unless Record was called
@@ -53,6 +53,7 @@ type Writer struct {
 	lastRaw []byte
 	hasLast bool
 	seek    []byte
+	scratch [hashedRevisionLen]byte
 }
 
 // NewWriter begins a step. It must end with Store.Commit or Discard.
@@ -310,9 +311,8 @@ func (w *Writer) write(rev Revision, kind byte, record Record) error {
 	case kindTombstone:
 		w.grown = append(w.grown, growth{key: name, by: -1})
 	}
-	if size >= blobValue {
-		w.seek = appendHashedRevision(w.seek[:0], rev)
-		w.sums = append(w.sums, versionSum{rev.Main, rev.Sub, sumOf(w.seek, raw)})
+	if kind != kindTombstone {
+		w.sums = append(w.sums, sumOf(&w.scratch, rev, raw))
 	}
 	return nil
 }
