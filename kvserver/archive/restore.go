@@ -195,15 +195,15 @@ func restoreSnapshot(ctx context.Context, store Store, o object, dir string, ide
 	if err != nil {
 		return err
 	}
-	snapshot, err := etcdsnap.Open(ctx, path)
+	built := filepath.Join(dir, "built")
+	snapshot, err := etcdsnap.OpenUnverified(ctx, path)
+	if err == nil {
+		err = errors.Join(snapshot.Restore(ctx, built, machine.Options{}), snapshot.Close(), os.Remove(path))
+	}
 	if errors.Is(err, etcdsnap.ErrIncomplete) || errors.Is(err, etcdsnap.ErrChecksum) {
 		return unreadableError{fmt.Errorf("read %s: %w", o.name, etcdsnap.ErrChecksum), o.name}
 	}
 	if err != nil {
-		return err
-	}
-	built := filepath.Join(dir, "built")
-	if err := errors.Join(snapshot.Restore(ctx, built, machine.Options{}), snapshot.Close(), os.Remove(path)); err != nil {
 		return err
 	}
 	return m.Install(built)

@@ -48,8 +48,8 @@ type snapshotWriter struct {
 	version string
 }
 
-// snapshotChunk is the largest part of a snapshot in one message, as in etcd.
-const snapshotChunk = 32 << 10
+// snapshotChunk is the largest part of a snapshot in one message. etcd has 32 KiB, and each message costs both sides a wake-up.
+const snapshotChunk = 256 << 10
 
 func (w *snapshotWriter) Write(p []byte) (int, error) {
 	for chunk := range slices.Chunk(p, snapshotChunk) {

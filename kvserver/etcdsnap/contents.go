@@ -32,13 +32,12 @@ const Version = machine.Version
 type sink interface {
 	// bucket begins a bucket, which may stay empty.
 	bucket(b backend.Bucket) error
-	// put may keep key and value.
 	put(key, value []byte) error
 }
 
 // contents writes an image as etcd would have stored it, without what version 2
-// has.
-func contents(ctx context.Context, image *machine.Image, to sink) error {
+// has. history writes the bucket of the keys.
+func contents(image *machine.Image, to sink, history func() error) error {
 	for _, b := range []struct {
 		bucket backend.Bucket
 		write  func() error
@@ -48,7 +47,7 @@ func contents(ctx context.Context, image *machine.Image, to sink) error {
 		{schema.AuthRoles, func() error { return named(image.Auth().Roles(), to) }},
 		{schema.AuthUsers, func() error { return named(image.Auth().Users(), to) }},
 		{schema.Cluster, func() error { return to.put(schema.ClusterClusterVersionKeyName, []byte(image.Version())) }},
-		{schema.Key, func() error { return history(ctx, image, to) }},
+		{schema.Key, history},
 		{schema.Lease, func() error { return leases(image, to) }},
 		{schema.Members, func() error { return members(image, to) }},
 		{schema.MembersRemoved, func() error { return removed(image, to) }},
@@ -85,7 +84,7 @@ func v2(image *machine.Image, to sink) error {
 				return err
 			}
 		}
-		return to.put(bytes.Clone(key), bytes.Clone(value))
+		return to.put(key, value)
 	})
 	if err != nil {
 		return fmt.Errorf("bucket %s: %w", v2Bucket{}.Name(), err)
@@ -140,16 +139,28 @@ func named[T interface {
 }
 
 func history(ctx context.Context, image *machine.Image, to sink) error {
-	return image.Changes(ctx, func(c mvcc.Change) error {
-		if !c.Tombstone {
-			return to.put(revisionKey(c.Rev, false), bytes.Clone(c.Record))
-		}
-		value, err := proto.Marshal(&mvccpb.KeyValue{Key: c.Key})
-		if err != nil {
-			return err
-		}
-		return to.put(revisionKey(c.Rev, true), value)
+	return image.Changes(ctx, func(c mvcc.Change) error { return putChange(to, c) })
+}
+
+// blankHistory is history with zeros in place of the records, which it does not read.
+func blankHistory(ctx context.Context, image *machine.Image, to sink) error {
+	var blank []byte
+	return image.ChangeSizes(ctx, func(c mvcc.Change, size int) error {
+		blank = slices.Grow(blank, size)
+		c.Record = blank[:size]
+		return putChange(to, c)
 	})
+}
+
+func putChange(to sink, c mvcc.Change) error {
+	if !c.Tombstone {
+		return to.put(revisionKey(c.Rev, false), c.Record)
+	}
+	value, err := proto.Marshal(&mvccpb.KeyValue{Key: c.Key})
+	if err != nil {
+		return err
+	}
+	return to.put(revisionKey(c.Rev, true), value)
 }
 
 func leases(image *machine.Image, to sink) error {

@@ -50,11 +50,13 @@ func readDigest(file *os.File) (digest []byte, size int64, err error) {
 	return digest, size, nil
 }
 
-// File is an intact snapshot.
+// File is a snapshot.
 type File struct {
 	path   string
 	digest string
-	db     *bbolt.DB
+	// unverified reports that Restore has to compare the content with the checksum.
+	unverified bool
+	db         *bbolt.DB
 }
 
 // Open opens a snapshot and compares its content with its checksum, for which
@@ -65,6 +67,25 @@ func Open(ctx context.Context, path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	return open(path, digest)
+}
+
+// OpenUnverified is Open, and leaves the comparison with the checksum to Restore, which makes it on
+// another processor. Only a file that cannot be opened is read here, to name the cause.
+func OpenUnverified(ctx context.Context, path string) (*File, error) {
+	digest, err := Digest(path)
+	if err != nil {
+		return nil, err
+	}
+	f, err := open(path, digest)
+	if err != nil {
+		return Open(ctx, path)
+	}
+	f.unverified = true
+	return f, nil
+}
+
+func open(path, digest string) (*File, error) {
 	// bbolt does not mind what follows the last page.
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
 	if err != nil {

@@ -1,6 +1,7 @@
 package etcdsnap
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,9 +25,26 @@ import (
 
 // Restore makes dir, which must not exist, a state of what the snapshot holds,
 // for machine.Install. Memory is bounded. The same snapshot makes the same
-// state everywhere. Errors are ErrForeign, mvcc.ErrDamaged, the context's and
+// state everywhere. Errors are ErrChecksum, ErrForeign, mvcc.ErrDamaged, the context's and
 // failures of the disk; dir is of no use then.
 func (f *File) Restore(ctx context.Context, dir string, opts machine.Options) error {
+	if !f.unverified {
+		return f.restore(ctx, dir, opts)
+	}
+	building, cancel := context.WithCancel(ctx)
+	defer cancel()
+	verified := make(chan error, 1)
+	go func() {
+		_, err := verify(ctx, f.path)
+		if verified <- err; err != nil {
+			cancel()
+		}
+	}()
+	err := f.restore(building, dir, opts)
+	return cmp.Or(<-verified, err)
+}
+
+func (f *File) restore(ctx context.Context, dir string, opts machine.Options) error {
 	builder, err := machine.NewBuilder(dir, opts)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", f.path, err)

@@ -62,7 +62,7 @@ func TestRemovedMembersAreExported(t *testing.T) {
 		{schema.Members, []string{"5"}},
 	} {
 		got := &keysOf{wanted: test.bucket}
-		if err := contents(t.Context(), image, got); err != nil {
+		if err := contents(image, got, func() error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		if !slices.Equal(got.keys, test.want) {

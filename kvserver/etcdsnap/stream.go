@@ -19,20 +19,23 @@ type Stream struct {
 	content boltfile.Content
 }
 
-// NewStream reads the image to measure it. The image and the context must last until the stream
+// NewStream measures the image, without reading its values. The image and the context must last until the stream
 // is written.
 func NewStream(ctx context.Context, image *machine.Image) (*Stream, error) {
-	content := func(b *boltfile.Builder) error {
-		if err := contents(ctx, image, boltSink{b}); err != nil {
-			return err
+	with := func(keys func(context.Context, *machine.Image, sink) error) boltfile.Content {
+		return func(b *boltfile.Builder) error {
+			to := boltSink{b}
+			if err := contents(image, to, func() error { return keys(ctx, image, to) }); err != nil {
+				return err
+			}
+			return v2(image, to)
 		}
-		return v2(image, boltSink{b})
 	}
-	layout, err := boltfile.Measure(content)
+	layout, err := boltfile.Measure(with(blankHistory))
 	if err != nil {
 		return nil, fmt.Errorf("create a snapshot: %w", err)
 	}
-	return &Stream{layout, content}, nil
+	return &Stream{layout, with(history)}, nil
 }
 
 // Size is the number of bytes that Write writes.

@@ -1,9 +1,10 @@
 package boltfile
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/binary"
 	"hash/fnv"
-	"io"
 )
 
 // Version 2 of bbolt's file format (go.etcd.io/bbolt/internal/common).
@@ -39,7 +40,7 @@ func (e element) size() int { return elementSize + len(e.key) + len(e.value) }
 
 // pageWriter numbers and writes pages. It keeps the first error.
 type pageWriter struct {
-	out    io.Writer
+	out    *bufio.Writer // nil if the pages are only counted
 	next   uint64
 	buffer []byte
 	err    error
@@ -52,7 +53,14 @@ func (w *pageWriter) write(kind uint16, elements []element) element {
 		size += e.size()
 	}
 	pages := (size + pageSize - 1) / pageSize
-	b := appendHeader(w.buffer[:0], w.next, kind, len(elements), pages)
+	w.next += uint64(pages)
+	if len(elements) > 0 {
+		reference.key = bytes.Clone(elements[0].key)
+	}
+	if w.out == nil {
+		return reference
+	}
+	b := appendHeader(w.buffer[:0], reference.page, kind, len(elements), pages)
 	distance := len(elements) * elementSize // from an element to its key
 	for _, e := range elements {
 		if kind == leafPage {
@@ -62,18 +70,17 @@ func (w *pageWriter) write(kind uint16, elements []element) element {
 		}
 		distance += len(e.key) + len(e.value) - elementSize
 	}
+	w.buffer = b
+	_, _ = w.out.Write(b) // the last write returns the first error
 	for _, e := range elements {
-		b = append(append(b, e.key...), e.value...)
+		_, _ = w.out.Write(e.key)
+		_, _ = w.out.Write(e.value)
 	}
-	w.buffer, w.next = pad(b), w.next+uint64(pages)
-	if w.err == nil {
-		_, w.err = w.out.Write(w.buffer)
-	}
-	if len(elements) > 0 {
-		reference.key = elements[0].key
-	}
+	_, w.err = w.out.Write(padding[:pages*pageSize-size])
 	return reference
 }
+
+var padding [pageSize]byte
 
 func firstPages(l Layout) (b []byte) {
 	for id := range uint64(freelistID) {

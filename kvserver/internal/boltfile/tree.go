@@ -16,6 +16,7 @@ type tree struct {
 	pages     *pageWriter
 	leaf      []element
 	leafBytes int
+	copies    []byte      // of the keys and values in leaf
 	branches  [][]element // the unwritten references of each level, the lowest first
 }
 
@@ -25,12 +26,20 @@ func (t *tree) add(e element) {
 	if len(t.leaf) > 0 && e.size() > free && (free < used/8 || used >= largeLeaf) {
 		t.endLeaf()
 	}
+	if e.key = t.keep(e.key); t.pages.out != nil {
+		e.value = t.keep(e.value)
+	}
 	t.leaf, t.leafBytes = append(t.leaf, e), t.leafBytes+e.size()
+}
+
+func (t *tree) keep(b []byte) []byte {
+	t.copies = append(t.copies, b...)
+	return t.copies[len(t.copies)-len(b):]
 }
 
 func (t *tree) endLeaf() {
 	t.refer(0, t.pages.write(leafPage, t.leaf))
-	t.leaf, t.leafBytes = t.leaf[:0], 0
+	t.leaf, t.leafBytes, t.copies = t.leaf[:0], 0, t.copies[:0]
 }
 
 func (t *tree) refer(level int, child element) {
