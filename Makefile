@@ -326,8 +326,10 @@ bench-variants: ## bench-real once with lists of all Pods, syncs of 5 ms, 1 ms b
 	  $(GO) run . $$variant $(BENCHFLAGS); \
 	done
 
-bench-size: ## measure musterd with 1 and 10 GiB, and a deletion of 10 million keys (35 minutes, 40 GB of disk)
-	cd kvserver/test/benchmark && for part in 'size -gib 1' 'size -gib 10' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
+bench-size: build $(ROOTFS)/lab ## compare hash, snapshot and restore with etcd at 2 and 8 GiB, time muster on three hosts, and load a large musterd (50 minutes, 40 GB of disk; root)
+	cd kvserver/test/benchmark && for gib in 2 8; do $(GO) run . -parts recovery -gib $$gib $(BENCHFLAGS); done
+	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.gib 2
+	cd kvserver/test/benchmark && for part in 'size -gib 2' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)

@@ -127,7 +127,7 @@ func (c *cluster) run(m *member) error {
 		"--initial-cluster", c.initial, "--initial-cluster-token", c.kind.name,
 		"--log-level", "warn", "--quota-backend-bytes", strconv.Itoa(c.kind.quota))
 	process := exec.Command(command[0], slices.Concat(command[1:], c.kind.flags, m.flags)...)
-	process.Env = append(os.Environ(), "MUSTERD_HAND_OVER_WHEN_SLOW=true", "MUSTERD_REDIRECT_WHEN_SLOW=true")
+	process.Env = append(os.Environ(), "MUSTERD_HAND_OVER_WHEN_SLOW=true", "MUSTERD_REDIRECT_WHEN_SLOW=true", "MUSTERD_COMPARE_MEMBERS=true")
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := process.Start(); err != nil {

@@ -51,7 +51,7 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also lists, size, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also lists, size, recovery, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -68,7 +68,7 @@ func main() {
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
 	flag.DurationVar(&o.roundTrip, "round-trip", 0, "make a round trip between two members take this much longer")
 	flag.StringVar(&o.musterdFlags, "musterd-flags", "", "more flags for musterd, separated by spaces")
-	flag.IntVar(&o.gib, "gib", 1, "size of the store in the part size, in GiB")
+	flag.IntVar(&o.gib, "gib", 1, "size of the store in the parts size and recovery, in GiB")
 	flag.IntVar(&o.noisyKeys, "noisy-keys", 300_000, "number of keys of the noisy clients in the part neighbours; at least 10000")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -137,6 +137,7 @@ func run(ctx context.Context, o options) error {
 		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
 		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},
 		"size":           {{"a large store", func(k kind, _ func() error) error { return o.measureLargeStore(ctx, tools.dir, k, results) }}},
+		"recovery":       {{"hash, snapshot and restore", func(k kind, _ func() error) error { return o.measureRecovery(ctx, tools.dir, k, results) }}},
 		"growth":         {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
 	}
 	for _, size := range sizes {

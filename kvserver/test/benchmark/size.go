@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -25,24 +24,19 @@ type largeStore struct {
 	results table
 }
 
-// measureLargeStore takes a cluster through the operations whose time grows with the data. It restores
-// with a flag that only musterd has.
+// measureLargeStore takes a cluster through the operations whose time grows with the data.
 func (o options) measureLargeStore(ctx context.Context, dir string, k kind, results table) (err error) {
-	if k.name != "musterd" {
-		return errors.New("this part needs -only musterd")
-	}
 	k.quota = max(k.quota, o.gib<<31)
 	c, err := startCluster(ctx, dir, k, 3)
 	if err != nil {
 		return err
 	}
 	s := &largeStore{cluster: c, phase: o.phase, name: fmt.Sprintf("%d GiB: ", o.gib), results: results}
-	snapshot := filepath.Join(dir, "large.db")
 	defer func() {
 		closeAll(s.clients)
-		err = errors.Join(err, s.stop(), ignoreMissing(os.Remove(snapshot)))
+		err = errors.Join(err, s.stop())
 	}()
-	for _, step := range []func() error{
+	return runSteps(
 		s.timed("load", func() (err error) {
 			s.load, s.clients, err = c.createObjects(ctx, kubeload.CreateLarge, o.gib<<30/kubeload.PodBytes)
 			return err
@@ -52,19 +46,10 @@ func (o options) measureLargeStore(ctx context.Context, dir string, k kind, resu
 		func() error { return s.load.Compact(ctx) },
 		func() error { return s.measureSteady(ctx, "during a compaction: ") },
 		s.measureSpace,
-		s.timed("hash of one member", func() error { _, err := s.clients[0].HashKV(ctx, c.endpoints()[0], 0); return err }),
 		func() error { return s.underLoad(ctx, "return of a killed follower", s.restart) },
 		func() error { return s.underLoad(ctx, "replacing a member", s.replace) },
-		s.timed("snapshot", func() error { return save(ctx, s.clients[0], snapshot) }),
-		s.stop,
-		s.timed("restore of one member", func() error { return s.restore(ctx, dir, snapshot) }),
 		func() error { return s.checkWrites(ctx, s.load.Writes()) },
-	} {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
+	)
 }
 
 // add also prints the value, because a run is long.
@@ -175,15 +160,4 @@ func save(ctx context.Context, client *clientv3.Client, path string) (err error)
 	}
 	_, err = io.Copy(file, snapshot.Snapshot)
 	return errors.Join(err, file.Close())
-}
-
-// restore replaces the stopped cluster by a single member: real members restore at the same time,
-// each on its own machine.
-func (s *largeStore) restore(ctx context.Context, dir, snapshot string) error {
-	c, err := newCluster(dir, s.kind, []place{{address: loopback}})
-	if err != nil {
-		return err
-	}
-	s.cluster, c.members[0].flags = c, []string{"--restore-snapshot", snapshot}
-	return c.start(ctx)
 }

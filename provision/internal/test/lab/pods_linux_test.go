@@ -12,9 +12,25 @@ import (
 
 // savePods fills the cluster with made-up Pods, and saves a snapshot of about 200 MB. It does not use SSH.
 func (h *hosts) savePods(file string) {
+	h.fillWithPods(185e6)
 	client := h.connect(0)
 	defer client.Close() //nolint:errcheck // nothing is lost
-	for written := 0; written < 185e6; {
+	_, err := snapshot.PlaceFor(file, 0).Save(h.t.Context(), client, snapshot.Origin{Cluster: "lab", Member: h.names[0]})
+	h.check(err)
+}
+
+func (h *hosts) countPods() int64 {
+	client := h.connect(0)
+	defer client.Close() //nolint:errcheck // nothing is lost
+	pods, err := client.Get(h.t.Context(), "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	h.check(err)
+	return pods.Count
+}
+
+func (h *hosts) fillWithPods(bytes int) {
+	client := h.connect(0)
+	defer client.Close() //nolint:errcheck // nothing is lost
+	for written := 0; written < bytes; {
 		var puts []clientv3.Op
 		for range 100 {
 			name := "web-" + rand.Text()[:10]
@@ -24,8 +40,6 @@ func (h *hosts) savePods(file string) {
 		_, err := client.Txn(h.t.Context()).Then(puts...).Commit()
 		h.check(err)
 	}
-	_, err := snapshot.PlaceFor(file, 0).Save(h.t.Context(), client, snapshot.Origin{Cluster: "lab", Member: h.names[0]})
-	h.check(err)
 }
 
 // madeUpPod has about 4 KB, of which an eighth is random, as IDs and digests are.

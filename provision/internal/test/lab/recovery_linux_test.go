@@ -56,21 +56,7 @@ func startS3(t testing.TB) *s3 {
 
 // TestRecovery loses machines and data in every way, with a client that writes.
 func TestRecovery(t *testing.T) {
-	l := &life{hosts: up(t, 6)}
-	raw, err := os.ReadFile(l.inventory)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := yaml.Unmarshal(raw, &l.full); err != nil {
-		t.Fatal(err)
-	}
-	store := startS3(t)
-	keys := filepath.Join(l.state, "s3-keys")
-	if err := os.WriteFile(keys, []byte("[default]\naws_access_key_id = id\naws_secret_access_key = secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	l.full["backup"] = map[string]any{"to": "s3://backups/lab", "endpoint": store.endpoint, "credentials": keys, "every": "5s"}
-	l.inventory = filepath.Join(l.state, "recovery.yaml")
+	l, store := withBucket(t, 6)
 	controllers := l.full["controllers"].([]any)
 	use := func(from, to int) {
 		l.full["controllers"] = controllers[from:to]
@@ -212,4 +198,24 @@ func medianOf(acks []ack) time.Duration {
 	}
 	slices.Sort(took)
 	return took[len(took)/2]
+}
+
+// withBucket starts hosts, and returns them with an inventory that has a continuous backup.
+func withBucket(t *testing.T, count int) (*life, *s3) {
+	l := &life{hosts: up(t, count)}
+	raw, err := os.ReadFile(l.inventory)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := yaml.Unmarshal(raw, &l.full); err != nil {
+		t.Fatal(err)
+	}
+	store := startS3(t)
+	keys := filepath.Join(l.state, "s3-keys")
+	if err := os.WriteFile(keys, []byte("[default]\naws_access_key_id = id\naws_secret_access_key = secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.full["backup"] = map[string]any{"to": "s3://backups/lab", "endpoint": store.endpoint, "credentials": keys, "every": "5s"}
+	l.inventory = filepath.Join(l.state, "recovery.yaml")
+	return l, store
 }
