@@ -20,6 +20,10 @@ func (s *Server) recordSlowPeriods(ctx context.Context) *slowperiod.Recorder {
 func (s *Server) condition() report.Condition {
 	condition := s.replica.Condition()
 	condition.Started, condition.SlowPeriods = s.started, s.slow.Periods()
+	condition.Verified = s.replica.Machine().History().Verified()
+	if err := s.checker.Damage(); err != nil {
+		condition.Damage = fmt.Sprintf("%.400s", err)
+	}
 	if s.backupFailure == nil {
 		return condition
 	}

@@ -21,6 +21,7 @@ import (
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/comparison"
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/internal/slowperiod"
 	"muster/kvserver/lease"
@@ -60,6 +61,7 @@ type Server struct {
 	sockets *sockets.Sockets
 	started time.Time
 	slow    *slowperiod.Recorder
+	checker *comparison.Checker
 	// backupProbe and backupFailure are nil without a continuous backup.
 	backupProbe   http.Handler
 	backupFailure func() error
@@ -105,6 +107,9 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := config.refuseWrongData(known != nil); err != nil {
+		return nil, err
+	}
 	if config.InitialClusterState == stateExisting {
 		if replicaConfig, err = replica.Discover(start, replicaConfig); err != nil {
 			return nil, err
@@ -119,14 +124,20 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	replicaConfig.Metrics = s.metrics.replica
 	var leases *lease.Service
 	var hashes *corruption.Service
+	var comparisons *comparison.Service
 	replicaConfig.PeerServices = append(replicaConfig.PeerServices, func(registrar grpc.ServiceRegistrar) {
 		leases = lease.NewService(registrar)
 		hashes = corruption.NewService(registrar)
+		comparisons = comparison.NewService(registrar)
 	})
 	if s.replica, err = replica.Start(start, replicaConfig); err != nil {
 		stop()
-		return nil, err
+		return nil, origin.explain(err)
 	}
+	if err := config.forgetWrongData(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.findWrongData(ctx, comparisons)
 	if err := s.keepLeases(ctx, leases); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}

@@ -79,12 +79,8 @@ func (s *Server) compareMembers(ctx context.Context, hashes *corruption.Service,
 		Conn:      s.replica.MemberConn,
 		Linearize: s.replica.Linearize,
 		Leading:   s.leads,
-		Alarm: func(ctx context.Context, member uint64) error {
-			return s.propose(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{
-				Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT, MemberID: member,
-			}})
-		},
-		Reach: 2 * s.config.ElectionTimeout, Timeout: s.config.requestTimeout(), Clock: clockwork.NewRealClock(), Logger: s.config.Logger,
+		Alarm:     s.raiseCorrupt,
+		Reach:     2 * s.config.ElectionTimeout, Timeout: s.config.requestTimeout(), Clock: clockwork.NewRealClock(), Logger: s.config.Logger,
 	})
 	if member && s.config.InitialCorruptCheck {
 		if err := checker.CheckSelf(ctx); err != nil {
@@ -99,6 +95,10 @@ func (s *Server) compareMembers(ctx context.Context, hashes *corruption.Service,
 		s.serve("compaction hash check", func() error { checker.WatchCompactions(ctx, interval); return nil })
 	}
 	return nil
+}
+
+func (s *Server) raiseCorrupt(ctx context.Context, member uint64) error {
+	return s.propose(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT, MemberID: member}})
 }
 
 // v2ExpiryInterval is how often the leader looks for expired v2 keys; the same as in

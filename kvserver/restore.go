@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,11 +29,11 @@ type origin struct {
 	digest   string
 	replaces []uint64
 	file     *etcdsnap.File // nil when the member has its data already
+	// before has what the directories of a new member contained before the start.
+	before []listing
 }
 
-// origin returns nil if the cluster is not restored from a snapshot. For a new
-// member the checksum of the file is verified, so that a damaged file changes
-// nothing in the data directory. If the member has data already, the file is only
+// origin returns nil if the cluster is not restored from a snapshot. If the member has data already, the file is only
 // identified, and may be missing.
 func (c *Config) origin(ctx context.Context) (*origin, error) {
 	known, err := replica.LoadIdentity(c.DataDir)
@@ -62,7 +63,10 @@ func (c *Config) origin(ctx context.Context) (*origin, error) {
 		if c.InitialClusterState != stateNew {
 			return nil, hint.Add(fmt.Errorf("--restore-snapshot creates a new cluster, but --initial-cluster-state is %s", c.InitialClusterState), "remove one of the two flags")
 		}
-		if o.file, err = etcdsnap.Open(progress.WithLogger(ctx, c.Logger), c.RestoreSnapshot); err == nil {
+		if known == nil {
+			o.before = []listing{list(c.DataDir), list(c.WALDir)}
+		}
+		if o.file, err = etcdsnap.OpenUnverified(progress.WithLogger(ctx, c.Logger), c.RestoreSnapshot); err == nil {
 			o.digest = c.restored(o.file.Digest())
 		}
 	default:
@@ -141,6 +145,53 @@ func (o *origin) apply(config *replica.Config) {
 		options.CacheBytes = restoreCacheBytes
 		return o.file.Restore(progress.WithLogger(ctx, options.Logger), dir, options)
 	}}
+}
+
+// explain returns the error of a failed start. The checksum of a snapshot is verified while it is
+// restored, so what a damaged one has caused in the directories is removed again.
+func (o *origin) explain(err error) error {
+	if o == nil || !errors.Is(err, etcdsnap.ErrChecksum) {
+		return err
+	}
+	for _, dir := range o.before {
+		err = errors.Join(err, dir.removeNew())
+	}
+	return fmt.Errorf("--restore-snapshot: %w", err)
+}
+
+// listing is the content of a directory at one time.
+type listing struct {
+	dir   string
+	names []string
+	err   error
+}
+
+func list(dir string) listing {
+	entries, err := os.ReadDir(dir)
+	l := listing{dir: dir, err: err}
+	for _, entry := range entries {
+		l.names = append(l.names, entry.Name())
+	}
+	return l
+}
+
+func (l listing) removeNew() error {
+	missing, now := errors.Is(l.err, fs.ErrNotExist), list(l.dir)
+	if l.err != nil && !missing || now.err != nil {
+		return nil
+	}
+	for _, name := range now.names {
+		if slices.Contains(l.names, name) {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(l.dir, name)); err != nil {
+			return err
+		}
+	}
+	if missing {
+		return os.Remove(l.dir)
+	}
+	return nil
 }
 
 func (o *origin) close() {

@@ -54,7 +54,7 @@ type Options struct {
 	NewCluster bool
 	// AllowDowngrade lets Apply replace a musterd that is newer than this release by an older one.
 	AllowDowngrade bool
-	// Quick lets GetStatus omit the comparison of the members' keys, which reads all of their data.
+	// Quick lets GetStatus omit the comparison of the members' keys, for which etcd and releases before 0.6.0 read all data.
 	Quick bool
 	// EtcdPrefix is as in UsageOptions, for the findings about the quota.
 	EtcdPrefix string

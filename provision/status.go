@@ -113,6 +113,9 @@ type MemberStatus struct {
 	// CertificateExpires is the end of the certificate the member serves
 	// with; zero when it does not answer.
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
+	// ValuesVerified is when the member has last read all of its values and found them intact. It is
+	// zero before the first time, for etcd and releases before 0.6.0, and in the result of an operation.
+	ValuesVerified time.Time `json:"valuesVerified,omitzero"`
 	// Problem says why the member is not healthy.
 	Problem string `json:"problem,omitempty"`
 }
@@ -150,6 +153,7 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 		m.fill(views[i])
 		m.CertificateExpires, m.History, m.ServerRelease = read.Member.Value.Expires, h.Member.History, read.Metrics.Value.Release
 		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
+		m.ValuesVerified = h.Member.Verified
 		m.Problem = diagnosis.TroubleOf(h, found.Findings)
 		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
 	}

@@ -41,6 +41,13 @@ groups:
           summary: Cluster {{ $labels.cluster }} refuses writes (alarm CORRUPT)
           description: The data of a member differs from that of the others. Run muster status.
           runbook_url: docs/runbook.md#mustercorruptalarm
+      - alert: MusterWrongData
+        expr: max by (cluster, member) (muster_wrong_data{job=~"muster-.+"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The data of {{ or $labels.member "a member" }} in cluster {{ $labels.cluster }} is wrong
+          description: Run muster status{{ with $labels.member }}, and then muster replace {{ . }}{{ end }}.
+          runbook_url: docs/runbook.md#musterwrongdata
       - alert: MusterHistoriesDiffer
         expr: max by (cluster) (muster_history_conflicts{job=~"muster-.+"}) > 0
         labels: {severity: critical}

@@ -38,8 +38,9 @@ and changes nothing on the hosts. For each problem it prints the cause and the n
 command. The exit code is 1 unless every member is healthy, all agree, and the
 backups of the inventory work. VERSION is the release of musterd, or of etcd.
 
--o wide adds the IDs and endpoints of the members, the state of raft, and the members
-that each kube-apiserver uses. -o yaml has the same content as -o json.
+-o wide adds the IDs and endpoints of the members, the state of raft, when each member
+has last read all of its values (VERIFIED), and the members that each kube-apiserver
+uses. -o yaml has the same content as -o json.
 
 --watch repeats the query, without the comparison of the keys, until it is
 interrupted. -o html writes a web page with the members, the output of muster top,
@@ -54,7 +55,7 @@ inventory can have several.`,
 			return a.status(cmd.Context(), flags)
 		},
 	}
-	cmd.Flags().BoolVar(&flags.quick, "quick", false, "omit the comparison of the keys, which takes minutes with a large database")
+	cmd.Flags().BoolVar(&flags.quick, "quick", false, "omit the comparison of the keys, which takes minutes with a large database in etcd")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "repeat the query until interrupted")
 	cmd.Flags().Var(newDuration(&interval, 2*time.Second), "interval", "with --watch, time between two queries")
 	cmd.Flags().StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
@@ -205,7 +206,7 @@ func printMembers(w io.Writer, s provision.Status) {
 }
 
 func printMemberTable(w io.Writer, s provision.Status, wide bool) {
-	t := newTable("NAME", "ID", "ENDPOINT", "VERSION", "ROLE", "DB", "TERM", "INDEX", "HEALTH", "CERTIFICATE")
+	t := newTable("NAME", "ID", "ENDPOINT", "VERSION", "ROLE", "DB", "TERM", "INDEX", "HEALTH", "CERTIFICATE", "VERIFIED")
 	var columns []table.ColumnConfig
 	for _, name := range []string{"DB", "TERM", "INDEX"} { // also when a value is missing
 		columns = append(columns, table.ColumnConfig{Name: name, Align: text.AlignRight, AlignHeader: text.AlignRight})
@@ -214,7 +215,7 @@ func printMemberTable(w io.Writer, s provision.Status, wide bool) {
 		for i, c := range columns {
 			columns[i].Hidden = c.Name != "DB"
 		}
-		columns = append(columns, table.ColumnConfig{Name: "ID", Hidden: true}, table.ColumnConfig{Name: "ENDPOINT", Hidden: true})
+		columns = append(columns, table.ColumnConfig{Name: "ID", Hidden: true}, table.ColumnConfig{Name: "ENDPOINT", Hidden: true}, table.ColumnConfig{Name: "VERIFIED", Hidden: true})
 	}
 	t.SetColumnConfigs(columns)
 	for _, m := range s.Members {
@@ -230,7 +231,7 @@ func memberRow(m provision.MemberStatus) table.Row {
 	}
 	health = cmp.Or(m.Health, health)
 	if m.ID == "" {
-		return table.Row{m.Name, "-", m.Endpoint, "-", "-", "-", "-", "-", health, "-"}
+		return table.Row{m.Name, "-", m.Endpoint, "-", "-", "-", "-", "-", health, "-", "-"}
 	}
 	role := "follower"
 	switch {
@@ -239,8 +240,12 @@ func memberRow(m provision.MemberStatus) table.Row {
 	case m.Learner:
 		role = "learner"
 	}
+	verified := "-"
+	if !m.ValuesVerified.IsZero() {
+		verified = m.ValuesVerified.UTC().Format("2006-01-02T15:04Z")
+	}
 	return table.Row{m.Name, m.ID, m.Endpoint, cmp.Or(m.ServerRelease, m.Version), role, humanize.IBytes(uint64(max(0, m.DBSize))),
-		m.RaftTerm, m.RaftIndex, health, expires(m.CertificateExpires, time.Now())}
+		m.RaftTerm, m.RaftIndex, health, expires(m.CertificateExpires, time.Now()), verified}
 }
 
 // expires returns the expiry date of a certificate and the days until then.

@@ -38,6 +38,7 @@ func parse(args, environment []string) (*options, error) {
 	o.config.AutoDisarmNoSpace = slices.Contains(environment, autoDisarmDefault)
 	o.config.HandOverWhenSlow = slices.Contains(environment, handOverDefault)
 	o.config.RedirectWhenSlow = slices.Contains(environment, redirectDefault)
+	o.config.CompareMembers = slices.Contains(environment, compareDefault)
 	flags := o.flags()
 	if err := flags.Parse(args); err != nil {
 		return nil, o.explain(err, flags)

@@ -6,6 +6,9 @@ import "time"
 // 0.5.0 answer 404.
 const ConditionPath = "/condition"
 
+// StoreVerified is the metric of Condition.Verified.
+const StoreVerified = "muster_store_verified_timestamp_seconds"
+
 // Condition is what a member knows about its speed. It comes from memory, so the member answers
 // without disk and leader, and knows nothing from before Started. IDs are hexadecimal, times are of
 // the member's clock, and durations are nanoseconds in JSON.
@@ -30,6 +33,10 @@ type Condition struct {
 	LeaderChanges []time.Time `json:"leaderChanges,omitempty"`
 	// SlowPeriods are the latest 100 of the last day, oldest first.
 	SlowPeriods []SlowPeriod `json:"slowPeriods,omitempty"`
+	// Verified is the end of the last pass that has read all values, also from before Started. Damage is
+	// what the present pass has found. Both are missing if there is none, and before release 0.6.0.
+	Verified time.Time `json:"verified,omitzero"`
+	Damage   string    `json:"damage,omitempty"`
 	// BackupError says in one line why the leader's last attempt to write the continuous backup has
 	// failed, and BackupHint how to correct that. Both are empty if it has not, and before release 0.6.0.
 	BackupError string `json:"backupError,omitempty"`

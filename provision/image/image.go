@@ -135,6 +135,7 @@ func build(p Programs) (v1.Image, error) {
 			"MUSTERD_AUTO_DISARM_NOSPACE=true",
 			"MUSTERD_HAND_OVER_WHEN_SLOW=true",
 			"MUSTERD_REDIRECT_WHEN_SLOW=true",
+			"MUSTERD_COMPARE_MEMBERS=true",
 		},
 		Cmd: []string{"/usr/local/bin/etcd"},
 	}

@@ -166,6 +166,29 @@ tests:
               summary: Cluster prod refuses writes (alarm CORRUPT)
               description: The data of a member differs from that of the others. Run muster status.
               runbook_url: docs/runbook.md#mustercorruptalarm
+  - name: wrong data
+    interval: 1m
+    input_series:
+      - series: muster_wrong_data{job="muster-prod", cluster="prod", instance="a:2379", member="c"}
+        values: 1x2
+      - series: muster_wrong_data{job="muster-prod", cluster="prod", instance="b:2379", member="c"}
+        values: 1x2
+      - series: muster_wrong_data{job="muster-test", cluster="test", instance="d:2379"}
+        values: 1x2
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: MusterWrongData
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod, member: c}
+            exp_annotations:
+              summary: The data of c in cluster prod is wrong
+              description: Run muster status, and then muster replace c.
+              runbook_url: docs/runbook.md#musterwrongdata
+          - exp_labels: {severity: critical, cluster: test}
+            exp_annotations:
+              summary: The data of a member in cluster test is wrong
+              description: Run muster status.
+              runbook_url: docs/runbook.md#musterwrongdata
   - name: noisy neighbours
     interval: 1m
     input_series:

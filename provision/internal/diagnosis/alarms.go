@@ -60,6 +60,7 @@ func (d *diagnosis) wrongData() {
 		}
 		d.add(f)
 	}
+	d.damagedValues()
 	hashed := d.only(func(h host) bool { return h.Member.Hash != "" })
 	agreeing := func(h host) []host {
 		return d.only(func(other host) bool { return other.Member.Hash == h.Member.Hash })
@@ -85,6 +86,19 @@ func (d *diagnosis) wrongData() {
 			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,
 			What: "the keys of this member could not be compared with those of the others: " + h.Member.HashError, Remedy: status.run() + " again",
 		})
+	}
+}
+
+// damagedValues finds the members that still run although they have read a wrong value.
+func (d *diagnosis) damagedValues() {
+	sound := d.only(func(h host) bool { return h.Member.Serves && h.Member.Damage == "" })
+	for _, h := range d.only(func(h host) bool { return h.Member.Damage != "" && !d.hasWrongData(h) }) {
+		f := Finding{Where: h.Name, Code: DataDiffers, What: h.Member.Damage, Next: Command{Replace, h.Name}}
+		if f.Remedy = f.Next.run(); len(sound) <= len(d.Voters)/2 {
+			f.Next, f.Needs = status, Inspection
+			f.Remedy = "no majority of sound members can replace it: bring the other members back, or write that key again and compact the history, or restore a backup"
+		}
+		d.add(f)
 	}
 }
 

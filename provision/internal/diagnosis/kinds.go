@@ -209,8 +209,8 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).strangers, repair: true},
 		{find: (*diagnosis).wrongData, repair: true, kinds: []Kind{
-			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm"},
-				Cause: "The keys of a member differ from those of the others, or the alarm CORRUPT is raised.",
+			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm", "MusterWrongData"},
+				Cause: "The keys of a member differ from those of the others or from their sums, or the alarm CORRUPT is raised.",
 				Fix:   "`replace`"},
 			{Code: NotCompared, Effects: DoubtsHistory,
 				Cause: "A member's hash or history could not be read.",

@@ -260,6 +260,10 @@ type Member struct {
 	// Hash is that of the keys, at the same revision on all members. It is empty if the members
 	// were not compared; HashError says why that has failed.
 	Hash, HashError string
+	// Damage is what the member has found when it read its values.
+	Damage string `json:",omitzero"`
+	// Verified is when it has last read all of them.
+	Verified time.Time `json:",omitzero"`
 }
 
 // SealID is the member ID in the alarm with which muster blocks writes. It spells muster.

@@ -25,6 +25,7 @@ func (c *reader) compareKeys(ctx context.Context, seen *Result) {
 	var clients []*clientv3.Client
 	var hosts []int
 	var gib int64
+	readsAll := false
 	var limit time.Duration
 	for i, h := range c.hosts {
 		if m := seen.Hosts[i].Member; c.o.Hashes && m.Serves && m.ID != "" && c.Hosts[i].Member.Value.OwnRoute {
@@ -37,12 +38,13 @@ func (c *reader) compareKeys(ctx context.Context, seen *Result) {
 			limit = max(limit, h.Remote.Limit(callTimeout))
 			clients, hosts = append(clients, client.Client), append(hosts, i)
 			gib = max(gib, m.InUse>>30)
+			readsAll = readsAll || !c.Hosts[i].Metrics.Value.hashesSums()
 		}
 	}
 	if len(clients) < 2 {
 		return
 	}
-	if gib > 0 {
+	if gib > 0 && readsAll {
 		c.o.Note(fmt.Sprintf("comparing the keys of the members, which reads more than %d GiB on each; muster status --quick omits that", gib))
 	}
 	ctx, cancel := within(ctx, hashTimeout+time.Duration(gib)*hashTimePerGiB)

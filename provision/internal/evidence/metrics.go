@@ -29,7 +29,13 @@ const hasLeader, isLeader = "etcd_server_has_leader", "etcd_server_is_leader"
 
 var usedMetrics = []string{
 	hasLeader, isLeader, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
-	report.BackupSnapshotFailed, report.BackupPruneFailed, report.BackupDamaged, report.BackupFailures, report.BackupMissing,
+	report.BackupSnapshotFailed, report.BackupPruneFailed, report.BackupDamaged, report.BackupFailures, report.BackupMissing, report.StoreVerified,
+}
+
+// hashesSums reports whether the hash of the member reads no values.
+func (m Metrics) hashesSums() bool {
+	_, has := m.Values[report.StoreVerified]
+	return has
 }
 
 func metricsOf(body []byte, err error) Reading[Metrics] {

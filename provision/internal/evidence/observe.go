@@ -129,6 +129,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	m.Unknown = !m.Leaderless && h.Ready.State != Present && (h.Member.State == Failed || h.Member.State == NotAsked || h.Ready.State == Failed)
 	m.Condition = e.contact(cmp.Or(m.ID, e.listedID(h), h.Facts.Value.MemberID))
 	own := h.Condition.Value
+	m.Damage, m.Verified = own.Damage, own.Verified
 	if m.Pending = own.DiskPending; own.SyncSamples >= enoughSyncs {
 		m.Sync = own.Sync
 	}

@@ -155,7 +155,7 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 		binary = newest
 	}
 	process := exec.Command(binary, m.arguments()...)
-	process.Env = append(os.Environ(), "MUSTERD_AUTO_DISARM_NOSPACE=true", "MUSTERD_HAND_OVER_WHEN_SLOW=true", "MUSTERD_REDIRECT_WHEN_SLOW=true")
+	process.Env = append(os.Environ(), "MUSTERD_AUTO_DISARM_NOSPACE=true", "MUSTERD_HAND_OVER_WHEN_SLOW=true", "MUSTERD_REDIRECT_WHEN_SLOW=true", "MUSTERD_COMPARE_MEMBERS=true")
 	if m.compresses && m.binary == newest {
 		process.Env = append(process.Env, compressLog)
 	}

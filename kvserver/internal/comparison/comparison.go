@@ -1,0 +1,244 @@
+// Package comparison lets a member find out that its own data is wrong. DESIGN.md has the rules.
+package comparison
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"muster/kvserver/internal/comparison/comparisonpb"
+	"muster/kvserver/machine"
+	"muster/kvserver/mvcc"
+)
+
+// Store has the keys; see machine.History.
+type Store interface {
+	HashAt(ctx context.Context, rev int64) (mvcc.KVHash, error)
+	VerifyStep(ctx context.Context, now time.Time) (done bool, err error)
+	Verified() time.Time
+}
+
+// Config is what a Checker needs. All fields are required.
+type Config struct {
+	Self    uint64
+	Store   Store
+	Members func() []machine.Member
+	Conn    func(ctx context.Context, member uint64) (grpc.ClientConnInterface, error)
+	// Interval is the time between two comparisons, and Patience how long a connection or a member that lags may take.
+	Interval, Patience time.Duration
+	// OnDamage is called in each Interval in which Verify finds damage.
+	OnDamage func(context.Context)
+	Logger   *slog.Logger
+}
+
+// Checker examines the data of one member.
+type Checker struct {
+	config Config
+	turn   int // the next member to ask alone
+	damage atomic.Pointer[error]
+	equal  atomic.Int64 // the last time at which another member had the same hash, in nanoseconds
+
+	mu sync.Mutex
+	// differing has the other members whose data is wrong, and 0 if no majority says whose is.
+	differing map[uint64]bool
+}
+
+// New returns a Checker.
+func New(config Config) *Checker { return &Checker{config: config, differing: map[uint64]bool{}} }
+
+// Compare returns nil when ctx ends, and an error when this member must stop.
+func (c *Checker) Compare(ctx context.Context) error {
+	for wait(ctx, c.config.Interval) {
+		// A second round excludes a fault in the computation of a hash.
+		if c.round(ctx) == nil {
+			continue
+		}
+		if err := c.round(ctx); err != nil {
+			c.announce(ctx)
+			return err
+		}
+	}
+	return nil
+}
+
+// round returns an error if the data of this member is wrong, and a majority can go on without it.
+func (c *Checker) round(ctx context.Context) error {
+	members := c.config.Members()
+	others := slices.DeleteFunc(slices.Clone(members), func(m machine.Member) bool { return m.ID == c.config.Self || m.Learner })
+	if len(others) == 0 {
+		c.note(0, false)
+		return nil
+	}
+	damage := c.Damage() // before the questions: this member has refused the others since then
+	own, err := c.config.Store.HashAt(inBackground(ctx), 0)
+	if err != nil {
+		if ctx.Err() == nil {
+			c.config.Logger.Warn("cannot compare the data of the members", "error", err)
+		}
+		return nil
+	}
+	c.turn = (c.turn + 1) % len(others)
+	if damage == nil && len(c.Differing()) == 0 {
+		if a := c.ask(ctx, others[c.turn], own); a.compared && a.hash == own.Hash {
+			c.equal.Store(time.Now().UnixNano())
+			return nil
+		}
+	}
+	answers := make([]answer, len(others))
+	var asking sync.WaitGroup
+	for i, m := range others {
+		asking.Go(func() { answers[i] = c.ask(ctx, m, own) })
+	}
+	asking.Wait()
+	voters := len(others)
+	if slices.ContainsFunc(members, func(m machine.Member) bool { return m.ID == c.config.Self && !m.Learner }) {
+		voters++
+	}
+	return c.judge(own, damage, answers, voters)
+}
+
+type answer struct {
+	machine.Member
+	// compared reports that hash is of the same revision and compaction as that of this member.
+	compared bool
+	hash     uint32
+}
+
+func (c *Checker) judge(own mvcc.KVHash, damage error, answers []answer, voters int) error {
+	holders, ownVote := map[uint32][]string{}, voters-len(answers)
+	for _, a := range answers {
+		if a.compared {
+			holders[a.hash] = append(holders[a.hash], a.Name)
+		}
+	}
+	for hash, names := range holders {
+		switch {
+		case len(names) <= voters/2:
+		case damage != nil:
+			return damage
+		case hash != own.Hash:
+			return fmt.Errorf("the keys of this member differ from those of %s at revision %d", strings.Join(names, ", "), own.Revision)
+		}
+	}
+	decided, differ := len(holders[own.Hash])+ownVote > voters/2, false
+	for _, a := range answers {
+		if !a.compared {
+			continue
+		}
+		if a.hash == own.Hash {
+			c.equal.Store(time.Now().UnixNano())
+		} else {
+			differ = true
+			c.config.Logger.Error("the keys of another member differ", "member", a.Name, "revision", own.Revision, "this member has the majority", decided)
+		}
+		c.note(a.ID, decided && a.hash != own.Hash)
+	}
+	if decided || differ || !slices.ContainsFunc(answers, func(a answer) bool { return !a.compared }) {
+		c.note(0, differ && !decided)
+	}
+	return nil
+}
+
+func (c *Checker) ask(ctx context.Context, m machine.Member, own mvcc.KVHash) answer {
+	var response *comparisonpb.HashResponse
+	client, err := c.client(ctx, m.ID)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, c.config.Patience+hashTimeout)
+		defer cancel()
+		response, err = client.Hash(ctx, &comparisonpb.HashRequest{Revision: own.Revision})
+	}
+	if err != nil {
+		c.config.Logger.Debug("cannot compare the data of a member", "member", m.Name, "error", err)
+	}
+	return answer{m, response.GetHashed() && response.GetCompactRevision() == own.Compacted, response.GetHash()}
+}
+
+const hashTimeout = time.Minute
+
+func (c *Checker) client(ctx context.Context, member uint64) (comparisonpb.ComparisonClient, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.config.Patience)
+	defer cancel()
+	conn, err := c.config.Conn(ctx, member)
+	return comparisonpb.NewComparisonClient(conn), err
+}
+
+// announce lets the others name this member in their metrics, which it cannot do itself any more.
+func (c *Checker) announce(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.config.Patience)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, m := range c.config.Members() {
+		if m.ID == c.config.Self {
+			continue
+		}
+		telling.Go(func() {
+			if client, err := c.client(ctx, m.ID); err == nil {
+				_, _ = client.Stops(ctx, &comparisonpb.StopsRequest{Member: c.config.Self}) // the alert of a member that is down remains
+			}
+		})
+	}
+	telling.Wait()
+}
+
+func (c *Checker) note(member uint64, differs bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if delete(c.differing, member); differs {
+		c.differing[member] = true
+	}
+}
+
+// Differing returns the names of the present members whose data is wrong, this one included. An empty
+// name says that members differ, and no majority agrees.
+func (c *Checker) Differing() (names []string) {
+	members := c.config.Members()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.differing[0] {
+		names = append(names, "")
+	}
+	for _, m := range members {
+		if c.differing[m.ID] || m.ID == c.config.Self && c.Damage() != nil {
+			names = append(names, m.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Equal returns when another member last had the same hash, or the zero time.
+func (c *Checker) Equal() time.Time {
+	if at := c.equal.Load(); at != 0 {
+		return time.Unix(0, at)
+	}
+	return time.Time{}
+}
+
+// inBackground returns a context in which a hash pauses half of the time.
+func inBackground(ctx context.Context) context.Context {
+	const work = 2 * time.Millisecond
+	since := time.Now()
+	return mvcc.WithPauses(ctx, func() {
+		if time.Since(since) >= work {
+			wait(ctx, work)
+			since = time.Now()
+		}
+	})
+}
+
+// wait reports whether ctx has lasted for d.
+func wait(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,164 @@
+package comparison
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"muster/kvserver/machine"
+	"muster/kvserver/mvcc"
+)
+
+// store answers by the words of its member in a test.
+type store struct {
+	words    string
+	verified time.Time
+	steps    int
+}
+
+func (s *store) is(word string) bool { return slices.Contains(strings.Fields(s.words), word) }
+
+func (s *store) HashAt(_ context.Context, rev int64) (mvcc.KVHash, error) {
+	h := mvcc.KVHash{Hash: uint32(s.words[0]), Revision: 10, Compacted: 5}
+	switch {
+	case s.is("lags") && rev > 9:
+		return h, mvcc.ErrFutureRev
+	case s.is("lags") || rev == 9:
+		h.Hash, h.Revision = 'A', 9
+	case s.is("compacted"):
+		h.Compacted = 7
+	}
+	return h, nil
+}
+
+func (s *store) VerifyStep(context.Context, time.Time) (bool, error) {
+	if s.steps++; s.is("damaged") {
+		return false, mvcc.ErrDamaged
+	}
+	return false, nil
+}
+
+func (s *store) Verified() time.Time { return s.verified }
+
+// cluster has a member for each description: its hash, and what else is true of it.
+func cluster(t *testing.T, descriptions string) (checkers []*Checker) {
+	var members []machine.Member
+	conns := map[uint64]*grpc.ClientConn{}
+	for i, words := range strings.Split(descriptions, ", ") {
+		own := &store{words: words}
+		members = append(members, machine.Member{ID: uint64(i + 1), Name: fmt.Sprint(i), Learner: own.is("learner")})
+		c := New(Config{
+			Self: uint64(i + 1), Store: own, Members: func() []machine.Member { return members },
+			Conn: func(_ context.Context, member uint64) (grpc.ClientConnInterface, error) {
+				if conns[member] == nil {
+					return nil, errors.New("it is down")
+				}
+				return conns[member], nil
+			},
+			Interval: time.Millisecond, Patience: 50 * time.Millisecond, OnDamage: func(context.Context) {}, Logger: slog.New(slog.DiscardHandler),
+		})
+		c.verifyStep(t.Context(), time.Now())
+		checkers = append(checkers, c)
+		if own.is("down") {
+			continue
+		}
+		server := grpc.NewServer()
+		switch {
+		case own.is("starts"):
+			NewService(server)
+		case !own.is("0.5.0"):
+			NewService(server).Answer(c)
+		}
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = server.Serve(listener) }()
+		conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		conns[uint64(i+1)] = conn
+		t.Cleanup(func() { _ = conn.Close(); server.Stop() })
+	}
+	return checkers
+}
+
+// The first member is the one that judges.
+func TestWhoStops(t *testing.T) {
+	for _, c := range []struct {
+		members string
+		stops   bool
+		named   []string
+	}{
+		{"A, A, A", false, nil},
+		{"B, A, A", true, nil},
+		{"A, A, B", false, []string{"2"}},
+		{"A, B, C", false, []string{""}},
+		{"A, B", false, []string{""}},
+		{"A", false, nil},
+		{"B, A, A down", false, []string{""}},
+		{"B, A, A learner", false, []string{""}},
+		{"B learner, A", true, nil},
+		{"B, A 0.5.0, A 0.5.0", false, nil},
+		{"B, A starts, A starts", false, nil},
+		{"B, A lags, A lags", false, nil},
+		{"B lags, A, A", false, nil},
+		{"B compacted, A, A", false, nil},
+		{"B, A compacted, A compacted", false, nil},
+		{"B, A, A, A, B", true, nil},
+		{"B, A, A, A down, B", false, []string{""}},
+		{"B, A, A, B", false, []string{""}},
+		{"A damaged, A, A", true, []string{"0"}},
+		{"A damaged, A damaged, A", false, []string{"0"}},
+		{"A damaged, A, A down", false, []string{"0"}},
+		{"A damaged, A", false, []string{"0"}},
+		{"A damaged", false, []string{"0"}},
+	} {
+		t.Run(c.members, func(t *testing.T) {
+			checkers := cluster(t, c.members)
+			var err error
+			for range checkers { // each member has its turn
+				err = errors.Join(err, checkers[0].round(t.Context()))
+			}
+			if named := checkers[0].Differing(); (err != nil) != c.stops || !slices.Equal(named, c.named) {
+				t.Errorf("it stops with %v, and names %q", err, named)
+			}
+		})
+	}
+}
+
+func TestTheOthersNameAMemberThatStops(t *testing.T) {
+	checkers := cluster(t, "A, B, A")
+	checkers[1].config.Patience = time.Minute
+	if err := checkers[1].Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "differ from those of 0, 2") {
+		t.Fatalf("it stops with %v", err)
+	}
+	if named := checkers[0].Differing(); !slices.Equal(named, []string{"1"}) {
+		t.Errorf("another member names %q", named)
+	}
+	checkers[1].config.Store.(*store).words = "A"
+	if err := checkers[0].round(t.Context()); err != nil || len(checkers[0].Differing()) > 0 {
+		t.Errorf("with equal data again, it stops with %v and names %q", err, checkers[0].Differing())
+	}
+}
+
+func TestAPassIsDueTwiceADay(t *testing.T) {
+	now := time.Now()
+	for age, due := range map[time.Duration]bool{time.Hour: false, 13 * time.Hour: true, -time.Hour: false, -365 * 24 * time.Hour: true} {
+		own := &store{words: "A", verified: now.Add(-age)}
+		New(Config{Store: own}).verifyStep(t.Context(), now)
+		if (own.steps > 0) != due {
+			t.Errorf("%v after the last pass: %d steps", age, own.steps)
+		}
+	}
+}

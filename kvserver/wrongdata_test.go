@@ -1,0 +1,100 @@
+package kvserver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/hint"
+	"muster/kvserver/report"
+	"muster/kvserver/test/support/tier"
+	"muster/kvserver/test/support/wait"
+)
+
+// withWrongValue returns three members, of which the last one has another value for the key k. With
+// further puts, its sum is stored before it is changed. Without them the sum is that of the wrong value.
+func withWrongValue(t *testing.T, furtherPuts int, set func(*Config)) (servers []*Server, wrong Config, stops []func()) {
+	configs := founders(t)
+	for _, config := range configs {
+		wrong = config
+		set(&wrong)
+		server, stop := start(t, wrong)
+		servers, stops = append(servers, server), append(stops, stop)
+	}
+	awaitReady(t, servers[0])
+	ours := connect(t, servers[0].clients[0].Addr().String())
+	keys := pb.NewKVClient(ours.conn)
+	rev := must(t, ours, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")}).Header.Revision
+	for i := range furtherPuts {
+		rev = must(t, ours, keys.Put, &pb.PutRequest{Key: fmt.Append(nil, "other", i)}).Header.Revision
+	}
+	flushed(t, servers[2], rev)
+	stops[2]()
+	changeOffline(t, wrong.DataDir, "k", "healthy", "corrupt")
+	wrong.HeartbeatInterval, wrong.ElectionTimeout = 10*time.Millisecond, 100*time.Millisecond // it checks every 6 s
+	servers[2], stops[2] = start(t, wrong)
+	return servers, wrong, stops
+}
+
+func TestMemberWithAWrongValueStops(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for name, c := range map[string]struct {
+		furtherPuts int
+		cause       string
+	}{
+		"when it is applied": {0, "the keys of this member differ from those of"},
+		"later in the store": {400, `the value of the key "k" at revision 2 is not the one that was written`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			servers, wrong, stops := withWrongValue(t, c.furtherPuts, func(c *Config) { c.CompareMembers, c.ElectionTimeout = true, time.Second })
+			check := func(err error) {
+				t.Helper()
+				if err == nil || !strings.Contains(err.Error(), c.cause) || !strings.Contains(hint.Of(err), "muster replace") || report.ReasonIn(report.WithCode(err).Error()) != report.Damaged {
+					t.Fatalf("the member ends with %v", err)
+				}
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			check(servers[2].Wait(ctx))
+			stops[2]()
+			wait.Eventually(t, "another member names it", func() bool {
+				return slices.Equal(servers[0].checker.Differing(), []string{"m2"}) || slices.Equal(servers[1].checker.Differing(), []string{"m2"})
+			})
+			forced := wrong
+			forced.ForceNewCluster = true
+			if _, err := Start(forced); err == nil {
+				t.Fatal("it has formed a new cluster beside the others")
+			}
+			_, err := Start(wrong)
+			check(err)
+			ours := connect(t, servers[0].clients[0].Addr().String())
+			must(t, ours, pb.NewKVClient(ours.conn).Put, &pb.PutRequest{Key: []byte("k")})
+			stops[0]()
+			stops[1]()
+			for _, config := range []Config{forced, wrong} {
+				alone, stop := start(t, config)
+				awaitReady(t, alone)
+				stop()
+			}
+		})
+	}
+}
+
+func TestWrongValueRaisesTheAlarmOfEtcdsCheck(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	servers, _, _ := withWrongValue(t, 400, func(c *Config) { c.CorruptCheckTime, c.ElectionTimeout = time.Second, time.Second })
+	if alarm := awaitAlarm(t, servers[0]); alarm.Alarm != pb.AlarmType_CORRUPT || alarm.MemberID != servers[2].replica.Member() {
+		t.Errorf("the alarm is %v, and the member with the wrong value %d", alarm, servers[2].replica.Member())
+	}
+	if damage := servers[2].condition().Damage; !strings.Contains(damage, `"k"`) {
+		t.Errorf("its condition has the damage %q", damage)
+	}
+}
