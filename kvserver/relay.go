@@ -36,6 +36,7 @@ type slowMembers struct{ *Server }
 func (s slowMembers) Serve(server *grpc.Server) {
 	s.relayed = server
 	relay.RegisterEvents(server, watch.SourceOf(s.replica.Machine()), s.watches)
+	relay.RegisterResults(server, s.replica.Machine())
 	s.serve("requests of slow members", func() error {
 		if err := server.Serve(s.replica.RelayListener()); !errors.Is(err, grpc.ErrServerStopped) {
 			return err

@@ -304,3 +304,37 @@ func TestRelayedResponsesCountInTheBudget(t *testing.T) {
 	cancel()
 	wait.Eventually(t, "the return of the share", unused)
 }
+
+func TestWritesFromBeforeTheVerdictAreAnswered(t *testing.T) {
+	w := newWard(t, func(*kvserver.Config) {})
+	w.write(w.only, 1, 1)
+	resume := w.stall()
+	var put *clientv3.PutResponse
+	var txn, reading *clientv3.TxnResponse
+	var lease *clientv3.LeaseGrantResponse
+	var errs [4]error
+	var answered, late sync.WaitGroup
+	answered.Go(func() { put, errs[0] = w.only.Put(w.ctx, "k", "2") })
+	answered.Go(func() { lease, errs[1] = w.only.Grant(w.ctx, 600) })
+	answered.Go(func() {
+		txn, errs[2] = w.only.Txn(w.ctx).If(clientv3.Compare(clientv3.ModRevision("new"), "=", 0)).Then(clientv3.OpPut("new", "")).Else(clientv3.OpGet("new")).Commit()
+	})
+	late.Go(func() {
+		reading, errs[3] = w.only.Txn(w.ctx).Then(clientv3.OpPut("other", "v"), clientv3.OpGet("other")).Commit()
+	})
+	answered.Wait()
+	resume()
+	late.Wait()
+	w.must(nil, errors.Join(errs[:]...))
+	k, err := w.healthy.Get(w.ctx, "k")
+	if w.must(nil, err); k.Kvs[0].Version != 2 || k.Kvs[0].ModRevision != put.Header.Revision {
+		t.Errorf("the put is answered with revision %d, and the key is %v", put.Header.Revision, k.Kvs[0])
+	}
+	if !txn.Succeeded || len(txn.Responses) != 1 || txn.Responses[0].GetResponsePut() == nil {
+		t.Errorf("the transaction is answered with %v", txn)
+	}
+	if len(reading.Responses) != 2 || len(reading.Responses[1].GetResponseRange().GetKvs()) != 1 {
+		t.Errorf("the transaction with a read is answered with %v", reading)
+	}
+	w.must(w.healthy.KeepAliveOnce(w.ctx, lease.ID))
+}

@@ -312,6 +312,8 @@ func (a *api) propose(ctx context.Context, request *pb.InternalRaftRequest) (any
 	propose := a.replica.Propose
 	if a.exemptFromQuota(request.GetTxn()) {
 		propose = a.compactor.ProposeDespiteNoSpace
+	} else if a.relay != nil {
+		propose = a.relay.Propose
 	}
 	outcome, err := propose(ctx, request)
 	if err == nil {

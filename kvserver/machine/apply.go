@@ -140,6 +140,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 		return nil, fmt.Errorf("apply entries %d to %d: %w", entries[0].Index, s.state.Index, err)
 	}
 	m.state.Store(&s.state)
+	m.receipts.add(s.receipts)
 	switch {
 	case m.observer == nil:
 	case recorded && !s.w.EventsDropped():
@@ -170,9 +171,12 @@ type step struct {
 	wanted   func(id uint64) bool
 	refused  map[int]bool
 	outcomes []Outcome
-	leases   leaseWriter
-	tokens   []TokenChange
-	v2       *v2tree.Writer // nil until a request of version 2 comes
+	receipts []receipt
+	// partial reports that the response to the present request lacks a part, because no caller wants it.
+	partial bool
+	leases  leaseWriter
+	tokens  []TokenChange
+	v2      *v2tree.Writer // nil until a request of version 2 comes
 	counted
 }
 
@@ -236,6 +240,7 @@ func (s *step) request(index uint64, encoded []byte, refused bool) error {
 	}
 	id := r.GetHeader().GetID()
 	want := s.wanted != nil && s.wanted(id)
+	s.partial = false
 	var resp proto.Message
 	var v2 v2tree.Result
 	var err error
@@ -251,6 +256,9 @@ func (s *step) request(index uint64, encoded []byte, refused bool) error {
 		return fmt.Errorf("request %x: %w", id, err)
 	}
 	if !want {
+		if err == nil && resp != nil && !s.partial && hasReceipt(r) {
+			s.receipts = append(s.receipts, receipt{id, index, resp})
+		}
 		return nil
 	}
 	if err != nil {
@@ -282,7 +290,7 @@ func (s *step) dispatch(r *pb.InternalRaftRequest, want bool) (proto.Message, er
 
 func (s *step) keyRequest(r *pb.InternalRaftRequest, who auth.Identity, want bool) (proto.Message, error) {
 	ctx := s.ctx
-	t := txnWriter{w: s.w, leases: &s.leases, want: want, counted: &s.counted}
+	t := txnWriter{w: s.w, leases: &s.leases, want: want, partial: &s.partial, counted: &s.counted}
 	if err := s.admit(r.Put != nil || hasPut(r.Txn)); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,8 @@ type Machine struct {
 	purging sync.Mutex // held by Space.ScrubStep
 	state   atomic.Pointer[state]
 	stores  stores
+
+	receipts receipts
 }
 
 // Open opens the machine in dir, which it makes and locks against other

@@ -228,6 +228,19 @@ func TestOutcomesOnlyWhenWanted(t *testing.T) {
 	want := slices.DeleteFunc(slices.Clone(h.outcomes), func(o Outcome) bool { return !odd(o.ID) })
 	sameOutcomes(t, outcomes, want)
 	sameDump(t, "with half of the responses", dump(t, m), h.dumps[last])
+	receipts := 0
+	for _, o := range h.outcomes {
+		receipt := m.Receipt(o.ID, o.Index-1)
+		if receipt == nil {
+			continue
+		}
+		if receipts++; odd(o.ID) || !proto.Equal(receipt, o.Response) || m.Receipt(o.ID, o.Index) != nil {
+			t.Fatalf("request %d has the receipt %v, and the outcome %v", o.ID, receipt, o)
+		}
+	}
+	if receipts == 0 {
+		t.Error("no request has a receipt")
+	}
 }
 
 // TestCrash takes copies of the directory as a crash would leave it, with more

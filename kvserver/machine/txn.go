@@ -152,10 +152,17 @@ func previousOf(ctx context.Context, view mvcc.View, leases *leaseWriter, p *pb.
 type txnWriter struct {
 	w      *mvcc.Writer
 	leases *leaseWriter
-	// want tells whether somebody waits for the response; without, nothing is
-	// read that is not needed to write.
-	want bool
+	// want reports that a caller waits for the response. Without it, only what the write needs is read,
+	// and partial is set if the response then lacks a part.
+	want    bool
+	partial *bool
 	*counted
+}
+
+// omits reports whether a part of the response is left out: it is costly, or another part is missing already.
+func (t txnWriter) omits(costly bool) bool {
+	*t.partial = *t.partial || costly && !t.want
+	return *t.partial
 }
 
 func (t txnWriter) put(ctx context.Context, p *pb.PutRequest) (*pb.PutResponse, error) {
@@ -178,7 +185,7 @@ func (t txnWriter) putOver(p *pb.PutRequest, previous *mvccpb.KeyValue) (*pb.Put
 		return nil, err
 	}
 	t.puts++
-	if !t.want {
+	if t.omits(p.PrevKv) {
 		return nil, nil
 	}
 	resp := &pb.PutResponse{Header: t.header()}
@@ -191,7 +198,7 @@ func (t txnWriter) putOver(p *pb.PutRequest, previous *mvccpb.KeyValue) (*pb.Put
 func (t txnWriter) deleteRange(ctx context.Context, d *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
 	resp := &pb.DeleteRangeResponse{}
 	var previous func(mvcc.Record)
-	if d.PrevKv && t.want {
+	if d.PrevKv && !t.omits(true) {
 		previous = func(r mvcc.Record) { resp.PrevKvs = append(resp.PrevKvs, r.KeyValue()) }
 	}
 	n, err := t.w.Delete(ctx, d.Key, d.RangeEnd, previous)
@@ -226,11 +233,12 @@ func (t txnWriter) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 // nested transactions stay empty.
 func (t txnWriter) carryOut(ctx context.Context, b *branch) (*pb.TxnResponse, error) {
 	resp := &pb.TxnResponse{Header: &pb.ResponseHeader{}, Succeeded: b.succeeded}
+	omitted := t.omits(len(b.ops) > receiptOps)
 	for i, op := range b.ops {
 		out := &pb.ResponseOp{}
 		switch o := op.GetRequest().(type) {
 		case *pb.RequestOp_RequestRange:
-			if !t.want {
+			if t.omits(true) {
 				continue
 			}
 			r, err := t.w.View().Range(ctx, o.RequestRange)
@@ -251,13 +259,14 @@ func (t txnWriter) carryOut(ctx context.Context, b *branch) (*pb.TxnResponse, er
 			}
 			out.Response = &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: r}
 		case *pb.RequestOp_RequestTxn:
+			omitted = t.omits(true)
 			r, err := t.carryOut(ctx, b.nested[i])
 			if err != nil {
 				return nil, err
 			}
 			out.Response = &pb.ResponseOp_ResponseTxn{ResponseTxn: r}
 		}
-		if t.want {
+		if !omitted {
 			resp.Responses = append(resp.Responses, out)
 		}
 	}

@@ -99,11 +99,16 @@ func (l *leadership) currentSince() (uint64, time.Time) {
 	return l.leader, l.since
 }
 
+// watch returns the leader, and a channel that is closed when it changes.
+func (l *leadership) watch() (uint64, <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leader, l.changed
+}
+
 // changeOr returns when the leader changes, after at most d, or when ctx ends.
 func (l *leadership) changeOr(ctx context.Context, d time.Duration) {
-	l.mu.Lock()
-	changed := l.changed
-	l.mu.Unlock()
+	_, changed := l.watch()
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -119,9 +124,7 @@ func (l *leadership) while(ctx context.Context, leader uint64) (context.Context,
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		for {
-			l.mu.Lock()
-			current, changed := l.leader, l.changed
-			l.mu.Unlock()
+			current, changed := l.watch()
 			if current != leader {
 				cancel()
 				return

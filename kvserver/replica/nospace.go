@@ -37,7 +37,7 @@ func (r *Replica) ProposeDespiteNoSpace(ctx context.Context, request *pb.Interna
 			disarm = append(disarm, noSpaceRequest(pb.AlarmRequest_DEACTIVATE, member))
 			raise = append(raise, noSpaceRequest(pb.AlarmRequest_ACTIVATE, member))
 		}
-		outcome, err = r.submitter.submitBetween(ctx, 0, disarm, request, raise)
+		outcome, err = r.submitter.submitBetween(ctx, 0, disarm, request, raise, asking{})
 	}
 	return outcome, err
 }

@@ -33,8 +33,9 @@ type pacer struct {
 	changed   chan struct{}
 
 	mu              sync.Mutex
-	requests, bytes int // in the queue
-	appended        int // batches that are not committed yet
+	requests, bytes int       // in the queue
+	appended        int       // batches that are not committed yet
+	began           time.Time // when the last of them was taken
 	slow, distant   bool
 	// The next batch waits until it has the expected number of requests, or until the time.
 	expected int
@@ -63,7 +64,10 @@ func (p *pacer) signal() {
 func (p *pacer) completeLocked() bool {
 	full := p.requests >= fullRequests || p.bytes >= fullBytes
 	// Requests in two alternating batches would wait for two slow syncs each.
-	return p.distant || full && !p.slow || p.appended == 0 && p.requests >= p.expected
+	if full && !p.slow && (p.appended == 0 || time.Since(p.began) < slowCommit) {
+		return true
+	}
+	return p.distant || p.appended == 0 && p.requests >= p.expected
 }
 
 // begin waits until the next batch is due, and returns what take returns then. Call end afterwards.
@@ -88,7 +92,7 @@ func (p *pacer) begin(ctx context.Context, take func() []proposal) []proposal {
 		}
 	}
 	p.mu.Lock()
-	p.appended++
+	p.appended, p.began = p.appended+1, time.Now()
 	p.mu.Unlock()
 	return take()
 }

@@ -221,6 +221,10 @@ func (p *proposer) rejectForwarded() {
 
 // append puts the batch into this member's raft log.
 func (p *proposer) append(ctx context.Context, batch []proposal) {
+	if p.leadership.current() != p.self { // the batch has waited for the pacer
+		p.notAppended(ctx, batch)
+		return
+	}
 	term := p.raft().CurrentTerm()
 	batch = keepTerm(batch, term)
 	if len(batch) == 0 {
@@ -237,7 +241,7 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	}
 	began := time.Now()
 	future := p.raft().ApplyLog(entryFor(term, payload), 0)
-	err := await(ctx, future)
+	err := p.awaitCommit(ctx, future)
 	switch {
 	case err == nil:
 		p.pacer.committed(len(batch), time.Since(began))
@@ -250,6 +254,29 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	default:
 		// Lost leadership with the entry in the log: it may yet commit.
 		settle(batch, unknownOutcome{term, true, err})
+	}
+}
+
+// awaitCommit also ends soon after this member has lost its leadership. raft does not notice that while it waits
+// for the disk, and the next requests must go to the new leader.
+func (p *proposer) awaitCommit(ctx context.Context, future raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- future.Error() }()
+	for {
+		var deposed <-chan time.Time
+		leader, changed := p.leadership.watch()
+		if leader != p.self && leader != 0 {
+			deposed = time.After(idleRetry)
+		}
+		select {
+		case err := <-done:
+			return err
+		case <-changed:
+		case <-deposed:
+			return raft.ErrLeadershipLost
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 

@@ -5,6 +5,9 @@ import (
 	"net"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
 	"muster/kvserver/peerport"
 	"muster/kvserver/replica/internal/transport"
 )
@@ -40,4 +43,13 @@ func (r *Replica) RelayListener() net.Listener { return r.port.Listener(peerport
 // interrupt is closed.
 func (r *Replica) LinearizeUnless(ctx context.Context, interrupt <-chan struct{}) error {
 	return r.whenReady(ctx, func(ctx context.Context, index uint64) error { return r.progress.waitUnless(ctx, index, interrupt) })
+}
+
+// Ask fills in the response from the receipt of another member; see machine.Machine.Receipt. It returns false without one.
+type Ask func(ctx context.Context, id, after uint64, response proto.Message) bool
+
+// ProposeAsking is Propose. Once from is closed, it also accepts the response that ask gets. The own store
+// may then lack the write, and the outcome has no index.
+func (r *Replica) ProposeAsking(ctx context.Context, request *pb.InternalRaftRequest, from <-chan struct{}, ask Ask) (Outcome, error) {
+	return r.submitBetween(ctx, 0, nil, request, nil, asking{from, ask})
 }

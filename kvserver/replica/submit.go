@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/etcd/pkg/v3/idutil"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/machine"
 )
 
 // submitter sends the requests of this member's clients through the raft log.
@@ -22,12 +24,12 @@ type submitter struct {
 // submit returns the outcome of a request once it is applied here. onlyTerm is
 // as in proposal.
 func (s *submitter) submit(ctx context.Context, onlyTerm uint64, request *pb.InternalRaftRequest) (Outcome, error) {
-	return s.submitBetween(ctx, onlyTerm, nil, request, nil)
+	return s.submitBetween(ctx, onlyTerm, nil, request, nil, asking{})
 }
 
 // submitBetween is submit with requests that are queued directly before and after the request. Their
 // outcomes are not reported.
-func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before []*pb.InternalRaftRequest, request *pb.InternalRaftRequest, after []*pb.InternalRaftRequest) (_ Outcome, err error) {
+func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before []*pb.InternalRaftRequest, request *pb.InternalRaftRequest, after []*pb.InternalRaftRequest, other asking) (_ Outcome, err error) {
 	s.config.Metrics.ProposalsPending.Inc()
 	defer func() {
 		s.config.Metrics.ProposalsPending.Dec()
@@ -61,14 +63,22 @@ func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before [
 			s.waiters.reject(id)
 		}
 	}
+	var applied <-chan Outcome
+	appliedBefore, _ := s.machine.Applied()
 	for {
-		applied := s.waiters.register(id)
-		if err := s.proposer.add(items...); err != nil {
-			return Outcome{}, err
+		if applied == nil {
+			applied = s.waiters.register(id)
+			if err := s.proposer.add(items...); err != nil {
+				return Outcome{}, err
+			}
 		}
 		select {
+		case <-other.from:
+			other.from = nil
+			defer s.askAnother(other.ask, request, appliedBefore)()
 		case outcome := <-applied:
 			if errors.Is(outcome.Err, errLost) {
+				applied = nil
 				continue
 			}
 			if errors.Is(outcome.Err, ErrNotLeading) {
@@ -82,6 +92,25 @@ func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before [
 			return Outcome{}, ErrStopped
 		}
 	}
+}
+
+// asking says from when on, and how, another member is asked for a response.
+type asking struct {
+	from <-chan struct{}
+	ask  Ask
+}
+
+// askAnother gives the waiter of a request the response of another member, unless stop is called first.
+func (s *submitter) askAnother(ask Ask, request *pb.InternalRaftRequest, after uint64) (stop func()) {
+	ctx, stop := context.WithCancel(s.ctx)
+	if id, response := request.GetHeader().GetID(), machine.NewReceipt(request); response != nil {
+		go func() {
+			if ask(ctx, id, after, response) {
+				s.waiters.deliver([]Outcome{{ID: id, Response: response}})
+			}
+		}()
+	}
+	return stop
 }
 
 // announcer publishes the name and the client URLs of this member.

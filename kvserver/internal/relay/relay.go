@@ -11,12 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/machine"
+	"muster/kvserver/replica"
 )
 
 const (
@@ -31,6 +34,7 @@ type Member interface {
 	Healthy() []uint64
 	DialRelay(ctx context.Context, member uint64) (net.Conn, error)
 	LinearizeUnless(ctx context.Context, interrupt <-chan struct{}) error
+	ProposeAsking(ctx context.Context, request *pb.InternalRaftRequest, from <-chan struct{}, ask replica.Ask) (machine.Outcome, error)
 }
 
 // Relay chooses the member that answers. Route, Seen and Close also work on a nil Relay, which never relays.
@@ -38,6 +42,7 @@ type Relay struct {
 	member    Member
 	responses *budget.Budget
 	count     func()
+	ask       replica.Ask // askResult, bound once
 	route     atomic.Pointer[Route]
 	seen      atomic.Int64
 	conns     map[uint64]*grpc.ClientConn // belongs to Run
@@ -55,6 +60,7 @@ type Route struct {
 // New returns a relay that calls count for each relayed request. responses may be nil.
 func New(member Member, responses *budget.Budget, count func()) *Relay {
 	r := &Relay{member: member, responses: responses, count: count, conns: map[uint64]*grpc.ClientConn{}}
+	r.ask = r.askResult
 	r.route.Store(r.newRoute(0))
 	return r
 }
@@ -90,11 +96,15 @@ func (t *Route) While(ctx context.Context) (context.Context, context.CancelFunc)
 
 // Linearize is that of the replica, and times out at once when the member begins to relay.
 func (r *Relay) Linearize(ctx context.Context) error {
-	var begins <-chan struct{}
+	return r.member.LinearizeUnless(ctx, r.begins())
+}
+
+// begins is closed when the member begins to relay. It is nil if it does so already.
+func (r *Relay) begins() <-chan struct{} {
 	if route := r.Route(); !route.Relays() {
-		begins = route.current.Done()
+		return route.current.Done()
 	}
-	return r.member.LinearizeUnless(ctx, begins)
+	return nil
 }
 
 // Seen returns the highest revision that clients have got from another member through this one.

@@ -1,0 +1,58 @@
+package relay
+
+import (
+	"context"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/internal/relay/relaypb"
+	"muster/kvserver/machine"
+)
+
+const resultMethod = "/muster.Results/Result"
+
+// Propose is that of the replica. If the member begins to relay before it has applied the write, it also
+// asks the healthy member for the response. The write itself is not sent again.
+func (r *Relay) Propose(ctx context.Context, request *pb.InternalRaftRequest) (machine.Outcome, error) {
+	return r.member.ProposeAsking(ctx, request, r.begins(), r.ask)
+}
+
+// askResult fills in the response, and returns false if ctx ends first.
+func (r *Relay) askResult(ctx context.Context, id, after uint64, response proto.Message) bool {
+	for pause := checkInterval / 2; ; pause = min(2*pause, time.Second) {
+		if route := r.Route(); route.Relays() && route.conn.Invoke(ctx, resultMethod, &relaypb.ResultRequest{Id: id, After: after}, response) == nil {
+			raise(&r.seen, response.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision())
+			return true
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// RegisterResults adds the method that answers with a receipt of the store to the server for members.
+func RegisterResults(server grpc.ServiceRegistrar, store *machine.Machine) {
+	server.RegisterService(&grpc.ServiceDesc{
+		ServiceName: "muster.Results",
+		Methods: []grpc.MethodDesc{{
+			MethodName: "Result",
+			Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // gRPC's order
+				request := &relaypb.ResultRequest{}
+				if err := decode(request); err != nil {
+					return nil, err
+				}
+				if response := store.Receipt(request.GetId(), request.GetAfter()); response != nil {
+					return response, nil
+				}
+				return nil, status.Error(codes.NotFound, "this member has no receipt of the write")
+			},
+		}},
+	}, nil)
+}
