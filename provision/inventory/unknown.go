@@ -45,7 +45,7 @@ func unknownKey(field, key string, known map[string]int) (text, hint string) {
 	switch {
 	case isPassword(key):
 		return "an inventory must not contain a password",
-			"remove it, and use a key (identityFile or ssh-agent) and sudo without a password"
+			"remove it, and use a key (identityFile or ssh-agent); muster asks for the password of sudo"
 	case key == "<<":
 		return "merge keys are not supported", "write shared settings once, under ssh or server at the top"
 	}

@@ -35,7 +35,7 @@ func Warnings(h *engine.Host) {
 func Privilege(e *Exam) error {
 	if p := e.Remote.Privilege(); p.Problem != "" {
 		e.Problem(fmt.Sprintf("%s cannot become root without a password (%s)", p.User, p.Problem),
-			fmt.Sprintf("give muster the password of sudo, on a terminal or by a program in MUSTER_SUDO_ASKPASS; or allow it: echo '%s ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/muster, or log in as root", p.User))
+			fmt.Sprintf("give muster the right password of sudo, on a terminal or by a program in MUSTER_SUDO_ASKPASS; or allow it: echo '%s ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/muster, or log in as root", p.User))
 	}
 	return nil
 }

@@ -53,9 +53,11 @@ func (p Path) Fix() string {
 	case NoSuchName, NameForLoopback:
 		return fmt.Sprintf("give %s the address of %s in DNS, or in /etc/hosts of every machine (musterd uses no other source, such as mDNS), or set internalAddress to an IP address", name, p.To)
 	case LargePacketsLost:
-		return "give the interfaces the smallest MTU of the path between the hosts; ping -M do -s SIZE " + name + " finds it, less 28 bytes"
+		return "give the interfaces the smallest MTU of the path between the hosts: 28 more (48 with IPv6) than the largest SIZE that passes with ping -M do -s SIZE " + name
 	case WrongMachine:
 		return "correct internalAddress of " + p.To + " in the inventory, or what leads there: DNS, /etc/hosts or a rule for NAT"
+	case Refused:
+		return OpenPort(p.To, p.Address) + "; `ip route get` on the machine that connects shows whether it has a route"
 	}
 	return OpenPort(p.To, p.Address)
 }
