@@ -33,7 +33,7 @@ func (b *Builder) leases() *leaseWriter {
 func NewBuilder(dir string, opts Options) (*Builder, error) {
 	store, err := mvcc.Open(dir, mvcc.Options{
 		Logger: opts.Logger, OnFatal: opts.OnFatal, FS: opts.FS,
-		CacheBytes: opts.CacheBytes, MemTableBytes: opts.MemTableBytes,
+		CacheBytes: opts.CacheBytes, MemTableBytes: opts.MemTableBytes, Loading: true,
 	})
 	if err != nil {
 		return nil, err

@@ -114,7 +114,7 @@ func dump(t *testing.T, m *Machine) []string {
 	var inUse int64
 	for valid := it.First(); valid; valid = it.Next() {
 		switch key := string(it.Key()); {
-		case key == "mscrub", key == "mwritten", key == "mremoved":
+		case key[0] == 'l', key == "mscrub", key == "mwritten", key == "mremoved":
 			continue // how it came to this
 		case key[0] == 'k', key[0] == 'r', strings.HasPrefix(key, leasePrefix), strings.HasPrefix(key, attachedPrefix):
 			inUse += int64(len(it.Key()) + len(it.Value()))

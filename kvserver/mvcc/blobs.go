@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,7 @@ const (
 
 // blobs decides how Pebble's blob files are written and rewritten.
 type blobs struct {
+	loading    bool // see Options.Loading
 	reclaiming atomic.Int32
 	rewrites   atomic.Uint64 // that have ended
 }
@@ -34,6 +36,9 @@ func (b *blobs) policy() pebble.ValueSeparationPolicy {
 		Enabled: true, MinimumSize: blobValue, MaxBlobReferenceDepth: blobDepth, TargetGarbageRatio: usualGarbage,
 		// No file is too young, even after the clock was set back.
 		RewriteMinimumAge: -100 * 365 * 24 * time.Hour,
+	}
+	if b.loading {
+		policy.MaxBlobReferenceDepth = math.MaxInt32
 	}
 	if b.reclaiming.Load() > 0 {
 		policy.TargetGarbageRatio = reclaimedGarbage

@@ -21,6 +21,7 @@ type files struct {
 
 func newFiles(dir string, opts Options) *files {
 	f := &files{damage: damage{dir, opts.OnFatal}}
+	f.blobs.loading = opts.Loading
 	f.check.fs, f.check.damage, f.check.stuck = cmp.Or(opts.FS, vfs.Default), &f.damage, make(chan struct{})
 	return f
 }
@@ -72,5 +73,8 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 	}
 	// A flush writes the blob files, and the read of one value decompresses its whole block.
 	o.Levels[0].BlockSize = 4 << 10
+	if opts.Loading {
+		o.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
+	}
 	return o
 }

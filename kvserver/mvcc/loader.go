@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// loadBatchBytes is about how much a Loader keeps in memory.
-const loadBatchBytes = 4 << 20
+// loadBatchBytes is so small that Pebble lets the Loader use the memory of its batch again.
+const loadBatchBytes = 256 << 10
 
 // Loader fills a new store with existing changes.
 type Loader struct {

@@ -40,6 +40,9 @@ type Options struct {
 	MemTableBytes uint64
 	// StepBytes is how much a Writer may write; 0 is as much as Pebble can take.
 	StepBytes int
+	// Loading is for a store that a Loader fills. Large values are written once and without
+	// compression, which would take most of the time.
+	Loading bool
 	// MustExist refuses to make a new store.
 	MustExist bool
 	// ReadOnly opens an existing store without changing it.
