@@ -56,7 +56,7 @@ func flagBlock(usages string) string {
 // varies matches what differs between demos.
 var varies = regexp.MustCompile(`[0-9a-f]{16}|https://\S+|\b(leader|follower)\b|[0-9][0-9.-]*| +`)
 
-// readmeShows compares the output of the demo in README.md with that of a run.
+// readmeShows compares the output of the demo in README.md with that of a run, or writes it with -update.
 func readmeShows(t *testing.T, story string) {
 	t.Helper()
 	readme, err := os.ReadFile("../../README.md")
@@ -67,6 +67,14 @@ func readmeShows(t *testing.T, story string) {
 	sample, _, _ = strings.Cut(sample, "\n\n## ")
 	if !found || sample == "" {
 		t.Fatal("README.md shows no demo")
+	}
+	if *update {
+		shown := regexp.MustCompile(`(?sm)^NAME .*?^get greeting [^\n]*`).FindString(story)
+		shown = regexp.MustCompile(`(?m)^.`).ReplaceAllString(shown, "    $0")
+		if err := os.WriteFile("../../README.md", []byte(strings.Replace(string(readme), sample, shown, 1)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
 	}
 	shape := func(text string) string { return varies.ReplaceAllString(text, "~") }
 	if want := strings.ReplaceAll("\n"+sample, "\n    ", "\n"); !strings.Contains(shape(story), shape(want)) {
