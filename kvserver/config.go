@@ -116,7 +116,7 @@ type Config struct {
 	// A member that is much slower than a quorum of the others gives up leadership with
 	// HandOverWhenSlow, and answers its clients through a healthy member with RedirectWhenSlow.
 	HandOverWhenSlow, RedirectWhenSlow bool
-	// CompareMembers compares the keys with those of the other members every minute, and stops this member if its own are wrong.
+	// CompareMembers compares the keys with those of the other members every CompactHashCheckTime, and stops this member if its own are wrong.
 	CompareMembers bool
 	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
 	// Earlier releases refuse the data directory until the member has started without it.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -26,7 +25,7 @@ func (s *Server) findWrongData(ctx context.Context, service *comparison.Service)
 	store := s.replica.Machine()
 	s.checker = comparison.New(comparison.Config{
 		Self: s.replica.Member(), Store: store.History(), Members: store.Members, Conn: s.replica.MemberConn,
-		Interval: min(time.Minute, 60*s.config.ElectionTimeout), Patience: 2 * s.config.ElectionTimeout,
+		Interval: s.config.CompactHashCheckTime, Patience: 2 * s.config.ElectionTimeout,
 		OnDamage: s.alarmOfDamage, Logger: s.config.Logger,
 	})
 	service.Answer(s.checker)

@@ -36,7 +36,7 @@ func withWrongValue(t *testing.T, furtherPuts int, set func(*Config)) (servers [
 	flushed(t, servers[2], rev)
 	stops[2]()
 	changeOffline(t, wrong.DataDir, "k", "healthy", "corrupt")
-	wrong.HeartbeatInterval, wrong.ElectionTimeout = 10*time.Millisecond, 100*time.Millisecond // it checks every 6 s
+	wrong.CompactHashCheckTime = 100 * time.Millisecond
 	servers[2], stops[2] = start(t, wrong)
 	return servers, wrong, stops
 }
@@ -53,7 +53,7 @@ func TestMemberWithAWrongValueStops(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			servers, wrong, stops := withWrongValue(t, c.furtherPuts, func(c *Config) { c.CompareMembers, c.ElectionTimeout = true, time.Second })
+			servers, wrong, stops := withWrongValue(t, c.furtherPuts, func(c *Config) { c.CompareMembers = true })
 			check := func(err error) {
 				t.Helper()
 				if err == nil || !strings.Contains(err.Error(), c.cause) || !strings.Contains(hint.Of(err), "muster replace") || report.ReasonIn(report.WithCode(err).Error()) != report.Damaged {
@@ -90,7 +90,7 @@ func TestMemberWithAWrongValueStops(t *testing.T) {
 func TestWrongValueRaisesTheAlarmOfEtcdsCheck(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	servers, _, _ := withWrongValue(t, 400, func(c *Config) { c.CorruptCheckTime, c.ElectionTimeout = time.Second, time.Second })
+	servers, _, _ := withWrongValue(t, 400, func(c *Config) { c.CorruptCheckTime = time.Second })
 	if alarm := awaitAlarm(t, servers[0]); alarm.Alarm != pb.AlarmType_CORRUPT || alarm.MemberID != servers[2].replica.Member() {
 		t.Errorf("the alarm is %v, and the member with the wrong value %d", alarm, servers[2].replica.Member())
 	}

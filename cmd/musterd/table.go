@@ -225,7 +225,7 @@ func (o *options) featureRows() []row {
 	c := &o.config
 	return []row{
 		{name: "corrupt-check-time", old: []string{"experimental-corrupt-check-time"}, value: span{&c.CorruptCheckTime}, usage: "Interval between data corruption checks across the members; 0 disables them."},
-		{name: "compact-hash-check-time", old: []string{"experimental-compact-hash-check-time"}, value: span{&c.CompactHashCheckTime}, usage: "Interval between checks of the compaction hashes by the leader."},
+		{name: "compact-hash-check-time", old: []string{"experimental-compact-hash-check-time"}, value: span{&c.CompactHashCheckTime}, usage: "Interval between checks of the compaction hashes by the leader, and of --compare-members."},
 		{name: "compaction-batch-limit", old: []string{"experimental-compaction-batch-limit"}, value: number[int]{new(1000)}, usage: "Maximum number of revisions removed in one step of a compaction.", noEffect: "old revisions are removed in the background in small steps"},
 		{name: "watch-progress-notify-interval", old: []string{"experimental-watch-progress-notify-interval"}, value: span{&c.WatchProgressNotifyInterval}, usage: "Interval between progress notifications of an idle watch."},
 		{name: "warning-apply-duration", old: []string{"experimental-warning-apply-duration"}, value: span{&c.WarningApplyDuration}, usage: "Log a warning for batches of requests that take longer to apply."},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -93,7 +94,7 @@ func (s *stage) happened(member, what string) {
 
 func (s *stage) exited(member, why string, unexplained bool) {
 	s.happened(member, "exited by itself: "+why)
-	if unexplained {
+	if unexplained || strings.Contains(why, "check of the data failed") { // no fault changes a value
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.exits[member+": "+why]++

@@ -63,6 +63,7 @@ func (m *Member) arguments() []string {
 		"--listen-client-urls", clients, "--advertise-client-urls", clients,
 		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", m.peerURL,
 		"--initial-cluster", m.initial, "--initial-cluster-state", state, "--initial-cluster-token", m.cluster.options.Token,
+		"--compact-hash-check-time", "500ms", // members compare their keys during every fault
 	}, m.flags...)
 }
 
