@@ -177,7 +177,7 @@ func list(dir string) listing {
 
 func (l listing) removeNew() error {
 	missing, now := errors.Is(l.err, fs.ErrNotExist), list(l.dir)
-	if l.err != nil && !missing || now.err != nil {
+	if known := l.err == nil || missing; !known || len(now.names) == 0 {
 		return nil
 	}
 	for _, name := range now.names {

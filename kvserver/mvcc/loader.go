@@ -19,7 +19,7 @@ type Loader struct {
 	last  Revision
 	bytes int64
 	// leased has the keys of which a version has a lease.
-	leased  filterPart
+	leased  *filterPart
 	seed    maphash.Seed
 	scratch [hashedRevisionLen]byte
 }
@@ -30,7 +30,7 @@ func (s *Store) NewLoader() (*Loader, error) {
 	if head := s.Head(); head != (Head{Current: 1, Compacted: noRevision}) {
 		return nil, fmt.Errorf("fill the store: it is not empty, it is at revision %d", head.Current)
 	}
-	return &Loader{store: s, batch: s.db.NewBatch(), leased: make(filterPart, filterWords), seed: maphash.MakeSeed()}, nil
+	return &Loader{store: s, batch: s.db.NewBatch(), leased: new(make(filterPart, filterWords)), seed: maphash.MakeSeed()}, nil
 }
 
 // Add adds a change. Changes must be added in order, and only changes that a
