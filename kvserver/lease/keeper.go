@@ -14,6 +14,7 @@ package lease
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math"
@@ -35,6 +36,9 @@ var (
 	ErrNotLeader = errors.New("this member is not the leader, and only the leader tracks lease expiry")
 	// ErrNotFound is returned for a lease that does not exist.
 	ErrNotFound = machine.ErrLeaseNotFound
+	// errExpiring lets a renewal be asked again until the expired lease is revoked. A new leader would
+	// give it its TTL again, so no client may hear of its end before.
+	errExpiring = fmt.Errorf("the lease has expired, and is not revoked yet: %w", ErrNotLeader)
 )
 
 const (
@@ -329,11 +333,13 @@ func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error)
 	k.mu.Lock()
 	lease, ok := k.leases[id]
 	now := k.config.Now()
-	// An expired lease may already be in the process of being revoked; it cannot be
-	// renewed.
-	if !ok || !lease.expiry.After(now) {
+	if !ok {
 		k.mu.Unlock()
 		return machine.Lease{}, ErrNotFound
+	}
+	if !lease.expiry.After(now) {
+		k.mu.Unlock()
+		return machine.Lease{}, errExpiring
 	}
 	renewed, checkpointing := lease.Lease, lease.checkpointing
 	lease.expiry = now.Add(seconds(renewed.TTL))

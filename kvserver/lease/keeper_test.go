@@ -219,8 +219,12 @@ func TestRenewGivesTheWholeTTL(t *testing.T) {
 		t.Errorf("left %v, %v, want 1s", left, err)
 	}
 	w.pass(time.Second)
+	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotLeader) {
+		t.Errorf("the renewal of an expired lease that a new leader would keep ends with %v", err)
+	}
+	beat(t, k)
 	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotFound) {
-		t.Errorf("an expired lease is renewed: %v", err)
+		t.Errorf("the renewal of a revoked lease ends with %v", err)
 	}
 	if _, err := k.renewHere(t.Context(), 7); !errors.Is(err, ErrNotFound) {
 		t.Errorf("an unknown lease: %v", err)
