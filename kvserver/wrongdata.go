@@ -65,7 +65,7 @@ func (s *Server) alarmOfDamage(ctx context.Context) {
 }
 
 func (c *Config) wrongData(cause string) error {
-	return hint.Add(report.Damaged.Wrap(fmt.Errorf("%s; the data stays in %s", cause, c.DataDir)),
+	return hint.Add(report.Damaged.Wrap(fmt.Errorf("%s, and the data stays in %s", cause, c.DataDir)),
 		"replace this member: run `muster replace HOST`, or run `etcdctl member remove` and `etcdctl member add` and start it with an empty data directory")
 }
 
