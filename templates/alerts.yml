@@ -46,7 +46,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The data of {{ or $labels.member "a member" }} in cluster {{ $labels.cluster }} is wrong
-          description: Run muster status{{ with $labels.member }}, and then muster replace {{ . }}{{ end }}.
+          description: Run muster status{{ with $labels.member }}, and then muster replace {{ . }} --cluster {{ $labels.cluster }} if status advises it{{ end }}.
           runbook_url: docs/runbook.md#musterwrongdata
       - alert: MusterHistoriesDiffer
         expr: max by (cluster) (muster_history_conflicts{job=~"muster-.+"}) > 0

@@ -33,8 +33,8 @@ type Condition struct {
 	LeaderChanges []time.Time `json:"leaderChanges,omitempty"`
 	// SlowPeriods are the latest 100 of the last day, oldest first.
 	SlowPeriods []SlowPeriod `json:"slowPeriods,omitempty"`
-	// Verified is the end of the last pass that has read all values, also from before Started. Damage is
-	// what the present pass has found. Both are missing if there is none, and before release 0.6.0.
+	// Verified is the end of the last pass that has read all values, also from before Started. Damage names
+	// the wrong value at which the running pass has stopped. Releases before 0.6.0 send neither field.
 	Verified time.Time `json:"verified,omitzero"`
 	Damage   string    `json:"damage,omitempty"`
 	// BackupError says in one line why the leader's last attempt to write the continuous backup has

@@ -182,7 +182,7 @@ tests:
           - exp_labels: {severity: critical, cluster: prod, member: c}
             exp_annotations:
               summary: The data of c in cluster prod is wrong
-              description: Run muster status, and then muster replace c.
+              description: Run muster status, and then muster replace c --cluster prod if status advises it.
               runbook_url: docs/runbook.md#musterwrongdata
           - exp_labels: {severity: critical, cluster: test}
             exp_annotations:
