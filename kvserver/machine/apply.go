@@ -139,8 +139,8 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	if err := g.store.Commit(s.w); err != nil {
 		return nil, fmt.Errorf("apply entries %d to %d: %w", entries[0].Index, s.state.Index, err)
 	}
-	m.state.Store(&s.state)
-	m.receipts.add(s.receipts)
+	before := m.state.Swap(&s.state)
+	m.receipts.add(before.Index, s.state.Position, s.receipts)
 	switch {
 	case m.observer == nil:
 	case recorded && !s.w.EventsDropped():
@@ -255,16 +255,16 @@ func (s *step) request(index uint64, encoded []byte, refused bool) error {
 	if err != nil && !isRequestError(err) {
 		return fmt.Errorf("request %x: %w", id, err)
 	}
-	if !want {
-		if err == nil && resp != nil && !s.partial && hasReceipt(r) {
-			s.receipts = append(s.receipts, receipt{id, index, resp})
-		}
-		return nil
-	}
 	if err != nil {
 		resp = nil
 	}
-	s.outcomes = append(s.outcomes, Outcome{ID: id, Index: index, Response: resp, V2: v2, Err: err})
+	kept := receipt{id: id, index: index}
+	if want {
+		s.outcomes = append(s.outcomes, Outcome{ID: id, Index: index, Response: resp, V2: v2, Err: err})
+	} else if !s.partial && hasReceipt(r) {
+		kept.response = resp
+	}
+	s.receipts = append(s.receipts, kept)
 	return nil
 }
 

@@ -14,7 +14,7 @@ const (
 	receiptOps = 4
 )
 
-// receipt is the response to a request that no caller of this member has waited for.
+// receipt records an applied request. It has a response only if no caller of this member has waited for it.
 type receipt struct {
 	id, index uint64
 	response  proto.Message
@@ -24,31 +24,47 @@ type receipts struct {
 	mu   sync.Mutex
 	ring []receipt
 	next int
+	// The ring has every request of the entries after since, up to the entry last, which is of that term.
+	since, last, term uint64
 }
 
-func (r *receipts) add(applied []receipt) {
+// add records the requests of the entries after an index, up to a position.
+func (r *receipts) add(after uint64, upTo Position, applied []receipt) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if after != r.last { // after a start or a snapshot
+		r.since = after
+	}
+	r.last, r.term = upTo.Index, upTo.Term
 	for _, each := range applied {
 		if len(r.ring) < keptReceipts {
 			r.ring = append(r.ring, each)
 			continue
 		}
+		r.since = max(r.since, r.ring[r.next].index)
 		r.ring[r.next], r.next = each, (r.next+1)%keptReceipts
 	}
 }
 
-// Receipt returns the response to one of the last writes of other members, if it is in an entry after an
-// index. It is nil for a write that has failed, or whose response is large or needs a read. The caller must not change it.
-func (m *Machine) Receipt(id, after uint64) proto.Message {
-	m.receipts.mu.Lock()
-	defer m.receipts.mu.Unlock()
-	for _, each := range m.receipts.ring {
+func (r *receipts) find(id, after uint64) (response proto.Message, absentBefore uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, each := range r.ring {
 		if each.id == id && each.index > after {
-			return each.response
+			return each.response, 0
 		}
 	}
-	return nil
+	if after < r.since {
+		return nil, 0
+	}
+	return nil, r.term
+}
+
+// Receipt looks for one of the last writes of other members in the entries after an index. The response is nil for
+// a write that has failed, or whose response is large or needs a read. The caller must not change it.
+// The write is certainly in no committed entry of a term before absentBefore.
+func (m *Machine) Receipt(id, after uint64) (response proto.Message, absentBefore uint64) {
+	return m.receipts.find(id, after)
 }
 
 // NewReceipt returns an empty response for the kinds of requests that get a receipt, and otherwise nil.

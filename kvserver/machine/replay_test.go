@@ -230,11 +230,15 @@ func TestOutcomesOnlyWhenWanted(t *testing.T) {
 	sameDump(t, "with half of the responses", dump(t, m), h.dumps[last])
 	receipts := 0
 	for _, o := range h.outcomes {
-		receipt := m.Receipt(o.ID, o.Index-1)
+		receipt, absentBefore := m.Receipt(o.ID, o.Index-1)
+		if absentBefore != 0 {
+			t.Fatalf("request %d has the outcome %v, and counts as absent", o.ID, o)
+		}
 		if receipt == nil {
 			continue
 		}
-		if receipts++; odd(o.ID) || !proto.Equal(receipt, o.Response) || m.Receipt(o.ID, o.Index) != nil {
+		later, _ := m.Receipt(o.ID, o.Index)
+		if receipts++; odd(o.ID) || !proto.Equal(receipt, o.Response) || later != nil {
 			t.Fatalf("request %d has the receipt %v, and the outcome %v", o.ID, receipt, o)
 		}
 	}

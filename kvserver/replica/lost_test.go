@@ -3,8 +3,12 @@ package replica
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
+	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/machine"
@@ -55,6 +59,44 @@ func TestLostRequestIsProposedAgain(t *testing.T) {
 			c.expectVersion("k", 1)
 		})
 	}
+}
+
+// The former leader applies nothing, so only another member can know that its request is lost.
+func TestAnotherMemberProvesTheLoss(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	old, other := c.leader(), c.follower()
+	resumed, now := make(chan struct{}), make(chan struct{})
+	close(now)
+	resume := sync.OnceFunc(func() { close(resumed) })
+	defer resume()
+	c.members[old].Machine().History().ObserveLazily(func(int64, []*mvccpb.Event) { <-resumed })
+	c.put(other, "first", "v")
+	wait.Eventually(t, "the long apply", c.members[old].progress.inLongApply)
+	c.cutOffFrom(old)
+	ask := func(ctx context.Context, id, after uint64, _ proto.Message, absentBefore func(uint64)) bool {
+		for ; ctx.Err() == nil; <-time.After(idleRetry) {
+			response, term := c.members[other].Machine().Receipt(id, after)
+			if absentBefore(term); response != nil {
+				return true
+			}
+		}
+		return false
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		outcome, err := c.members[old].ProposeAsking(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("k")}}, now, ask)
+		done <- errors.Join(err, outcome.Err)
+	}()
+	wait.Eventually(t, "another leader", func() bool { return c.leader() != old })
+	c.heal()
+	if err := <-done; err != nil {
+		t.Errorf("the client heard %v", err)
+	}
+	resume()
+	c.expectVersion("k", 1)
 }
 
 // The member of the client meets its request in no entry, and then applies a later term.

@@ -46,7 +46,8 @@ func (r *Replica) LinearizeUnless(ctx context.Context, interrupt <-chan struct{}
 }
 
 // Ask fills in the response from the receipt of another member; see machine.Machine.Receipt. It returns false without one.
-type Ask func(ctx context.Context, id, after uint64, response proto.Message) bool
+// Meanwhile it calls absentBefore with each term that the other member has reached without meeting the write.
+type Ask func(ctx context.Context, id, after uint64, response proto.Message, absentBefore func(term uint64)) bool
 
 // ProposeAsking is Propose. Once from is closed, it also accepts the response that ask gets. The own store
 // may then lack the write, and the outcome has no index.

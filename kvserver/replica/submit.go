@@ -105,7 +105,7 @@ func (s *submitter) askAnother(ask Ask, request *pb.InternalRaftRequest, after u
 	ctx, stop := context.WithCancel(s.ctx)
 	if id, response := request.GetHeader().GetID(), machine.NewReceipt(request); response != nil {
 		go func() {
-			if ask(ctx, id, after, response) {
+			if ask(ctx, id, after, response, func(term uint64) { s.waiters.absentBefore(id, term) }) {
 				s.waiters.deliver([]Outcome{{ID: id, Response: response}})
 			}
 		}()

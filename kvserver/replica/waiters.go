@@ -89,6 +89,15 @@ func (w *waiters) markUnknown(id uint64, sent unknownOutcome) {
 	w.resolveLocked(id, sent)
 }
 
+// absentBefore records that another member has applied all terms before this one without meeting a request.
+func (w *waiters) absentBefore(id, term uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if sent := w.unknown[id]; sent.bound && sent.term < term {
+		w.deliverLocked(Outcome{ID: id, Err: errLost})
+	}
+}
+
 // skipped records that a snapshot has replaced entries, whose requests get no outcome. Call it after the
 // installation, and before the next entry is applied.
 func (w *waiters) skipped() {

@@ -26,6 +26,10 @@ func TestDoubtEndsWithTheNextTerm(t *testing.T) {
 			w.deliver([]Outcome{{ID: 1}})
 			w.applied(3)
 		}, nil, true},
+		{"another member is in the next term", func(w *waiters) { w.markUnknown(1, bound); w.absentBefore(1, 3) }, errLost, true},
+		{"another member is in the same term", func(w *waiters) { w.markUnknown(1, bound); w.absentBefore(1, 2) }, nil, false},
+		{"another member, and no promise", func(w *waiters) { w.markUnknown(1, unbound); w.absentBefore(1, 3) }, nil, false},
+		{"another member, and still queued", func(w *waiters) { w.absentBefore(1, 3) }, nil, false},
 		{"an older entry is applied", func(w *waiters) { w.markUnknown(1, bound); w.applied(1) }, nil, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

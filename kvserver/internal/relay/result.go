@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"muster/kvserver/internal/relay/relaypb"
 	"muster/kvserver/machine"
@@ -17,17 +19,25 @@ import (
 const resultMethod = "/muster.Results/Result"
 
 // Propose is that of the replica. If the member begins to relay before it has applied the write, it also
-// asks the healthy member for the response. The write itself is not sent again.
+// asks the healthy member for the response. The write is sent again only if that member proves its loss.
 func (r *Relay) Propose(ctx context.Context, request *pb.InternalRaftRequest) (machine.Outcome, error) {
 	return r.member.ProposeAsking(ctx, request, r.begins(), r.ask)
 }
 
 // askResult fills in the response, and returns false if ctx ends first.
-func (r *Relay) askResult(ctx context.Context, id, after uint64, response proto.Message) bool {
+func (r *Relay) askResult(ctx context.Context, id, after uint64, response proto.Message, absentBefore func(term uint64)) bool {
 	for pause := checkInterval / 2; ; pause = min(2*pause, time.Second) {
-		if route := r.Route(); route.Relays() && route.conn.Invoke(ctx, resultMethod, &relaypb.ResultRequest{Id: id, After: after}, response) == nil {
-			raise(&r.seen, response.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision())
-			return true
+		if route := r.Route(); route.Relays() {
+			err := route.conn.Invoke(ctx, resultMethod, &relaypb.ResultRequest{Id: id, After: after}, response)
+			if err == nil {
+				raise(&r.seen, response.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision())
+				return true
+			}
+			for _, detail := range status.Convert(err).Details() {
+				if term, ok := detail.(*wrapperspb.UInt64Value); ok {
+					absentBefore(term.GetValue())
+				}
+			}
 		}
 		select {
 		case <-time.After(pause):
@@ -48,10 +58,12 @@ func RegisterResults(server grpc.ServiceRegistrar, store *machine.Machine) {
 				if err := decode(request); err != nil {
 					return nil, err
 				}
-				if response := store.Receipt(request.GetId(), request.GetAfter()); response != nil {
+				response, absentBefore := store.Receipt(request.GetId(), request.GetAfter())
+				if response != nil {
 					return response, nil
 				}
-				return nil, status.Error(codes.NotFound, "this member has no receipt of the write")
+				missing, err := status.New(codes.NotFound, "this member has no response to the write").WithDetails(wrapperspb.UInt64(absentBefore))
+				return nil, cmp.Or(err, missing.Err())
 			},
 		}},
 	}, nil)
