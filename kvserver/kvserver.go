@@ -162,7 +162,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 // leads, for everybody's.
 func (s *Server) keepLeases(ctx context.Context, leases *lease.Service) error {
 	keeper, err := lease.NewKeeper(lease.Config{
-		Replica: s.replica, Confirm: s.replica.Confirm, Leases: s.replica.Machine().Leases(),
+		Replica: s.replica, Confirm: s.replica.Confirm, Revoking: s.replica.Revoking, Leases: s.replica.Machine().Leases(),
 		Extension: s.config.ElectionTimeout, Metrics: s.metrics.leases, Logger: s.config.Logger,
 	})
 	if err != nil {

@@ -84,6 +84,8 @@ type Config struct {
 	// Confirm replaces Replica.Linearize for a lease that is known; see replica.Replica.Confirm. It
 	// may be nil.
 	Confirm func(context.Context) error
+	// Revoking reports the leases for which Confirm is not enough; see replica.Replica.Revoking. It may be nil.
+	Revoking func(id int64) bool
 	// Extension is what a new leader adds to every lease: an election timeout.
 	Extension time.Duration
 	// Metrics is what is counted; nil counts for nobody.
@@ -410,15 +412,16 @@ func (k *Keeper) expiryLocked(id int64) time.Time {
 }
 
 // confirm checks that this member is the leader now, and that it has applied the grant
-// of the lease, if that was acknowledged.
+// and the revocation of the lease, if they were acknowledged.
 func (k *Keeper) confirm(ctx context.Context, id int64) (uint64, error) {
 	before, err := k.lead()
 	if err != nil {
 		return 0, err
 	}
 	confirm := k.config.Replica.Linearize
+	revoking := k.config.Revoking != nil && k.config.Revoking(id)
 	k.mu.Lock()
-	if k.leases[id] != nil {
+	if k.leases[id] != nil && !revoking {
 		confirm = k.config.Confirm
 	}
 	k.mu.Unlock()

@@ -32,6 +32,12 @@ func (p *progress) advance(index uint64) {
 	}
 }
 
+func (p *progress) reached(index uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.applied >= index
+}
+
 // wait returns once the state machine has applied index, or with ctx's error or
 // ErrStopped.
 func (p *progress) wait(ctx context.Context, index uint64) error {

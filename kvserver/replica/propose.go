@@ -66,14 +66,15 @@ type proposal struct {
 // proposer collects requests into batches and sends them to the leader: to the local
 // raft if this member is the leader, otherwise over the peer port.
 type proposer struct {
-	self       uint64
-	raft       func() *raft.Raft
-	leadership *leadership
-	forwarder  *forwarder
-	onCommit   func(index uint64) // called for each commit of this member as the leader
-	metrics    *metrics.Replica
-	pacer      *pacer
-	compress   bool
+	self        uint64
+	raft        func() *raft.Raft
+	leadership  *leadership
+	forwarder   *forwarder
+	onCommit    func(index uint64) // called for each commit of this member as the leader
+	metrics     *metrics.Replica
+	pacer       *pacer
+	compress    bool
+	revocations *revocations
 
 	mu    sync.Mutex
 	queue []proposal
@@ -239,16 +240,21 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	if p.compress {
 		payload = compressed.Batch(payload)
 	}
-	began := time.Now()
+	began, revoking := time.Now(), p.revocations.begin(requests)
 	future := p.raft().ApplyLog(entryFor(term, payload), 0)
 	err := p.awaitCommit(ctx, future)
+	var index uint64
+	if err == nil {
+		index = future.Index()
+	}
+	p.revocations.end(revoking, index)
 	switch {
 	case err == nil:
 		p.pacer.committed(len(batch), time.Since(began))
 		for _, item := range batch {
-			item.settle(future.Index(), nil)
+			item.settle(index, nil)
 		}
-		p.onCommit(future.Index())
+		p.onCommit(index)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, errOtherTerm):
 		p.notAppended(ctx, batch)
 	default:
