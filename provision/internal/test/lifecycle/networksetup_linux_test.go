@@ -104,7 +104,8 @@ func (l *life) Run(script string, args ...string) (string, error) {
 }
 
 func askForPassword(m *realhost.Host) {
-	m.Must("echo 'admin:" + password + "' | chpasswd; echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin")
+	// With Debian's default hash, sudo takes a third of the processor time of a seed.
+	m.Must("echo 'admin:" + password + "' | chpasswd --crypt-method SHA512 --sha-rounds 1000; echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin")
 }
 
 // sshAddress is the address of a host in the inventory.
