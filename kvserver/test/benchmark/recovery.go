@@ -25,7 +25,7 @@ func (o options) measureRecovery(ctx context.Context, dir string, k kind, result
 	if err != nil {
 		return err
 	}
-	s := &largeStore{cluster: c, name: fmt.Sprintf("%d GiB, one member: ", o.gib), results: results}
+	s := &largeStore{cluster: c, phase: o.phase, name: fmt.Sprintf("%d GiB, one member: ", o.gib), results: results}
 	snapshot := filepath.Join(dir, "large.db")
 	defer func() {
 		closeAll(s.clients)
@@ -46,7 +46,7 @@ func (o options) measureRecovery(ctx context.Context, dir string, k kind, result
 	)
 }
 
-// besideSnapshot measures requests for as long as a snapshot is read.
+// besideSnapshot measures requests while a snapshot is read, at most for a phase.
 func (s *largeStore) besideSnapshot(ctx context.Context) error {
 	client, err := connect(s.endpoints()...)
 	if err != nil {
@@ -54,7 +54,10 @@ func (s *largeStore) besideSnapshot(ctx context.Context) error {
 	}
 	defer func() { _ = client.Close() }()
 	saved := make(chan error, 1)
-	go func() { saved <- save(ctx, client, os.DevNull) }()
+	reading, stop := context.WithCancel(ctx)
+	defer stop()
+	defer time.AfterFunc(s.phase, stop).Stop()
+	go func() { saved <- save(reading, client, os.DevNull) }()
 	var requests []float64
 	for len(saved) == 0 {
 		result, err := s.load.Steady(ctx, steadyRate/2, time.Second)
@@ -65,7 +68,10 @@ func (s *largeStore) besideSnapshot(ctx context.Context) error {
 	}
 	s.add("requests beside a snapshot, p50", "ms", quantile(requests, 50))
 	s.add("requests beside a snapshot, p99", "ms", quantile(requests, 99))
-	return <-saved
+	if err := <-saved; reading.Err() == nil {
+		return err
+	}
+	return ctx.Err()
 }
 
 // restore replaces the stopped cluster by a single member: real members restore at the same time,
