@@ -1,53 +1,27 @@
 package kvserver
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 
 	"muster/kvserver/corruption"
 	"muster/kvserver/machine"
-	"muster/kvserver/mvcc"
+	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/wait"
 )
 
 // changeOffline changes the value of a key in the store of a stopped member.
 func changeOffline(t *testing.T, dataDir, key, from, to string) {
 	t.Helper()
-	stores, err := filepath.Glob(filepath.Join(dataDir, "kv", "store-*"))
-	if err != nil || len(stores) != 1 {
-		t.Fatalf("the stores are %q: %v", stores, err)
-	}
-	store, err := mvcc.Open(stores[0], mvcc.Options{MustExist: true})
-	if err != nil {
+	if err := testlog.PlantValue(dataDir, key, from, to); err != nil {
 		t.Fatal(err)
-	}
-	it, err := store.DB().NewIter(&pebble.IterOptions{LowerBound: []byte("k" + key), UpperBound: []byte("k" + key + "\x01")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	changed := 0
-	for valid := it.First(); valid; valid = it.Next() {
-		value := bytes.ReplaceAll(it.Value(), []byte(from), []byte(to))
-		if bytes.Equal(value, it.Value()) {
-			continue
-		}
-		changed++
-		if err := store.DB().Set(bytes.Clone(it.Key()), value, pebble.NoSync); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := errors.Join(it.Close(), store.Flush(), store.Close()); err != nil || changed == 0 {
-		t.Fatalf("%d versions were changed: %v", changed, err)
 	}
 }
 

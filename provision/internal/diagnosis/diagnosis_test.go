@@ -207,6 +207,8 @@ func TestFindings(t *testing.T) {
 		"set back before a restore": {1, []accident{workstation(func(w *Workstation) { w.ClusterID, w.Replaced = "c2", []string{"c1"} })}, "cluster set-back: recover --from a (choice) blocks"},
 		"created again elsewhere":   {1, []accident{on("a", func(h *Host) { h.Member.Lineage.ID, h.Member.Revision = 2, 5 })}, ""},
 		"keys differ":               {3, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "a data-differs: replace a"},
+		"damaged value":             {3, []accident{on("a", func(h *Host) { h.Member.Damage = "k" })}, "a data-differs: replace a"},
+		"damaged value, alone":      {1, []accident{on("a", func(h *Host) { h.Member.Damage = "k" })}, "a data-differs: status (inspection)"},
 		"keys differ, no majority":  {2, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "cluster data-differs: recover --from a (choice) blocks"},
 		"keys not compared":         {3, []accident{on("b", func(h *Host) { h.Member.HashError = "timeout" })}, "b not-compared: status (inspection)"},
 		"left behind":               {1, []accident{func(o *Observation) { o.LeftBehind = []LeftBehind{{"b", "https://b", "c0"}} }}, "cluster left-behind: status (shutdown)"},

@@ -1,4 +1,4 @@
-// Package testlog has entries, slow disks and damage for tests of the raft log.
+// Package testlog has entries, slow disks and damage for tests of the raft log and the store.
 package testlog
 
 import (

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/kvserver/test/support/testlog"
 	"muster/provision"
 	"muster/provision/internal/diagnosis"
 )
@@ -56,6 +57,9 @@ func dataRows() []row {
 	}, {
 		code:  "member-damaged",
 		cause: func(s *scene) { s.whileStopped("find "+dataDir+"/kv -type f -exec shred -x -n 1 {} +", 1) },
+	}, {
+		code: "member-damaged", name: "by a wrong value", long: true,
+		cause: func(s *scene) { s.plantWrongValue(1) },
 	}, {
 		code: "member-foreign",
 		cause: func(s *scene) {
@@ -166,6 +170,22 @@ func deleteKeys(s *scene, _ provision.Finding) {
 func (s *scene) raiseCorrupt(member uint64) {
 	s.request(0, "the alarm", func(ctx context.Context, c *clientv3.Client) error {
 		_, err := pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: member, Alarm: pb.AlarmType_CORRUPT})
+		return err
+	})
+}
+
+// plantWrongValue returns when the member has stopped by itself.
+func (s *scene) plantWrongValue(host int) {
+	s.put(host, "planted", "right")
+	s.request(host, "a flush of the store", func(ctx context.Context, c *clientv3.Client) error {
+		_, err := c.Defragment(ctx, s.endpoint(host))
+		return err
+	})
+	s.root(stopMember, host)
+	s.check(testlog.PlantValue(s.machines[host].Path(dataDir), "planted", "right", "wrong"))
+	s.root("chown -R --reference "+dataDir+" "+dataDir+"; "+startMember, host)
+	eventually(s.t, time.Minute+patience, "the stop of the member", func() error {
+		_, err := s.machines[host].Run("test -e " + dataDir + "/wrong-data")
 		return err
 	})
 }
