@@ -83,7 +83,7 @@ func (s *Server) compareMembers(ctx context.Context, hashes *corruption.Service,
 		Reach:     2 * s.config.ElectionTimeout, Timeout: s.config.requestTimeout(), Clock: clockwork.NewRealClock(), Logger: s.config.Logger,
 	})
 	if member && s.config.InitialCorruptCheck {
-		if err := checker.CheckSelf(ctx); err != nil {
+		if err := s.checkAtStart(ctx, checker); err != nil {
 			return fmt.Errorf("initial corruption check: %w", err)
 		}
 	}

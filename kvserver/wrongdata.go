@@ -1,6 +1,7 @@
 package kvserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,14 +12,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"muster/kvserver/corruption"
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/comparison"
 	"muster/kvserver/report"
 )
-
-// wrongDataFile has the reason for which the member does not start. Without it, a restarted member would
-// serve its data until the next comparison.
-const wrongDataFile = "wrong-data"
 
 // findWrongData starts the pass over all values, and with CompareMembers the comparison.
 func (s *Server) findWrongData(ctx context.Context, service *comparison.Service) {
@@ -31,16 +29,7 @@ func (s *Server) findWrongData(ctx context.Context, service *comparison.Service)
 	service.Answer(s.checker)
 	s.serve("verification of the store", func() error { s.checker.Verify(ctx); return nil })
 	if s.config.CompareMembers {
-		s.serve("check of the data", func() error {
-			cause := s.checker.Compare(ctx)
-			if cause == nil {
-				return nil
-			}
-			if err := os.WriteFile(filepath.Join(s.config.DataDir, wrongDataFile), []byte(cause.Error()+"\n"), 0o600); err != nil {
-				s.config.Logger.Error("cannot record that the data is wrong", "error", err)
-			}
-			return s.config.wrongData(cause.Error())
-		})
+		s.serve("check of the data", func() error { return s.recordWrongData(s.checker.Compare(ctx)) })
 	}
 	wrong := prometheus.NewDesc("muster_wrong_data", "1 for each member whose data is wrong; the name is empty if no majority agrees.", []string{"member"}, nil)
 	verified := prometheus.NewDesc(report.StoreVerified, "End of the last pass that has read all values; 0 if none has ended.", nil, nil)
@@ -52,6 +41,27 @@ func (s *Server) findWrongData(ctx context.Context, service *comparison.Service)
 		metrics <- prometheus.MustNewConstMetric(verified, prometheus.GaugeValue, float64(max(0, store.History().Verified().Unix())))
 		metrics <- prometheus.MustNewConstMetric(compared, prometheus.GaugeValue, float64(max(0, s.checker.Equal().Unix())))
 	}))
+}
+
+// recordWrongData returns the error with which the member ends, or nil without a cause.
+func (s *Server) recordWrongData(cause error) error {
+	if cause == nil {
+		return nil
+	}
+	if err := os.WriteFile(filepath.Join(s.config.DataDir, comparison.RecordFile), []byte(cause.Error()+"\n"), 0o600); err != nil {
+		s.config.Logger.Error("cannot record that the data is wrong", "error", err)
+	}
+	return s.config.wrongData(cause.Error())
+}
+
+// checkAtStart runs etcd's check, and lets the comparison confirm a difference. Without its record
+// the member would vote for a moment at each of its restarts.
+func (s *Server) checkAtStart(ctx context.Context, checker *corruption.Checker) error {
+	err := checker.CheckSelf(ctx)
+	if errors.Is(err, corruption.ErrCorrupt) && s.config.CompareMembers {
+		return cmp.Or(s.recordWrongData(s.checker.CompareOnce(ctx)), err)
+	}
+	return err
 }
 
 // alarmOfDamage does what etcd's periodic checks would do: their hashes read all values there.
@@ -71,7 +81,7 @@ func (c *Config) wrongData(cause string) error {
 
 // refuseWrongData returns an error if the member has stopped because of its data, and still has it.
 func (c *Config) refuseWrongData(hasData bool) error {
-	file := filepath.Join(c.DataDir, wrongDataFile)
+	file := filepath.Join(c.DataDir, comparison.RecordFile)
 	cause, err := os.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -87,7 +97,7 @@ func (c *Config) refuseWrongData(hasData bool) error {
 }
 
 func (c *Config) forgetWrongData() error {
-	if err := os.Remove(filepath.Join(c.DataDir, wrongDataFile)); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(c.DataDir, comparison.RecordFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

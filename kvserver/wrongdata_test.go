@@ -3,6 +3,7 @@ package kvserver
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/report"
+	"muster/kvserver/salvage"
 	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
 )
@@ -84,6 +86,25 @@ func TestMemberWithAWrongValueStops(t *testing.T) {
 				stop()
 			}
 		})
+	}
+}
+
+// A static pod has etcd's check at the start.
+func TestWrongValueAtTheStartIsRecorded(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	servers, wrong, stops := withWrongValue(t, 0, func(*Config) {})
+	stops[2]()
+	wrong.CompareMembers, wrong.InitialCorruptCheck, wrong.ElectionTimeout = true, true, 2*time.Second
+	if _, err := Start(wrong); !strings.Contains(hint.Of(err), "muster replace") {
+		t.Fatalf("the start ends with %v", err)
+	}
+	if named := servers[0].checker.Differing(); !slices.Equal(named, []string{"m2"}) {
+		t.Errorf("another member names %q", named)
+	}
+	data, err := salvage.Run(t.Context(), salvage.Options{Dir: wrong.DataDir, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil || !strings.Contains(data.WrongData, "differ from those of") {
+		t.Errorf("salvage reports %+v: %v", data, err)
 	}
 }
 

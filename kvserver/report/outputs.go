@@ -33,6 +33,8 @@ type Data struct {
 	// log. It is empty if that is unknown. Problem says why no snapshot can be saved.
 	Replayed string `json:"replayed,omitempty"`
 	Problem  string `json:"problem,omitempty"`
+	// WrongData says why the member has stopped after a comparison with the others.
+	WrongData string `json:"wrongData,omitempty"`
 }
 
 // Span is an element of the output of musterd archive list: a time for which a continuous backup

@@ -3,6 +3,7 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -17,6 +19,7 @@ import (
 	"muster/kvserver/disk"
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/comparison"
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/replica"
 	"muster/kvserver/report"
@@ -48,7 +51,14 @@ func Run(ctx context.Context, o Options) (*State, error) {
 	if etcdsnap.IsMember(filepath.Join(o.Dir, "member")) {
 		return o.etcd(ctx)
 	}
-	return o.musterd(ctx)
+	state, err := o.musterd(ctx)
+	if err != nil {
+		return state, err
+	}
+	if cause, err := os.ReadFile(filepath.Join(o.Dir, comparison.RecordFile)); !errors.Is(err, os.ErrNotExist) {
+		state.WrongData = cmp.Or(strings.TrimSpace(string(cause)), "the file "+comparison.RecordFile+" does not say why")
+	}
+	return state, nil
 }
 
 func (o Options) musterd(ctx context.Context) (_ *State, err error) {

@@ -18,6 +18,10 @@ import (
 	"muster/kvserver/mvcc"
 )
 
+// RecordFile is in the data directory of a member that has stopped, and has the cause. Without it, a restarted
+// member would serve its data until the next comparison.
+const RecordFile = "wrong-data"
+
 // Store has the keys; see machine.History.
 type Store interface {
 	HashAt(ctx context.Context, rev int64) (mvcc.KVHash, error)
@@ -41,9 +45,11 @@ type Config struct {
 // Checker examines the data of one member.
 type Checker struct {
 	config Config
-	turn   int // the next member to ask alone
 	damage atomic.Pointer[error]
 	equal  atomic.Int64 // the last time at which another member had the same hash, in nanoseconds
+
+	comparing sync.Mutex
+	turn      int // the next member to ask alone
 
 	mu sync.Mutex
 	// differing has the other members whose data is wrong, and 0 if no majority says whose is.
@@ -56,16 +62,25 @@ func New(config Config) *Checker { return &Checker{config: config, differing: ma
 // Compare returns nil when ctx ends, and an error when this member must stop.
 func (c *Checker) Compare(ctx context.Context) error {
 	for wait(ctx, c.config.Interval) {
-		// A second round excludes a fault in the computation of a hash.
-		if c.round(ctx) == nil {
-			continue
-		}
-		if err := c.round(ctx); err != nil {
-			c.announce(ctx)
+		if err := c.CompareOnce(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// CompareOnce returns an error if this member must stop. It has told the others then.
+func (c *Checker) CompareOnce(ctx context.Context) error {
+	c.comparing.Lock()
+	defer c.comparing.Unlock()
+	if c.round(ctx) == nil {
+		return nil
+	}
+	err := c.round(ctx) // a second round excludes a fault in the computation of a hash
+	if err != nil {
+		c.announce(ctx)
+	}
+	return err
 }
 
 // round returns an error if the data of this member is wrong, and a majority can go on without it.
