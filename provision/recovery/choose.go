@@ -62,6 +62,8 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Find, error) {
 		return nil, hint.Add(fmt.Errorf("%s has no data that can be used", from), "choose one of the others, or omit --from")
 	case from == "" && len(d.Best) > 1:
 		return nil, hint.Add(fmt.Errorf("%s and %s have different histories", d.Best[0], d.Best[1]), d.Advice())
+	case d.Source.Kind != diagnosis.Copy && d.Copies[0].Data.WrongData != "":
+		return nil, hint.Add(fmt.Errorf("%s has a wrong value", d.Copies[0]), d.Advice())
 	case d.Source.Kind != diagnosis.Copy:
 		return nil, hint.Add(fmt.Errorf("%s has newer writes than %s", d.Source, d.Copies[0]),
 			fmt.Sprintf("run %s to keep them, or %s to drop them", d.Command(*d.Source), d.Command(d.Copies[0])))

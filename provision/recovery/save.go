@@ -47,7 +47,7 @@ func (r *Recovery) Save(ctx context.Context) error {
 		r.Report(engine.Warning, "save", used.Host, err.Error())
 		seen := r.observed(used.Host)
 		seen.Data, seen.DataError = nil, err.Error()
-		if next := r.chosen.Copies[1]; next.Term == used.Term && next.Index == used.Index && !r.chosen.isOther(next) {
+		if r.asGood(r.chosen.Copies[1], used) {
 			r.chosen.Copies = r.chosen.Copies[1:]
 		} else if err := r.Choose(r.ask)(ctx); errors.Is(err, engine.ErrDeclined) {
 			return hint.Add(errors.New("the next copy was not accepted, and the members are stopped"), "run muster recover again, or muster restore")
@@ -55,6 +55,12 @@ func (r *Recovery) Save(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// asGood reports whether a copy can replace the one that the operator has accepted.
+func (r *Recovery) asGood(next, used Copy) bool {
+	read := r.observed(next.Host).Data
+	return next.Term == used.Term && next.Index == used.Index && !r.chosen.isOther(next) && (read == nil || read.WrongData == "")
 }
 
 // saveOtherHistory saves the most complete copy of the history that was not chosen.

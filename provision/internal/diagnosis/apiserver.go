@@ -131,6 +131,7 @@ func apiServerHealth(a APIServer) (Finding, bool) {
 	switch {
 	case a.NoStore:
 		f.What, f.Next = "the kube-apiserver reports that it cannot use the members", Command{Verb: Doctor}
+		f.Remedy = "if its member has just returned, wait two minutes for it to reconnect; otherwise " + f.Remedy
 		f.Remedy += "; " + f.Next.String() + " tests the connections from there; with authentication on, its user needs a role (docs/security.md)"
 	case a.NoOverride:
 		f.What = "the kube-apiserver can use this cluster, but not a store of its --etcd-servers-overrides, such as that for events"

@@ -29,7 +29,7 @@ type Decision struct {
 	// Best are the sources that lose least, whichever host or snapshot was requested. If there are several, each has
 	// writes of its own, and a person must choose.
 	Best []Source
-	// Copies are the usable data directories, the most complete log first.
+	// Copies are the usable data directories, the most complete log first, and those with wrong data last.
 	Copies []Source
 	// Losses have writes that Source lacks.
 	Losses []Source

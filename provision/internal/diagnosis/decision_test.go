@@ -221,3 +221,22 @@ func TestUnreadHistoryOfOneMemberHidesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestWrongDataIsTheLastSource(t *testing.T) {
+	backedUp := backup(func(b *Backup) { b.Spans = []archive.Span{spanOf("c1", upTo(100))} })
+	for name, c := range map[string]struct {
+		other accident
+		want  string
+	}{
+		"an equal copy":   {on("b", func(h *Host) { h.HasData = true; holds(upTo(100))(h) }), "b"},
+		"an equal backup": {backedUp, "c1"},
+		"an older copy":   {on("b", func(h *Host) { h.HasData = true; holds(upTo(95))(h) }), "a"},
+	} {
+		wrong := func(h *Host) { stops(h); holds(upTo(100))(h); h.Data.WrongData = "the keys differ" }
+		d := Rebuild(after(3, on("a", wrong), on("bc", empties), c.other), Request{})
+		warns := strings.Contains(strings.Join(d.Doubts, ""), "wrong value")
+		if d.Source.Name != c.want || warns != (c.want == "a") || warns && d.Complete {
+			t.Errorf("with %s the source is %v, with the doubts %q", name, d.Source, d.Doubts)
+		}
+	}
+}

@@ -88,7 +88,8 @@ func (d *diagnosis) sources(from string) (all []Source) {
 	}
 	all = append(all, d.backupsOf(all)...)
 	slices.SortStableFunc(all, func(a, b Source) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), falseFirst(!a.Serves, !b.Serves), byCompleteness(a, b), falseFirst(a.damaged, b.damaged))
+		return cmp.Or(falseFirst(a.Data.WrongData != "", b.Data.WrongData != ""), cmp.Compare(a.Kind, b.Kind),
+			falseFirst(!a.Serves, !b.Serves), byCompleteness(a, b), falseFirst(a.damaged, b.damaged))
 	})
 	return all
 }
@@ -174,7 +175,7 @@ func (d *diagnosis) unknowns() (doubts []string) {
 	return doubts
 }
 
-// flaws are the signs in a source itself that it lacks writes.
+// flaws are the signs in a source itself that it lacks writes, or has wrong ones.
 func (d *diagnosis) flaws(s Source) (doubts []string) {
 	if s.Name != "" && d.replaced(s.Holds.Cluster) {
 		doubts = append(doubts, fmt.Sprintf("a restore has replaced cluster %s, and %s has nothing that was written since", s.Holds.Cluster, s))
@@ -187,6 +188,9 @@ func (d *diagnosis) flaws(s Source) (doubts []string) {
 	}
 	if s.Data.LogLost {
 		doubts = append(doubts, "the raft log on "+s.Name+" has lost entries, and the copy lacks the newest writes unless its store has them")
+	}
+	if s.Data.WrongData != "" {
+		doubts = append(doubts, "the data on "+s.Name+" has a wrong value, which all members would get: "+s.Data.WrongData)
 	}
 	if s.removed {
 		doubts = append(doubts, "the member on "+s.Name+" was removed, so the cluster may run on hosts that this inventory lacks")

@@ -78,7 +78,7 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 		v.Writes, v.Text = WritesFail, "NO QUORUM: writes fail"
 	case serves:
 		v.Serving = max(v.Serving, d.quorum()) // a member serves only with a majority
-		v.MayFail = v.Serving - d.quorum()
+		v.MayFail = max(0, v.Serving-d.quorum()-len(d.workingWithWrongData()))
 		v.Writes, v.Text = d.service(cluster, v)
 		if len(t.unknown) > 0 {
 			v.Text += "; " + unasked
@@ -95,12 +95,19 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 	return v
 }
 
+// workingWithWrongData returns the members that can stop by themselves at any moment.
+func (d *diagnosis) workingWithWrongData() []host {
+	return d.only(func(h host) bool { return h.works() && d.hasWrongData(h) })
+}
+
 // service describes a cluster that has a quorum.
 func (d *diagnosis) service(cluster string, v Verdict) (Writes, string) {
 	with := fmt.Sprintf("with %d of %d members; ", v.Serving, v.Voters)
 	switch {
 	case v.MayFail > 0:
 		with += fmt.Sprintf("%d may fail", v.MayFail)
+	case len(d.workingWithWrongData()) > 0:
+		with += "none may fail, because " + names(d.workingWithWrongData(), ", ") + " must be repaired first"
 	case v.Serving < v.Voters:
 		with += "one more failure stops it"
 	default:
