@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -195,6 +196,18 @@ func TestWipedMemberIsRefused(t *testing.T) {
 	}
 	if err := c.tryStart(f); !errors.Is(err, ErrWiped) {
 		t.Errorf("the second try: %v, want ErrWiped again", err)
+	}
+}
+
+// The leader has connected first, and its answer has ended the questions of the bootstrap.
+func TestRefusedMemberCreatesNoCluster(t *testing.T) {
+	t.Parallel()
+	own := &local{failed: make(chan error, 1)}
+	own.ctx, own.stop = context.WithCancel(t.Context())
+	own.failed <- ErrWiped
+	own.stop()
+	if err := (&dataLossCheck{local: own}).askAll(own.ctx); !errors.Is(err, ErrWiped) {
+		t.Errorf("the bootstrap goes on with %v", err)
 	}
 }
 

@@ -70,7 +70,12 @@ func (c *dataLossCheck) askAll(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	select {
+	case err := <-c.failed: // an answer for admit has ended these questions
+		return err
+	default:
+		return c.ctx.Err()
+	}
 }
 
 // ask asks a member, unless it has answered already. The error is ErrWiped if this
