@@ -56,13 +56,13 @@ require (
 	go.uber.org/goleak v1.3.0 // finds goroutines that outlive a member
 	go.uber.org/zap v1.27.1 // the logger that etcd's client wants, silenced
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
-	golang.org/x/crypto v0.62.0 // SSH, both ends; bcrypt for passwords
+	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
-	golang.org/x/net v0.65.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
-	golang.org/x/sync v0.25.0 // hosts in parallel; the queue of large writes
-	golang.org/x/sys v0.51.0 // system calls that the standard library lacks
-	golang.org/x/term v0.49.0 // passphrases without echo; is this a terminal
-	golang.org/x/text v0.45.0 // key files in UTF-16
+	golang.org/x/net v0.61.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
+	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
+	golang.org/x/sys v0.49.0 // system calls that the standard library lacks
+	golang.org/x/term v0.47.0 // passphrases without echo; is this a terminal
+	golang.org/x/text v0.43.0 // key files in UTF-16
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
@@ -72,7 +72,7 @@ require (
 )
 
 require (
-	filippo.io/edwards25519 v1.2.0 // indirect
+	filippo.io/edwards25519 v1.1.0 // indirect
 	filippo.io/hpke v0.4.0 // indirect
 	filippo.io/nistec v0.0.4 // indirect
 	github.com/DataDog/zstd v1.5.7 // indirect
@@ -170,7 +170,7 @@ require (
 	go.yaml.in/yaml/v4 v4.0.0-rc.2 // indirect
 	golang.org/x/exp v0.0.0-20240325151524-a685a6edb6d8 // indirect
 	golang.org/x/time v0.15.0 // indirect
-	golang.org/x/tools v0.53.0 // indirect
+	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	k8s.io/klog/v2 v2.100.1 // indirect
