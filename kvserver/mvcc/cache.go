@@ -20,11 +20,12 @@ type blockCache struct {
 }
 
 func newBlockCache(opts Options) *blockCache {
-	// Pebble counts the memtables as a part of the cache, and there is at least one.
-	return &blockCache{cache: pebble.NewCache(opts.CacheBytes), most: opts.CacheBytes - int64(opts.MemTableBytes)}
+	// Pebble counts the memtables as a part of the cache, and keeps a second one for reuse.
+	return &blockCache{cache: pebble.NewCache(opts.CacheBytes), most: opts.CacheBytes - 2*int64(opts.MemTableBytes)}
 }
 
-// beginScan keeps the cache from growing until end is called.
+// beginScan keeps the cache from growing until end is called. Each call can evict some blocks,
+// so it is not for the short steps of a scan.
 func (c *blockCache) beginScan() (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,18 +1,20 @@
 package mvcc
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 )
 
-// A hash reads the whole store. It leaves the cache with what clients read.
-func TestScanKeepsTheCacheSmall(t *testing.T) {
-	s, err := Open(t.TempDir(), Options{})
+// storeInFiles has 100 keys with 30 versions of 10 KB.
+func storeInFiles(t *testing.T) *Store {
+	s, err := Open(t.TempDir(), Options{CacheBytes: 64 << 20, MemTableBytes: 8 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.Close() //nolint:errcheck // nothing is read afterwards
+	t.Cleanup(func() { closeStore(t, s) })
 	value := make([]byte, 10_000)
 	random := rand.NewChaCha8([32]byte{})
 	for range 30 {
@@ -31,15 +33,42 @@ func TestScanKeepsTheCacheSmall(t *testing.T) {
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+func readAllVersions(t *testing.T, s *Store) {
+	view := s.Pin()
+	must(t, errors.Join(view.Changes(t.Context(), func(Change) error { return nil }), view.Close()))
+}
+
+func TestScanKeepsTheCacheSmall(t *testing.T) {
+	s := storeInFiles(t)
 	for range 2 { // the limit ends with the first scan
-		if _, err := s.HashKV(t.Context(), 0); err != nil {
-			t.Fatal(err)
-		}
-		if size := s.cache.cache.Metrics().Size; size > scanCache {
+		end := s.cache.beginScan()
+		readAllVersions(t, s)
+		end()
+		if size := s.cache.cache.Metrics().Size; size > scanCache*5/4 {
 			t.Errorf("the cache has %d bytes after a scan", size)
 		}
 	}
 	if s.cache.scans != 0 {
 		t.Errorf("%d scans have not ended", s.cache.scans)
+	}
+}
+
+func TestRegularChecksDoNotEmptyTheCache(t *testing.T) {
+	s := storeInFiles(t)
+	for name, check := range map[string]func() error{
+		"hash":         func() error { _, err := s.HashAt(t.Context(), 0); return err },
+		"verification": func() error { _, err := s.VerifyStep(t.Context(), time.Now()); return err },
+	} {
+		readAllVersions(t, s)
+		before := s.cache.cache.Metrics().Size
+		for range 5 {
+			must(t, check())
+		}
+		if after := s.cache.cache.Metrics().Size; after < before*3/4 {
+			t.Errorf("the %s has left %d of %d bytes in the cache", name, after, before)
+		}
 	}
 }

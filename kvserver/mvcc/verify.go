@@ -56,7 +56,6 @@ func (s *Store) Verified() time.Time {
 // and versions and history that contradict each other. The error is ErrDamaged for those, and the next
 // step repeats that part. The progress is stored. It is for one goroutine at a time.
 func (s *Store) VerifyStep(ctx context.Context, now time.Time) (done bool, err error) {
-	defer s.cache.beginScan()()
 	view := s.Pin()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	state, err := readVerifyState(view.reader)
