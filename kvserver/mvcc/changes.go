@@ -100,10 +100,8 @@ func (v *PinnedView) Changes(ctx context.Context, fn func(Change) error) error {
 		if err := <-p.read; err != nil {
 			return err
 		}
-		for i, c := range p.changes {
-			if err := fn(c.with(p.records[i])); err != nil {
-				return err
-			}
+		if err := ahead.deliver(p, fn); err != nil {
+			return err
 		}
 		ahead.free <- p
 	}

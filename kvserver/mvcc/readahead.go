@@ -1,6 +1,10 @@
 package mvcc
 
-import "context"
+import (
+	"context"
+	"runtime"
+	"sync"
+)
 
 const (
 	// A part ends after so many changes, or bytes of keys and records.
@@ -21,11 +25,12 @@ type part struct {
 type readAhead struct {
 	view                  *PinnedView
 	free, unread, ordered chan *part
+	reading               sync.RWMutex // shared by the readers; deliver takes it to pause them
 }
 
 func newReadAhead(v *PinnedView, readers int) *readAhead {
 	parts := 2*readers + 2
-	r := &readAhead{v, make(chan *part, parts), make(chan *part, parts), make(chan *part, parts)}
+	r := &readAhead{view: v, free: make(chan *part, parts), unread: make(chan *part, parts), ordered: make(chan *part, parts)}
 	for range parts {
 		r.free <- &part{read: make(chan error, 1)}
 	}
@@ -86,16 +91,33 @@ func (r *readAhead) read(ctx context.Context) {
 }
 
 func (r *readAhead) fill(p *part, versions *versionReader) error {
+	r.reading.RLock()
+	defer r.reading.RUnlock()
 	var scratch [hashedRevisionLen]byte
 	for _, c := range p.changes {
 		raw, err := versions.at(c.historyRecord)
-		if err == nil && c.summed && !r.view.readOnly {
+		if err == nil && c.summed && !r.view.store.readOnly {
 			err = c.sum.check(&scratch, c.key, raw)
 		}
 		if err != nil {
 			return err
 		}
 		p.records = append(p.records, p.keep(raw))
+	}
+	return nil
+}
+
+// deliver calls fn with the changes of a part. With two processors, a reader and fn would leave none
+// for requests, so they take turns once a client has written.
+func (r *readAhead) deliver(p *part, fn func(Change) error) error {
+	if runtime.GOMAXPROCS(0) <= 2 && r.view.store.Head().Current != r.view.head.Current {
+		r.reading.Lock()
+		defer r.reading.Unlock()
+	}
+	for i, c := range p.changes {
+		if err := fn(c.with(p.records[i])); err != nil {
+			return err
+		}
 	}
 	return nil
 }

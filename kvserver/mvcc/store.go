@@ -275,7 +275,7 @@ func (s *Store) Pin() *PinnedView {
 func (s *Store) pin(head Head) *PinnedView {
 	unstored := s.sums.current() // first: if it is stored meanwhile, the snapshot has it
 	snapshot := s.reads.NewSnapshot()
-	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, readOnly: s.readOnly}
+	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, store: s}
 }
 
 // Commit makes everything that w has written visible in one step, and releases w.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -207,5 +208,24 @@ func TestChangesEndWithTheirCaller(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := view.Changes(ctx, func(Change) error { cancel(); return nil }); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the end of the context: %v", err)
+	}
+}
+
+func TestChangesBesideWritesOnTwoProcessors(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	fillWith(t, s, "k", 10*partChanges, 10)
+	view := s.Pin()
+	defer func() { must(t, view.Close()) }()
+	count := 0
+	must(t, view.Changes(t.Context(), func(Change) error {
+		if count++; count%partChanges == 0 {
+			fillWith(t, s, "k", 1, 20)
+		}
+		return nil
+	}))
+	if count != 10*partChanges {
+		t.Errorf("the view has %d changes, want %d", count, 10*partChanges)
 	}
 }

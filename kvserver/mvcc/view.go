@@ -28,7 +28,7 @@ type PinnedView struct {
 	View
 	snapshot     *pebble.Snapshot
 	unstoredSums []byte // see newSums
-	readOnly     bool   // of the store
+	store        *Store
 }
 
 // Close releases the view.
