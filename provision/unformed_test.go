@@ -21,8 +21,9 @@ func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 	l.opts.ReadyTimeout = 3 * time.Second
 	l.hosts[1].Inject(simulated.Faults{FailCommands: map[string]string{"systemd-analyze": "broken"}})
 	l.loadHosts("", l.hosts[:2]...)
+	l.opts.Concurrency = 1 // the first host has its unit before the second one fails
 	l.mustFail("broken")
-	l.opts.ReadyTimeout = 30 * time.Second
+	l.opts.ReadyTimeout, l.opts.Concurrency = 30*time.Second, 0
 	l.console(l.hosts[0], "systemctl start --no-block musterd; until [ -e /var/lib/muster/member.json ]; do sleep 0.1; done")
 	plansClearing := func() bool {
 		p, _ := Plan(l.context(), l.cluster, l.opts)
