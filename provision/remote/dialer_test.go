@@ -208,11 +208,18 @@ func TestUnknownHostKeys(t *testing.T) {
 }
 
 func TestHostCertificate(t *testing.T) {
+	// x/crypto refuses a certificate without names from 0.59 on.
+	for name, principals := range map[string][]string{"address": {"127.0.0.1"}, "pattern": {"127.*"}, "no names": nil} {
+		t.Run(name, func(t *testing.T) { dialCertifiedHost(t, principals) })
+	}
+}
+
+func dialCertifiedHost(t *testing.T, principals []string) {
 	w := newWorkstation(t)
 	ca, _ := ed25519Key(t)
 	key, _ := ed25519Key(t)
 	cert := &ssh.Certificate{
-		Key: key.PublicKey(), CertType: ssh.HostCert, ValidPrincipals: []string{"127.0.0.1"},
+		Key: key.PublicKey(), CertType: ssh.HostCert, ValidPrincipals: principals,
 		ValidBefore: ssh.CertTimeInfinity,
 	}
 	if err := cert.SignCert(strings.NewReader(strings.Repeat("n", 1000)), ca); err != nil {
