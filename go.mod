@@ -56,7 +56,7 @@ require (
 	go.uber.org/goleak v1.3.0 // finds goroutines that outlive a member
 	go.uber.org/zap v1.27.1 // the logger that etcd's client wants, silenced
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
-	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords
+	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords. 0.59 drops DSA keys and host certificates without names
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
 	golang.org/x/net v0.61.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
 	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
