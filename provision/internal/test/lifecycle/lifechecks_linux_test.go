@@ -17,6 +17,9 @@ const (
 	longestOutage = 5 * time.Second
 	// settlePatience is how long Kubernetes and status may take after a job.
 	settlePatience = 90 * time.Second
+	// controllerPatience covers two pauses of client-go. After several restarts of its kube-apiserver, a
+	// controller waits up to a minute before it watches again, and as long before it lists again.
+	controllerPatience = 150 * time.Second
 	// backupAge is three intervals of the continuous backup.
 	backupAge = 30 * time.Second
 )

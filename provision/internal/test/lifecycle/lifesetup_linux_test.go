@@ -43,7 +43,7 @@ type life struct {
 func newLife(t *testing.T, chosen plan, seed uint64) *life {
 	l := &life{Workstation: realhost.NewWorkstation(t), layout: chosen.layout, network: chosen.network, twoInterfaces: chosen.private, t: t, random: rand.New(rand.NewPCG(seed, 2))}
 	l.plane, l.load = &controlPlane{life: l}, newLoad(l)
-	l.checker = kubeworks.Checker{Pod: absentPod, Patience: settlePatience}
+	l.checker = kubeworks.Checker{Pod: absentPod, FirstWrite: settlePatience, Patience: controllerPatience}
 	return l
 }
 
