@@ -44,12 +44,19 @@ func readAllVersions(t *testing.T, s *Store) {
 func TestScanKeepsTheCacheSmall(t *testing.T) {
 	s := storeInFiles(t)
 	for range 2 { // the limit ends with the first scan
-		end := s.cache.beginScan()
-		readAllVersions(t, s)
-		end()
-		if size := s.cache.cache.Metrics().Size; size > scanCache*5/4 {
+		if _, err := s.HashKV(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		if size := s.cache.cache.Metrics().Size; size > scanCache {
 			t.Errorf("the cache has %d bytes after a scan", size)
 		}
+	}
+	// A hash reads no values. A scan that does can exceed the limit by a block in each shard of the cache.
+	end := s.cache.beginScan()
+	readAllVersions(t, s)
+	end()
+	if size := s.cache.cache.Metrics().Size; size > scanCache*5/4 {
+		t.Errorf("the cache has %d bytes after a scan of the values", size)
 	}
 	if s.cache.scans != 0 {
 		t.Errorf("%d scans have not ended", s.cache.scans)
