@@ -5,6 +5,9 @@ go 1.26.0
 // raft-wal 0.4.2 needs a package that later versions of go-metrics do not have.
 replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.5.4
 
+// x/net asks for this version, but uses it only for QUIC. It would refuse logins that work with earlier releases of muster.
+exclude golang.org/x/crypto v0.61.0
+
 require (
 	filippo.io/age v1.3.1 // encrypts the CA key; operators have its tools
 	github.com/agext/levenshtein v1.2.3 // finds the name that a misspelt key or flag is nearest to
@@ -58,11 +61,11 @@ require (
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
 	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords. 0.59 drops DSA keys and host certificates without names
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
-	golang.org/x/net v0.61.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
-	golang.org/x/sync v0.24.0 // hosts in parallel; the queue of large writes
-	golang.org/x/sys v0.49.0 // system calls that the standard library lacks
-	golang.org/x/term v0.47.0 // passphrases without echo; is this a terminal
-	golang.org/x/text v0.43.0 // key files in UTF-16
+	golang.org/x/net v0.65.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
+	golang.org/x/sync v0.25.0 // hosts in parallel; the queue of large writes
+	golang.org/x/sys v0.51.0 // system calls that the standard library lacks
+	golang.org/x/term v0.49.0 // passphrases without echo; is this a terminal
+	golang.org/x/text v0.45.0 // key files in UTF-16
 	google.golang.org/grpc v1.85.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
@@ -72,7 +75,7 @@ require (
 )
 
 require (
-	filippo.io/edwards25519 v1.1.0 // indirect
+	filippo.io/edwards25519 v1.2.0 // indirect
 	filippo.io/hpke v0.4.0 // indirect
 	filippo.io/nistec v0.0.4 // indirect
 	github.com/DataDog/zstd v1.5.7 // indirect
@@ -170,7 +173,7 @@ require (
 	go.yaml.in/yaml/v4 v4.0.0-rc.2 // indirect
 	golang.org/x/exp v0.0.0-20240325151524-a685a6edb6d8 // indirect
 	golang.org/x/time v0.15.0 // indirect
-	golang.org/x/tools v0.51.0 // indirect
+	golang.org/x/tools v0.53.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	k8s.io/klog/v2 v2.100.1 // indirect
