@@ -3,11 +3,14 @@ package recovery
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/kvserver/report"
+	"muster/provision/archive"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 )
 
 func TestChoose(t *testing.T) {
@@ -70,5 +73,44 @@ func TestChoose(t *testing.T) {
 				t.Errorf("%q, complete %v", order, find.Complete)
 			}
 		})
+	}
+}
+
+func TestWrongDataBesideAnEqualBackupNeedsFrom(t *testing.T) {
+	lineage, _ := report.Lineage{ID: 1, Terms: []report.Term{{Number: 2, ID: 2, First: 1, Last: 100, Revision: 100}}}.MarshalText()
+	seen := diagnosis.Observation{
+		Hosts: []diagnosis.Host{{Name: "a", HasData: true, Data: &report.Data{
+			Cluster: "1", Member: "a", Term: 2, Index: 100, Voters: 3, Votes: true, Lineage: string(lineage), Replayed: string(lineage), WrongData: "the keys differ",
+		}}},
+		Backup: &diagnosis.Backup{Spans: []archive.Span{{Cluster: "1", History: "1", Index: 100, Revision: 100, Lineage: string(lineage)}}},
+	}
+	_, err := findOf("test", diagnosis.Rebuild(seen, diagnosis.Request{}), "")
+	if err == nil || !strings.Contains(err.Error(), "has a wrong value") || !strings.Contains(hint.Of(err), "muster restore") {
+		t.Errorf("without --from: %v, with the hint %q", err, hint.Of(err))
+	}
+	find, err := findOf("test", diagnosis.Rebuild(seen, diagnosis.Request{From: "a"}), "a")
+	if err != nil || !strings.Contains(strings.Join(find.Doubts, ""), "has a wrong value") {
+		t.Errorf("with --from: %+v, %v", find, err)
+	}
+}
+
+func TestOnlyAnEqualCopyReplacesTheAcceptedOne(t *testing.T) {
+	for name, change := range map[string]func(*Copy, *report.Data){
+		"equal":           func(*Copy, *report.Data) {},
+		"older term":      func(c *Copy, _ *report.Data) { c.Term-- },
+		"shorter log":     func(c *Copy, _ *report.Data) { c.Index-- },
+		"another history": func(c *Copy, _ *report.Data) { c.Differs = true },
+		"another cluster": func(c *Copy, _ *report.Data) { c.Cluster = "2" },
+		"wrong value":     func(_ *Copy, d *report.Data) { d.WrongData = "the keys differ" },
+	} {
+		used := Copy{Host: "a", Cluster: "1", Term: 5, Index: 100}
+		next, data := used, &report.Data{}
+		next.Host = "b"
+		change(&next, data)
+		r := Recovery{chosen: &Find{Copies: []Copy{used, next}}, seen: &evidence.Result{}}
+		r.seen.Hosts = []diagnosis.Host{{Name: "b", Data: data}}
+		if got := r.asGood(next, used); got != (name == "equal") {
+			t.Errorf("%s: asGood is %v", name, got)
+		}
 	}
 }
