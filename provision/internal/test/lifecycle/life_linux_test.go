@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sys/unix"
 
 	"muster/provision/internal/test/testenv/realhost"
@@ -33,6 +34,9 @@ var (
 // summary begins the lines of a seed's log that are also printed.
 const summary = "== "
 
+// membersPerProcessor limits the seeds that run at once. More members starve, and cause elections and outages.
+const membersPerProcessor = 10
+
 // TestLife takes clusters under Kubernetes through routine jobs. Each seed has a process and a network of its own.
 func TestLife(t *testing.T) {
 	if *kubernetes == "" {
@@ -49,9 +53,18 @@ func TestLife(t *testing.T) {
 	if err := os.MkdirAll(*logs, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	capacity := int64(membersPerProcessor * runtime.NumCPU())
+	running := semaphore.NewWeighted(capacity)
 	for _, seed := range seeds(t) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
+			if !*networks {
+				members := min(capacity, int64(planWithFlags(seed).mostMembers()))
+				if err := running.Acquire(t.Context(), members); err != nil {
+					t.Fatal(err)
+				}
+				defer running.Release(members)
+			}
 			log, err := os.Create(filepath.Join(*logs, fmt.Sprint(seed, ".log")))
 			if err != nil {
 				t.Fatal(err)
@@ -111,7 +124,7 @@ func seeds(t *testing.T) (all []uint64) {
 	return all
 }
 
-func live(t *testing.T, seed uint64) {
+func planWithFlags(seed uint64) plan {
 	p := planOf(seed)
 	if *jobList != "" {
 		p.jobs = commaList(*jobList)
@@ -119,6 +132,11 @@ func live(t *testing.T, seed uint64) {
 			p.jobs = slices.Insert(p.jobs, 0, upgrade)
 		}
 	}
+	return p
+}
+
+func live(t *testing.T, seed uint64) {
+	p := planWithFlags(seed)
 	fmt.Printf(summary+"seed %d: %v\n", seed, p)
 	if !p.possible() || slices.ContainsFunc(p.jobs, func(job string) bool { return !slices.Contains(allJobs, job) }) {
 		fmt.Printf(summary+"this cluster cannot do these jobs; the jobs are %v\n", allJobs)

@@ -186,7 +186,7 @@ func (c *cluster) changes(script string, step func()) {
 }
 
 const (
-	memberProcess = "pgrep -f '^[^ ]*(etcd|musterd) .*--peer-cert-file'"
+	memberProcess = "pgrep -f '^[^ ]*(etcd|musterd)(-events)? .*--peer-cert-file'"
 	otherProcess  = "pgrep -f '^etcd --name=other'"
 	// otherPod has the member's data directory in its own file system.
 	otherPod = `apiVersion: v1

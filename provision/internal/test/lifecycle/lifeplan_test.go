@@ -104,6 +104,22 @@ func (p plan) possible() bool {
 	return true
 }
 
+// mostMembers is the highest number of members that run at once, in all clusters.
+func (p plan) mostMembers() int {
+	members, most := p.members, p.members
+	for _, job := range p.jobs {
+		if job == move || job == stepwise {
+			most = max(most, 2*members)
+		}
+		members = membersAfter(job, members)
+		most = max(most, members)
+	}
+	if p.events {
+		return 2 * most
+	}
+	return most
+}
+
 const (
 	jobsPerSeed = 8
 	// deck is the number of seeds among which the values of a dimension are dealt. Any 20
@@ -156,6 +172,18 @@ func TestAnyTwentySeedsCoverEverything(t *testing.T) {
 			if !slices.Contains(covered, value) {
 				t.Fatalf("the 20 seeds up to %d lack %s", seed, value)
 			}
+		}
+	}
+}
+
+func TestMostMembers(t *testing.T) {
+	for want, p := range map[int]plan{
+		3:  {layout: layout{members: 3}, jobs: []string{shrink, move}},
+		6:  {layout: layout{members: 3}, jobs: []string{stepwise, grow}},
+		20: {layout: layout{members: 3, events: true}, jobs: []string{grow, move, shrink}},
+	} {
+		if got := p.mostMembers(); got != want {
+			t.Errorf("%v: %d members, want %d", p, got, want)
 		}
 	}
 }
