@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -170,6 +173,48 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 	a.cluster.Hosts[0].Server.ClientPort = first.Ports().Client
 	_, err = a.apply()
 	stops(err, "set --etcd-servers="+url(third)+","+url(first)+" ")
+}
+
+func TestPlanChangesTheListOfAnAPIServerThatFailsBriefly(t *testing.T) {
+	t.Parallel()
+	a := newAPIServer(t)
+	a.describe("", "")
+	a.mustApply()
+	var failures atomic.Int64
+	var silent atomic.Bool
+	health := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case failures.Add(-1) < 0:
+		case silent.Load():
+			<-r.Context().Done()
+		default:
+			http.Error(w, "[-]etcd failed: reason withheld", http.StatusInternalServerError)
+		}
+	}))
+	defer health.Close()
+	_, port, _ := net.SplitHostPort(health.Listener.Addr().String())
+	former := fmt.Sprint("https://127.0.0.1:", a.hosts[1].Ports().Client)
+	command := []string{"kube-apiserver", "--secure-port=" + port, "--etcd-servers=" + a.cluster.Hosts[0].ClientURL() + "," + former}
+	a.start("/kubepods/pod0a1b/container", "0")
+	a.write("cmdline", strings.Join(command, "\x00"))
+	a.write("../../etc/kubernetes/manifests/kube-apiserver.yaml", "spec:\n  containers:\n  - command:\n    - "+strings.Join(command, "\n    - ")+"\n")
+	for _, c := range []struct {
+		failures int64
+		silent   bool
+		timeout  time.Duration
+		want     plan.Action
+	}{
+		{3, false, time.Minute, plan.Update},
+		{2, true, time.Minute, plan.Update},
+		{1000, false, time.Second, plan.Note},
+	} {
+		failures.Store(c.failures)
+		silent.Store(c.silent)
+		a.opts.ReadyTimeout = c.timeout
+		if changes := a.mustPlan().Of("cp"); len(changes) != 1 || changes[0].Action != c.want {
+			t.Errorf("%+v: the plan has %+v", c, changes)
+		}
+	}
 }
 
 func TestMoveStopsForAPIServersThatTheInventoryLacks(t *testing.T) {

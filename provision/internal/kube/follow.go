@@ -61,6 +61,7 @@ func (p Plane) PlanLists(ctx context.Context) []plan.Change {
 func (p Plane) planLists(ctx context.Context, servers []component) (changes []plan.Change) {
 	all, unread := p.withStores(ctx, servers, nil)
 	p.warnUnread(unread)
+	p.confirmBroken(ctx, all)
 	for _, c := range all {
 		switch m := c.stores.Manifest; {
 		case !c.stores.Outdated() || p.retires(c):
@@ -76,6 +77,34 @@ func (p Plane) planLists(ctx context.Context, servers []component) (changes []pl
 		}
 	}
 	return changes
+}
+
+// briefFailure is how long a sound kube-apiserver may fail its health check, as during an election on busy machines.
+const briefFailure = 20 * time.Second
+
+// confirmBroken clears Broken for the kube-apiservers that become ready soon. Otherwise one failed
+// health check would leave a kube-apiserver with its old list.
+func (p Plane) confirmBroken(ctx context.Context, all []caller) {
+	doubtful := func(c caller) bool { return c.stores.Broken && !p.retires(c) }
+	if !slices.ContainsFunc(all, doubtful) {
+		return
+	}
+	following.Lock() // the run of a sibling cluster may be restarting the kube-apiserver
+	defer following.Unlock()
+	deadline := time.Now().Add(min(briefFailure, p.Patience))
+	for slices.ContainsFunc(all, doubtful) && time.Now().Before(deadline) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		for i, c := range all {
+			if doubtful(c) {
+				err := p.ask(ctx, c.component, "")
+				all[i].stores.Broken = err != nil && !errors.Is(err, evidence.ErrPrivate)
+			}
+		}
+	}
 }
 
 func (p Plane) warnUnread(unread engine.Errors) {
