@@ -11,6 +11,8 @@ type Network struct {
 	Local []netip.Prefix
 	// Addresses are those of the interfaces that other machines may reach.
 	Addresses []InterfaceAddress
+	// Subnets are those addresses with the lengths of their prefixes, such as 10.0.0.1/24.
+	Subnets []netip.Prefix
 	// Uplinks are the interfaces with a default route.
 	Uplinks []string
 }
@@ -54,6 +56,9 @@ func (n *Network) add(line string) {
 		n.Local = append(n.Local, netip.PrefixFrom(ip, ip.BitLen()))
 		if ip.IsGlobalUnicast() && !strings.Contains(line, " temporary") {
 			n.Addresses = append(n.Addresses, InterfaceAddress{words[1], ip})
+			if subnet, err := netip.ParsePrefix(words[3]); err == nil {
+				n.Subnets = append(n.Subnets, subnet)
+			}
 		}
 	}
 }

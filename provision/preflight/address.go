@@ -24,7 +24,7 @@ func Name(e *Exam) error {
 	}
 	const setting = "set internalAddress: %s for this host in the inventory"
 	login := e.Remote.Address()
-	if login != e.InternalAddress && !isForeign(e.Facts, login) && !isForwarded(login) {
+	if !hasSeparateNetwork(e.Host) && login != e.InternalAddress && !isForeign(e.Facts, login) && !isForwarded(login) {
 		e.Problem(cause, fmt.Sprintf(setting, login))
 		e.suggest(login)
 		return nil
@@ -40,6 +40,9 @@ func Name(e *Exam) error {
 	}
 	return nil
 }
+
+// hasSeparateNetwork reports that the inventory keeps the member off the address of SSH, which may be public.
+func hasSeparateNetwork(h *engine.Host) bool { return h.InternalAddress != h.Address }
 
 // isForwarded reports a login at a loopback address of the workstation, such as a forwarded port of Vagrant.
 func isForwarded(login string) bool {
@@ -70,15 +73,21 @@ func has(f observed.Facts, ip netip.Addr) bool {
 }
 
 // ownAddresses returns the best addresses for a member. One that another host has too, such as that
-// of Docker's bridge or of Vagrant's NAT, is none.
+// of Docker's bridge or of Vagrant's NAT, is none. The subnet of a mistyped address shows which network is meant.
 func ownAddresses(h *engine.Host, all []*engine.Host) (addresses []string) {
 	network := h.Facts.Network
 	own := slices.DeleteFunc(slices.Clone(network.Addresses), func(a observed.InterfaceAddress) bool {
 		return slices.ContainsFunc(all, func(other *engine.Host) bool { return other != h && has(other.Facts, a.IP) })
 	})
+	written, _ := netip.ParseAddr(h.InternalAddress)
 	for _, worse := range []func(observed.InterfaceAddress) bool{
 		func(a observed.InterfaceAddress) bool { return a.IP.Is6() != strings.Contains(h.InternalAddress, ":") },
-		func(a observed.InterfaceAddress) bool { return !slices.Contains(network.Uplinks, a.Interface) },
+		func(a observed.InterfaceAddress) bool {
+			return !slices.ContainsFunc(network.Subnets, func(s netip.Prefix) bool { return s.Addr() == a.IP && s.Contains(written) })
+		},
+		func(a observed.InterfaceAddress) bool {
+			return !hasSeparateNetwork(h) && !slices.Contains(network.Uplinks, a.Interface)
+		},
 	} {
 		if better := slices.DeleteFunc(slices.Clone(own), worse); len(better) > 0 {
 			own = better

@@ -1,12 +1,14 @@
 package preflight
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
 
 	"muster/provision/engine"
 	"muster/provision/observed"
+	"muster/provision/remote"
 )
 
 func hostWith(addresses string) *engine.Host {
@@ -17,6 +19,7 @@ func hostWith(addresses string) *engine.Host {
 		name, text, _ := strings.Cut(pair, "=")
 		ip := netip.MustParseAddr(text)
 		n.Local, n.Addresses = append(n.Local, netip.PrefixFrom(ip, ip.BitLen())), append(n.Addresses, observed.InterfaceAddress{Interface: name, IP: ip})
+		n.Subnets = append(n.Subnets, netip.PrefixFrom(ip, 24))
 	}
 	return h
 }
@@ -34,6 +37,20 @@ func TestOwnAddresses(t *testing.T) {
 		}
 		if !isForeign(h.Facts, "192.0.2.1") || isForeign(h.Facts, want) {
 			t.Errorf("%s: own and foreign addresses are confused", addresses)
+		}
+	}
+}
+
+func TestHintForAWrongAddressKeepsThePrivateNetwork(t *testing.T) {
+	for written, want := range map[string]string{
+		"10.2.0.6":  "set internalAddress: 10.2.0.5 for",
+		"10.22.0.5": "reach: 10.1.0.5 or 10.2.0.5",
+	} {
+		h := hostWith("eth0=10.1.0.5 eth1=10.2.0.5")
+		h.Address, h.InternalAddress, h.Remote = "10.1.0.5", written, &remote.Host{}
+		e := &Exam{Host: h, run: &engine.Run{Hosts: []*engine.Host{h}}, found: &Error{}}
+		if err := Name(e); err != nil || !strings.Contains(fmt.Sprint(e.found.Problems), want) {
+			t.Errorf("%s: %v, error %v, want %q", written, e.found.Problems, err, want)
 		}
 	}
 }
