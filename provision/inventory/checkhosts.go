@@ -29,6 +29,7 @@ func (d *document) checkHosts(hosts []Host) {
 	}
 	d.checkDuplicates(hosts)
 	d.checkZones(hosts)
+	d.checkForgottenAddresses(hosts)
 	switch n := len(hosts); {
 	case n%2 == 0:
 		d.warn("controllers", fmt.Sprintf("a cluster of %d members tolerates the failure of %d, the same as a cluster of %d", n, (n-1)/2, n-1),
@@ -36,6 +37,18 @@ func (d *document) checkHosts(hosts []Host) {
 	case n > manyVoters:
 		d.warn("controllers", fmt.Sprintf("with %d members, every write waits for %d of them", n, n/2+1),
 			fmt.Sprintf("use %d members or fewer", manyVoters))
+	}
+}
+
+// checkForgottenAddresses warns of a member on the network of SSH when most members use another one.
+func (d *document) checkForgottenAddresses(hosts []Host) {
+	separate := slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return h.InternalAddress == h.Address })
+	for i, h := range hosts {
+		field := element("controllers", i)
+		if 2*len(separate) > len(hosts) && !d.bad[field] && d.fields[join(field, "internalAddress")] == nil {
+			d.warn(field, fmt.Sprintf("has no internalAddress, unlike most controllers, so its member uses %s", printable(h.Address)),
+				"write its internalAddress, even if that is the same address")
+		}
 	}
 }
 

@@ -145,13 +145,28 @@ func (d *document) syntaxProblem(text []byte, err error) {
 	}
 	lines := bytes.Split(text, []byte("\n"))
 	line = min(line, len(lines))
-	content := lines[line-1]
 	hint := "check the indentation, colons and quotes around this line"
-	if bytes.Contains(content, []byte("${")) {
+	if item := addressWithKeys(text); item > 0 {
+		line, message, hint = item, "a plain address cannot have keys below it", `write this line as "- address: ADDRESS"`
+	} else if bytes.Contains(lines[line-1], []byte("${")) {
 		hint = `check the indentation and colons on this line, and write "${NAME}" in quotes inside { } or [ ]`
 	}
+	content := lines[line-1]
 	d.problems = append(d.problems, Problem{
 		File: d.file, Line: line, Column: len(content) - len(bytes.TrimLeft(content, " \t")) + 1,
 		Text: "not valid YAML: " + printable(message), Hint: hint,
 	})
+}
+
+var addressAndKey = regexp.MustCompile(`(?m)^( *)- +["']?[\w.:-]*\w["']? *(?:#.*)?\r?\n( +)(?:internalAddress|name|server|ssh|zone):`)
+
+// addressWithKeys returns the line of a host that is written as "- ADDRESS" and has keys below it, or 0.
+// yaml.v3 reports the beginning of the list instead.
+func addressWithKeys(text []byte) int {
+	for _, m := range addressAndKey.FindAllSubmatchIndex(text, -1) {
+		if itemIndent, keyIndent := m[3]-m[2], m[5]-m[4]; keyIndent > itemIndent {
+			return bytes.Count(text[:m[0]], []byte("\n")) + 1
+		}
+	}
+	return 0
 }

@@ -1,0 +1,4 @@
+cluster: prod
+controllers:
+  - node1
+    internalAddress: 10.241.0.11
