@@ -13,7 +13,10 @@ import (
 func TestApplyRepairs(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
-	l.mustApply()
+	first := l.mustApply()
+	if first.Changes == 0 || first.Status.ClusterID == "" {
+		t.Errorf("the first apply reports %d changes and the cluster ID %q", first.Changes, first.Status.ClusterID)
+	}
 	const editUnit = "echo changed >> /etc/systemd/system/musterd.service"
 	briefSocket := func(listing int) func() {
 		return func() {
@@ -26,6 +29,7 @@ func TestApplyRepairs(t *testing.T) {
 		cause func()
 		want  []string
 	}{
+		{"second run", func() {}, nil},
 		{"edited unit", func() { l.sh(1, editUnit) },
 			[]string{"controller-1: wrote /etc/systemd/system/musterd.service", "controller-1: restarted musterd.service"}},
 		{"restart beside a stopped member", func() { l.sh(1, editUnit); l.systemctl("stop", 2) },
@@ -46,7 +50,9 @@ func TestApplyRepairs(t *testing.T) {
 	} {
 		l.row(c.name, func(t *testing.T) {
 			c.cause()
-			l.mustApply()
+			if report := l.mustApply(); report.Status.ClusterID != first.Status.ClusterID || report.Changes != len(c.want) {
+				t.Errorf("%d changes in cluster %s, want %d in %s", report.Changes, report.Status.ClusterID, len(c.want), first.Status.ClusterID)
+			}
 			if changed := l.events.texts(engine.Changed); !slices.Equal(changed, c.want) {
 				t.Errorf("changes %q, want %q", changed, c.want)
 			}
@@ -80,6 +86,19 @@ func TestApplyRepairs(t *testing.T) {
 			}
 		})
 	}
+	l.row("changed flag", func(t *testing.T) {
+		l.load("server:\n  flags: {heartbeat-interval: \"150\"}\n")
+		if id := l.mustApply().Status.ClusterID; id != first.Status.ClusterID {
+			t.Errorf("cluster %s became %s", first.Status.ClusterID, id)
+		}
+		if changed := l.events.texts(engine.Changed); len(restarts(changed)) != 3 || len(changed) != 6 {
+			t.Errorf("changes: %q", changed)
+		}
+		if unit := l.sh(0, "cat /etc/systemd/system/musterd.service"); !strings.Contains(unit, "--heartbeat-interval=150") {
+			t.Errorf("unit:\n%s", unit)
+		}
+		l.mustBeDone()
+	})
 	l.row("links to a directory and a program", func(t *testing.T) {
 		l.sh(0, "mkdir -p /srv && mv -fT /etc/muster /srv/muster && ln -sfn /srv/muster /etc/muster && mv -fT /usr/local/bin/musterctl /srv/musterctl && ln -sfn /srv/musterctl /usr/local/bin/musterctl")
 		l.mustBeDone()

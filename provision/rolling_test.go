@@ -46,27 +46,6 @@ func restarts(changed []string) []string {
 	return hosts
 }
 
-func TestChangedFlagRestartsOneAfterTheOther(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	id := l.mustApply().Status.ClusterID
-	l.load("server:\n  flags: {heartbeat-interval: \"150\"}\n")
-	report := l.mustApply()
-	changed := l.events.texts(engine.Changed)
-	if hosts := restarts(changed); len(hosts) != 3 || len(changed) != 6 {
-		t.Errorf("changes: %q", changed)
-	}
-	if report.Status.ClusterID != id {
-		t.Errorf("cluster %s became %s", id, report.Status.ClusterID)
-	}
-	if unit := l.sh(0, "cat /etc/systemd/system/musterd.service"); !strings.Contains(unit, "--heartbeat-interval=150") {
-		t.Errorf("unit:\n%s", unit)
-	}
-	if n := l.mustApply().Changes; n != 0 {
-		t.Errorf("%d changes afterwards", n)
-	}
-}
-
 func TestRestartThatDidNotHappenIsMadeUpFor(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
