@@ -72,8 +72,8 @@ func has(f observed.Facts, ip netip.Addr) bool {
 	return slices.ContainsFunc(f.Network.Local, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// ownAddresses returns the best addresses for a member. One that another host has too, such as that
-// of Docker's bridge or of Vagrant's NAT, is none. The subnet of a mistyped address shows which network is meant.
+// ownAddresses returns the best addresses for a member. It skips addresses that another host has too, such as
+// that of Docker's bridge or of Vagrant's NAT, and prefers the subnet of the address in the inventory.
 func ownAddresses(h *engine.Host, all []*engine.Host) (addresses []string) {
 	network := h.Facts.Network
 	own := slices.DeleteFunc(slices.Clone(network.Addresses), func(a observed.InterfaceAddress) bool {
