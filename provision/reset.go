@@ -53,7 +53,9 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 	steps = append(steps,
 		engine.Together("preflight", r.Preflight),
 		engine.Together("look", r.Look),
-		engine.Together("survey", r.AskMembers),
+		engine.Together("survey", func(ctx context.Context) error {
+			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r.State))
+		}),
 		engine.Together("confirm", r.Confirm(o.Confirm)),
 		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
@@ -66,6 +68,27 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 		steps = append(steps, engine.EachHost("data", r.RemoveData))
 	}
 	return steps
+}
+
+// spareAPIServers leaves the certificates on the machines whose kube-apiserver outlives the hosts of the inventory.
+func spareAPIServers(ctx context.Context, s *converge.State) error {
+	var elsewhere string
+	switch s.FindCopy(); {
+	case s.Copy.Is:
+		elsewhere = "this cluster is a copy, and they may be those of the original"
+	case !hasAll(s.Cluster, evidence.ReadLedger(s.Cluster).Value.Members):
+		elsewhere = "the cluster has members that this inventory lacks"
+	}
+	return s.On(s.APIServers, func(a *engine.Host) error {
+		if len(apiserver.Delivered(a, s.PKI)) == 0 {
+			return nil
+		}
+		if cause := s.ControlPlane().NeedsFiles(ctx, a, elsewhere); cause != "" {
+			a.OnlyCalls = true
+			a.Warn("the certificates of the kube-apiserver stay, because " + cause)
+		}
+		return nil
+	})
 }
 
 // Reset removes from the hosts what Apply has installed. Without Data the

@@ -15,6 +15,8 @@ type APIServer struct {
 	Waits  bool
 	Client Certificate
 	CAFile string
+	// Missing is a file for its connections to the members that no longer exists. Its open connections still work.
+	Missing string `json:",omitzero"`
 	// ServesUntil is the end of the certificate that it shows to its clients; zero if that is unknown.
 	ServesUntil time.Time `json:",omitzero"`
 	// Delivered reports that it uses the files that muster manages, and Restartable that apply can restart it.
@@ -78,6 +80,12 @@ func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
 	case d.expired(a.Client.End):
 		f.What = fmt.Sprintf("the kube-apiserver's certificate %s expired on %s", a.Client.File, a.Client.End.Format(time.DateOnly))
 		return d.newFiles(a, f), true
+	case a.Missing != "":
+		f.What, f.Next = "the kube-apiserver's "+a.Missing+" is missing, so it cannot connect to a member again", apply
+		if f = d.newFiles(a, f); a.Delivered && a.Pod { // a pod keeps a mounted directory that was deleted
+			f.Remedy += "; if the machine has that file already, restart the kube-apiserver"
+		}
+		return f, true
 	case a.Distrusts && !a.Ready:
 		f.What, f.Next = "the kube-apiserver's "+a.CAFile+" lacks the CA of the members", apply
 		return d.newFiles(a, f), true

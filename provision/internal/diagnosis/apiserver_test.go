@@ -36,6 +36,8 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 		"its own file":    {"warning certificates-expire: status", []accident{server(APIServer{Client: left(9)})}},
 		"expired client":  {"problem apiserver-locked-out: certs renew", []accident{server(APIServer{Client: left(-1), Delivered: true})}},
 		"old CA file":     {"problem apiserver-locked-out: apply", []accident{server(APIServer{Distrusts: true, Delivered: true})}},
+		"missing key":     {"problem apiserver-locked-out: apply", []accident{server(APIServer{Missing: "a.key", Ready: true, Delivered: true})}},
+		"own key missing": {"problem apiserver-locked-out: status", []accident{server(APIServer{Missing: "a.key", Ready: true})}},
 		"stale":           {"warning apiserver-outdated: apply", []accident{server(APIServer{Stale: true, Restartable: true})}},
 		"stale and out":   {"problem apiserver-locked-out: apply", []accident{server(APIServer{Stale: true, Restartable: true, NoStore: true})}},
 		"load balancer":   {"", []accident{server(APIServer{Others: []string{"x:2379"}, Ready: true})}},

@@ -261,7 +261,7 @@ func table() []rule {
 		{find: (*diagnosis).quorumFirst, repair: true},
 		{find: (*diagnosis).apiServers, repair: true, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: APIServerLockedOut,
-				Cause: "The members serve, but a kube-apiserver cannot use them.",
+				Cause: "The members serve, but a kube-apiserver cannot use them, or lacks a file for its next connection.",
 				Fix:   "`certs renew`, `apply` or `doctor`, by the cause"},
 			{Code: APIServerOutdated,
 				Cause: "A kube-apiserver started before its CA file changed, or its `--etcd-servers` differs from the members. This is a warning.",

@@ -86,7 +86,7 @@ func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnos
 func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPlane, p Component) diagnosis.APIServer {
 	named, main := p.Endpoints(owner.Cluster, c.Name), len(owner.Cluster.Resources()) == 0
 	a := diagnosis.APIServer{
-		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(),
+		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(), Missing: p.Missing,
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
 		Members: named.Members, Others: named.Others, Unit: p.Unit, Pod: p.Pod,
 		ServesUntil: Expiry([]byte(p.Serving.Text)),

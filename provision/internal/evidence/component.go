@@ -28,6 +28,8 @@ type Component struct {
 	PodUID string
 	// CA and Client are the files with which a kube-apiserver connects to the members.
 	CA, Client ComponentFile
+	// Missing is one of these files, or the key of Client, that no longer exists.
+	Missing string
 	// Serving is the certificate that a kube-apiserver shows to its clients.
 	Serving ComponentFile
 
@@ -106,4 +108,11 @@ func (p Component) Endpoints(cluster *inventory.Cluster, machine string) (e Comp
 		}
 	}
 	return e
+}
+
+// OtherStores returns the addresses in --etcd-servers that are not those of the members of a cluster.
+func (p Component) OtherStores(cluster *inventory.Cluster, machine string) []Store {
+	main := p.storeLists()[0]
+	main.findMembers(Succession{Staying: cluster.Hosts}, machine)
+	return slices.DeleteFunc(main.Have, func(s Store) bool { return s.Role != OtherStore })
 }

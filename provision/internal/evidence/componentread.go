@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -103,27 +104,62 @@ func componentOf(process Process) (p Component, ok bool) {
 	return p, process.HostNetwork && !p.Started.IsZero() && slices.Contains([]string{APIServer, ControllerManager, Scheduler}, p.Name)
 }
 
+// filesScript prints the first $1 files, and names those of the others that do not exist. All files of a process
+// that has ended seem to be missing, so it looks for the process afterwards.
+const filesScript = `count=$1
+shift
+for file in "$@"; do
+	count=$((count - 1))
+	process=${file#/proc/}
+	if [ "$count" -ge 0 ]; then
+		print_file "$file" || exit
+	elif [ ! -e "$file" ] && [ -d "/proc/${process%%/*}/root" ]; then
+		part missing
+		printf %s "$file"
+	fi
+done`
+
 // readFiles reads the files as the processes see them, which may be in containers.
 func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
 	var files []*ComponentFile
-	var paths []string
+	var paths, needed []string
 	for i, p := range all {
 		for _, f := range []*ComponentFile{&all[i].CA, &all[i].Client, &all[i].Serving} {
 			if f.Path != "" {
 				files, paths = append(files, f), append(paths, p.sees(f.Path))
 			}
 		}
+		for _, file := range p.storeFiles() {
+			needed = append(needed, p.sees(file))
+		}
 	}
 	if len(files) == 0 {
 		return nil
 	}
 	parts, err := readParts(ctx, host, remote.Command{
-		Label: "read the certificates of the kube-apiserver", Functions: printFile, Script: `for file in "$@"; do print_file "$file" || exit; done`, Args: paths,
+		Label: "read the certificates of the kube-apiserver", Functions: printFile, Script: filesScript,
+		Args: slices.Concat([]string{strconv.Itoa(len(paths))}, paths, needed),
 	})
-	for i, part := range parts {
+	for i, part := range parts[:min(len(parts), len(files))] {
 		files[i].fill(part.text)
 	}
+	for i, p := range all {
+		for _, file := range p.storeFiles() {
+			if slices.Contains(parts, part{"missing", p.sees(file)}) {
+				all[i].Missing = cmp.Or(all[i].Missing, file)
+			}
+		}
+	}
 	return err
+}
+
+// storeFiles returns the files without which a kube-apiserver cannot connect to the members again. Of a pod it
+// returns only those that muster delivers: another path can have a link that leads nowhere outside the container.
+func (p Component) storeFiles() []string {
+	delivered := []string{desired.KubernetesCA, desired.KubernetesCert, desired.KubernetesKey}
+	return slices.DeleteFunc([]string{p.CA.Path, p.Client.Path, p.Flag("etcd-keyfile")}, func(file string) bool {
+		return file == "" || p.Pod && !slices.Contains(delivered, file)
+	})
 }
 
 // sees returns the path at which root finds a file of the process.
