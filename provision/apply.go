@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,7 +12,9 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/doctor"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/internal/observe"
@@ -212,6 +215,9 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		if errors.Is(err, engine.ErrDeclined) {
 			return nil, s.Changes(), ErrDeclined
 		}
+		if creates {
+			warnOfOpenPoints(s)
+		}
 		return nil, s.Changes(), withJournals(ctx, s.Run, err)
 	}
 	if observe.RememberVerified(ctx, s) {
@@ -225,13 +231,27 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	}
 	report = &Report{Status: verified(ctx, s)}
 	if creates {
-		report.Open = findingsOf(doctor.OpenPoints(cluster, report.Status.Members[0].CertificateExpires, RenewalAdvice(cluster)))
+		report.Open = findingsOf(openPoints(s))
 	} else if len(s.ControlPlane().Members.Leaving) > 0 || len(replaces) == 0 && slices.ContainsFunc(s.Plan.Changes, isPromotion) {
 		for _, h := range cluster.Hosts {
 			report.Endpoints = append(report.Endpoints, h.ClientURL())
 		}
 	}
 	return report, s.Changes(), nil
+}
+
+func openPoints(s *converge.State) diagnosis.Findings {
+	return doctor.OpenPoints(s.Cluster, evidence.Expiry(s.Bundle.Hosts[s.Cluster.Hosts[0].Name].Server.Cert), RenewalAdvice(s.Cluster))
+}
+
+// warnOfOpenPoints is for a first apply that fails after it has created the cluster. The next one does not list them.
+func warnOfOpenPoints(s *converge.State) {
+	if len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0 {
+		return
+	}
+	for _, f := range openPoints(s) {
+		s.Report(engine.Warning, "verify", "", fmt.Sprintf("still open: %s: %s; %s", f.Code, f.What, f.Remedy))
+	}
 }
 
 func isPromotion(c plan.Change) bool { return c.Kind == plan.Member && c.Action == plan.Promote }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/member"
 	"muster/provision/remote"
+	"muster/provision/shellword"
 )
 
 // probeResult is the answer of musterd.
@@ -52,7 +54,7 @@ func VerifyBackup(ctx context.Context, s *converge.State) error {
 			case err != nil:
 				return engine.Local(fmt.Errorf("%s: the member runs, but the continuous backup in %s cannot be tested: %w", h.Name, s.Cluster.Backup.To, err))
 			case result.Error != "":
-				return engine.Local(fmt.Errorf("%s: the member runs, but %w", h.Name, result.failure(s)))
+				return engine.Local(fmt.Errorf("%s: the member runs, but %w", h.Name, result.ofMember(s, h)))
 			case result.Complete:
 				result.warn(h)
 				done.Store(true)
@@ -73,6 +75,16 @@ func VerifyBackup(ctx context.Context, s *converge.State) error {
 
 func (r probeResult) failure(s *converge.State) error {
 	return hint.Add(fmt.Errorf("the continuous backup in %s does not work: %s", s.Cluster.Backup.To, r.Error), r.Hint)
+}
+
+// ofMember is failure with the fix for a directory of another user. The first apply creates the user of the
+// members, so the operator could not prepare the directory.
+func (r probeResult) ofMember(s *converge.State, h *engine.Host) error {
+	if dir, user := s.Cluster.Backup.To, h.Want.Account.User; path.IsAbs(dir) && strings.Contains(r.Error, "permission denied") {
+		r.Hint = fmt.Sprintf("let the user %s write to %s on every host, and run muster apply; if only this cluster uses that directory: %s",
+			user, dir, shellword.Join("muster", "exec", h.Name, "--", "chown", user, dir))
+	}
+	return r.failure(s)
 }
 
 func (r probeResult) warn(h *engine.Host) {
@@ -127,7 +139,7 @@ func ProbeBackup(ctx context.Context, s *converge.State, tools *Reader, h *engin
 		if testsInventory {
 			result.Hint = "the settings of the inventory work, so run muster apply; if that changes nothing, " + cmp.Or(result.Hint, "read muster logs")
 		}
-		return result.failure(s)
+		return result.ofMember(s, h)
 	}
 	return nil
 }
