@@ -59,7 +59,7 @@ func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftover
 		r.findSnapshots(ctx, h, dir, &l)
 	}
 	if b := r.Cluster.Backup; b != nil && path.IsAbs(b.To) {
-		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: b.To, What: "the continuous backup; unmount it if it is on a file server"})
+		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: b.To, What: "the continuous backup, which other members may need; if it is on a file server, only unmount it"})
 	}
 	old, err := adoptedData(ctx, h)
 	l.kept = append(l.kept, old...)

@@ -29,6 +29,9 @@ func (p Placement) Refusal(found Findings) (Finding, bool) {
 	case p.Removed && !answers:
 		f.What = fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster, and no other member answers", dir, p.MemberID)
 		f.Remedy = "remove this host from the inventory and run muster apply to start the cluster, then enter it again and " + replace.run()
+		if moved, elsewhere := found.With(OtherCluster).First(); elsewhere {
+			f.Remedy = moved.Remedy
+		}
 	case noData && p.ClusterID != "":
 		f.Code = MemberEmptied
 		f.What = fmt.Sprintf("%s is %s, but this host was member %s of cluster %s: its data is lost, and starting it without data would create a second cluster", dir, p.NoData, p.MemberID, p.ClusterID)
