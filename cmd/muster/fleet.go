@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/cmd/muster/internal/output"
@@ -69,6 +70,22 @@ func (r inCluster) Report(e engine.Event) {
 	r.next.Report(e)
 }
 
+// changeCounter counts changes by their events, because an apply that fails has no report.
+type changeCounter struct {
+	count *atomic.Int64
+	next  engine.Reporter // may be nil
+}
+
+// Report implements engine.Reporter.
+func (r changeCounter) Report(e engine.Event) {
+	if e.Kind == engine.Changed {
+		r.count.Add(1)
+	}
+	if r.next != nil {
+		r.next.Report(e)
+	}
+}
+
 // applyFleet applies the inventory of every cluster. It asks once for all plans,
 // and then applies exactly these.
 func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*inventory.Cluster) error {
@@ -94,7 +111,7 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 		}
 	}
 	f.reporter = a.lineReporter(f.say)
-	changes := make([]int, len(clusters))
+	var changes atomic.Int64
 	for i, err := range f.Each(ctx, clusters, func(ctx context.Context, c *inventory.Cluster) error {
 		i := slices.Index(clusters, c)
 		if failed[i] != nil {
@@ -106,22 +123,18 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 		} else {
 			o.Show = func(p *plan.Plan) { f.showPlan(c, p) }
 		}
+		o.Reporter = changeCounter{&changes, o.Reporter}
 		report, err := provision.Apply(ctx, c, o)
 		if err != nil {
 			f.printFailure(c, err)
 			return err
 		}
-		changes[i] = report.Changes
 		f.printVerified(c, report)
 		return nil
 	}) {
 		failed[i] = errors.Join(failed[i], err)
 	}
-	total := 0
-	for _, n := range changes {
-		total += n
-	}
-	elapsed, names := time.Since(begun), f.named(failed)
+	total, elapsed, names := int(changes.Load()), time.Since(begun), f.named(failed)
 	err = a.print.Line(fleetResult{time.Now(), "fleet", len(clusters), total, elapsed.Seconds(), names},
 		output.Textf("%d of %d clusters are verified: %s in %v\n", len(clusters)-len(names), len(clusters), count(total, "change"), elapsed.Round(10*time.Millisecond)))
 	return cmp.Or(f.failure(ctx, failed), err)
