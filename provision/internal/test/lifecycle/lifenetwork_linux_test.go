@@ -82,9 +82,13 @@ func (l *life) changeNetwork() {
 	l.listControllers()
 	l.muster("apply --yes")
 	for _, m := range l.controllers {
-		advertised := m.Must(onMembers(`tr '\0=' '\n\n' </proc/$pid/cmdline | grep -A1 -x -e --initial-advertise-peer-urls | tail -n 1`))
-		if advertised != "https://"+net.JoinHostPort(l.memberAddress(m), "2380")+"\n" {
-			l.fatalf("the member on %s is at %q", m.Name, advertised)
+		advertised := m.Must(onMembers(`tr '\0=' '\n\n' </proc/$pid/cmdline | grep -A1 -x -e --initial-advertise-peer-urls | tail -n 1`) + " | sort")
+		want := "https://" + net.JoinHostPort(l.memberAddress(m), "2380") + "\n"
+		if l.events {
+			want += "https://" + net.JoinHostPort(l.memberAddress(m), "3380") + "\n"
+		}
+		if advertised != want {
+			l.fatalf("the members on %s are at %q, want %q", m.Name, advertised, want)
 		}
 	}
 }
