@@ -326,6 +326,11 @@ bench-variants: ## bench-real once with lists of all Pods, syncs of 5 ms, 1 ms b
 	  $(GO) run . $$variant $(BENCHFLAGS); \
 	done
 
+bench-flags: ## bench-real with musterd against itself: with grpc-go's server, and with a plain log (20 minutes)
+	cd kvserver/test/benchmark && for flag in --client-front=grpc --compress-raft-log=false; do \
+	  $(GO) run . -parts apiserver -rounds 3 -against=$$flag $(BENCHFLAGS); \
+	done
+
 bench-size: build $(ROOTFS)/lab ## compare hash, snapshot and restore with etcd at 2 and 8 GiB, time muster on three hosts, and load a large musterd (70 minutes, 40 GB of disk; root)
 	cd kvserver/test/benchmark && for gib in 2 8; do $(GO) run . -parts recovery -gib $$gib $(BENCHFLAGS); done
 	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.gib 2

@@ -9,17 +9,17 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// draw writes a chart with one bar for each row: how many times as good as etcd musterd is.
+// draw writes a chart with one bar for each row: its ratio.
 func (t table) draw(file string) error {
 	var ratios plotter.Values
 	var names []string
 	for _, r := range slices.Backward(*t.rows) { // the first row is at the top
-		if ratio, ok := r.ratio(); ok {
+		if ratio, ok := r.ratio(t.reference); ok {
 			ratios, names = append(ratios, min(ratio, longestBar)), append(names, r.name)
 		}
 	}
 	p := plot.New()
-	p.Title.Text = "musterd compared with etcd (1 = equal, longer is better)"
+	p.Title.Text = "musterd compared with " + t.reference + " (1 = equal, longer is better)"
 	bars, err := plotter.NewBarChart(ratios, vg.Points(9))
 	if err != nil {
 		return err

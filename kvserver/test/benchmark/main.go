@@ -43,6 +43,7 @@ type options struct {
 	phase, syncDelay     time.Duration
 	roundTrip            time.Duration
 	musterdFlags         string
+	against              string
 	gib, noisyKeys       int
 }
 
@@ -68,6 +69,7 @@ func main() {
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
 	flag.DurationVar(&o.roundTrip, "round-trip", 0, "make a round trip between two members take this much longer")
 	flag.StringVar(&o.musterdFlags, "musterd-flags", "", "more flags for musterd, separated by spaces")
+	flag.StringVar(&o.against, "against", "", "compare musterd with a variant of itself in place of etcd: the flags of that variant, separated by spaces")
 	flag.IntVar(&o.gib, "gib", 1, "size of the store in the parts size and recovery, in GiB")
 	flag.IntVar(&o.noisyKeys, "noisy-keys", 300_000, "number of keys of the noisy clients in the part neighbours; at least 10000")
 	flag.Parse()
@@ -96,11 +98,15 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	tools.etcd.roundTrip, tools.muster.roundTrip = o.roundTrip, o.roundTrip
+	tools.reference.roundTrip, tools.muster.roundTrip = o.roundTrip, o.roundTrip
 	tools.muster.flags = slices.Concat(tools.muster.flags, []string{"--compress-raft-log"}, strings.Fields(o.musterdFlags)) // as muster init sets it
 	if o.syncDelay > 0 {
-		tools.etcd.under = delaySyncs(o.syncDelay)
-		tools.muster.under = tools.etcd.under
+		tools.reference.under = delaySyncs(o.syncDelay)
+		tools.muster.under = tools.reference.under
+	}
+	if o.against != "" {
+		tools.reference = tools.muster
+		tools.reference.name, tools.reference.flags = "variant", slices.Concat(tools.muster.flags, strings.Fields(o.against))
 	}
 	sizes, err := numbers("members", o.members, mostMembers)
 	if err != nil {
@@ -110,7 +116,7 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	results, growth := table{rows: new([]*row)}, table{rows: new([]*row)}
+	results, growth := table{new([]*row), tools.reference.name}, table{new([]*row), tools.reference.name}
 	with := func(size int, measure func(context.Context, *cluster, *clientv3.Client, table, func() error) error) func(kind, func() error) error {
 		return func(k kind, pass func() error) (err error) {
 			c, err := startCluster(ctx, tools.dir, k, size)
@@ -223,18 +229,18 @@ type kind struct {
 
 // tools are the programs of a run, built from the versions that go.mod pins.
 type tools struct {
-	etcd, muster kind
-	benchmark    string
-	dir          string
-	cert, key    string
+	reference, muster kind
+	benchmark         string
+	dir               string
+	cert, key         string
 }
 
 // inTurn alternates who is first: a machine gets warm, and disks fill up.
 func (t tools) inTurn(round int) []kind {
 	if round%2 == 1 {
-		return []kind{t.muster, t.etcd}
+		return []kind{t.muster, t.reference}
 	}
-	return []kind{t.etcd, t.muster}
+	return []kind{t.reference, t.muster}
 }
 
 func build(ctx context.Context, dir, musterd string) (tools, error) {
@@ -243,13 +249,13 @@ func build(ctx context.Context, dir, musterd string) (tools, error) {
 	if t.cert, t.key, err = saveIdentity(dir); err != nil {
 		return t, err
 	}
-	t.etcd = kind{name: "etcd", binary: filepath.Join(dir, "etcd"), flags: mutualTLS(t.cert, t.key), quota: 8 << 30}
-	t.muster = t.etcd
+	t.reference = kind{name: "etcd", binary: filepath.Join(dir, "etcd"), flags: mutualTLS(t.cert, t.key), quota: 8 << 30}
+	t.muster = t.reference
 	t.muster.name, t.muster.binary = "musterd", filepath.Join(dir, "musterd")
 	type target struct{ output, from, pkg string }
 	targets := []target{
 		{t.benchmark, ".", "go.etcd.io/etcd/v3/tools/benchmark"},
-		{t.etcd.binary, ".", "go.etcd.io/etcd/server/v3"},
+		{t.reference.binary, ".", "go.etcd.io/etcd/server/v3"},
 	}
 	if musterd != "" {
 		t.muster.binary = musterd

@@ -23,7 +23,11 @@ type row struct {
 }
 
 // table keeps its rows in the order of their first measurement.
-type table struct{ rows *[]*row }
+type table struct {
+	rows *[]*row
+	// reference is the name of the server that musterd is compared with.
+	reference string
+}
 
 func (t table) add(name, unit string, better direction, kind string, value float64) {
 	for _, r := range *t.rows {
@@ -60,35 +64,35 @@ func median(values []float64) float64 {
 
 // print writes a Markdown table.
 func (t table) print(w io.Writer) error {
-	lines := [][]string{{"what", "etcd", "musterd", "unit", "ratio", "rounds"}, {"---", "---:", "---:", "---", "---:", "---"}}
+	lines := [][]string{{"what", t.reference, "musterd", "unit", "ratio", "rounds"}, {"---", "---:", "---:", "---", "---:", "---"}}
 	for _, r := range *t.rows {
 		compared := "-"
-		if ratio, ok := r.ratio(); ok {
+		if ratio, ok := r.ratio(t.reference); ok {
 			compared = fmt.Sprintf("%.2f", ratio)
 		}
-		lines = append(lines, []string{r.name, format(median(r.seen["etcd"])), format(median(r.seen["musterd"])), r.unit, compared, r.spread()})
+		lines = append(lines, []string{r.name, format(median(r.seen[t.reference])), format(median(r.seen["musterd"])), r.unit, compared, r.spread(t.reference)})
 	}
 	return printLines(w, lines)
 }
 
 // ratio is above 1 when musterd is ahead, whichever way the quantity counts.
-func (r *row) ratio() (ratio float64, ok bool) {
-	etcd, musterd := median(r.seen["etcd"]), median(r.seen["musterd"])
-	if etcd == 0 || musterd == 0 {
+func (r *row) ratio(reference string) (ratio float64, ok bool) {
+	other, musterd := median(r.seen[reference]), median(r.seen["musterd"])
+	if other == 0 || musterd == 0 {
 		return 0, false
 	}
 	if r.better == lowerIsBetter {
-		return etcd / musterd, true
+		return other / musterd, true
 	}
-	return musterd / etcd, true
+	return musterd / other, true
 }
 
 // spread is the lowest and the highest ratio of the measurements that followed each other.
-func (r *row) spread() string {
+func (r *row) spread(reference string) string {
 	var ratios []float64
-	for i := range min(len(r.seen["etcd"]), len(r.seen["musterd"])) {
-		one := row{better: r.better, seen: map[string][]float64{"etcd": r.seen["etcd"][i : i+1], "musterd": r.seen["musterd"][i : i+1]}}
-		if ratio, ok := one.ratio(); ok {
+	for i := range min(len(r.seen[reference]), len(r.seen["musterd"])) {
+		one := row{better: r.better, seen: map[string][]float64{reference: r.seen[reference][i : i+1], "musterd": r.seen["musterd"][i : i+1]}}
+		if ratio, ok := one.ratio(reference); ok {
 			ratios = append(ratios, ratio)
 		}
 	}
@@ -104,7 +108,7 @@ func growthName(keys int) string { return fmt.Sprintf("%d keys: ", keys) }
 // printGrowth writes a table with a column for each number of keys.
 func (t table) printGrowth(w io.Writer, keys []int) error {
 	head, rule := []string{"what", "unit"}, []string{"---", "---"}
-	for _, kind := range []string{"etcd", "musterd"} {
+	for _, kind := range []string{t.reference, "musterd"} {
 		for _, n := range keys {
 			head, rule = append(head, fmt.Sprintf("%s, %g M", kind, float64(n)/1e6)), append(rule, "---:")
 		}
@@ -116,7 +120,7 @@ func (t table) printGrowth(w io.Writer, keys []int) error {
 			continue
 		}
 		line := []string{name, first.unit}
-		for _, kind := range []string{"etcd", "musterd"} {
+		for _, kind := range []string{t.reference, "musterd"} {
 			for _, n := range keys {
 				i := slices.IndexFunc(*t.rows, func(r *row) bool { return r.name == growthName(n)+name })
 				line = append(line, format(median((*t.rows)[i].seen[kind])))
