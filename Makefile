@@ -326,7 +326,7 @@ bench-variants: ## bench-real once with lists of all Pods, syncs of 5 ms, 1 ms b
 	  $(GO) run . $$variant $(BENCHFLAGS); \
 	done
 
-bench-flags: ## bench-real with musterd against itself: with grpc-go's server, and with a plain log (20 minutes)
+bench-flags: ## bench-real with musterd against itself: with grpc-go's server, and with a plain log (15 minutes)
 	cd kvserver/test/benchmark && for flag in --client-front=grpc --compress-raft-log=false; do \
 	  $(GO) run . -parts apiserver -rounds 3 -against=$$flag $(BENCHFLAGS); \
 	done
