@@ -1,8 +1,10 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -68,28 +70,40 @@ func TestFilesOfAnAPIServer(t *testing.T) {
 	var port atomic.Int64
 	port.Store(int64(a.hosts[1].Ports().Client))
 	balanced := balancer(t, &port)
+	makeCopy := func(t *testing.T) {
+		file := a.saveSnapshot()
+		change(t, &a.cluster, former)
+		if _, err := a.restore(file, agree); err != nil {
+			a.fatal(err)
+		}
+	}
+	damageLedger := func(t *testing.T) {
+		file := filepath.Join(a.dir, "test-backups", "ledger.json")
+		text, err := os.ReadFile(file)
+		if err := errors.Join(err, os.WriteFile(file, []byte("{"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = os.WriteFile(file, text, 0o600) })
+	}
 	for _, c := range []struct {
 		name       string
 		cluster    *inventory.Cluster
-		isCopy     bool
+		prepare    func(*testing.T)
 		uses, stay string
 	}{
-		{"former members", former, false, current.Hosts[0].ClientURL(), "which is no member of this inventory"},
-		{"former members, load balancer", former, false, balanced, "which is no member of this inventory"},
-		{"former members, no process", former, false, "", "the cluster has members that this inventory lacks"},
-		{"a copy, no process", former, true, "", "they may be those of the original"},
-		{"the cluster, load balancer", current, false, balanced, ""},
+		{"former members", former, nil, current.Hosts[0].ClientURL(), "which is no member of this inventory"},
+		{"former members, load balancer", former, nil, balanced, "which is no member of this inventory"},
+		{"former members, no process", former, nil, "", "the cluster has members that this inventory lacks"},
+		{"former members, damaged ledger", former, damageLedger, "", "it is not known whether the cluster has other members"},
+		{"a copy, no process", former, makeCopy, "", "they may be those of the original"},
+		{"the cluster, load balancer", current, nil, balanced, ""},
 	} {
 		a.row("reset of "+c.name, func(t *testing.T) {
 			if a.console(machine, "rm -rf /proc/7"); c.uses != "" {
 				a.usesDelivered(c.uses)
 			}
-			if c.isCopy {
-				file := a.saveSnapshot()
-				change(t, &a.cluster, c.cluster)
-				if _, err := a.restore(file, agree); err != nil {
-					a.fatal(err)
-				}
+			if c.prepare != nil {
+				c.prepare(t)
 			}
 			a.events.reset()
 			if _, err := Reset(a.context(), c.cluster, a.opts, ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {

@@ -73,10 +73,13 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 // spareAPIServers leaves the certificates on the machines whose kube-apiserver outlives the hosts of the inventory.
 func spareAPIServers(ctx context.Context, s *converge.State) error {
 	var elsewhere string
-	switch s.FindCopy(); {
+	s.FindCopy()
+	switch ledger := evidence.ReadLedger(s.Cluster); {
 	case s.Copy.Is:
 		elsewhere = "this cluster is a copy, and they may be those of the original"
-	case !hasAll(s.Cluster, evidence.ReadLedger(s.Cluster).Value.Members):
+	case ledger.State == evidence.Failed:
+		elsewhere = "the ledger cannot be read, so it is not known whether the cluster has other members"
+	case !hasAll(s.Cluster, ledger.Value.Members):
 		elsewhere = "the cluster has members that this inventory lacks"
 	}
 	return s.On(s.APIServers, func(a *engine.Host) error {
