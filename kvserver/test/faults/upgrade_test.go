@@ -28,6 +28,7 @@ var releases = []struct {
 	version, commit string
 	backup          bool // it has the continuous backup
 }{
+	{"0.6.0", "28210a5396feb710988e94f9e8c6a7494d9b5873", true},
 	{"0.5.0", "c10a1acbee80a693160cb52e06443e1d5597f9e1", true},
 	{"0.4.0", "aa858217346d7a82cf25adb3c94dc66d9f3a3c03", true},
 	{"0.3.0", "7ce39c2e06bf2e97ba2695f44eceff48c1b116bc", true},
