@@ -52,7 +52,7 @@ func TestMusterdUnit(t *testing.T) {
 				"Service/Type":            "notify",
 				"Service/NotifyAccess":    "main",
 				"Service/TimeoutStartSec": "0",
-				"Service/Restart":         "on-failure",
+				"Service/Restart":         "always",
 				"Service/User":            "muster",
 				"Service/ProtectSystem":   "strict",
 				"Install/WantedBy":        "multi-user.target",

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 	"sync"
 
@@ -46,7 +47,7 @@ func (h journalHandler) Handle(ctx context.Context, record slog.Record) error {
 	case record.Level >= slog.LevelInfo:
 		priority = journal.PriInfo
 	}
-	return h.shared.send(strings.TrimSuffix(h.shared.line.String(), "\n"), priority, map[string]string{"SYSLOG_IDENTIFIER": "musterd"})
+	return h.shared.send(strings.TrimSuffix(h.shared.line.String(), "\n"), priority, journalFields())
 }
 
 // WithAttrs implements slog.Handler.
@@ -57,4 +58,26 @@ func (h journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler.
 func (h journalHandler) WithGroup(name string) slog.Handler {
 	return journalHandler{h.Handler.WithGroup(name), h.shared}
+}
+
+func journalFields() map[string]string { return map[string]string{"SYSLOG_IDENTIFIER": "musterd"} }
+
+func standardError() io.Writer {
+	if isStream, _ := journal.StderrIsJournalStream(); isStream {
+		return journalStream{os.Stderr, journal.Send}
+	}
+	return os.Stderr
+}
+
+// journalStream uses the socket of the journal once journald has closed the stream, which only systemd could open again.
+type journalStream struct {
+	stream io.Writer
+	send   func(message string, priority journal.Priority, fields map[string]string) error
+}
+
+func (s journalStream) Write(line []byte) (int, error) {
+	if n, err := s.stream.Write(line); err == nil {
+		return n, nil
+	}
+	return len(line), s.send(strings.TrimSuffix(string(line), "\n"), journal.PriInfo, journalFields())
 }

@@ -47,7 +47,7 @@ var levels = map[string]slog.Level{
 }
 
 // open returns the logger, and what closes its files.
-func (o logOptions) open(stdout, stderr io.Writer) (*slog.Logger, func() error, error) {
+func (o logOptions) open(stdout, stderr io.Writer) (*slog.Logger, func(), error) {
 	if err := o.check(); err != nil {
 		return nil, nil, err
 	}
@@ -55,29 +55,43 @@ func (o logOptions) open(stdout, stderr io.Writer) (*slog.Logger, func() error, 
 		if !journal.Enabled() {
 			return nil, nil, hint.Add(errors.New("--log-outputs=systemd/journal: this host has no journal"), "use stderr or a file path")
 		}
-		return slog.New(newJournalHandler(o.handler, journal.Send)), func() error { return nil }, nil
+		var queue logQueue
+		send := func(message string, priority journal.Priority, fields map[string]string) error {
+			queue.add(func() { _ = journal.Send(message, priority, fields) })
+			return nil
+		}
+		return slog.New(newJournalHandler(o.handler, send)), func() { queue.flush(flushTimeout) }, nil
 	}
 	var writers []io.Writer
-	var files []io.Closer
-	closeAll := func() error {
-		var errs []error
-		for _, file := range files {
-			errs = append(errs, file.Close())
+	var queues []*queuedWriter
+	files := map[*queuedWriter]io.Closer{}
+	add := func(output io.Writer) *queuedWriter {
+		queue := &queuedWriter{output: output}
+		writers = append(writers, queue)
+		queues = append(queues, queue)
+		return queue
+	}
+	closeAll := func() {
+		for _, queue := range queues {
+			if file := files[queue]; file != nil {
+				queue.add(func() { _ = file.Close() })
+			}
+			queue.flush(flushTimeout)
 		}
-		return errors.Join(errs...)
 	}
 	for _, output := range o.outputs {
 		switch output {
 		case defaultOutput, "stderr":
-			writers = append(writers, stderr)
+			add(stderr)
 		case "stdout":
-			writers = append(writers, stdout)
+			add(stdout)
 		default:
 			file, err := o.file(output)
 			if err != nil {
-				return nil, nil, errors.Join(fmt.Errorf("--log-outputs: %w", err), closeAll())
+				closeAll()
+				return nil, nil, fmt.Errorf("--log-outputs: %w", err)
 			}
-			writers, files = append(writers, file), append(files, file)
+			files[add(file)] = file
 		}
 	}
 	return slog.New(o.handler(io.MultiWriter(writers...))), closeAll, nil

@@ -26,11 +26,7 @@ func logTo(t *testing.T, args ...string) (logger *slog.Logger, stdout, stderr *b
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := closeFiles(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(closeFiles)
 	return logger, stdout, stderr
 }
 

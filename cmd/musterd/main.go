@@ -28,10 +28,13 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:], os.Environ(), os.Stdout, os.Stderr)
+	stderr := standardError()
+	err := run(ctx, os.Args[1:], os.Environ(), os.Stdout, stderr)
 	stop()
 	if err != nil {
-		printErrors(os.Stderr, err)
+		queue := &queuedWriter{output: stderr}
+		printErrors(queue, err)
+		queue.flush(flushTimeout)
 		os.Exit(exitCode(err))
 	}
 }
@@ -76,11 +79,13 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 		printVersion(stdout)
 		return nil
 	}
+	// A member outlives its terminal and the reader of its log. The commands above do not.
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	logger, closeLog, err := options.log.open(stdout, stderr)
 	if err != nil {
 		return usageError{err}
 	}
-	defer closeLog() //nolint:errcheck // there is nowhere left to report it
+	defer closeLog()
 	defer func() {
 		if err != nil && !options.log.onStderr() { // where main prints it
 			logger.Error("stopped", "error", report.WithCode(err))
