@@ -141,6 +141,7 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet
 	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(SCRIPTS)
+	shellcheck --shell sh $$(find provision -path '*/scripts/*.sh')
 
 setup: ## install what the tests need
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ps:procps ssh:openssh-client \

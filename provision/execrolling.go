@@ -212,7 +212,13 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 }
 
 func (r *rolling) run(ctx context.Context) error {
+	var finished []*turn
 	for total := len(r.left); len(r.left) > 0; {
+		for _, t := range finished {
+			if err := t.lookAgain(ctx); err != nil {
+				return engine.OnHost(t.machine.Name, err)
+			}
+		}
 		machine, err := r.next(ctx)
 		if err != nil {
 			return err
@@ -226,6 +232,7 @@ func (r *rolling) run(ctx context.Context) error {
 		if err := t.take(ctx); err != nil {
 			return engine.OnHost(machine.Name, err)
 		}
+		finished = append(finished, t)
 	}
 	if len(r.unknown) > 0 {
 		err := fmt.Errorf("all hosts work, but it is not known whether the command has succeeded on %s: a reboot has cut it off", strings.Join(r.unknown, ", "))

@@ -67,6 +67,14 @@ func (t *turn) take(ctx context.Context) (err error) {
 	return t.awaitReturn(ctx)
 }
 
+// lookAgain waits for a finished machine that has begun to reboot since.
+func (t *turn) lookAgain(ctx context.Context) error {
+	if !t.lost() && t.idle(ctx) == nil {
+		return nil
+	}
+	return t.awaitReturn(ctx)
+}
+
 // done takes the machine from those on which the command has yet to succeed.
 func (t *turn) done() {
 	t.left = slices.DeleteFunc(t.left, func(h *engine.Host) bool { return h == t.machine })

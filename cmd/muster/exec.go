@@ -44,7 +44,8 @@ the shell:
 
 --rolling is for a command that reboots the host or restarts its member:
 
-    muster exec --rolling -- 'apt-get -y upgrade && reboot'
+    muster exec --rolling -- 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
+    muster exec --rolling -- 'dnf -y --refresh upgrade && reboot'
 
 It takes one host at a time, the leader last, and prints the output as it comes.
 It begins with a host only while the others keep the quorum and its member would

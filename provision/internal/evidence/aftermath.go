@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,42 +22,19 @@ const CommandMark = "/run/muster.exec"
 // It outlasts the reboot, and every user can create it.
 const rebootMark = "/var/tmp/muster.reboot."
 
-// rebootFunctions create that file.
-const rebootFunctions = `muster_call() {
-	case " $* " in
-	" shutdown "* | *" reboot "* | *" kexec "*) touch "` + rebootMark + `$` + CommandVariable + `" 2>/dev/null || true ;;
-	esac
-	(unset -f "$1"; "$@")
-}
-if command -v reboot >/dev/null; then reboot() { muster_call reboot "$@"; }; fi
-if command -v shutdown >/dev/null; then shutdown() { muster_call shutdown "$@"; }; fi
-if command -v systemctl >/dev/null; then systemctl() { muster_call systemctl "$@"; }; fi
-`
+//go:embed scripts/reboot.sh
+var rebootFunctions string
 
 // CommandPrelude returns the lines that precede an operator's command.
 func CommandPrelude(commandID string) string {
-	return "export " + CommandVariable + "=" + commandID + "\n" + rebootFunctions
+	return "export " + CommandVariable + "=" + commandID + "\nmuster_reboot_mark=" + rebootMark + commandID + "\n" + rebootFunctions
 }
 
 // aftermathLimit ends the wait for a machine that hangs while it shuts down.
 const aftermathLimit = 20 * time.Second
 
-// aftermathScript prints one line for each thing that can still reboot the machine or restart a unit.
-const aftermathScript = `[ "$(head -n 1 ` + CommandMark + ` 2>/dev/null)" = "$1" ] || echo rebooted
-[ ! -e "` + rebootMark + `$1" ] || echo asked
-[ "$(systemctl is-system-running 2>/dev/null)" != stopping ] || echo stopping
-[ ! -e /run/systemd/shutdown/scheduled ] || echo "scheduled $(grep '^USEC=' /run/systemd/shutdown/scheduled)"
-systemctl list-jobs --no-legend 2>/dev/null | while read -r id unit _; do
-	case $id in [0-9]*) echo "job $unit" ;; esac
-done
-for unit in /run/systemd/transient/*.timer /run/systemd/transient/*.service; do
-	if [ -e "$unit" ] && systemctl is-active "${unit##*/}" >/dev/null; then echo "transient ${unit##*/}"; fi
-done
-for file in $(grep -lsF -e "` + CommandVariable + `=$1" /proc/[0-9]*/environ 2>/dev/null); do
-	file=${file%/*}
-	echo "process ${file##*/}"
-done
-true`
+//go:embed scripts/aftermath.sh
+var aftermathScript string
 
 // Aftermath is what a machine is still doing because of an operator's command.
 type Aftermath struct {
@@ -72,10 +50,16 @@ func ReadAftermath(ctx context.Context, host *remote.Host, commandID string) (a 
 	limit := host.Limit(aftermathLimit)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
-	result, err := host.Run(ctx, remote.Command{Label: "look for a reboot or restart", Script: aftermathScript, Args: []string{commandID}})
-	a.lines = strings.Split(strings.TrimSpace(result.Stdout), "\n")
+	result, err := host.Run(ctx, remote.Command{
+		Label: "look for a reboot or restart", Script: aftermathScript, Args: []string{commandID, CommandMark, rebootMark + commandID, CommandVariable},
+	})
+	return parseAftermath(result.Stdout), err
+}
+
+func parseAftermath(output string) (a Aftermath) {
+	a.lines = strings.Split(strings.TrimSpace(output), "\n")
 	a.Rebooted, a.AskedForReboot = slices.Contains(a.lines, "rebooted"), slices.Contains(a.lines, "asked")
-	return a, err
+	return a
 }
 
 // MarkCommand precedes a command, and returns what the machine is doing without it.
@@ -96,11 +80,16 @@ func UnmarkCommand(ctx context.Context, host *remote.Host, commandID string) err
 	return err
 }
 
-// ReadUnfinished names a reboot, job or process that an interrupted exec --rolling has left pending on the host, or returns "".
+// ReadUnfinished names a reboot, job or process that an interrupted exec --rolling has left pending on the host,
+// or a shutdown that has begun for any reason. Otherwise it returns "".
 func ReadUnfinished(ctx context.Context, host *remote.Host) (string, error) {
 	result, err := host.Run(ctx, remote.Command{Label: "look for an earlier command", Script: `[ ! -e "$1" ] || cat "$1"`, Args: []string{CommandMark}})
-	if err != nil || result.Stdout == "" {
+	if err != nil {
 		return "", err
+	}
+	if result.Stdout == "" {
+		now, err := ReadAftermath(ctx, host, "none")
+		return now.Pending(now), err
 	}
 	lines := strings.Split(result.Stdout, "\n")
 	now, err := ReadAftermath(ctx, host, lines[0])
@@ -108,7 +97,7 @@ func ReadUnfinished(ctx context.Context, host *remote.Host) (string, error) {
 }
 
 // Stopping reports that the machine shuts down.
-func (a Aftermath) Stopping() bool { return slices.Contains(a.lines, "stopping") }
+func (a Aftermath) Stopping() bool { return a.Pending(a) != "" }
 
 // Pending names a reboot, systemd job, unit or process of the command that has not ended, or returns "".
 // After a reboot, the jobs and units are those of the start.
@@ -117,10 +106,16 @@ func (a Aftermath) Pending(before Aftermath) string {
 		switch kind, name, _ := strings.Cut(line, " "); {
 		case kind == "stopping":
 			return "the host is shutting down"
+		case kind == "delayed":
+			return "the host shuts down when its programs are ready for that (systemd-inhibit --list)"
 		case slices.Contains(before.lines, line):
 		case kind == "scheduled":
 			return "a shutdown or reboot is scheduled"
 		case a.Rebooted:
+		case kind == "asked":
+			return "the command has asked for a reboot, which has not begun"
+		case kind == "logind-silent":
+			return "systemd-logind does not say whether a reboot has begun"
 		case kind == "job":
 			return "systemd is starting or stopping " + name
 		case kind == "transient":
