@@ -269,7 +269,7 @@ test-kubernetes: test-partial-restore $(LINT) $(ROOTFS)/nodes ## build Kubernete
 	cd provision/internal/test/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
 	cd provision/internal/test/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
 
-test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, single, pod, events, comeback or adopted selects)
+test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, single, pod, reboots, events, comeback or adopted selects)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \

@@ -1,10 +1,8 @@
 package provision
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -64,55 +62,44 @@ func TestFilesOfAnAPIServer(t *testing.T) {
 	})
 
 	a.console(machine, "rm -r /proc/7")
+	a.row("apply delivers a missing file before it restarts a member", func(t *testing.T) {
+		a.console(machine, "rm "+desired.KubernetesKey)
+		a.loadHosts(api+"quota: 3GiB\n", a.hosts[0])
+		a.mustApply()
+		_, later, _ := strings.Cut(fmt.Sprint(a.events.texts(engine.Changed)), desired.KubernetesKey)
+		if !strings.Contains(later, "restarted") {
+			t.Errorf("the changes are %q", a.events.texts(engine.Changed))
+		}
+	})
 	a.loadHosts(api, a.hosts[1])
 	a.mustApply()
 	current := a.cluster
 	var port atomic.Int64
 	port.Store(int64(a.hosts[1].Ports().Client))
 	balanced := balancer(t, &port)
-	makeCopy := func(t *testing.T) {
-		file := a.saveSnapshot()
-		change(t, &a.cluster, former)
-		if _, err := a.restore(file, agree); err != nil {
-			a.fatal(err)
-		}
-	}
-	damageLedger := func(t *testing.T) {
-		file := filepath.Join(a.dir, "test-backups", "ledger.json")
-		text, err := os.ReadFile(file)
-		if err := errors.Join(err, os.WriteFile(file, []byte("{"), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = os.WriteFile(file, text, 0o600) })
-	}
 	for _, c := range []struct {
 		name       string
 		cluster    *inventory.Cluster
-		prepare    func(*testing.T)
 		uses, stay string
 	}{
-		{"former members", former, nil, current.Hosts[0].ClientURL(), "which is no member of this inventory"},
-		{"former members, load balancer", former, nil, balanced, "which is no member of this inventory"},
-		{"former members, no process", former, nil, "", "the cluster has members that this inventory lacks"},
-		{"former members, damaged ledger", former, damageLedger, "", "it is not known whether the cluster has other members"},
-		{"a copy, no process", former, makeCopy, "", "they may be those of the original"},
-		{"the cluster, load balancer", current, nil, balanced, ""},
+		{"former members", former, current.Hosts[0].ClientURL(), "which is no member of this inventory"},
+		{"former members, load balancer", former, balanced, "which is no member of this inventory"},
+		{"former members, no process", former, "", "the cluster has members that this inventory lacks"},
+		{"the cluster, load balancer", current, balanced, ""},
 	} {
 		a.row("reset of "+c.name, func(t *testing.T) {
 			if a.console(machine, "rm -rf /proc/7"); c.uses != "" {
 				a.usesDelivered(c.uses)
 			}
-			if c.prepare != nil {
-				c.prepare(t)
-			}
 			a.events.reset()
-			if _, err := Reset(a.context(), c.cluster, a.opts, ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
+			elsewhere := false
+			if _, err := Reset(a.context(), c.cluster, a.opts, ResetOptions{Data: true, Elsewhere: func() { elsewhere = true }}); err != nil {
 				a.fatal(err)
 			}
 			warned := slices.ContainsFunc(a.events.texts(engine.Warning), func(text string) bool {
 				return strings.HasPrefix(text, "api: the certificates of the kube-apiserver stay") && strings.HasSuffix(text, c.stay)
 			})
-			if stay := c.stay != ""; exists(t, machine.Path(desired.KubernetesKey)) != stay || warned != stay {
+			if stay := c.stay != ""; exists(t, machine.Path(desired.KubernetesKey)) != stay || warned != stay || elsewhere != stay {
 				t.Errorf("want that the files stay: %v; the warnings are %q", stay, a.events.texts(engine.Warning))
 			}
 		})

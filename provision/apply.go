@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -67,7 +68,12 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("isolate", s.Isolate),
 		engine.Together("prune members", s.Prune),
 		engine.EachHost("make room", converge.MakeRoom),
-		engine.Together("roll", s.Roll),
+		engine.Together("roll", func(ctx context.Context) error {
+			if err := deliverBeforeRestarts(ctx, s); err != nil {
+				return err
+			}
+			return s.Roll(ctx)
+		}),
 		engine.Together("ready", s.Members.AwaitReady),
 		engine.EachHost("backups", install.Backup),
 		engine.Together("members", s.ChangeMembers),
@@ -75,12 +81,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("move data", s.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	restart := controlPlaneSteps(s, func(ctx context.Context) error {
-		if err := s.ControlPlane().Follow(ctx, s.Plan.Changes); err != nil {
-			return err
-		}
-		return s.ControlPlane().RestartPlanned(ctx, s.Plan.Changes)
-	})
+	restart := controlPlaneSteps(s, s.UpdateControlPlane)
 	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
 }
 
@@ -124,6 +125,25 @@ func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
 	}
 }
 
+// deliverBeforeRestarts gives the kube-apiservers their files before they have to connect again. While
+// the members get other CAs, only a missing file is worth the risk that they refuse a new one.
+func deliverBeforeRestarts(ctx context.Context, s *converge.State) error {
+	var exists, changesCA, lacksFile bool
+	for _, h := range s.Hosts {
+		exists = exists || h.Facts.Record.ClusterID != ""
+		changesCA = changesCA || slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return path.Base(c.Name) == "ca.crt" })
+	}
+	due := false
+	for _, a := range s.APIServers {
+		due = due || len(a.Planned) > 0
+		lacksFile = lacksFile || slices.ContainsFunc(a.Planned, func(c plan.Change) bool { return c.Action == plan.Create })
+	}
+	if !exists || !due || (changesCA && !lacksFile) {
+		return nil
+	}
+	return apiserver.Deliver(s.Run, s.PKI)(ctx)
+}
+
 // controlPlaneSteps has no step if the inventory knows no control plane.
 func controlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
 	if len(kube.Machines(s.Run)) == 0 {
@@ -143,6 +163,8 @@ type Report struct {
 	Open []Finding
 	// Endpoints are the client URLs of the members, if this run has changed them.
 	Endpoints []string
+	// OutdatedLists say how to correct the kube-apiservers that still have other members than the cluster.
+	OutdatedLists []string
 }
 
 // Apply makes the hosts what the inventory says and verifies the cluster they
@@ -229,7 +251,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	if err := incomplete(ctx, s); err != nil {
 		return nil, s.Changes(), err
 	}
-	report = &Report{Status: verified(ctx, s)}
+	report = &Report{Status: verified(ctx, s), OutdatedLists: s.OutdatedLists}
 	if creates {
 		report.Open = findingsOf(openPoints(s))
 	} else if len(s.ControlPlane().Members.Leaving) > 0 || len(replaces) == 0 && slices.ContainsFunc(s.Plan.Changes, isPromotion) {

@@ -223,7 +223,7 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 
 func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase, follows bool) (*CertificateReport, error) {
 	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation) error {
-		r.Follows = follows
+		r.Follows, r.Prepared = follows, o.Prepared
 		if err := r.Do(ctx, append(openSteps(r), engine.Together("new CA", r.CheckShared(until)), engine.Together("new CA", r.StartRotation))...); err != nil {
 			return err
 		}

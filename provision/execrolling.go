@@ -34,6 +34,8 @@ type RollingOptions struct {
 	ReturnTimeout time.Duration
 	// ConfirmPause is asked about a cluster that accepts no writes while one of its members is away. Nil to go on.
 	ConfirmPause func(cluster string, voters int) (bool, error)
+	// ConfirmOutage is asked before a host is taken without which no kube-apiserver is known to work. Nil to go on with a warning.
+	ConfirmOutage func(cause string) (bool, error)
 	// Output, unless it is nil, returns where the output of a host is written as it comes.
 	Output func(host string) (stdout, stderr io.Writer)
 }
@@ -241,9 +243,18 @@ func (r *rolling) run(ctx context.Context) error {
 	return nil
 }
 
-// next returns a machine whose member is down, which costs no quorum, or else one without a leader.
+// next returns a machine whose member is down, which costs no quorum, or else one without a leader. While only one kube-apiserver
+// works, the machines of the others come first, because the command may bring them back.
 func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 	rank := map[*engine.Host]int{}
+	unserved := r.all[0].ControlPlane().Unserved(ctx)
+	if working := len(kube.Machines(r.all[0].Run)) - len(unserved); working == 1 {
+		for _, machine := range r.left {
+			if slices.Contains(unserved, machine.Name) {
+				rank[machine] -= 2 * len(r.all)
+			}
+		}
+	}
 	for _, s := range r.all {
 		c, err := s.Members.Converse()
 		if err != nil {
@@ -256,7 +267,7 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 				switch v := views[one.host.Name]; {
 				case one.State != s:
 				case v.Leader == 0:
-					rank[machine] -= 2 * len(r.all)
+					rank[machine] -= 4 * len(r.all)
 				case v.Leader == v.MemberID && s == r.all[0]:
 					rank[machine] += len(r.all)
 				case v.Leader == v.MemberID:
@@ -280,7 +291,7 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 			return kube.Working{}, engine.Local(err)
 		}
 	}
-	working, err := r.all[0].ControlPlane().BeforeOutage(ctx, machine)
+	working, err := r.beforeOutage(ctx, machine, seats)
 	if err != nil {
 		return working, err
 	}
@@ -293,6 +304,27 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 		}
 	}
 	return working, nil
+}
+
+// beforeOutage guards the kube-apiservers of the main store, or else those of the first cluster.
+func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats []seat) (kube.Working, error) {
+	state, outage := r.all[0], kube.Outage{Machine: machine.Name}
+	for _, one := range seats {
+		if one.State == r.all[0] || len(one.Cluster.Resources()) == 0 {
+			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Seen.Voters)}
+		}
+	}
+	outage.Accept = func(pause *diagnosis.Refusal) error {
+		if r.how.ConfirmOutage == nil {
+			machine.Warn(pause.Cause)
+			return nil
+		}
+		if accepted, err := r.how.ConfirmOutage(pause.Cause); err != nil || !accepted {
+			return engine.Local(cmp.Or(err, error(pause)))
+		}
+		return nil
+	}
+	return state.ControlPlane().BeforeOutage(ctx, outage)
 }
 
 // refuseUnfinished keeps a run from taking a host while the command of a run that has stopped can still reboot another.

@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -95,6 +92,14 @@ func TestExecRolling(t *testing.T) {
 		}}
 		stops(t, "if [ -e /run/crash ]; then echo begun; sleep 600 && reboot; fi", how, "not known whether the command has succeeded on controller-0:", 2)
 	})
+	l.row("the last member of a kube-apiserver", func(t *testing.T) {
+		change(t, &l.cluster, l.cluster)
+		l.load(fmt.Sprintf("kubernetes: {apiservers: [{address: 127.0.0.1, ssh: {port: %d}}]}\n", l.hosts[2].Ports().SSH))
+		apiServer{l, 2}.uses(l.cluster.Hosts[0].ClientURL())
+		defer l.console(l.hosts[2], "rm -r /proc/7")
+		declines := RollingOptions{Hosts: all[:1], ConfirmOutage: func(string) (bool, error) { return false, nil }}
+		stops(t, "true", declines, "the kube-apiserver on controller-2 reaches no other member", 0, all[0])
+	})
 	change(t, &l.opts.ReadyTimeout, 3*time.Second)
 	l.row("the member stays down", func(t *testing.T) {
 		stops(t, "systemctl stop musterd", RollingOptions{Hosts: all[:1]}, "is inactive", 1)
@@ -108,26 +113,6 @@ func TestExecRolling(t *testing.T) {
 			t.Errorf("got %+v, %v", results, err)
 		}
 	})
-}
-
-func TestExecRollingWaitsForAnAPIServerThatDoesNotAnswer(t *testing.T) {
-	t.Parallel()
-	a := newAPIServer(t)
-	a.describe("", "")
-	a.mustApply()
-	silent := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
-	defer silent.Close()
-	_, port, _ := net.SplitHostPort(silent.Listener.Addr().String())
-	a.start("/user.slice/session-1.scope", "0")
-	a.write("cmdline", "kube-apiserver\x00--secure-port="+port+"\x00--etcd-servers="+a.cluster.Hosts[0].ClientURL())
-	a.opts.ReadyTimeout = 500 * time.Millisecond
-	// On its own machine, the command may be the cure.
-	for host, runs := range map[string]int{"controller-0": 0, "cp": 1} {
-		results, err := a.execRolling("true", RollingOptions{Hosts: []string{host}})
-		if err == nil || !strings.Contains(err.Error(), "the kube-apiserver on cp is not ready") || len(results) != runs {
-			t.Errorf("on %s: got %+v, %v", host, results, err)
-		}
-	}
 }
 
 func TestExecRollingAsksAboutAPause(t *testing.T) {

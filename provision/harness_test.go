@@ -46,7 +46,12 @@ type lab struct {
 // holds for that host. The programs to install are launchers. With -short the test is skipped.
 func newLab(t *testing.T, n int, adjust ...func(i int, o *simulated.HostOptions)) *lab {
 	t.Helper()
-	programs := testenv.Launchers(t)
+	return newLabWith(t, testenv.Launchers(t), n, adjust...)
+}
+
+// newLabWith takes the directory of the programs. A test that installs none needs none, and also runs with -short.
+func newLabWith(t *testing.T, programs string, n int, adjust ...func(i int, o *simulated.HostOptions)) *lab {
+	t.Helper()
 	l := &lab{t: t, dir: t.TempDir(), events: &recorder{t: t}}
 	l.makeKey()
 	for i := range n {

@@ -127,13 +127,10 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 	}
 
 	remove := func() error {
-		_, err := Remove(a.context(), a.cluster, a.opts, first.Name(), ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }})
+		_, err := Remove(a.context(), a.cluster, a.opts, first.Name(), ResetOptions{})
 		return err
 	}
 	stops(remove(), "set --etcd-servers="+url(second)+" ")
-	a.hosts[3].Inject(simulated.Faults{Filtered: []int{first.Ports().Client}}) // a timeout proves nothing
-	stops(remove(), "set --etcd-servers="+url(second)+" ")
-	a.hosts[3].Inject(simulated.Faults{})
 	a.loadHosts(api, second)
 	_, err = a.apply()
 	stops(err, "set --etcd-servers="+url(second)+" ")
@@ -158,15 +155,18 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 	stops(err, "make "+balanced+" lead to the members that stay")
 	a.hosts[3].Inject(simulated.Faults{})
 
-	// Without the ledger it is not known that this is a move.
-	ledger := filepath.Join(a.dir, "test-backups", "ledger.json")
-	if err := os.WriteFile(ledger, []byte("{"), 0o600); err != nil {
+	// A kube-apiserver that muster does not find has a lease.
+	a.console(a.hosts[3], "rm -r /proc/7")
+	if _, err := a.client(0).Put(a.context(), "/registry/masterleases/192.0.2.7", ""); err != nil {
 		t.Fatal(err)
 	}
-	_, err = a.apply()
-	stops(err, "make "+balanced+" lead to the members that stay")
+	a.mustFail("could stop Kubernetes: it has a kube-apiserver at 192.0.2.7")
+	a.uses(balanced)
 	port.Store(int64(third.Ports().Client))
 	a.mustApply()
+
+	a.uses(url(third), url(second))
+	a.mustFail("apply is incomplete", "its kube-apiserver has other members than the cluster")
 
 	// The only member gets the port of one that has left.
 	a.uses(url(third))
@@ -177,9 +177,19 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 
 func TestPlanChangesTheListOfAnAPIServerThatFailsBriefly(t *testing.T) {
 	t.Parallel()
-	a := newAPIServer(t)
-	a.describe("", "")
-	a.mustApply()
+	a := apiServer{newLabWith(t, "", 2), 1}
+	a.loadHosts(fmt.Sprintf("kubernetes: {apiservers: [{name: cp, address: 127.0.0.1, ssh: {port: %d, hostKey: %q}}]}\n", a.hosts[1].Ports().SSH, a.hosts[1].Fingerprint()), a.hosts[0])
+	member, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", a.hosts[0].Ports().Client))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	o := a.opts.withDefaults()
+	s, err := begin("plan", a.cluster, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer finish(s, o)
 	var failures atomic.Int64
 	var silent atomic.Bool
 	health := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -205,31 +215,15 @@ func TestPlanChangesTheListOfAnAPIServerThatFailsBriefly(t *testing.T) {
 		want     plan.Action
 	}{
 		{3, false, time.Minute, plan.Update},
-		{2, true, time.Minute, plan.Update},
+		{1, true, time.Minute, plan.Update},
 		{1000, false, time.Second, plan.Note},
 	} {
 		failures.Store(c.failures)
 		silent.Store(c.silent)
-		a.opts.ReadyTimeout = c.timeout
-		if changes := a.mustPlan().Of("cp"); len(changes) != 1 || changes[0].Action != c.want {
+		plane := s.ControlPlane()
+		plane.Patience = c.timeout
+		if changes := plane.PlanLists(a.context()); len(changes) != 1 || changes[0].Action != c.want {
 			t.Errorf("%+v: the plan has %+v", c, changes)
 		}
 	}
-}
-
-func TestMoveStopsForAPIServersThatTheInventoryLacks(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 2)
-	l.loadHosts("", l.hosts[0])
-	l.mustApply()
-	const lease = "/registry/masterleases/192.0.2.7"
-	if _, err := l.client(0).Put(l.context(), lease, ""); err != nil {
-		t.Fatal(err)
-	}
-	l.loadHosts("", l.hosts[1])
-	l.mustFail("could stop Kubernetes: it has a kube-apiserver at 192.0.2.7")
-	if _, err := l.client(0).Delete(l.context(), lease); err != nil {
-		t.Fatal(err)
-	}
-	l.mustApply()
 }

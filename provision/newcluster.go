@@ -13,7 +13,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/workstation"
+	"muster/provision/internal/observe"
 	"muster/provision/observed"
 )
 
@@ -61,8 +61,8 @@ func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
 // forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.
 func forgetEnded(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
-		if bare(s) && evidence.ReadLedger(s.Cluster).Value.ClusterID != "" {
-			workstation.NoteInLedger(s.Cluster, s.Log, (*workstation.Ledger).Delete)
+		if bare(s) {
+			observe.Forget(s)
 		}
 		return nil
 	}

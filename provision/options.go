@@ -54,6 +54,8 @@ type Options struct {
 	NewCluster bool
 	// AllowDowngrade lets Apply replace a musterd that is newer than this release by an older one.
 	AllowDowngrade bool
+	// Prepared lets RotateCA go on although it cannot verify the kube-apiservers on the machines with these names.
+	Prepared []string
 	// Quick lets GetStatus omit the comparison of the members' keys, for which etcd and releases before 0.6.0 read all data.
 	Quick bool
 	// EtcdPrefix is as in UsageOptions, for the findings about the quota.

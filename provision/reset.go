@@ -25,10 +25,12 @@ type ResetOptions struct {
 	// Data removes the members' data too. It cannot be brought back.
 	Data bool
 	// Confirm is shown what will be removed, by host, and says whether to go
-	// on. It is not called when there is nothing to remove.
+	// on. It is not called when there is nothing to remove. Nil to go on.
 	Confirm func(removal map[string][]string) (bool, error)
 	// Kept, unless it is nil, is called at the end for each copy of the data that stays although Data is set.
 	Kept func(KeptData)
+	// Elsewhere, unless it is nil, is called at the end of a Reset if the cluster has members that the inventory lacks.
+	Elsewhere func()
 }
 
 // KeptData is a copy of the data that muster does not delete, such as the scheduled snapshots of a host.
@@ -54,7 +56,7 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 		engine.Together("preflight", r.Preflight),
 		engine.Together("look", r.Look),
 		engine.Together("survey", func(ctx context.Context) error {
-			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r.State))
+			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
 		}),
 		engine.Together("confirm", r.Confirm(o.Confirm)),
 		engine.EachHost("backups/remove", removal.RemoveBackup),
@@ -71,24 +73,15 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 }
 
 // spareAPIServers leaves the certificates on the machines whose kube-apiserver outlives the hosts of the inventory.
-func spareAPIServers(ctx context.Context, s *converge.State) error {
-	var elsewhere string
-	s.FindCopy()
-	switch ledger := evidence.ReadLedger(s.Cluster); {
-	case s.Copy.Is:
-		elsewhere = "this cluster is a copy, and they may be those of the original"
-	case ledger.State == evidence.Failed:
-		elsewhere = "the ledger cannot be read, so it is not known whether the cluster has other members"
-	case !hasAll(s.Cluster, ledger.Value.Members):
-		elsewhere = "the cluster has members that this inventory lacks"
-	}
-	return s.On(s.APIServers, func(a *engine.Host) error {
-		if len(apiserver.Delivered(a, s.PKI)) == 0 {
+func spareAPIServers(ctx context.Context, r *removal.Removal) error {
+	r.FindCopy()
+	return r.On(r.APIServers, func(a *engine.Host) error {
+		if len(apiserver.Delivered(a, r.PKI)) == 0 {
 			return nil
 		}
-		if cause := s.ControlPlane().NeedsFiles(ctx, a, elsewhere); cause != "" {
+		if err := r.ControlPlane().MayDeleteFiles(ctx, a, r.Outlived()); err != nil {
 			a.OnlyCalls = true
-			a.Warn("the certificates of the kube-apiserver stay, because " + cause)
+			a.Warn("the certificates of the kube-apiserver stay, because " + err.Error())
 		}
 		return nil
 	})
@@ -119,18 +112,15 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	reset.tellKept(r)
-	if known := evidence.ReadLedger(cluster).Value; reset.Data && known.ClusterID != "" && hasAll(cluster, known.Members) {
-		workstation.NoteInLedger(cluster, o.Log, (*workstation.Ledger).Delete)
+	// A reset with an inventory of some hosts does not end the cluster.
+	elsewhere := r.Outlived() || evidence.Remembered(cluster).Value.Unlisted > 0
+	if elsewhere && reset.Elsewhere != nil {
+		reset.Elsewhere()
+	}
+	if reset.Data && !elsewhere {
+		observe.Forget(s)
 	}
 	return r.Changes(), nil
-}
-
-// hasAll reports whether the inventory has a host for each member. A reset with an inventory of
-// some hosts does not end the cluster.
-func hasAll(cluster *inventory.Cluster, members []workstation.Member) bool {
-	return !slices.ContainsFunc(members, func(m workstation.Member) bool {
-		return !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.ClientURL() == m.ClientURL })
-	})
 }
 
 // Remove takes one host out of a running cluster: it transfers the leadership, removes the member

@@ -9,8 +9,8 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/sources"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/observe"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
@@ -31,19 +31,8 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 {
 		return nil
 	}
-	if ledger := evidence.ReadLedger(s.Cluster); ledger.State == evidence.Failed || ledger.Value.ClusterID != "" {
-		return nil
-	}
-	tools := &sources.Reader{Unlocked: true}
-	defer tools.TidyAll(ctx, s.Run)
-	err := s.On(begun, func(h *engine.Host) error {
-		data, err := tools.Inspect(ctx, s, h)
-		if err == nil && (data == nil || data.Term > 1 || data.Revision > 1 || data.LogLost) { // the first leader has the second term
-			err = errors.New("it has had a leader")
-		}
-		return err
-	})
-	if err != nil {
+	op := diagnosis.Operation{Action: diagnosis.Clear, Names: engine.Names(begun)}
+	if err := diagnosis.Allow(op, observe.Founders(ctx, s, op.Names)); err != nil {
 		s.Log.Debug("the cluster is not known to be unformed", "error", err)
 		return nil
 	}

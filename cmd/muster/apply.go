@@ -128,7 +128,7 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 		return a.explain(err)
 	}
 	return a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n%s\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), outdatedText(report))
 		printMembers(w, report.Status)
 		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
 		if len(report.Endpoints) > 0 {
@@ -145,12 +145,13 @@ type appliedResult struct {
 	applyResult
 	Open []provision.Finding `json:"open,omitempty"`
 	// Endpoints are the client URLs of the members, if the run has changed them.
-	Endpoints []string `json:"endpoints,omitempty"`
+	Endpoints     []string `json:"endpoints,omitempty"`
+	OutdatedLists []string `json:"outdatedLists,omitempty"`
 }
 
 func newAppliedResult(advice paste.Completer, r *provision.Report) appliedResult {
 	completeFindings(advice, r.Open)
-	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints}
+	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints, r.OutdatedLists}
 }
 
 // followersText names what has the addresses of the members, and is not changed by muster.
@@ -161,6 +162,13 @@ func followersText(endpoints []string) string {
 	return "the members are now at " + strings.Join(endpoints, ",") + "; these must follow:\n" +
 		"  Prometheus: run muster monitoring DIR, and load its files\n" +
 		"  load balancers, DNS records, firewall rules, and clients that are not under kubernetes.apiservers\n"
+}
+
+func outdatedText(r *provision.Report) string {
+	if len(r.OutdatedLists) == 0 {
+		return ""
+	}
+	return "NOT DONE: a kube-apiserver has other members than the cluster; on one machine at a time:\n  " + strings.Join(r.OutdatedLists, "\n  ") + "\n"
 }
 
 func openText(open []provision.Finding) string {

@@ -167,6 +167,7 @@ func phaseNames() map[string]pki.Phase {
 func newCertsRotateCommand(c certs) *cobra.Command {
 	var flags operationFlags
 	var until string
+	var prepared []string
 	cmd := &cobra.Command{
 		Use:   "rotate-ca",
 		Short: "replace the CA without downtime",
@@ -191,20 +192,23 @@ and the controllers of a stacked cluster, get the files from muster. A kube-apis
 reads ca.crt only when it starts, so muster restarts those after "trust" and after
 "drop", one at a time. Restart all others yourself after "trust". rotate-ca stops
 before a phase that would lock out a kube-apiserver on any machine of the inventory.
+It also stops for a listed machine on which it finds no kube-apiserver, as under k0s.
+Prepare that one yourself, and name its machine with --prepared.
 
 Clusters in one file that share a pki.dir go through each phase together.
 
 The old CA key is not needed: use rotate-ca also if it is lost.`,
 		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.rotate(cmd.Context(), flags, until) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.rotate(cmd.Context(), flags, until, prepared) },
 	}
 	certsFlags(cmd, &flags)
 	cmd.Flags().StringVar(&until, "until", "", "end after this phase: trust, issue or drop")
+	cmd.Flags().StringSliceVar(&prepared, "prepared", nil, "`machines` whose kube-apiserver muster cannot verify, and that you have prepared for the next phase")
 	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmations between the phases")
 	return cmd
 }
 
-func (c certs) rotate(ctx context.Context, flags operationFlags, until string) error {
+func (c certs) rotate(ctx context.Context, flags operationFlags, until string, prepared []string) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
@@ -227,6 +231,7 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string) e
 		stops = []pki.Phase{pki.Trusting, pki.Issuing, ""}
 	}
 	options := c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
+	options.Prepared = prepared
 	for _, stop := range stops {
 		phase, err := c.showRotation(ctx, options, clusters, stop)
 		if err != nil {

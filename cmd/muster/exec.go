@@ -53,6 +53,7 @@ start again. It goes on when that member has caught up and the kube-apiservers
 are ready. It also waits for a scheduled reboot, and for the processes and the
 units of systemd-run that the command has left behind. It stops at the first
 failure, and prints the command for the remaining hosts. It drains no node.
+It asks before it takes the last kube-apiserver that works, or its last member.
 Clusters of one file with the same pki.dir are taken together.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
@@ -72,7 +73,7 @@ Clusters of one file with the same pki.dir are taken together.`,
 	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
 	f.BoolVar(&exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
 	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
-	f.BoolVarP(&flags.yes, "yes", "y", false, "with --rolling, accept that a cluster of one or two members pauses")
+	f.BoolVarP(&flags.yes, "yes", "y", false, "with --rolling, accept a pause of writes or of the Kubernetes API")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }

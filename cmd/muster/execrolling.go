@@ -84,6 +84,16 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 		}
 		return a.askYes(ctx, text+". Continue? [y/N] ")
 	}
+	how.ConfirmOutage = func(cause string) (bool, error) {
+		switch {
+		case flags.yes:
+			fmt.Fprintln(a.err, "warning: "+cause)
+			return true, nil
+		case !a.canPrompt():
+			return false, nil
+		}
+		return a.askYes(ctx, cause+". Continue? [y/N] ")
+	}
 	results := []provision.ExecResult{}
 	err = provision.ExecRolling(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, how, func(r provision.ExecResult) {
 		stdout.flush()
@@ -108,8 +118,20 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	if len(stopped.Remaining) > 0 {
 		fix = strings.TrimPrefix(fix+"; then run "+remainingCommand(flags, exec, stopped.Remaining), "; then ")
 	}
-	return hint.Add(errors.New(errorText(stopped.Err)), fix)
+	final := stoppedRun{text: errorText(stopped.Err)}
+	var refusal interface{ RefusalCode() string }
+	if errors.As(stopped.Err, &refusal) {
+		final.code = refusal.RefusalCode()
+	}
+	return hint.Add(final, fix)
 }
+
+// stoppedRun is the error of a rolling command, whose details are printed already.
+type stoppedRun struct{ text, code string }
+
+func (s stoppedRun) Error() string { return s.text }
+
+func (s stoppedRun) RefusalCode() string { return s.code }
 
 func remainingCommand(flags operationFlags, exec execFlags, hosts []string) string {
 	words := []string{"muster", "exec", "--rolling"}

@@ -293,7 +293,7 @@ func (f *fleet) printVerified(c *inventory.Cluster, report *provision.Report) {
 	f.ended++
 	result := newAppliedResult(f.completer(true, c), report)
 	_ = f.print.Line(result,
-		output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s", c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), f.completer(true, c).Complete(followersText(result.Endpoints))+openText(result.Open)))
+		output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s", c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), outdatedText(report)+f.completer(true, c).Complete(followersText(result.Endpoints))+openText(result.Open)))
 }
 
 func (f *fleet) printFailure(c *inventory.Cluster, err error) {

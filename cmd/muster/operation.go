@@ -210,6 +210,8 @@ type errorLine struct {
 	Error   string    `json:"error"`
 	Hint    string    `json:"hint"`
 	Details string    `json:"details"`
+	// Code names the kind of a refusal.
+	Code string `json:"code,omitempty"`
 	// Problems are those of an inventory.
 	Problems inventory.Problems `json:"problems,omitempty"`
 	// Findings are the problems that were found before any change.
@@ -221,6 +223,10 @@ func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
 	var f *provision.Failure
 	if errors.As(err, &f) {
 		line.Details = f.Details()
+	}
+	var refusal interface{ RefusalCode() string }
+	if errors.As(err, &refusal) {
+		line.Code = refusal.RefusalCode()
 	}
 	if refused := new(preflight.Error); errors.As(err, &refused) {
 		for _, p := range refused.Problems {

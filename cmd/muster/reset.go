@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,9 +52,11 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	r := a.lineReporter(a.err)
 	hosts := hostNames(cluster)
 	stays := keptData{advice: a.advice}
+	elsewhere := false
 	changes, err := provision.Reset(ctx, cluster, a.options(ctx, flags, r), provision.ResetOptions{
-		Data: data,
-		Kept: stays.add,
+		Data:      data,
+		Kept:      stays.add,
+		Elsewhere: func() { elsewhere = true },
 		Confirm: func(removal map[string][]string) (bool, error) {
 			return a.confirmRemoval(ctx, "reset", hosts, removal, flags.yes)
 		},
@@ -63,6 +67,14 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	return a.print.Line(stays.result(changes), func(w io.Writer) {
 		if changes == 0 {
 			fmt.Fprintf(w, "cluster %s: nothing to remove\n%s", cluster.Name, stays.text())
+			return
+		}
+		if elsewhere {
+			fate := "their data stays until you pass --data"
+			if data {
+				fate = "their data is deleted"
+			}
+			fmt.Fprintf(w, "cleared %s; %s; cluster %s has members on other hosts, which were not changed\n%s", strings.Join(hosts, ", "), fate, cluster.Name, stays.text())
 			return
 		}
 		kept := "its data stays on the hosts and its certificates stay in %s; to start it again, run muster apply"
@@ -129,7 +141,8 @@ func (a *app) confirmRemoval(ctx context.Context, command string, hosts []string
 func removalText(hosts []string, removal map[string][]string) string {
 	var lists []string
 	sharers := map[string][]string{}
-	for _, h := range hosts {
+	apiServers := slices.DeleteFunc(slices.Sorted(maps.Keys(removal)), func(name string) bool { return slices.Contains(hosts, name) })
+	for _, h := range slices.Concat(hosts, apiServers) {
 		if len(removal[h]) == 0 {
 			continue
 		}

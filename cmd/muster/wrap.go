@@ -24,11 +24,16 @@ func wrapHelp(root *cobra.Command) {
 // margin matches what precedes the text of a line: spaces, a bullet, or the first column of a table.
 var margin = regexp.MustCompile(`^( +(.*?  +|- |\d\. )?)?`)
 
+// isQuotedExample reports a command that a line break would split into two.
+func isQuotedExample(line string) bool {
+	return strings.HasPrefix(line, "    muster ") && strings.HasSuffix(line, "'")
+}
+
 // reflow moves the words beyond helpWidth to the next line of their paragraph.
 func reflow(help string) string {
 	lines := strings.Split(help, "\n")
 	for i := 0; i < len(lines); i++ {
-		if len(lines[i]) <= helpWidth {
+		if len(lines[i]) <= helpWidth || isQuotedExample(lines[i]) {
 			continue
 		}
 		indent := strings.Repeat(" ", len(margin.FindString(lines[i])))

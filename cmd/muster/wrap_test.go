@@ -14,7 +14,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 		cmd.SetOut(&out)
 		cmd.Help()
 		for line := range strings.SplitSeq(out.String(), "\n") {
-			if len(line) > helpWidth {
+			if len(line) > helpWidth && !isQuotedExample(line) {
 				t.Errorf("%s: %q", cmd.CommandPath(), line)
 			}
 		}

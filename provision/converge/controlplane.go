@@ -3,14 +3,14 @@ package converge
 import (
 	"context"
 	"errors"
-	"fmt"
-	"path"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
 	"muster/provision/inventory"
@@ -22,7 +22,8 @@ func (s *State) ControlPlane() kube.Plane {
 	members := s.succession
 	members.Staying = s.Cluster.Hosts
 	return kube.Plane{
-		Run: s.Run, Owner: evidence.ControlPlane{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Members: members, Patience: kube.Patience(s.Members.Ready.Timeout),
+		Run: s.Run, Owner: evidence.ControlPlane{Cluster: s.Cluster, PKI: s.PKI, IsCopy: s.Copy.Is}, Members: members,
+		Patience: kube.Patience(s.Members.Ready.Timeout), LeftOut: s.unreadCallers, ReadStore: s.roller().readStoreUse,
 	}
 }
 
@@ -44,61 +45,92 @@ func (s planner) planControlPlane(ctx context.Context, changes []plan.Change) []
 
 // beforeRemoval prepares the kube-apiservers for the removal of all members that the inventory lacks.
 func (s roller) beforeRemoval(ctx context.Context) error {
-	ledger := evidence.ReadLedger(s.Cluster)
-	known, r := ledger.Value, kube.Removal{Changes: s.Plan.Changes}
-	r.Moves = len(known.Members) > 0 && !slices.ContainsFunc(s.Cluster.Hosts, func(h inventory.Host) bool { return known.Has(h.ClientURL()) })
+	r := kube.Removal{Changes: s.Plan.Changes}
 	for _, h := range s.succession.Leaving {
 		if !slices.Contains(engine.Names(s.Hosts), h.Name) {
-			r.Members = append(r.Members, h)
+			r.Members, r.MayMove = append(r.Members, h), true
 		}
-	}
-	r.Moves = r.Moves || ledger.State == evidence.Failed && len(r.Members) > 0 // only the ledger can rule a move out
-	if r.Moves && len(s.leftOut) > 0 {
-		return engine.Local(hint.Add(errors.New("the former members stay, because it is not known which of them the kube-apiserver on "+s.leftOut[0].Host+" uses"),
-			"repair the access to that machine, or delete it from the inventory if it is gone; then run muster apply again"))
 	}
 	return s.BeforeRemoval(ctx, s.ControlPlane(), r)
 }
 
-// BeforeRemoval is kube.Plane.BeforeRemoval with the leases in the store.
+// BeforeRemoval is kube.Plane.BeforeRemoval.
 func (s *State) BeforeRemoval(ctx context.Context, plane kube.Plane, r kube.Removal) error {
-	r.Registered = s.roller().registered
 	return plane.BeforeRemoval(ctx, r)
 }
 
-// registered returns the addresses of the kube-apiservers that have renewed their lease in the last seconds.
-func (s roller) registered(ctx context.Context) (addresses []string, err error) {
-	c, err := s.Members.Converse()
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	err = c.Until(ctx, "look for kube-apiservers in the store", func(ctx context.Context) error {
-		views := c.AskAll(ctx).Views
-		serving := s.Only(func(h *engine.Host) bool { return views[h.Name].Leader != 0 && !views[h.Name].Learner })
-		if len(serving) == 0 {
-			return errors.New("no member answers")
-		}
-		client, err := c.ClientOf(serving[0])
+func (s roller) readStoreUse(ctx context.Context) evidence.Reading[diagnosis.StoreUse] {
+	return evidence.ReadStoreUse(func(key string, options ...clientv3.OpOption) (got *clientv3.GetResponse, err error) {
+		c, err := s.Members.Converse()
 		if err != nil {
+			return nil, err
+		}
+		defer c.Close()
+		err = c.Until(ctx, "look for kube-apiservers in the store", func(ctx context.Context) error {
+			views := c.AskAll(ctx).Views
+			serving := s.Only(func(h *engine.Host) bool { return views[h.Name].Leader != 0 && !views[h.Name].Learner })
+			if len(serving) == 0 {
+				return errors.New("no member answers")
+			}
+			client, err := c.ClientOf(serving[0])
+			if err == nil {
+				got, err = client.Get(ctx, key, options...)
+			}
 			return err
-		}
-		leases, err := client.Get(ctx, "/registry/masterleases/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
-		if err != nil {
-			return fmt.Errorf("%s: %w", serving[0].Name, err)
-		}
-		for _, lease := range leases.Kvs {
-			addresses = append(addresses, path.Base(string(lease.Key)))
-		}
-		return nil
+		})
+		return got, err
 	})
-	return addresses, err
 }
 
-// beforeRestart prepares the kube-apiservers if a member gets another client URL.
-func (s roller) beforeRestart(ctx context.Context, h *engine.Host) error {
-	if s.Plan == nil || h.Serving.ClientURL == h.Want.Member.ClientURL {
+// restartOf describes the restart of a member. The plan has warned of a pause, so its confirmation accepts that.
+func (s roller) restartOf(h *engine.Host) kube.Outage {
+	o := kube.Outage{Member: h.Name, Voters: len(s.Roster.Members), Accept: func(pause *diagnosis.Refusal) error {
+		h.Warn(pause.Cause)
 		return nil
+	}}
+	files := []string{desired.KubernetesCA, desired.KubernetesCert, desired.KubernetesKey}
+	if slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return slices.Contains(files, c.Name) }) {
+		o.Repaired = h.Name
 	}
-	return s.ControlPlane().BeforeNewAddress(ctx, evidence.HostAt(h.Name, h.Serving.ClientURL), s.Plan.Changes)
+	return o
+}
+
+// warnOfPause names the first planned restart that would pause Kubernetes.
+func (s planner) warnOfPause(ctx context.Context) {
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls || s.moves(h) }) {
+		if h.Serving.ClientURL == h.Want.Member.ClientURL && s.ControlPlane().WarnOfPause(ctx, s.roller().restartOf(h)) {
+			return
+		}
+	}
+}
+
+// beforeRestart returns when the kube-apiservers are prepared for the restart of a member that works.
+func (s roller) beforeRestart(ctx context.Context, h *engine.Host) error {
+	switch {
+	case s.Plan == nil:
+		return nil
+	case h.Serving.ClientURL != h.Want.Member.ClientURL:
+		return s.ControlPlane().BeforeNewAddress(ctx, evidence.HostAt(h.Name, h.Serving.ClientURL), s.Plan.Changes)
+	}
+	_, err := s.ControlPlane().BeforeOutage(ctx, s.restartOf(h))
+	return err
+}
+
+// UpdateControlPlane makes the planned changes of the kube-apiservers, and waits for those beside a replaced stacked member.
+func (s *State) UpdateControlPlane(ctx context.Context) error {
+	plane := s.ControlPlane()
+	left, err := plane.Follow(ctx, s.Plan.Changes)
+	if err != nil {
+		return err
+	}
+	for _, l := range left {
+		s.OutdatedLists = append(s.OutdatedLists, l.Fix)
+		if l.Fails && len(s.Replaces) == 0 { // a replacement has done its job, and heal must go on
+			s.planner().postpone(l.Machine, hint.Add(errors.New("its kube-apiserver has other members than the cluster"), l.Fix))
+		}
+	}
+	if err := plane.RestartPlanned(ctx, s.Plan.Changes); err != nil || s.Cluster.Topology != inventory.Stacked {
+		return err
+	}
+	return plane.AwaitOn(ctx, s.Replaces)
 }

@@ -25,11 +25,7 @@ func (s *State) FindCopy() {
 	}
 	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record.CA != "" })
 	if len(recorded) == 0 {
-		known := evidence.ReadLedger(s.Cluster)
-		s.Copy = Copy{Is: workstation.IsSeparate(s.Cluster), Spares: known.Value.Spares}
-		if b := s.Cluster.Backup; s.Copy.Is && known.State == evidence.Failed && b != nil { // the place may be that of the original
-			s.Copy.Spares = b.To
-		}
+		s.Copy = Copy{Is: workstation.IsSeparate(s.Cluster), Spares: evidence.SparedPlace(s.Cluster)}
 		return
 	}
 	s.Copy = Copy{}

@@ -70,7 +70,10 @@ func hostsOf(failed engine.Errors) (names []string) {
 func (s surveyor) leaveOut(e *engine.Error) *engine.Host {
 	h := s.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
 	s.LeaveOut(h, fmt.Sprintf("this host is left out: %v", e.Err))
-	s.APIServers = slices.DeleteFunc(s.APIServers, func(a *engine.Host) bool { return a.Controller() == h })
+	isHere := func(a *engine.Host) bool { return a.Controller() == h }
+	if slices.ContainsFunc(s.APIServers, isHere) {
+		s.APIServers, s.unreadCallers = slices.DeleteFunc(s.APIServers, isHere), append(s.unreadCallers, e)
+	}
 	s.leftOut, s.Members.KeepOthers = append(s.leftOut, e), len(s.Replaces) == 0
 	return h
 }
@@ -166,7 +169,7 @@ func (s *State) LookAtAPIServers(ctx context.Context) error {
 		s.APIServers[at].Warn(fmt.Sprintf("this kube-apiserver is left out: %v", errors.Join(e.Err, s.APIServers[at].Disconnect())))
 		s.APIServers = slices.Delete(s.APIServers, at, at+1)
 	}
-	s.leftOut = append(s.leftOut, failed...)
+	s.leftOut, s.unreadCallers = append(s.leftOut, failed...), append(s.unreadCallers, failed...)
 	return nil
 }
 

@@ -72,6 +72,9 @@ func (s *State) MoveData(ctx context.Context) error {
 		return err
 	}
 	for _, h := range c.LeaderLast(ctx, due) {
+		if err := s.roller().beforeRestart(ctx, h); err != nil {
+			return err
+		}
 		if _, err = c.PrepareStop(ctx, h); err == nil {
 			err = s.roller().move(ctx, h)
 		}

@@ -73,6 +73,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		return s.unfit // no other host needs a change
 	}
 	s.Plan = p
+	s.planner().warnOfPause(ctx)
 	return s.planner().checkEvidence(moves)
 }
 

@@ -133,6 +133,9 @@ func (s roller) restartUnhealthy(ctx context.Context) error {
 		}
 	}
 	for _, h := range healthy {
+		if err := s.beforeRestart(ctx, h); err != nil {
+			return err
+		}
 		if err := c.Restart(ctx, h); err != nil {
 			return err
 		}

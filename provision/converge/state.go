@@ -41,6 +41,8 @@ type State struct {
 	Seen *evidence.Result
 	// Plan is what is to be done, once that is known.
 	Plan *plan.Plan
+	// OutdatedLists say how a person corrects the kube-apiservers that the run has left with other members.
+	OutdatedLists []string
 	// Copy says whether the cluster is a copy of another one.
 	Copy Copy
 
@@ -54,6 +56,7 @@ type State struct {
 	// leftOut are the hosts that the run goes on without, and postponed those that its plan cannot bring up to date.
 	leftOut, postponed engine.Errors
 	unfit              *preflight.Error // the problems for which hosts were left out
+	unreadCallers      engine.Errors    // the machines with a kube-apiserver among them
 	// keepsRenewed leaves certificates as they are that kubeadm has renewed.
 	keepsRenewed bool
 }

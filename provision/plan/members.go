@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/provision/desired"
+	"muster/provision/internal/diagnosis"
 )
 
 // Listed is one entry of the cluster's member list, and what is known of the
@@ -90,6 +91,9 @@ func (e *QuorumError) Hint() string {
 	return "start the other members first; muster status shows which of them do not answer"
 }
 
+// RefusalCode is the field "code" in the JSON form of the error.
+func (e *QuorumError) RefusalCode() string { return string(diagnosis.QuorumAtRisk) }
+
 // voters counts the voting members and those that answer.
 func (m Members) voters() (all, alive int) {
 	for _, l := range m {
@@ -113,7 +117,7 @@ func (m Members) MayStop(id uint64, what string) error {
 	if i := m.index(id); i >= 0 && !m[i].Learner && m[i].Alive {
 		alive--
 	}
-	if need := min(majority(all), all-1); alive < need {
+	if need := diagnosis.NeededForRestart(all); alive < need {
 		return &QuorumError{What: what, Alive: alive, Need: need}
 	}
 	return nil

@@ -41,7 +41,7 @@ func (r *Removal) releaseAPIServers(ctx context.Context, move *plan.Move) error 
 			return err
 		}
 	}
-	if err := plane.Follow(ctx, r.lists); err != nil {
+	if _, err := plane.Follow(ctx, r.lists); err != nil {
 		return err
 	}
 	return r.On(r.APIServers, (*engine.Host).Disconnect)

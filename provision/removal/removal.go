@@ -5,11 +5,13 @@ package removal
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	"muster/kvserver/report"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -92,6 +94,24 @@ func (r *Removal) AskMembers(ctx context.Context) error {
 	return nil
 }
 
+// Outlived reports whether the members show that the cluster has other hosts than those of the inventory.
+func (r *Removal) Outlived() bool {
+	var former, current int
+	for _, h := range r.Hosts {
+		var file report.MemberFile
+		switch err := json.Unmarshal([]byte(h.Facts.MemberFile), &file); {
+		case err != nil: // a host without data shows neither
+		case file.Removed || file.Replaced:
+			former++
+		default:
+			current++
+		}
+	}
+	// A member that was down when it was removed does not know of that.
+	mostHaveLeft := former > 0 && former >= current && r.Roster.Leader == 0
+	return len(r.voters) > 0 || mostHaveLeft
+}
+
 // describe lists what is removed from a host, one line each. It is empty when nothing of ours is
 // there.
 func (r *Removal) describe(h *engine.Host) []string {
@@ -101,6 +121,8 @@ func (r *Removal) describe(h *engine.Host) []string {
 	}
 	if others := r.voters[h.Name]; others > 0 {
 		lines = append(lines, fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum (muster remove %s takes it out of the cluster first)", others, h.Name))
+	} else if r.Host == "" && r.Roster.Views[h.Name].Leader != 0 {
+		lines = append(lines, "THE CLUSTER IS SERVING: its clients, such as Kubernetes, lose their store")
 	}
 	lines = append(lines, plan.BackupLeftovers(h.Want.Paths, h.Facts)...)
 	lines = append(lines, installed(h)...)
@@ -229,7 +251,7 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 				removal[r.Host] = append(removal[r.Host], fmt.Sprintf("its address from %s on %s (%s)", c.Name, c.Host, strings.Join(c.Details, "; ")))
 			}
 		}
-		if len(removal) == 0 {
+		if len(removal) == 0 || ask == nil {
 			return nil
 		}
 		ok, err := ask(removal)

@@ -33,6 +33,8 @@ type Rotation struct {
 	CA pki.Rotation
 	// Follows says that another cluster with the same CA has gone through the phase in this run.
 	Follows bool
+	// Prepared are the machines whose kube-apiserver the operator has prepared for the next phase.
+	Prepared []string
 }
 
 // CheckMembers refuses hosts that are not installed members of the inventory's cluster, before
@@ -252,7 +254,7 @@ func (r *Rotation) installBundle(ctx context.Context, hosts []*engine.Host) erro
 // SwitchCA lets the new CA sign and renews every leaf.
 func (r *Rotation) SwitchCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Trusting && !r.HasExpired() {
-		if err := r.ControlPlane().RequireTrust(ctx, r.CA.NewCA); err != nil {
+		if err := r.ControlPlane().BeforeCAChange(ctx, diagnosis.SwitchCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
 	}
@@ -293,7 +295,7 @@ const reconnectTime = time.Second
 // kube-apiserver keeps its connections to the others.
 func (r *Rotation) DropOldCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Issuing {
-		if err := r.ControlPlane().RequireCertificates(ctx, r.CA.NewCA); err != nil {
+		if err := r.ControlPlane().BeforeCAChange(ctx, diagnosis.DropCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
 	}

@@ -46,6 +46,7 @@ func grepTool(c *call) error {
 	f.BoolP("no-messages", "s", false, "")
 	f.BoolP("no-filename", "h", false, "")
 	only := f.BoolP("only-matching", "o", false, "")
+	list := f.BoolP("files-with-matches", "l", false, "")
 	pattern := f.StringP("regexp", "e", "", "")
 	most := f.IntP("max-count", "m", -1, "")
 	if err := c.parse(f); err != nil {
@@ -73,16 +74,19 @@ func grepTool(c *call) error {
 		return c.fail(exitUsage, "%v", err)
 	}
 	found := 0
-	err = c.eachInput(names, func(_ string, r io.Reader) error {
+	err = c.eachInput(names, func(name string, r io.Reader) error {
+		listed := false
 		return lines(r, func(line string) error {
-			if re.MatchString(line) == *invert || found == *most {
+			if re.MatchString(line) == *invert || found == *most || listed {
 				return nil
 			}
 			found++
 			if *quiet || *count {
 				return nil
 			}
-			if *only {
+			if *list {
+				line, listed = name, true
+			} else if *only {
 				line = strings.Join(re.FindAllString(line, -1), "\n")
 			}
 			_, err := fmt.Fprintln(c.out, line)

@@ -24,21 +24,38 @@ const (
 	Salvage
 	// Reboot takes a host away, whose member must then start by itself.
 	Reboot
+	// Clear moves the data of members aside that have never had a leader.
+	Clear
+
+	// The following actions are judged by Observation.Dependents.
+
+	// Interrupt takes members, and perhaps a machine, away from the kube-apiservers for a while.
+	Interrupt
+	// Remove takes members away from them for good.
+	Remove
+	// Readdress gives a member another client URL.
+	Readdress
+	// DeleteFiles deletes the certificates of the kube-apiservers.
+	DeleteFiles
+	// SwitchCA gives the members certificates of a new CA, and DropCA ends their trust in the old one.
+	SwitchCA
+	DropCA
+
+	// Actions is the number of actions.
+	Actions
 )
 
 // Operation is an action on the members or the hosts with some names.
 type Operation struct {
 	Action Action
 	Names  []string
+	// Machine is the one that goes away in an Interrupt, if any.
+	Machine string
+	// StorePauses reports an Interrupt in a cluster of one or two members.
+	StorePauses bool
+	// Vouched are the machines whose kube-apiserver the operator has prepared for SwitchCA or DropCA.
+	Vouched []string
 }
-
-// Refusal is the error of an operation that must not run.
-type Refusal struct{ Cause, Fix string }
-
-func (r *Refusal) Error() string { return r.Cause }
-
-// Hint says what to do about it.
-func (r *Refusal) Hint() string { return r.Fix }
 
 // Allow returns a *Refusal unless the evidence shows that an operation is safe. Only Salvage goes on
 // with what is unknown: it is the last resort, and Rebuild names each gap before its confirmation.
@@ -50,7 +67,7 @@ func Allow(op Operation, o Observation) error {
 	case Prune:
 		for _, s := range d.Strangers {
 			if slices.Contains(op.Names, s.Name) {
-				return &Refusal{s.cause(), s.fix()}
+				return refuse(InventoryOutdated, s.cause(), s.fix())
 			}
 		}
 	case LeaveOut:
@@ -58,28 +75,44 @@ func Allow(op Operation, o Observation) error {
 	case Heal:
 		for _, g := range d.Gaps {
 			if d.hidesWrites(g) && d.named(g.Where).Unreachable == "" && !slices.Contains(op.Names, g.Where) {
-				return &Refusal{"no member is replaced without a person while evidence is missing: " + g.String(), status.run()}
+				return refuse(EvidenceMissing, "no member is replaced without a person while evidence is missing: "+g.String(), status.run())
 			}
 		}
 	case Salvage:
 		return d.maySalvage()
 	case Reboot:
 		return d.mayReboot(op.Names[0])
+	case Clear:
+		return d.mayClear(op.Names)
+	case Interrupt:
+		return o.Dependents.mayInterrupt(op)
+	case Remove:
+		return o.Dependents.mayRemove(op)
+	case Readdress:
+		return o.Dependents.mayTakeForGood(op, "the new address of "+op.Names[0], true)
+	case DeleteFiles:
+		return o.Dependents.mayDeleteFiles()
+	case SwitchCA, DropCA:
+		return o.Dependents.mayChangeCA(op)
 	}
 	return nil
 }
 
+// NeededForRestart is the number of other voters that must work while one restarts. A cluster of one or
+// two members pauses at each restart.
+func NeededForRestart(voters int) int { return min(voters/2+1, voters-1) }
+
 func (d *diagnosis) mayInterrupt(op Operation) error {
 	if moved := d.only(func(h host) bool { return h.Settings.DataDir != "" && slices.Contains(op.Names, h.Name) }); len(moved) > 0 {
 		h := moved[0]
-		return &Refusal{"a restart could take " + h.Name + " away from its data in " + h.Settings.DataDir, status.run()}
+		return refuse(NoWayBack, "a restart could take "+h.Name+" away from its data in "+h.Settings.DataDir, status.run())
 	}
 	t := d.tally()
 	affected := func(name string) bool { return slices.Contains(op.Names, name) }
 	risked := slices.DeleteFunc(slices.Concat(t.working, t.unknown), func(name string) bool { return !affected(name) })
 	others, need := len(slices.DeleteFunc(t.working, affected)), d.quorum()
-	if op.Action == Restart { // a cluster of one or two members pauses at each restart
-		need = min(need, len(d.Voters)-1)
+	if op.Action == Restart {
+		need = NeededForRestart(len(d.Voters))
 	}
 	if len(risked) == 0 || others >= need || d.lacksQuorum() && len(d.serving()) == 0 {
 		return nil
@@ -88,21 +121,40 @@ func (d *diagnosis) mayInterrupt(op Operation) error {
 	if problem := d.named(risked[0]).Member.Problem; problem != "" {
 		cause += "; " + risked[0] + ": " + problem
 	}
-	return &Refusal{cause, "run muster status, and the same command again when the members answer; if a member hangs, stop it on its host first"}
+	return refuse(QuorumAtRisk, cause, "run muster status, and the same command again when the members answer; if a member hangs, stop it on its host first")
 }
 
 // mayReboot leaves the quorum to the step that takes the member away, which waits for it.
 func (d *diagnosis) mayReboot(name string) error {
 	found := Of(d.Observation)
 	if f, outdated := found.With(MembersDiffer).First(); outdated && len(d.Outsiders) > 0 { // it hides the findings about the hosts
-		return &Refusal{f.What, f.Remedy}
+		return refuse(InventoryOutdated, f.What, f.Remedy)
 	}
 	if f, fragile := found.Having(NoRestart).About(name); fragile {
-		return &Refusal{name + ": " + f.What, f.Remedy}
+		return refuse(NoWayBack, name+": "+f.What, f.Remedy)
 	}
 	for _, g := range d.Gaps {
 		if g.Where == name && (g.Topic == HostState || g.Topic == UnitSettings) {
-			return &Refusal{"it is not known whether the member would start again: " + g.String(), status.run()}
+			return refuse(EvidenceMissing, "it is not known whether the member would start again: "+g.String(), status.run())
+		}
+	}
+	return nil
+}
+
+func (d *diagnosis) mayClear(names []string) error {
+	if len(d.Gaps) > 0 {
+		return refuse(EvidenceMissing, "it is not known whether the cluster has formed: "+d.Gaps[0].String(), status.run())
+	}
+	if d.Workstation.ClusterID != "" {
+		return refuse(DataInUse, "this workstation has seen the cluster serve", status.run())
+	}
+	for _, name := range names {
+		data := d.named(name).Data
+		if data == nil || data.LogLost {
+			return refuse(EvidenceMissing, "it is not known whether "+name+" has had a leader", status.run())
+		}
+		if data.Term > 1 || data.Revision > 1 { // the first leader has the second term
+			return refuse(DataInUse, name+" has had a leader", status.run())
 		}
 	}
 	return nil
@@ -111,7 +163,7 @@ func (d *diagnosis) mayReboot(name string) error {
 func (d *diagnosis) mayLeaveOut(left []string) error {
 	installed := d.only(func(h host) bool { return h.ClusterID != "" && !slices.Contains(left, h.Name) })
 	if len(installed) == 0 || 2*len(left) >= len(d.hosts) {
-		return &Refusal{"without " + strings.Join(left, ", ") + " no majority of an installed cluster is left", status.run()}
+		return refuse(QuorumAtRisk, "without "+strings.Join(left, ", ")+" no majority of an installed cluster is left", status.run())
 	}
 	return nil
 }
@@ -125,7 +177,7 @@ func (d *diagnosis) maySalvage() error {
 	if f, found := Of(d.Observation).First(); found && f.Next != (Command{Verb: Recover}) {
 		fix = f.Remedy
 	}
-	return &Refusal{serving[0].Name + " serves requests, so the cluster has a quorum", fix}
+	return refuse(QuorumExists, serving[0].Name+" serves requests, so the cluster has a quorum", fix)
 }
 
 // Before returns the finding to act on before an operation that was refused can succeed. For a

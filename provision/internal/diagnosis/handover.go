@@ -34,20 +34,20 @@ const passPassword = "put the password of etcd's user root into a file, and pass
 func (h Handover) Refusal() *Refusal {
 	switch {
 	case h.WrongPassword:
-		return &Refusal{"the cluster does not accept the password of its user root", passPassword}
+		return refuse(RightsMissing, "the cluster does not accept the password of its user root", passPassword)
 	case h.Denied && h.ByCertificate:
-		return &Refusal{"authentication is enabled, and muster's user " + pki.HealthcheckUser + " does not have the role root", passPassword + "; or add that user with that role yourself"}
+		return refuse(RightsMissing, "authentication is enabled, and muster's user "+pki.HealthcheckUser+" does not have the role root", passPassword+"; or add that user with that role yourself")
 	case h.Denied, h.Returns && h.Authenticates && !h.ByCertificate && !h.HasPassword:
-		return &Refusal{"authentication is enabled, and the old members take no user from muster's certificate", passPassword}
+		return refuse(RightsMissing, "authentication is enabled, and the old members take no user from muster's certificate", passPassword)
 	case len(h.V2) > 0:
 		fix := "pass --drop-v2 to go on without that data"
 		if !h.Returns {
 			fix += "; an adoption with --keep-etcd keeps it"
 		}
 		const shown = 5
-		return &Refusal{"the cluster has data of the v2 API, which a snapshot does not move, such as " + strings.Join(h.V2[:min(shown, len(h.V2))], ", "), fix}
+		return refuse(DataInUse, "the cluster has data of the v2 API, which a snapshot does not move, such as "+strings.Join(h.V2[:min(shown, len(h.V2))], ", "), fix)
 	case len(h.Unread) > 0:
-		return &Refusal{"it is not known whether all data can be moved: " + h.Unread[0], "run the same command again when the members answer"}
+		return refuse(EvidenceMissing, "it is not known whether all data can be moved: "+h.Unread[0], "run the same command again when the members answer")
 	}
 	return nil
 }

@@ -79,3 +79,15 @@ func TestRunbookHasTheCodes(t *testing.T) {
 	}
 	section.Check(t, runbook, b.String(), *update)
 }
+
+func TestRunbookHasTheRefusals(t *testing.T) {
+	reasons := regexp.MustCompile(`\bReason = "([a-z-]+)"`).FindAllStringSubmatch(textOf(t, "refusal.go"), -1)
+	if len(reasons) == 0 {
+		t.Fatal("no reason was found")
+	}
+	for _, match := range reasons {
+		if !strings.Contains(textOf(t, runbook), "\n| `"+match[1]+"` |") {
+			t.Errorf("the runbook lacks the refusal %s", match[1])
+		}
+	}
+}

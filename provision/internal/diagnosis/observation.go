@@ -16,6 +16,8 @@ type Observation struct {
 	Workstation    Workstation
 	APIServers     []APIServer
 	KubernetesKeys []KubernetesKeys
+	// Dependents are read only before a harmful step.
+	Dependents Dependents
 	// Voters are the voting members. Listed reports that a member has named them; otherwise they
 	// are the best guess.
 	Voters []Voter

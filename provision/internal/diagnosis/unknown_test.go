@@ -105,7 +105,7 @@ func TestAllow(t *testing.T) {
 		"recover what serves":          {Salvage, "", after(3), false},
 		"recover what is unknown":      {Salvage, "", after(3, on("abc", silent)), true},
 	} {
-		if err := Allow(Operation{c.action, strings.Split(c.names, "")}, c.seen); (err == nil) != c.allowed {
+		if err := Allow(Operation{Action: c.action, Names: strings.Split(c.names, "")}, c.seen); (err == nil) != c.allowed {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

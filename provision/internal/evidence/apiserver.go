@@ -42,15 +42,18 @@ func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []Of
 	return read
 }
 
+func (c Caller) components(ctx context.Context, owner ControlPlane) (host *remote.Host, machine ControlPlaneMachine, err error) {
+	if host, err = c.Connect(ctx); err == nil {
+		err = needRoot(host)
+	}
+	if err == nil {
+		machine, err = owner.Read(ctx, host, c.Name)
+	}
+	return host, machine, err
+}
+
 func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnosis.APIServer, err error) {
-	host, err := c.Connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := needRoot(host); err != nil {
-		return nil, err
-	}
-	machine, err := owner.Read(ctx, host, c.Name)
+	host, machine, err := c.components(ctx, owner)
 	if err != nil {
 		return nil, err
 	}

@@ -109,10 +109,3 @@ func (p Component) Endpoints(cluster *inventory.Cluster, machine string) (e Comp
 	}
 	return e
 }
-
-// OtherStores returns the addresses in --etcd-servers that are not those of the members of a cluster.
-func (p Component) OtherStores(cluster *inventory.Cluster, machine string) []Store {
-	main := p.storeLists()[0]
-	main.findMembers(Succession{Staying: cluster.Hosts}, machine)
-	return slices.DeleteFunc(main.Have, func(s Store) bool { return s.Role != OtherStore })
-}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -84,5 +83,26 @@ func (p Component) Ask(ctx context.Context, host *remote.Host) error {
 	case slices.ContainsFunc(failed, func(check string) bool { return strings.HasPrefix(check, "etcd") }):
 		return ErrNoOverride
 	}
-	return fmt.Errorf("%s returns %d %s %v", route, response.StatusCode, http.StatusText(response.StatusCode), failed)
+	return absent("%s returns %d %s %v", route, response.StatusCode, http.StatusText(response.StatusCode), failed)
+}
+
+// Health is Ask as a reading, as in diagnosis.KubeServer.
+func (p Component) Health(ctx context.Context, host *remote.Host) Reading[bool] {
+	if p.PID == "" {
+		return readingOf(false, absent("it does not run"))
+	}
+	return healthOf(p.Ask(ctx, host))
+}
+
+// healthOf takes only an answer or a refused connection for proof that a process does not work.
+func healthOf(err error) Reading[bool] {
+	switch {
+	case err == nil || errors.Is(err, ErrPrivate):
+		return readingOf(err == nil, nil)
+	case isRefusal(err):
+		return readingOf(false, absent("it does not listen"))
+	case errors.Is(err, ErrNoStore) || errors.Is(err, ErrNoOverride):
+		return readingOf(false, absence{err})
+	}
+	return readingOf(false, err)
 }

@@ -49,6 +49,8 @@ true`
 type ControlPlaneMachine struct {
 	// Processes are those that count; see Process.Counts.
 	Processes []Component
+	// Counted are their IDs, also after ControlPlane.Read has dropped the processes of other clusters.
+	Counted []string
 	// InEngine are those in containers of Docker or another engine. They are only to be named.
 	InEngine []Component
 	// Delivered is the client certificate at the path that muster manages.
@@ -68,7 +70,7 @@ func ReadComponents(ctx context.Context, host *remote.Host) (m ControlPlaneMachi
 	for _, process := range processesIn(parts) {
 		switch p, ok := componentOf(process); {
 		case ok && process.Counts:
-			m.Processes = append(m.Processes, p)
+			m.Processes, m.Counted = append(m.Processes, p), append(m.Counted, p.PID)
 		case ok:
 			m.InEngine = append(m.InEngine, p)
 		}

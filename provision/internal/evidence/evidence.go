@@ -1,5 +1,5 @@
-// Package evidence reads hosts, members, backups and the workstation for package diagnosis, and
-// changes none of them. Each reading is present, absent, failed or not asked, and its deadline follows
+// Package evidence reads hosts, members, backups and the workstation for package diagnosis. It
+// writes only the marks of exec --rolling. Each reading is present, absent, failed or not asked, and its deadline follows
 // the link to its host. The slow readings are taken only when a finding depends on them.
 package evidence
 
@@ -27,6 +27,8 @@ type Evidence struct {
 	Outsiders    []Outsider                  `json:",omitzero"`
 	Former       []Former                    `json:",omitzero"`
 	Original     Reading[diagnosis.Original] `json:",omitzero"`
+	// Dependents are read only before a harmful step.
+	Dependents diagnosis.Dependents `json:",omitzero"`
 	// Largest only completes the text of a finding.
 	Largest Reading[diagnosis.Consumer] `json:",omitzero"`
 }

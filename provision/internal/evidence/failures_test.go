@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -19,12 +20,13 @@ func readings(v reflect.Value, at string, found map[string]reflect.Value) map[st
 	case strings.HasPrefix(v.Type().Name(), "Reading["):
 		if state := v.FieldByName("State").Interface(); state == Present || state == Absent {
 			found[at] = v
+			readings(v.FieldByName("Value"), at, found)
 		}
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
 			readings(v.Index(i), fmt.Sprintf("%s[%d]", at, i), found)
 		}
-	case v.Type().PkgPath() == reflect.TypeFor[Evidence]().PkgPath():
+	case v.Kind() == reflect.Struct && strings.HasPrefix(v.Type().PkgPath(), "muster/provision/internal/"):
 		for i := range v.NumField() {
 			readings(v.Field(i), at+"."+v.Type().Field(i).Name, found)
 		}
@@ -37,6 +39,9 @@ func failure(reading string) string { return "<" + reading + " has failed>" }
 // without returns the evidence with some failed readings.
 func without(e Evidence, names ...string) Evidence {
 	e.Hosts, e.Outsiders, e.Former = slices.Clone(e.Hosts), slices.Clone(e.Outsiders), slices.Clone(e.Former)
+	text, _ := json.Marshal(e.Dependents)
+	e.Dependents = diagnosis.Dependents{}
+	json.Unmarshal(text, &e.Dependents)
 	all := readings(reflect.ValueOf(&e).Elem(), "", map[string]reflect.Value{})
 	for _, name := range names {
 		all[name].SetZero()
@@ -58,6 +63,88 @@ func harm(found diagnosis.Findings, unattended bool) (most int) {
 }
 
 func TestFailedReadings(t *testing.T) {
+	t.Run("advice", adviceWithFailedReadings)
+	t.Run("permissions", permissionsWithFailedReadings)
+}
+
+// exceptions are the refusals that a failed reading may turn into a permission.
+var exceptions = []struct {
+	actions []diagnosis.Action
+	reading string
+	// applies is nil for always.
+	applies func(after diagnosis.Observation) bool
+}{
+	// It is the last resort, and its confirmation names each gap.
+	{actions: []diagnosis.Action{diagnosis.Salvage}},
+	// One machine that is away must not stop all work while another kube-apiserver is known to keep Kubernetes up.
+	{[]diagnosis.Action{diagnosis.Interrupt, diagnosis.Remove, diagnosis.Readdress}, ".Servers", func(after diagnosis.Observation) bool {
+		return slices.ContainsFunc(after.Dependents.Machines, func(m diagnosis.KubeMachine) bool {
+			return m.Name != "a" && len(m.Servers.Value) > 0 && m.Servers.Value[0].Health.Value && m.Servers.Value[0].CutOff(true) < 0
+		})
+	}},
+}
+
+func isException(op diagnosis.Operation, reading string, after diagnosis.Observation) bool {
+	for _, e := range exceptions {
+		if slices.Contains(e.actions, op.Action) && strings.HasSuffix(reading, e.reading) && (e.applies == nil || e.applies(after)) {
+			return true
+		}
+	}
+	return false
+}
+
+// everyOperation has each action for each member that the evidence names, and for all hosts at once.
+func everyOperation(o diagnosis.Observation) (all []diagnosis.Operation) {
+	var names []string
+	for _, h := range o.Hosts {
+		names = append(names, h.Name)
+	}
+	for _, s := range o.Strangers {
+		names = append(names, s.Name)
+	}
+	for action := range diagnosis.Actions {
+		all = append(all, diagnosis.Operation{Action: action, Names: names[:len(o.Hosts)]})
+		for _, name := range names {
+			all = append(all, diagnosis.Operation{Action: action, Names: []string{name}})
+		}
+	}
+	return all
+}
+
+func permissionsWithFailedReadings(t *testing.T) {
+	refusedOnce := map[diagnosis.Action]bool{}
+	check := func(title string, e Evidence, operations ...diagnosis.Operation) {
+		before := e.observe().Observation
+		refused := slices.DeleteFunc(slices.Clone(operations), func(op diagnosis.Operation) bool { return reasonOf(op, before) == "" })
+		for name := range readings(reflect.ValueOf(&e).Elem(), "", map[string]reflect.Value{}) {
+			after := without(e, name).observe().Observation
+			for _, op := range refused {
+				refusedOnce[op.Action] = true
+				if reasonOf(op, after) == "" && !isException(op, name, after) {
+					t.Errorf("%s: without %s, action %d on %s is allowed; with it: %v", title, name, op.Action, op.Names, diagnosis.Allow(op, before))
+				}
+			}
+			op := operations[0]
+			if strings.HasSuffix(name, ".Servers") && reasonOf(op, after) == "" && !strings.Contains(fmt.Sprint(after.Dependents.Cautions(op)), failure(name)) {
+				t.Errorf("%s: the permission does not name %s", title, name)
+			}
+		}
+	}
+	for _, c := range decisions() {
+		check(c.name, c.seen, c.op)
+	}
+	for i, line := range linesOf(t, accidentsFile) {
+		e := decode(t, line).Evidence
+		check(fmt.Sprint("accident ", i+1), e, everyOperation(e.observe().Observation)...)
+	}
+	for action := range diagnosis.Actions {
+		if !refusedOnce[action] {
+			t.Errorf("no case refuses the action %d", action)
+		}
+	}
+}
+
+func adviceWithFailedReadings(t *testing.T) {
 	random := rand.New(rand.NewPCG(randomtest.Seed(t), 0))
 	const pairs = 40
 	for i, line := range linesOf(t, accidentsFile) {

@@ -12,7 +12,7 @@ import (
 // observe combines the readings. A failed one leaves its fields zero, and is listed as a gap.
 func (e Evidence) observe() *Result {
 	r := &Result{Evidence: e}
-	r.Now, r.Undecided = e.Now, e.Setup.Undecided
+	r.Now, r.Undecided, r.Dependents = e.Now, e.Setup.Undecided, e.Dependents
 	for _, h := range e.Hosts {
 		r.Hosts = append(r.Hosts, e.host(h))
 	}

@@ -102,7 +102,7 @@ func exchangeOnce(ctx context.Context, from *remote.Host, to Port) (diagnosis.Pa
 	case errors.As(err, &failed) && failed.Reason == ssh.ConnectionFailed && filtered.MatchString(failed.Message):
 		return diagnosis.Filtered, failed.Message, nil
 	case errors.As(err, &failed) && failed.Reason == ssh.ConnectionFailed:
-		if !to.Echoes && !(Store{URL: to.Address}).Accepts(ctx, to.Host) {
+		if !to.Echoes && (Store{URL: to.Address}).Try(ctx, to.Host).State != Present {
 			return "", "", nil
 		}
 		return diagnosis.Refused, failed.Message, nil

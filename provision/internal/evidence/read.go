@@ -157,3 +157,16 @@ func (c *reader) anyHost(but *Host) *Host {
 	}
 	return nil
 }
+
+// ReadFounders reads the ledger and the data directories of some hosts, for diagnosis.Clear.
+func ReadFounders(ctx context.Context, cluster *inventory.Cluster, names []string, tools Tools) diagnosis.Observation {
+	e := Evidence{Ledger: ReadLedger(cluster), Hosts: make([]OfHost, len(names))}
+	var all sync.WaitGroup
+	for i, name := range names {
+		all.Go(func() {
+			e.Hosts[i] = OfHost{Name: name, Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(tools.Inspect(ctx, name))}
+		})
+	}
+	all.Wait()
+	return e.observe().Observation
+}

@@ -8,35 +8,20 @@ import (
 	"time"
 
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/remote"
 )
 
-// State says what has become of a reading.
-type State string
+// Reading is the result of one question. The rules of package diagnosis take some readings as they are.
+type Reading[T any] = diagnosis.Reading[T]
 
-// Only Present and Absent are evidence.
+// The states of a Reading.
 const (
-	NotAsked State = ""
-	Present  State = "present"
-	Absent   State = "absent"
-	Failed   State = "failed"
+	NotAsked = diagnosis.NotAsked
+	Present  = diagnosis.Present
+	Absent   = diagnosis.Absent
+	Failed   = diagnosis.Failed
 )
-
-// Reading is the result of one question. Value is zero unless it is Present.
-type Reading[T any] struct {
-	State State `json:",omitzero"`
-	Value T     `json:",omitzero"`
-	// Error says why it has failed, or what shows that it is absent. Hint is the fix, if one is known.
-	Error, Hint string `json:",omitzero"`
-}
-
-// Err returns the error of a failed reading, or nil.
-func (r Reading[T]) Err() error {
-	if r.State != Failed {
-		return nil
-	}
-	return hint.Add(errors.New(r.Error), r.Hint)
-}
 
 // absence is an error which proves that the subject of a reading does not exist.
 type absence struct{ error }

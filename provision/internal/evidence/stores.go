@@ -55,30 +55,24 @@ func (o ControlPlane) ReadStores(ctx context.Context, host *remote.Host, machine
 	}
 	if s.place = manifest.Path; !chosen {
 		s.Manifest = manifest
-		s.Broken = !works(ctx, host, p) && !slices.ContainsFunc(s.Lists, func(l StoreList) bool {
-			return l.Outdated() && !slices.ContainsFunc(l.Have, func(store Store) bool { return store.Role == StayingMember && store.Accepts(ctx, host) })
+		s.Broken = p.Health(ctx, host).State != Present && !slices.ContainsFunc(s.Lists, func(l StoreList) bool {
+			return l.Outdated() && !slices.ContainsFunc(l.Have, func(store Store) bool { return store.Role == StayingMember && store.Try(ctx, host).State == Present })
 		})
 	}
 	return s, ctx.Err()
 }
 
-func works(ctx context.Context, host *remote.Host, p Component) bool {
-	if p.PID == "" {
-		return false
-	}
-	err := p.Ask(ctx, host)
-	return err == nil || errors.Is(err, ErrPrivate)
-}
-
 // findFormer marks the addresses of former members. Such an address accepts no connection, and either the ledger
 // knows it, or it stands beside a member. One that does accept them may have become that of a load balancer, unless
-// the certificate there lacks it.
+// the certificate there lacks it. A timeout counts only for an address in the ledger.
 func (o ControlPlane) findFormer(ctx context.Context, host *remote.Host, l StoreList, besideMember bool) {
 	var asks []func()
 	for i, s := range l.Have {
 		if s.Role == OtherStore && (besideMember || o.remembers(s)) {
 			asks = append(asks, func() {
-				if !s.Accepts(ctx, host) || o.remembers(s) && s.Misnamed(ctx, host) {
+				state := s.Try(ctx, host).State
+				knownAndUnusable := o.remembers(s) && (state != Present || s.Misnamed(ctx, host))
+				if state == Absent || knownAndUnusable {
 					l.Have[i].Role = FormerMember
 				}
 			})
@@ -101,21 +95,21 @@ func (o ControlPlane) namesFormer(p Component) bool {
 	return slices.ContainsFunc(p.storeLists(), func(l StoreList) bool { return l.IsFor(o.Cluster) && slices.ContainsFunc(l.Have, o.remembers) })
 }
 
-// Accepts reports whether a machine can connect to the address.
-func (s Store) Accepts(ctx context.Context, from *remote.Host) bool {
-	accepts, _ := s.Try(ctx, from)
-	return accepts
-}
-
-// Try is Accepts, and also reports whether the result is known. After a timeout or a failure of SSH it is not.
-func (s Store) Try(ctx context.Context, from *remote.Host) (accepts, known bool) {
+// Try connects from a machine to the address. After a timeout or a failure of SSH the result is unknown.
+func (s Store) Try(ctx context.Context, from *remote.Host) Reading[bool] {
 	conn, err := from.DialWithin(ctx, s.Address(), storePatience)
 	if err == nil {
 		release(conn)
-		return true, true
 	}
+	return connectionOf(err)
+}
+
+func connectionOf(err error) Reading[bool] {
 	var failed *ssh.OpenChannelError
-	return false, errors.As(err, &failed) && failed.Reason == ssh.ConnectionFailed && !strings.Contains(failed.Message, "timed out")
+	if errors.As(err, &failed) && failed.Reason == ssh.ConnectionFailed && !strings.Contains(failed.Message, "timed out") {
+		err = absent("%s", failed.Message)
+	}
+	return readingOf(true, err)
 }
 
 // Misnamed reports whether the server at the address shows a certificate that lacks it, so that no client uses it. A
@@ -131,6 +125,11 @@ func (s Store) Misnamed(ctx context.Context, from *remote.Host) bool {
 
 // Outdated reports whether one of the lists should be another one.
 func (s Stores) Outdated() bool { return slices.ContainsFunc(s.Lists, StoreList.Outdated) }
+
+// HasGoneMembers reports whether a list has an address at which the cluster has no member any more.
+func (s Stores) HasGoneMembers() bool {
+	return slices.ContainsFunc(s.Lists, func(l StoreList) bool { return l.has(LeavingMember, FormerMember) })
+}
 
 // Flags returns the new values of the flags that should change, by their names.
 func (s Stores) Flags() map[string]string {

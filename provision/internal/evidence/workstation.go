@@ -35,6 +35,16 @@ func ReadLedger(cluster *inventory.Cluster) Reading[workstation.Ledger] {
 	return r
 }
 
+// SparedPlace returns the backup place that the ledger of a copy reserves for its original. If that ledger
+// cannot be read, the place in the inventory may be the one.
+func SparedPlace(cluster *inventory.Cluster) string {
+	known := ReadLedger(cluster)
+	if known.State == Failed && cluster.Backup != nil && workstation.IsSeparate(cluster) {
+		return cluster.Backup.To
+	}
+	return known.Value.Spares
+}
+
 func (c *reader) readWorkstation(s Subject) {
 	c.Setup = Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
+	"muster/provision/remote"
 )
 
 // Step is the name of the steps that restart components.
@@ -26,6 +28,10 @@ type Plane struct {
 	Members evidence.Succession
 	// Patience is how long a component may take to become ready.
 	Patience time.Duration
+	// LeftOut are the machines with a kube-apiserver that the run has dropped, with the reasons.
+	LeftOut engine.Errors
+	// ReadStore asks the members what their keys show of Kubernetes.
+	ReadStore func(context.Context) evidence.Reading[diagnosis.StoreUse]
 }
 
 // Machines returns those on which the inventory expects a control plane. muster restarts nothing elsewhere.
@@ -50,6 +56,14 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 		return engine.Connect(ctx, h)
 	}
 	return fmt.Errorf("%s cannot be reached", h.Name)
+}
+
+// Caller describes one of the Machines to package evidence.
+func Caller(r *engine.Run, h *engine.Host) evidence.Caller {
+	return evidence.Caller{Name: h.Name, Connect: func(ctx context.Context) (*remote.Host, error) {
+		err := Connect(ctx, r, h)
+		return h.Remote, err
+	}}
 }
 
 // component is a process on a machine.

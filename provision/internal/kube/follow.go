@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -24,6 +25,10 @@ var following sync.Mutex
 type caller struct {
 	component
 	stores evidence.Stores
+	// health is set by survey.
+	health diagnosis.State
+	// due reports that it needs its new lists before a member gets a new address.
+	due bool
 }
 
 // callers returns the kube-apiservers, those that do not work first, and the machines that cannot be read.
@@ -39,16 +44,16 @@ func (p Plane) withStores(ctx context.Context, servers []component, unread engin
 		if err != nil {
 			unread = append(unread, &engine.Error{Host: c.host.Name, Err: err})
 		} else {
-			all = append(all, caller{c, stores})
+			all = append(all, caller{component: c, stores: stores})
 		}
 	}
 	return all, unread
 }
 
-// retires reports whether a kube-apiserver is on a node of a stacked cluster that leaves with its member.
-func (p Plane) retires(c caller) bool {
-	return p.Run.Cluster.Topology == inventory.Stacked && slices.Contains(p.Run.Hosts, c.host) &&
-		!slices.ContainsFunc(p.Members.Staying, func(h inventory.Host) bool { return h.Name == c.host.Name })
+// retires reports whether a machine is a node of a stacked cluster that leaves with its member.
+func (p Plane) retires(m *engine.Host) bool {
+	return p.Run.Cluster.Topology == inventory.Stacked && slices.Contains(p.Run.Hosts, m) &&
+		!slices.ContainsFunc(p.Members.Staying, func(h inventory.Host) bool { return h.Name == m.Name })
 }
 
 // PlanLists returns a change for each kube-apiserver with an outdated list of members. It is a note
@@ -64,7 +69,7 @@ func (p Plane) planLists(ctx context.Context, servers []component) (changes []pl
 	p.confirmBroken(ctx, all)
 	for _, c := range all {
 		switch m := c.stores.Manifest; {
-		case !c.stores.Outdated() || p.retires(c):
+		case !c.stores.Outdated() || p.retires(c.host):
 		case m != nil && !c.stores.Broken:
 			changes = append(changes, plan.Change{
 				Host: c.host.Name, Action: plan.Update, Kind: plan.Manifest, Name: m.Path, Task: plan.FollowMembers,
@@ -85,7 +90,7 @@ const briefFailure = 20 * time.Second
 // confirmBroken clears Broken for the kube-apiservers that become ready soon. Otherwise one failed
 // health check would leave a kube-apiserver with its old list.
 func (p Plane) confirmBroken(ctx context.Context, all []caller) {
-	doubtful := func(c caller) bool { return c.stores.Broken && !p.retires(c) }
+	doubtful := func(c caller) bool { return c.stores.Broken && !p.retires(c.host) }
 	if !slices.ContainsFunc(all, doubtful) {
 		return
 	}
@@ -120,10 +125,17 @@ func (c caller) isPlanned(changes []plan.Change) bool {
 	})
 }
 
+// OutdatedList is a kube-apiserver that an operation leaves with other members than the cluster has.
+type OutdatedList struct {
+	Machine, Fix string
+	// Fails is false for a list that only lacks new members, and that only a person can change.
+	Fails bool
+}
+
 // Follow makes the changes of PlanLists that are left, one at a time, and tells the operator of the others.
-func (p Plane) Follow(ctx context.Context, changes []plan.Change) error {
+func (p Plane) Follow(ctx context.Context, changes []plan.Change) (left []OutdatedList, err error) {
 	if !slices.ContainsFunc(changes, func(c plan.Change) bool { return c.Task == plan.FollowMembers }) {
-		return nil
+		return nil, nil
 	}
 	following.Lock()
 	defer following.Unlock()
@@ -133,17 +145,18 @@ func (p Plane) Follow(ctx context.Context, changes []plan.Change) error {
 			return c.Task == plan.FollowMembers && c.Action == plan.Update && c.Host == e.Host
 		})
 	}) {
-		return unread
+		return nil, unread
 	}
 	if err := p.rewriteAll(ctx, all, func(c caller) bool { return c.isPlanned(changes) }); err != nil {
-		return err
+		return nil, err
 	}
 	for _, c := range all {
-		if c.stores.Outdated() && !c.isPlanned(changes) && !p.retires(c) {
+		if c.stores.Outdated() && !c.isPlanned(changes) && !p.retires(c.host) {
 			c.host.Warn("the kube-apiserver has other members than the cluster: " + c.stores.Instruction())
+			left = append(left, OutdatedList{c.host.Name, c.stores.Instruction(), c.stores.HasGoneMembers() || c.stores.Manifest != nil})
 		}
 	}
-	return nil
+	return left, nil
 }
 
 // isStarting reports whether a kube-apiserver that is not ready may only need more time.

@@ -70,7 +70,7 @@ func (p Plane) rewrite(ctx context.Context, c caller) error {
 func (c component) reachesAny(ctx context.Context, urls []string) bool {
 	return slices.ContainsFunc(urls, func(url string) bool {
 		s := evidence.Store{URL: url}
-		return s.Accepts(ctx, c.host.Remote) && !s.Misnamed(ctx, c.host.Remote)
+		return s.Try(ctx, c.host.Remote).State == evidence.Present && !s.Misnamed(ctx, c.host.Remote)
 	})
 }
 

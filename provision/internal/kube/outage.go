@@ -3,13 +3,12 @@ package kube
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
-	"time"
+	"slices"
 
 	"muster/provision/engine"
-	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
+	"muster/provision/inventory"
 )
 
 // Working are the kube-apiservers that worked before the outage of a machine.
@@ -18,62 +17,78 @@ type Working struct {
 	servers []component
 }
 
-// BeforeOutage finds the kube-apiservers that work. It fails if the machine itself cannot be read,
-// if it remains unknown whether a kube-apiserver on another machine works, or if one works only
-// through the connections that it has open.
-func (p Plane) BeforeOutage(ctx context.Context, machine *engine.Host) (Working, error) {
-	servers, _, err := p.read(ctx, Machines(p.Run))
-	var unread engine.Errors
-	errors.As(err, &unread)
-	for _, e := range unread {
-		if e.Host == machine.Name {
-			return Working{}, e.Err
-		}
-	}
-	w, own, others := Working{plane: p}, false, false
-	for _, c := range servers {
-		err := errNoProcess
-		if c.PID != "" {
-			err = c.Ask(ctx, c.host.Remote)
-		}
-		c.open = err == nil
-		var network net.Error
-		switch timedOut := errors.As(err, &network) && network.Timeout(); {
-		case c.open || errors.Is(err, evidence.ErrPrivate):
-		case timedOut && c.host == machine: // the command may be the cure, and Await asks again
-		case timedOut:
-			c.host.Note("waiting: the kube-apiserver does not answer its health check")
-			if err := p.await(ctx, c, ""); err != nil {
-				return Working{}, err
-			}
-		default:
-			c.host.Warn("the kube-apiserver is not ready, so muster does not wait for it: " + err.Error())
-			continue
-		}
-		if err := c.mayReconnect(); err != nil {
-			return Working{}, err
-		}
-		w.servers = append(w.servers, c)
-		own, others = own || c.host == machine, others || c.host != machine
-	}
-	if own && !others {
-		machine.Warn("no other kube-apiserver is known to work, so the Kubernetes API is away while this host is")
-	}
-	return w, nil
+// Outage is the absence of a member, of a machine, or of both, for a while.
+type Outage struct {
+	Member, Machine string
+	Voters          int
+	// Repaired is a machine whose kube-apiserver gets its files before the outage.
+	Repaired string
+	// Accept is asked about a refusal that only means a pause. It returns nil to go on.
+	Accept func(*diagnosis.Refusal) error
 }
 
-// mayReconnect returns an error if a kube-apiserver could not open a new connection to a member.
-func (c component) mayReconnect() error {
-	var cause string
-	switch end := evidence.Expiry([]byte(c.Client.Text)); {
-	case c.Missing != "":
-		cause = c.Missing + " is missing"
-	case !end.IsZero() && end.Before(time.Now()):
-		cause = c.Client.Path + " has expired"
-	default:
-		return nil
+func (p Plane) interruption(o Outage) harm {
+	const fragile = 2
+	h := harm{Operation: diagnosis.Operation{Action: diagnosis.Interrupt, Machine: o.Machine}}
+	for _, m := range p.Run.Cluster.Hosts {
+		if m.Name == o.Member {
+			h.Names, h.going, h.StorePauses = []string{m.Name}, []inventory.Host{m}, o.Voters <= fragile
+		}
 	}
-	return engine.Local(hint.Add(fmt.Errorf("%s could not connect to a member again after a reboot: %s", c, cause), "run muster status, and follow its fix first"))
+	h.amend = func(c *caller, s *diagnosis.KubeServer) {
+		if c.host.Name == o.Repaired {
+			s.Obstacle = ""
+		}
+	}
+	return h
+}
+
+// WarnOfPause tells the reader of a plan that an outage would pause Kubernetes.
+func (p Plane) WarnOfPause(ctx context.Context, o Outage) (warned bool) {
+	_, err := p.judge(ctx, p.interruption(o))
+	var refusal *diagnosis.Refusal
+	if !errors.As(err, &refusal) || !refusal.Pause {
+		return false
+	}
+	p.Run.Report(engine.Warning, "plan", "", refusal.Cause+"; to avoid that, "+refusal.Fix)
+	return true
+}
+
+// BeforeOutage returns when Kubernetes can do without a member or a machine, or the operator has accepted the pause.
+func (p Plane) BeforeOutage(ctx context.Context, o Outage) (Working, error) {
+	s, err := p.guard(ctx, p.interruption(o))
+	var refusal *diagnosis.Refusal
+	if errors.As(err, &refusal) && refusal.Pause {
+		err = o.Accept(refusal)
+	}
+	w := Working{plane: p}
+	for _, c := range s.callers {
+		if c.health != evidence.Absent {
+			w.servers = append(w.servers, c.component)
+		}
+	}
+	return w, err
+}
+
+// AwaitOn waits for the kube-apiservers of some machines.
+func (p Plane) AwaitOn(ctx context.Context, names []string) error {
+	servers, _, err := p.read(ctx, slices.DeleteFunc(Machines(p.Run), func(h *engine.Host) bool { return !slices.Contains(names, h.Name) }))
+	if err != nil {
+		return err
+	}
+	return Working{p, servers}.Await(ctx)
+}
+
+// Unserved returns the names of the machines on which no kube-apiserver is known to work.
+func (p Plane) Unserved(ctx context.Context) []string {
+	names := engine.Names(Machines(p.Run))
+	servers, _, _ := p.read(ctx, Machines(p.Run)) // a machine that cannot be read stays in the list
+	for _, c := range servers {
+		if c.Health(ctx, c.host.Remote).State == evidence.Present {
+			names = slices.DeleteFunc(names, func(name string) bool { return name == c.host.Name })
+		}
+	}
+	return names
 }
 
 // Await waits until all of them are ready again.

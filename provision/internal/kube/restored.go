@@ -95,12 +95,12 @@ func (p Plane) restartWithMembers(ctx context.Context, o *Outcome, c component) 
 		c.host.Warn("it is not known whether the kube-apiserver has the present members: " + err.Error())
 	}
 	if stores.Manifest != nil && !o.Failed {
-		o.note(c, p.rewrite(ctx, caller{c, stores}))
+		o.note(c, p.rewrite(ctx, caller{component: c, stores: stores}))
 		return true
 	}
 	lost := slices.IndexFunc(stores.Lists, func(l evidence.StoreList) bool {
 		return l.IsFor(p.Run.Cluster) && len(l.Have) > 0 && !slices.ContainsFunc(l.Have, func(s evidence.Store) bool {
-			return s.Role == evidence.StayingMember || s.Role == evidence.OtherStore && s.Accepts(ctx, c.host.Remote)
+			return s.Role == evidence.StayingMember || (s.Role == evidence.OtherStore && s.Try(ctx, c.host.Remote).State == evidence.Present)
 		})
 	})
 	if lost >= 0 && !stores.Lists[lost].Outdated() {

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/pki"
 	"muster/provision/engine"
-	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/pemfile"
 	"muster/provision/plan"
 )
 
@@ -81,49 +79,27 @@ func (p Plane) restartStale(ctx context.Context, servers []component, machines [
 	return nil
 }
 
-// clients returns the running kube-apiservers, also those on controllers that the inventory does not list as such.
-func (p Plane) clients(ctx context.Context) ([]component, error) {
-	machines := Machines(p.Run)
-	servers, _, err := p.read(ctx, append(machines, p.Run.Only(func(h *engine.Host) bool { return !slices.Contains(machines, h) })...))
-	return slices.DeleteFunc(servers, func(c component) bool { return c.PID == "" }), err
-}
-
-func lockOut(c component, cause, fix string) error {
-	return engine.Local(hint.Add(fmt.Errorf("the next phase would lock out %s: %s", c, cause), fix+"; then run muster certs rotate-ca to continue"))
-}
-
-// RequireTrust returns an error if a kube-apiserver would refuse the certificates of a CA.
-func (p Plane) RequireTrust(ctx context.Context, ca []byte) error {
-	servers, err := p.clients(ctx)
-	for _, c := range servers {
-		switch {
-		case len(pki.NameCAs(ca, []byte(c.CA.Text))) > 0:
-			return lockOut(c, c.CA.Path+" lacks the new CA", fmt.Sprintf("give each kube-apiserver the CAs in %s/ca.crt, and restart it", p.Run.Cluster.PKI.Dir))
-		case c.Stale():
-			return lockOut(c, "it started before "+c.CA.Path+" got the new CA", "restart that kube-apiserver")
-		}
+// BeforeCAChange returns an error if diagnosis.SwitchCA or diagnosis.DropCA could lock out a kube-apiserver.
+func (p Plane) BeforeCAChange(ctx context.Context, action diagnosis.Action, newCA []byte, prepared []string) error {
+	s, err := p.guard(ctx, harm{Operation: diagnosis.Operation{Action: action, Vouched: prepared}, newCA: newCA})
+	if err != nil || action != diagnosis.SwitchCA {
+		return err
 	}
 	for _, text := range p.inEngines(ctx, "give it the files of muster certs export --for kube-apiserver DIR, and restart it") {
 		p.Run.Report(engine.Warning, Step, "", text)
 	}
-	if err == nil && len(Machines(p.Run))+len(servers) == 0 {
+	if len(Machines(p.Run))+len(s.callers) == 0 {
 		p.Run.Report(engine.Note, Step, "", "muster knows no kube-apiserver of this cluster; if there is one, it needs the new ca.crt and a restart")
 	}
-	return err
+	return nil
 }
 
-// RequireCertificates returns an error if the members would refuse a kube-apiserver when they trust only one CA.
-func (p Plane) RequireCertificates(ctx context.Context, ca []byte) error {
-	servers, err := p.clients(ctx)
-	for _, c := range servers {
-		if !signs(ca, []byte(c.Client.Text)) {
-			return lockOut(c, c.Client.Path+" is not from the new CA", "give each kube-apiserver the files of muster certs export --for kube-apiserver DIR")
-		}
+// MayDeleteFiles returns why a machine must keep the certificates of its kube-apiserver when the hosts of the
+// inventory are reset, or nil. The argument former is that of diagnosis.Dependents.
+func (p Plane) MayDeleteFiles(ctx context.Context, a *engine.Host, former bool) error {
+	seen := diagnosis.Dependents{
+		Copy: p.Owner.IsCopy, Former: former, Ledger: evidence.Remembered(p.Run.Cluster),
+		Machines: []diagnosis.KubeMachine{p.step(p.Run.Cluster.Hosts, nil).ReadUsers(ctx, a.Remote, a.Name)},
 	}
-	return err
-}
-
-func signs(ca, chain []byte) bool {
-	signer, cert := pemfile.Leaf(ca), pemfile.Leaf(chain)
-	return signer != nil && cert != nil && cert.CheckSignatureFrom(signer) == nil
+	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.DeleteFiles}, diagnosis.Observation{Dependents: seen})
 }

@@ -20,7 +20,6 @@ import (
 	"muster/provision/internal/sources"
 	"muster/provision/internal/subject"
 	"muster/provision/preflight"
-	"muster/provision/remote"
 )
 
 // Options say how much is observed.
@@ -164,10 +163,14 @@ func CheckHosts(s *converge.State, r *evidence.Result) error {
 // Callers returns the machines of a run on which a kube-apiserver is expected.
 func Callers(r *engine.Run) (callers []evidence.Caller) {
 	for _, h := range kube.Machines(r) {
-		callers = append(callers, evidence.Caller{Name: h.Name, Connect: func(ctx context.Context) (*remote.Host, error) {
-			err := kube.Connect(ctx, r, h)
-			return h.Remote, err
-		}})
+		callers = append(callers, kube.Caller(r, h))
 	}
 	return callers
+}
+
+// Founders reads what shows whether the members of some hosts have ever had a leader.
+func Founders(ctx context.Context, s *converge.State, names []string) diagnosis.Observation {
+	reader := &sources.Reader{Unlocked: true}
+	defer reader.TidyAll(ctx, s.Run)
+	return evidence.ReadFounders(ctx, s.Cluster, names, tools{s, reader})
 }

@@ -70,3 +70,10 @@ func remember(s *converge.State, clusterID string, told report.History) (current
 	})
 	return current
 }
+
+// Forget notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
+func Forget(s *converge.State) {
+	if evidence.ReadLedger(s.Cluster).Value.ClusterID != "" {
+		workstation.NoteInLedger(s.Cluster, s.Log, (*workstation.Ledger).Delete)
+	}
+}

@@ -26,7 +26,11 @@ const (
 
 func (l *life) doAndCheck(job string) {
 	mustServe := len(l.controllers) >= 3 && len(l.plane.machines()) >= 2 && job != restore
-	l.do(job)
+	if mustServe && l.mayBeginDegraded(job) {
+		l.doWithOneAPIServer(job)
+	} else {
+		l.do(job)
+	}
 	l.retire()
 	l.kubernetesWorks()
 	l.clusterIsWell()

@@ -75,6 +75,9 @@ func without(all, left []*realhost.Host) []*realhost.Host {
 }
 
 func (l *life) reboot() {
+	for _, m := range l.controllers {
+		m.Must("systemd-inhibit --list | grep grace")
+	}
 	l.changes("cat /proc/sys/kernel/random/boot_id", "exec --rolling --yes --cluster "+mainCluster+" -- 'systemctl reboot'")
 }
 

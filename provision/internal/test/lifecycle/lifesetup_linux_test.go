@@ -111,6 +111,7 @@ func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
 		// A shared directory needs the same user ID on all hosts, and two clusters create their users in any order.
 		l.Must(`useradd --prefix "$1" --system --uid 900 --user-group muster`, m.Path("/"))
 	}
+	l.holdDelayLock(m)
 	m.Mount(*kubernetes, kubernetesPrograms, "ro")
 	if forKubernetes && l.pods {
 		l.bootWithKubelet(m)
@@ -122,6 +123,21 @@ func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
 		l.addWhatIsNew(m)
 	}
 	return m
+}
+
+// delayUnit makes logind delay each reboot, as a kubelet with shutdownGracePeriod does.
+const delayUnit = `[Unit]
+Wants=systemd-logind.service
+After=systemd-logind.service
+[Service]
+ExecStart=systemd-inhibit --mode=delay --what=shutdown --who=grace tail -f /dev/null
+Restart=always
+`
+
+func (l *life) holdDelayLock(m *realhost.Host) {
+	m.Write("/etc/systemd/logind.conf.d/grace.conf", "[Login]\nInhibitDelayMaxSec=12\n")
+	m.Write(unitFile("grace"), delayUnit)
+	l.check(os.Symlink(unitFile("grace"), m.Path("/etc/systemd/system/multi-user.target.wants/grace.service")))
 }
 
 func (l *life) bootWithKubelet(m *realhost.Host) {

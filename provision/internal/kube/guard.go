@@ -1,0 +1,139 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/provision/engine"
+	"muster/provision/internal/clock"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+	"muster/provision/inventory"
+)
+
+// harm is a step that needs the permission of diagnosis.Allow.
+type harm struct {
+	diagnosis.Operation
+	going []inventory.Host
+	newCA []byte
+	// ledger is not asked if the step cannot be a move of the whole cluster.
+	ledger evidence.Reading[diagnosis.Remembered]
+	// amend, unless it is nil, adds what the operation itself does for a kube-apiserver before the step.
+	amend func(*caller, *diagnosis.KubeServer)
+}
+
+// survey is the evidence for a step, with the processes that it describes.
+type survey struct {
+	diagnosis.Dependents
+	callers []caller
+}
+
+func (p Plane) step(going []inventory.Host, newCA []byte) evidence.Step {
+	step := evidence.Step{Owner: p.Owner, Members: p.Members, Going: going, NewCA: newCA}
+	for _, h := range p.Run.Only(func(h *engine.Host) bool { return h.Remote != nil }) {
+		step.Routes = append(step.Routes, h.Remote)
+	}
+	return step
+}
+
+func (p Plane) survey(ctx context.Context, h harm) survey {
+	s := survey{Dependents: diagnosis.Dependents{
+		Stacked: p.Run.Cluster.Topology == inventory.Stacked, Partial: len(p.Run.Cluster.Resources()) > 0, Copy: p.Owner.IsCopy, Ledger: h.ledger,
+	}}
+	machines, step := Machines(p.Run), p.step(h.going, h.newCA)
+	var further []*engine.Host
+	if h.newCA != nil { // a controller can have a kube-apiserver that the inventory does not list
+		// Hosts are left out of a rotation only if it is the way to repair them.
+		machines, further = slices.DeleteFunc(machines, func(m *engine.Host) bool { return m.Remote == nil && slices.Contains(p.Run.Absent, m) }), p.Run.Hosts
+	} else if s.Stacked {
+		further = p.Run.Absent
+	}
+	for _, m := range further {
+		if !slices.Contains(machines, m) {
+			machines = append(machines, m)
+		}
+	}
+	s.Machines = make([]diagnosis.KubeMachine, len(machines))
+	found := make([][]evidence.Dependent, len(machines))
+	var all sync.WaitGroup
+	for i, m := range machines {
+		all.Go(func() { s.Machines[i], found[i] = step.ReadMachine(ctx, Caller(p.Run, m)) })
+	}
+	all.Wait()
+	for i, m := range machines {
+		s.Machines[i].Listed, s.Machines[i].Retires = p.isListed(m), p.retires(m)
+		for j, d := range found[i] {
+			server := &s.Machines[i].Servers.Value[j]
+			c := caller{component: component{Component: d.Component, host: m, open: server.Health.Value}, stores: d.Stores, health: server.Health.State}
+			if h.amend != nil {
+				h.amend(&c, server)
+			}
+			s.callers = append(s.callers, c)
+		}
+	}
+	for _, e := range p.LeftOut {
+		if !slices.Contains(engine.Names(machines), e.Host) {
+			s.Machines = append(s.Machines, diagnosis.KubeMachine{Name: e.Host, Servers: evidence.Reading[[]diagnosis.KubeServer]{State: evidence.Failed, Error: e.Err.Error()}})
+		}
+	}
+	return s
+}
+
+func (p Plane) isListed(m *engine.Host) bool {
+	return !p.Owner.IsCopy && slices.ContainsFunc(p.Run.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == m && !a.OnlyCalls })
+}
+
+// judge reads the kube-apiservers, and asks for the permission.
+func (p Plane) judge(ctx context.Context, h harm) (survey, error) {
+	s := p.survey(ctx, h)
+	refusal := diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
+	if refusal != nil { // the keys may show that no kube-apiserver uses the cluster
+		s.Store = p.ReadStore(ctx)
+		refusal = diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
+	}
+	p.Run.Log.Debug("read the kube-apiservers", "operation", h.Operation, "dependents", s.Dependents, "refusal", refusal)
+	return s, cmp.Or(ctx.Err(), refusal)
+}
+
+// guard is judge just before the step. It gives the kube-apiservers that are not ready some time, and
+// warns of what a permission leaves open.
+func (p Plane) guard(ctx context.Context, h harm) (survey, error) {
+	noted := false
+	for begun := time.Now(); ; {
+		s, err := p.judge(ctx, h)
+		if err == nil {
+			for _, f := range s.Cautions(h.Operation) {
+				p.Run.Report(engine.Warning, FollowStep, f.Where, f.What)
+			}
+			return s, nil
+		}
+		at := slices.IndexFunc(s.callers, func(c caller) bool { return c.host.Name != h.Machine && time.Since(begun) < p.timeToRecover(c) })
+		if at < 0 {
+			return s, engine.Local(err)
+		}
+		if !noted {
+			s.callers[at].host.Note("waiting: the kube-apiserver is not ready")
+			noted = true
+		}
+		if err := clock.Pause(ctx, time.Second); err != nil {
+			return s, err
+		}
+	}
+}
+
+// timeToRecover is how long it is worth waiting for a kube-apiserver.
+func (p Plane) timeToRecover(c caller) time.Duration {
+	switch c.health {
+	case evidence.Failed:
+		return p.Patience
+	case evidence.Absent:
+		return min(reconnectTime, p.Patience)
+	}
+	return 0
+}
+
+// reconnectTime covers the start of a kube-apiserver, and its next attempt to reach a member that has restarted.
+const reconnectTime = time.Minute
