@@ -68,6 +68,9 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 	if len(args) > 0 && args[0] == archiveCommand {
 		return runArchive(ctx, args[1:], stdout)
 	}
+	if len(args) > 0 && args[0] == report.CheckStartFlag {
+		return checkStart(args[1:], environment, stdout)
+	}
 	options, err := parse(args, environment)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -75,6 +78,8 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 		return nil
 	case err != nil:
 		return usageError{err}
+	case options.checkStart:
+		return checkStart(args, environment, stdout)
 	case options.version:
 		printVersion(stdout)
 		return nil

@@ -19,6 +19,7 @@ import (
 type options struct {
 	config     kvserver.Config
 	version    bool
+	checkStart bool
 	configFile string
 	log        logOptions
 	// notes are logged once at start, such as flags that have no effect.
@@ -53,7 +54,11 @@ func parse(args, environment []string) (*options, error) {
 		return o, nil
 	}
 	if path := o.fileNamed(environment); path != "" {
-		return fromFile(path, given(flags))
+		read, err := fromFile(path, given(flags))
+		if err == nil {
+			read.checkStart = o.checkStart
+		}
+		return read, err
 	}
 	if err := o.fromEnvironment(flags, environment); err != nil {
 		return nil, err

@@ -55,7 +55,7 @@ func (o *options) fromEnvironment(set *flag.FlagSet, environment []string) error
 		}
 		name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
 		switch {
-		case name == "version" || set.Lookup(name) == nil:
+		case name == "version" || name == "check-start" || set.Lookup(name) == nil:
 			o.note("environment variable %s does not match any musterd flag; ignored", key)
 		case slices.Contains(byFlag, name):
 			return hint.Add(fmt.Errorf("environment variable %s and flag --%s are both set", key, name), "unset the variable or remove the flag")

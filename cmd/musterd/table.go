@@ -264,6 +264,7 @@ func (o *options) backupRows() []row {
 func (o *options) otherRows() []row {
 	return []row{
 		{name: "config-file", value: text{&o.configFile}, usage: "Path to a configuration file in etcd's format."},
+		{name: "check-start", value: boolean{&o.checkStart}, usage: "Check flags, certificates, addresses and data files as a start does, change nothing, and exit. The member may be running."},
 		{name: "version", value: boolean{&o.version}, usage: "Print the version and exit."},
 	}
 }

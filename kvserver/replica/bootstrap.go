@@ -50,18 +50,7 @@ func identify(config Config) (Identity, error) {
 		snapshot = config.Restore.Snapshot
 	}
 	if known != nil {
-		if !config.ForceNewCluster { // the new cluster takes name and token from the flags
-			err = known.Check(config.Dir, config.Self.Name, config.Cluster.Token)
-		}
-		if err == nil {
-			err = known.checkSnapshot(config.Dir, snapshot)
-		}
-		if err == nil && known.Removed {
-			err = removedError(config.Dir, known.Member)
-		}
-		if err == nil && !config.ForceNewCluster {
-			err = known.checkCurrent(config.Dir)
-		}
+		err = known.admit(config, snapshot)
 		if err == nil {
 			err = keepEtcdOut(config.disk, config.Dir)
 		}
@@ -70,14 +59,8 @@ func identify(config Config) (Identity, error) {
 	if config.ForceNewCluster && config.Restore == nil {
 		return Identity{}, hint.Add(fmt.Errorf("--force-new-cluster needs the data of a member, but %s has none", config.Dir), "set --data-dir to the right directory, or do not pass the flag")
 	}
-	names, err := config.disk.List(config.Dir)
-	if err != nil {
-		return Identity{}, fmt.Errorf("read the data directory: %w", err)
-	}
-	for _, name := range names {
-		if name == "kv" || name == "log" || name == "snapshots" || name == etcdDirectory {
-			return Identity{}, hint.Add(report.Damaged.Wrap(fmt.Errorf("%w: %s contains %q but no %s, and musterd does not overwrite unknown data", ErrForeignData, config.Dir, name, identityFile)), "set --data-dir to the right directory, or move this one away")
-		}
+	if err := refuseUnknownData(config.disk, config.Dir); err != nil {
+		return Identity{}, err
 	}
 	identity := Identity{
 		Cluster: ID(config.Cluster.ID),
@@ -92,6 +75,37 @@ func identify(config Config) (Identity, error) {
 		return identity, err
 	}
 	return identity, keepEtcdOut(config.disk, config.Dir)
+}
+
+// admit returns why the data with this identity cannot start with a configuration.
+func (i Identity) admit(config Config, snapshot string) (err error) {
+	if !config.ForceNewCluster { // the new cluster takes name and token from the flags
+		err = i.Check(config.Dir, config.Self.Name, config.Cluster.Token)
+	}
+	if err == nil {
+		err = i.checkSnapshot(config.Dir, snapshot)
+	}
+	if err == nil && i.Removed {
+		err = removedError(config.Dir, i.Member)
+	}
+	if err == nil && !config.ForceNewCluster {
+		err = i.checkCurrent(config.Dir)
+	}
+	return err
+}
+
+// refuseUnknownData is for a directory without an identity.
+func refuseUnknownData(files vfs.FS, dir string) error {
+	names, err := files.List(dir)
+	if err != nil {
+		return fmt.Errorf("read the data directory: %w", err)
+	}
+	for _, name := range names {
+		if name == "kv" || name == "log" || name == "snapshots" || name == etcdDirectory {
+			return hint.Add(report.Damaged.Wrap(fmt.Errorf("%w: %s contains %q but no %s, and musterd does not overwrite unknown data", ErrForeignData, dir, name, identityFile)), "set --data-dir to the right directory, or move this one away")
+		}
+	}
+	return nil
 }
 
 // etcdDirectory is the directory in which etcd keeps a member's data. Without it

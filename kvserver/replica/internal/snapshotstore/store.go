@@ -118,9 +118,23 @@ func Open(files vfs.FS, dir string, m *machine.Machine, logger *slog.Logger) (*S
 			return nil, fmt.Errorf("remove the checkpoint of an interrupted transfer: %w", err)
 		}
 	}
+	if s.current, err = readRecord(files, dir); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// RecordedIndex is Index for a directory that another process has open.
+func RecordedIndex(files vfs.FS, dir string) (uint64, error) {
+	record, err := readRecord(files, dir)
+	return (&Store{current: record}).Index(), err
+}
+
+// readRecord returns nil if there is no record.
+func readRecord(files vfs.FS, dir string) (*snapshotRecord, error) {
 	data, err := disk.ReadFile(files, filepath.Join(dir, RecordFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
+		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the snapshot record: %w", err)
@@ -132,8 +146,7 @@ func Open(files vfs.FS, dir string, m *machine.Machine, logger *slog.Logger) (*S
 	if record.Format != snapshotFormat {
 		return nil, hint.Add(fmt.Errorf("the snapshot record %s has format %d, this musterd reads %d", filepath.Join(dir, RecordFile), record.Format, snapshotFormat), "use the musterd version that wrote it")
 	}
-	s.current = record
-	return s, nil
+	return record, nil
 }
 
 // Attach sets the state machine of a store that was opened without one.
