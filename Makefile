@@ -40,7 +40,7 @@ SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
 LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
-  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-networks test-hosts test-adoption fuzz
+  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-blind test-networks test-hosts test-adoption fuzz
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -282,6 +282,9 @@ test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random cl
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath $(LIFE_PROGRAMS)) -life.released $(abspath $(RELEASED_PROGRAMS)) \
 	  -life.kubernetes $(abspath $(KUBERNETES))/bin -life.logs $(abspath $(LIFE_LOGS)) \
 	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
+
+test-blind: ## make 60 random changes on a cluster of each topology, and check what status names (root, micromamba; LIFE_SEED=N repeats)
+	$(MAKE) test-life TESTFLAGS='-run TestBlindChanges -blind.changes 60 $(TESTFLAGS)'
 
 test-networks: ## install clusters on 40 random networks by muster's hints alone, and move them to another one (root; LIFE_SEEDS=N,N repeats)
 	$(MAKE) test-life LIVES=40 LIFE_LOGS=.cache/networks TESTFLAGS='-life.networks $(TESTFLAGS)'

@@ -236,6 +236,9 @@ func (r *rolling) run(ctx context.Context) error {
 		}
 		finished = append(finished, t)
 	}
+	for _, s := range r.all {
+		observe.KeepPictures(ctx, s)
+	}
 	if len(r.unknown) > 0 {
 		err := fmt.Errorf("all hosts work, but it is not known whether the command has succeeded on %s: a reboot has cut it off", strings.Join(r.unknown, ", "))
 		return engine.Local(hint.Add(err, "check its result there; muster knows the result if the command itself calls the reboot, as in './patch && reboot'"))
@@ -320,7 +323,7 @@ func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats 
 			return nil
 		}
 		if accepted, err := r.how.ConfirmOutage(pause.Cause); err != nil || !accepted {
-			return engine.Local(cmp.Or(err, error(pause)))
+			return engine.Local(cmp.Or(err, hint.Add(pause, pause.Fix+", or add --yes to accept the outage")))
 		}
 		return nil
 	}

@@ -134,7 +134,12 @@ func TestInstalledHostIsRefused(t *testing.T) {
 	apply := func() error { _, err := l.apply(); return err }
 	reset := func() error { _, err := l.reset(ResetOptions{Data: true}); return err }
 	declineReset := func() error {
-		_, err := l.reset(ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return false, nil }})
+		_, err := l.reset(ResetOptions{Data: true, Confirm: func(removal map[string][]string) (bool, error) {
+			if !strings.Contains(fmt.Sprint(removal), "CLUSTER test IS SERVING") {
+				l.t.Errorf("the question is about %q", removal)
+			}
+			return false, nil
+		}})
 		if failed := l.events.texts(engine.Failed); !errors.Is(err, ErrDeclined) || len(failed) > 0 {
 			l.t.Errorf("error %v, failures %q", err, failed)
 		}

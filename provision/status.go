@@ -36,6 +36,18 @@ type Status struct {
 	Backups *BackupStatus `json:"backups,omitempty"`
 	// APIServers are the kube-apiservers that muster has found. They are missing in the result of an operation.
 	APIServers []APIServerStatus `json:"apiServers,omitempty"`
+	// Changes are those on the machines that the findings concern, the most likely cause first.
+	Changes []MachineChange `json:"changes,omitempty"`
+}
+
+// MachineChange is a difference on a machine since it last worked.
+type MachineChange struct {
+	Machine string `json:"machine"`
+	// Since is when it last worked, and Time that of the change, if it is known. Both are by the clock of the machine.
+	Since time.Time `json:"since"`
+	Time  time.Time `json:"time,omitzero"`
+	Kind  string    `json:"kind"`
+	What  string    `json:"what"`
 }
 
 // APIServerStatus says which members a kube-apiserver uses.
@@ -50,21 +62,23 @@ type APIServerStatus struct {
 	Others  []string `json:"others,omitempty"`
 }
 
-func apiServersOf(found []diagnosis.APIServer) (all []APIServerStatus) {
-	for _, a := range found {
-		one := APIServerStatus{Machine: a.Machine, StartedBy: a.Unit, Ready: "unknown", Members: append([]string{}, a.Members...), Others: a.Others}
-		if a.Pod || a.Waits {
+func apiServersOf(seen diagnosis.Observation) (all []APIServerStatus) {
+	for _, a := range seen.APIServers {
+		one := APIServerStatus{Machine: a.Machine, StartedBy: a.Unit, Ready: string(seen.Stores(a)), Members: append([]string{}, a.Members...), Others: a.Others}
+		if a.Pod {
 			one.StartedBy = "static pod"
 		}
-		switch {
-		case len(a.Members)+len(a.Others) == 0 && !a.Waits: // none runs on the machine
-			continue
-		case a.Ready:
-			one.Ready = "yes"
-		case a.NoStore || a.NoOverride || a.Waits:
+		if a.NoOverride {
 			one.Ready = "no"
 		}
-		all = append(all, one)
+		if one.Ready != "" {
+			all = append(all, one)
+		}
+	}
+	for _, g := range seen.Gaps {
+		if g.Topic == diagnosis.KubeAPIServer {
+			all = append(all, APIServerStatus{Machine: g.Where, Ready: "unknown", Members: []string{}})
+		}
 	}
 	return all
 }
@@ -73,6 +87,8 @@ func apiServersOf(found []diagnosis.APIServer) (all []APIServerStatus) {
 type Verdict struct {
 	// Writes is "yes", "no" or "unknown".
 	Writes string `json:"writes"`
+	// Kubernetes says in the same words whether a kube-apiserver can store. It is missing if muster knows none.
+	Kubernetes string `json:"kubernetes,omitempty"`
 	// Serving and MayFail count only the voters that are known to work.
 	Voters  int    `json:"voters"`
 	Serving int    `json:"serving"`
@@ -132,14 +148,20 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	defer finish(s, o)
-	found := observe.Run(ctx, s, observe.Options{Unreachable: reach(ctx, s.Run), Compare: true, APIServers: true, Fitness: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
+	unreachable := reach(ctx, s.Run)
+	pictures := observe.StartPictures(ctx, s)
+	found := observe.Run(ctx, s, observe.Options{Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
 	// A host that does not answer may be installed.
 	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, err
 	}
 	observe.Remember(s, found)
-	return statusOf(s, found), nil
+	status := statusOf(s, found)
+	for _, c := range pictures.Explain(ctx, found.Findings) {
+		status.Changes = append(status.Changes, MachineChange{Machine: c.Machine, Since: c.Since, Kind: c.Kind, What: c.Text, Time: c.Time})
+	}
+	return status, nil
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
@@ -158,22 +180,23 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
 	}
 	status.summarize(views, found.Disagreement)
-	status.Findings, status.APIServers = findingsOf(found.Findings), apiServersOf(found.APIServers)
+	status.Findings, status.APIServers = findingsOf(found.Findings), apiServersOf(found.Observation)
 	f, failed := found.Findings.First()
 	if failed && status.Healthy { // the members alone do not show it
 		status.Problem = f.What
 	}
 	status.Healthy = !failed
 	v := diagnosis.Judge(s.Cluster.Name, found.Observation, found.Findings)
-	status.Verdict = &Verdict{Writes: string(v.Writes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
+	status.Verdict = &Verdict{Writes: string(v.Writes), Kubernetes: string(v.Kubernetes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
 	if s.Cluster.Backup != nil {
 		status.Backups = backupStatusOf(found)
 	}
 	return &status
 }
 
-// verified is the status of a cluster that has just been verified.
+// verified is the status of a cluster that has just been verified. Later changes of its machines count from now.
 func verified(ctx context.Context, r *converge.State) Status {
+	observe.KeepPictures(ctx, r)
 	s := blank(r)
 	views := make([]member.View, len(s.Members))
 	for i, h := range slices.Concat(r.Hosts, r.Absent) {

@@ -30,12 +30,12 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - if: matrix.target == 'test-clients' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-kubernetes' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
+      - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-kubernetes' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
         uses: mamba-org/setup-micromamba@v2
       - run: sudo apt-get install -y debian-archive-keyring
-      - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-life' && matrix.target != 'test-networks' && matrix.target != 'test-adoption' && matrix.target != 'test-hosts'
+      - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-life' && matrix.target != 'test-blind' && matrix.target != 'test-networks' && matrix.target != 'test-adoption' && matrix.target != 'test-hosts'
         run: make setup ${{ matrix.target }}
-      - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-networks' || matrix.target == 'test-adoption' || matrix.target == 'test-hosts'
+      - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption' || matrix.target == 'test-hosts'
         run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
       - if: failure()
         uses: actions/upload-artifact@v4

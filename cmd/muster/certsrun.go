@@ -238,6 +238,9 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string, p
 			return err
 		}
 		advice := afterPhase(clusters, phase)
+		if len(prepared) > 0 && phase == pki.Issuing {
+			advice = strings.ReplaceAll(advice, "muster certs rotate-ca", "muster certs rotate-ca --yes --prepared "+strings.Join(prepared, ","))
+		}
 		if advice == "" || c.output == outputJSON || stop != "" && phase != stop { // an earlier run has printed it
 			continue
 		}

@@ -29,20 +29,21 @@ func newStatusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "show the status of every member",
-		Long: `status says in its first line whether clients can write now, and how many more
-members may fail. Then it prints one line per member. HEALTH is ok, degraded (it
-serves, with a warning), failing, or unknown (it could not be asked).
+		Long: `status says in its first line whether Kubernetes is down, whether clients can
+write now, and how many more members may fail. Then it prints one line per member
+and per kube-apiserver. HEALTH is ok, degraded (it serves, with a warning), failing,
+or unknown (it could not be asked).
 
 status verifies that the members have the same history and the same keys,
 and changes nothing on the hosts. For each problem it prints the cause and the next
-command. The exit code is 1 unless every member is healthy, all agree, and the
-backups of the inventory work. VERSION is the release of musterd, or of etcd.
+command, and what has changed on the machine since it last worked. The exit code is 1
+unless every member is healthy, all agree, and the backups of the inventory work. It
+is also 1 if no kube-apiserver can store. VERSION is the release of musterd, or of etcd.
 
--o wide adds the IDs and endpoints of the members, the state of raft, when each member
-has last read all of its values (VERIFIED), and the members that each kube-apiserver
-uses. -o yaml has the same content as -o json.
+-o wide adds the IDs and endpoints of the members, the state of raft, and when each
+member has last read all of its values (VERIFIED). -o yaml has the same content as -o json.
 
---watch repeats the query, without the comparison of the keys, until it is
+--watch repeats the query, without the kube-apiservers and the keys, until it is
 interrupted. -o html writes a web page with the members, the output of muster top,
 the certificates and the backups. It is a single file that you can send to others;
 it has names of keys, but no values. Both work on one cluster; otherwise the
@@ -104,7 +105,7 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 	printVerdict(w, s)
 	fmt.Fprintf(w, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
 	printMemberTable(w, s, wide)
-	if wide && len(s.APIServers) > 0 {
+	if len(s.APIServers) > 0 {
 		t := newTable("KUBE-APISERVER", "STARTED BY", "READY", "USES")
 		for _, a := range s.APIServers {
 			t.AppendRow(table.Row{a.Machine, orDash(a.StartedBy), a.Ready, storesText(a)})
@@ -117,6 +118,34 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 		fmt.Fprintln(w, text)
 	}
 	printProblems(w, s)
+	for i, line := range changeLines(s.Changes, time.Now()) {
+		if i == 0 {
+			fmt.Fprintln(w)
+		}
+		fmt.Fprintln(w, line)
+	}
+}
+
+// changeLines describes the most likely causes among the changes.
+func changeLines(changes []provision.MachineChange, now time.Time) (lines []string) {
+	const most = 5
+	when := func(t time.Time) string {
+		if t.Local().Format(time.DateOnly) == now.Format(time.DateOnly) {
+			return t.Local().Format("15:04")
+		}
+		return t.Local().Format("2006-01-02 15:04")
+	}
+	for _, c := range changes[:min(most, len(changes))] {
+		line := fmt.Sprintf("since %s, when %s last worked: %s", when(c.Since), c.Machine, c.What)
+		if !c.Time.IsZero() {
+			line += " (" + when(c.Time) + ")"
+		}
+		lines = append(lines, line)
+	}
+	if len(changes) > most {
+		lines[most-1] += fmt.Sprintf("; -o json has %d more", len(changes)-most)
+	}
+	return lines
 }
 
 func storesText(a provision.APIServerStatus) string {

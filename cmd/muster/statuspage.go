@@ -24,12 +24,13 @@ const pageBackups = 10
 func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status *provision.Status) error {
 	now := time.Now()
 	page := templates.StatusPage{
-		Cluster: status.Cluster, ClusterID: orDash(status.ClusterID), Healthy: status.Healthy, Summary: summary(status),
+		Cluster: status.Cluster, ClusterID: orDash(status.ClusterID), Healthy: status.Healthy, Summary: status.Verdict.Text,
 		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), BackupDir: provision.BackupDir(cluster), Version: thisBuild().Version,
 	}
 	for _, f := range status.Findings {
 		page.Problems = append(page.Problems, fmt.Sprintf("%s: %s; %s", f.Where, f.What, f.Remedy))
 	}
+	page.Problems = append(page.Problems, changeLines(status.Changes, now)...)
 	for _, m := range status.Members {
 		page.Members = append(page.Members, pageMember(m, now))
 	}
@@ -89,19 +90,6 @@ func (a *app) pageUsage(ctx context.Context, cluster *inventory.Cluster) (sectio
 		section.Notes = []string{"the keys could not be counted: " + err.Error()}
 	}
 	return section
-}
-
-func summary(s *provision.Status) string {
-	healthy, leader := 0, "no leader"
-	for _, m := range s.Members {
-		if m.Healthy {
-			healthy++
-		}
-		if m.Leader {
-			leader = m.Name + " is the leader"
-		}
-	}
-	return fmt.Sprintf("%d of %s healthy, %s", healthy, count(len(s.Members), "member"), leader)
 }
 
 func pageMember(m provision.MemberStatus, now time.Time) templates.PageMember {

@@ -13,12 +13,12 @@ import (
 )
 
 // textWriter writes text, parts of which come from hosts. It shows control characters as
-// \u001b, because they could change the terminal or hide other output. The colors that
-// muster uses remain.
+// \u001b, because they could change the terminal or hide other output. Basic colors
+// remain, which muster and kubeadm use.
 type textWriter struct{ out io.Writer }
 
 // color is an escape sequence that sets one of the basic colors, bold, faint or none.
-var color = regexp.MustCompile(`^\x1b\[([0-2]|3[0-7])?m`)
+var color = regexp.MustCompile(`^\x1b\[(([01];)?([0-2]|3[0-79]))?m`)
 
 // Write implements io.Writer.
 func (w textWriter) Write(p []byte) (int, error) {

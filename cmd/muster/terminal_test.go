@@ -12,6 +12,7 @@ func TestTextWriter(t *testing.T) {
 		"plain\ttext, ä €\n":                   "plain\ttext, ä €\n",
 		"a title \x1b]0;owned\x07":             `a title \u001b]0;owned\u0007`,
 		"clear \x1b[2J\x1b[H":                  `clear \u001b[2J\u001b[H`,
+		"\x1b[0;33mof kubeadm\x1b[0m":          "\x1b[0;33mof kubeadm\x1b[0m",
 		"hidden \x1b[8mtext":                   `hidden \u001b[8mtext`,
 		"\x1b[31mred\x1b[0m \x1b[1mbold\x1b[m": "\x1b[31mred\x1b[0m \x1b[1mbold\x1b[m",
 		"overwritten\rline\r\n":                `overwritten\u000dline` + "\n",

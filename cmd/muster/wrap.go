@@ -52,7 +52,9 @@ func reflow(help string) string {
 }
 
 var (
-	adviceLine = regexp.MustCompile(`(?m)^ *(error|hint|problem|warning|fix): .*`)
+	// adviceLine matches messages, also behind a name, and the verdict of status. Tables and data keep their spaces.
+	adviceLine = regexp.MustCompile(`(?m)^ *(?:\x1b\[[\d;]*m)*(?:(?:\S+:? +)?(?:error|hint|problem|warning|fix|note|waiting)(?:\x1b\[0?m)?: |\S+ serves |KUBERNETES IS|NO QUORUM|UNKNOWN whether|WRITES ARE|since ).*`)
+	colorCode  = regexp.MustCompile(`\x1b\[[\d;]*m`)
 	shellWord  = regexp.MustCompile(`(?:'[^']*'|"[^"]*")(?:\\.|'[^']*'|"[^"]*"|\S)*|\S+|\s`)
 )
 
@@ -62,10 +64,11 @@ func breakBetweenWords(output string, columns int) string {
 	return adviceLine.ReplaceAllStringFunc(output, func(line string) string {
 		column := 0
 		return shellWord.ReplaceAllStringFunc(line, func(word string) string {
-			if width := utf8.RuneCountInString(word); column+width > columns && width <= columns {
-				word = strings.Repeat(" ", columns-column) + word
+			width := utf8.RuneCountInString(colorCode.ReplaceAllString(word, ""))
+			if column+width > columns && width <= columns {
+				word, column = strings.Repeat(" ", columns-column)+word, 0
 			}
-			column = (column + utf8.RuneCountInString(word)) % columns
+			column = (column + width) % columns
 			return word
 		})
 	})

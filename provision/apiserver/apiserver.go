@@ -15,6 +15,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/picture"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -171,7 +172,7 @@ func Remove(r *engine.Run, store *pki.Store) func(context.Context) error {
 			}
 			return a.ChangeByScript(ctx, fmt.Sprintf("removed the certificates for a kube-apiserver (%d files)", len(paths)), remote.Command{
 				Label: "remove the delivered files", Script: `dir=$1; shift; rm -f -- "$@"; [ -n "$(ls -A "$dir")" ] || rmdir "$dir"`,
-				Args: append([]string{path.Dir(desired.KubernetesCA)}, paths...),
+				Args: append([]string{path.Dir(desired.KubernetesCA), picture.HostFile(r.Cluster.Name)}, paths...),
 			})
 		})
 	}

@@ -132,5 +132,6 @@ func (s *State) UpdateControlPlane(ctx context.Context) error {
 	if err := plane.RestartPlanned(ctx, s.Plan.Changes); err != nil || s.Cluster.Topology != inventory.Stacked {
 		return err
 	}
+	plane.Patience = s.Members.Ready.Timeout // it only has to connect again
 	return plane.AwaitOn(ctx, s.Replaces)
 }

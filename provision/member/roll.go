@@ -92,7 +92,19 @@ func CallRoll(expected []Expected, views map[string]View) error {
 
 // Agree is CallRoll without the members that have no view.
 func Agree(expected []Expected, views map[string]View) error {
-	return disagreement(compare(expected, views))
+	wrong := compare(expected, views)
+	var first []string
+	for _, v := range views {
+		own := listed("the cluster", expected, v)
+		if len(own)*len(views) != len(wrong) || (first != nil && !slices.Equal(first, own)) {
+			return disagreement(wrong)
+		}
+		first = own
+	}
+	if len(first) > 0 {
+		return fmt.Errorf("the inventory differs from the members: %s", strings.Join(first, "; "))
+	}
+	return nil
 }
 
 func disagreement(wrong []string) error {

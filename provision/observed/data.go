@@ -23,8 +23,33 @@ type GuardFact struct {
 	Refuses bool
 }
 
+// realPathFunction resolves the links in a path, also if it or their targets do not exist.
+const realPathFunction = `real_path() (
+	dir=$1 rest=
+	for _ in 1 2 3 4 5 6 7 8; do
+		while [ -n "$dir" ] && [ ! -e "$dir" ] && [ ! -L "$dir" ]; do rest=/${dir##*/}$rest dir=${dir%/*}; done
+		if [ -e "${dir:-/}" ]; then break; fi
+		target=$(readlink "$dir")
+		case $target in /*) dir=${target%/} ;; *) dir=${dir%/*}/${target%/} ;; esac
+	done
+	dir=$(readlink -f "${dir:-/}") && printf '%s\n' "${dir%/}$rest" || printf '%s\n' "$1"
+) 2>/dev/null
+`
+
+// plannedMountsFunction prints the mount points above a path that /etc/fstab or a mount unit of systemd has.
+// It resolves only those above $datadir, because the server of another one may hang.
+const plannedMountsFunction = `planned_mounts() {
+	{ cat /etc/fstab; echo; cat /etc/systemd/system/*.mount | grep '^Where='; } 2>/dev/null | while read -r device point _ options _; do
+		case $device,$options, in '#'* | *,noauto,*) continue ;; Where=*) point=${device#Where=} ;; esac
+		point=${point%/}
+		case $datadir/ in "${point:-none}"/*) point=$(real_path "$point") ;; esac
+		case $1/ in "${point:-none}"/*) printf '%s\n' "$point" ;; esac
+	done
+}
+`
+
 // dataScript tells of the data directory, its disk and the start guard.
-const dataScript = hostdata.LookFunctions + hostdata.GuardFunction + `if [ -L "$datadir" ]; then
+const dataScript = hostdata.LookFunctions + hostdata.GuardFunction + realPathFunction + plannedMountsFunction + `if [ -L "$datadir" ]; then
 	say data link
 elif [ ! -d "$datadir" ]; then
 	say data absent
@@ -43,17 +68,11 @@ head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$
 [ -d "$datadir/member/snap" ] && say 'etcd data' yes
 say 'copy of' "$(cat "$datadir/` + hostdata.CopyMark + `" 2>/dev/null)"
 list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
-point=$(mount_of "$datadir" 2>/dev/null)
+real=$(real_path "$datadir")
+point=$(mount_of "$real" 2>/dev/null)
 say mount "$point"
 [ -n "$point" ] && [ "$point" = "$(readlink -f "$datadir")" ] && say 'mount point' yes
-cat /etc/fstab 2>/dev/null | while read -r device point _ options _ || [ -n "$point" ]; do
-	case $device in '#'*) continue ;; esac
-	case ,$options, in *,noauto,*) continue ;; esac
-	point=${point%/}
-	case $datadir/ in
-	"${point:-none}"/*) say fstab "$(readlink -f "$point" 2>/dev/null || printf '%s' "$point")" ;;
-	esac
-done
+planned_mounts "$real" | while read -r point; do say fstab "$point"; done
 say guard "$(readlink "$guard")"
 say 'guard wanted' "$(guard_target "$datadir" "$guard")"
 [ -L "$guard" ] && [ ! -e "$guard" ] && say 'guard refuses' yes

@@ -1,7 +1,10 @@
 package observed
 
 import (
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -39,5 +42,22 @@ func TestParseData(t *testing.T) {
 	}
 	if f.MemberFile != `{"removed": true}` || !f.Removed {
 		t.Errorf("member file %q, removed %v", f.MemberFile, f.Removed)
+	}
+}
+
+func TestMountsBehindLinks(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const machine = `mkdir -p ssd etc/systemd/system; ln -s ssd near; ln -s "$PWD/gone/etcd" far
+printf '%s\n' "LABEL=a $PWD/ssd/ ext4 nofail" "LABEL=b $PWD/spare ext4 noauto" >etc/fstab
+echo "Where=$PWD/gone" >etc/systemd/system/gone.mount
+for datadir in "$PWD/near/data" "$PWD/far/data" "$PWD/spare/data" "$PWD/ssd2"; do echo "<$(planned_mounts "$(real_path "$datadir")")>"; done`
+	cmd := exec.Command("sh", "-c", realPathFunction+strings.ReplaceAll(plannedMountsFunction, " /etc/", " etc/")+machine)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if got := strings.ReplaceAll(string(out), dir, ""); err != nil || got != "</ssd>\n</gone>\n<>\n<>\n" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func Mounted(e *Exam) error {
 	if f := e.Facts; f.DataUnmounted {
 		e.coded(diagnosis.DiskUnmounted, fmt.Sprintf("the disk of %s is not mounted at %s", e.Want.Member.DataDir, f.MissingMount),
-			fmt.Sprintf("mount it, or a new disk; to do without one, remove %s from /etc/fstab and dataMount from %s", f.MissingMount, e.Want.Paths.Record))
+			fmt.Sprintf("mount it, or a new disk; to do without one, remove %s from /etc/fstab or the mount units, and dataMount from %s", f.MissingMount, e.Want.Paths.Record))
 	}
 	return nil
 }

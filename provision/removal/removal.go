@@ -18,6 +18,7 @@ import (
 	"muster/provision/install"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/picture"
 	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -122,7 +123,7 @@ func (r *Removal) describe(h *engine.Host) []string {
 	if others := r.voters[h.Name]; others > 0 {
 		lines = append(lines, fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum (muster remove %s takes it out of the cluster first)", others, h.Name))
 	} else if r.Host == "" && r.Roster.Views[h.Name].Leader != 0 {
-		lines = append(lines, "THE CLUSTER IS SERVING: its clients, such as Kubernetes, lose their store")
+		lines = slices.Insert(lines, 0, "CLUSTER "+r.Cluster.Name+" IS SERVING: its clients, such as Kubernetes, lose their store")
 	}
 	lines = append(lines, plan.BackupLeftovers(h.Want.Paths, h.Facts)...)
 	lines = append(lines, installed(h)...)
@@ -300,7 +301,7 @@ func (r *Removal) RemoveFiles(ctx context.Context, h *engine.Host) error {
 	if err := h.ChangeByScript(ctx, fmt.Sprintf("removed the programs, the unit and the certificates (%d files)", len(paths)), remote.Command{
 		Label:     "remove the installed files",
 		Functions: runner.Functions(h.Want), Script: `rm -f -- "$@" && unit_reload && rm -f ` + h.Want.Paths.RestartMark,
-		Args: paths,
+		Args: append(paths, picture.HostFile(r.Cluster.Name)),
 	}); err != nil {
 		return err
 	}

@@ -133,8 +133,11 @@ func (d *diagnosis) mayReboot(name string) error {
 	if f, fragile := found.Having(NoRestart).About(name); fragile {
 		return refuse(NoWayBack, name+": "+f.What, f.Remedy)
 	}
+	if h := d.named(name); h.damageAtStart() != "" && !h.ends() {
+		return refuse(NoWayBack, name+": "+h.data.cause, status.run())
+	}
 	for _, g := range d.Gaps {
-		if g.Where == name && (g.Topic == HostState || g.Topic == UnitSettings) {
+		if g.Where == name && (g.Topic == HostState || g.Topic == UnitSettings || (g.Topic == StartTrial && d.named(name).works())) {
 			return refuse(EvidenceMissing, "it is not known whether the member would start again: "+g.String(), status.run())
 		}
 	}

@@ -56,7 +56,7 @@ func (k Dependents) mayInterrupt(op Operation) error {
 	}
 	oneMayWork, fix := len(k.unread()) > 0, "start or repair another kube-apiserver first (muster status shows them)"
 	for m, s := range k.servers() {
-		oneMayWork = oneMayWork || s.mayWork()
+		oneMayWork = oneMayWork || s.Runs // one that is not ready can still store
 		elsewhere := m.Name != op.Machine // on its own machine, the command may be the cure
 		switch at := s.CutOff(false); {
 		case s.mayWork() && s.Obstacle != "" && (reboots || !survives):

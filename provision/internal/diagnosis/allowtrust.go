@@ -65,10 +65,10 @@ func (k Dependents) mayChangeCA(op Operation) error {
 	}
 	work, next := "restart each with the present ca.crt", "muster certs rotate-ca --until issue"
 	if op.Action == DropCA {
-		work, next = "give each "+exportedFiles+" unless it uses those that muster delivers", "muster certs rotate-ca"
+		work, next = "give each "+exportedFiles+" unless it uses those that muster delivers", "muster certs rotate-ca --yes"
 	}
 	return refuse(APIServerUnknown, "the next phase could lock out a kube-apiserver on "+strings.Join(causes, "; on "),
-		fmt.Sprintf("if kube-apiservers run there, %s; then run %s --prepared %s", work, next, strings.Join(slices.Concat(op.Vouched, machines), ",")))
+		fmt.Sprintf("if kube-apiservers run there, %s; then, or if none runs there, run %s --prepared %s", work, next, strings.Join(slices.Concat(op.Vouched, machines), ",")))
 }
 
 // doubt says why it is unknown whether a kube-apiserver of the machine survives a change of the CA, or returns "".

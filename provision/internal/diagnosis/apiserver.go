@@ -2,9 +2,12 @@ package diagnosis
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"muster/provision/shellword"
 )
 
 // APIServer is a kube-apiserver that uses the cluster. If none runs on a machine, Client is the
@@ -37,6 +40,19 @@ type APIServer struct {
 	// NoOverride reports that only its check of another cluster fails, such as that for events.
 	NoOverride bool `json:",omitzero"`
 	NotReady   string
+	// Fails reports that NotReady is its own answer, or a closed port.
+	Fails bool `json:",omitzero"`
+	// NotFound reports a machine with neither a process, a unit nor a manifest, and Listed that the inventory expects one there.
+	NotFound, Listed bool `json:",omitzero"`
+	// Stopped says why it has no process. Idle reports that it may never have been started.
+	Stopped string `json:",omitzero"`
+	Idle    bool   `json:",omitzero"`
+	// Quote is its last error, with the name of the log.
+	Quote                            string       `json:",omitzero"`
+	ClientFile, KeyFile, ServingFile string       `json:",omitzero"`
+	Connections                      []Connection `json:",omitzero"`
+	// Obstacles keep it from starting. Untried are the flags and files that have changed since its start, and that only a start reads.
+	Obstacles, Untried []string `json:",omitzero"`
 }
 
 // OfAPIServerCertificates returns the findings of Of about the certificates of kube-apiservers.
@@ -51,27 +67,45 @@ func OfAPIServerCertificates(o Observation) Findings {
 	return d.found
 }
 
-// apiServers blames a kube-apiserver only while the members have no problem that explains its failure.
+// apiServers gives each kube-apiserver one finding at most. While the members have a problem, it reports only
+// what that does not explain, and the kube-apiservers that cannot store.
 func (d *diagnosis) apiServers() {
+	d.askedAPIServers = true
 	if len(d.serving()) == 0 {
 		return
 	}
 	_, explained := d.found.First()
 	for _, a := range d.APIServers {
-		f, found := d.apiServerFiles(a)
-		if !found && !explained {
-			f, found = d.apiServerEndpoints(a)
+		rules := []func(APIServer) (Finding, bool){d.lostEncryptionKey, d.apiServerFiles}
+		switch {
+		case !d.isExpected(a):
+			rules = append(rules, d.apiServerNotFound)
+		case a.NoStore && a.Delivered && d.has(AuthDenied): // that finding names it
+		case explained:
+			rules = append(rules, d.noConnection, apiServerHealth, nextStart)
+		case a.down() && !a.NoStore:
+			rules = append(rules, d.noConnection, apiServerHealth)
+		default:
+			rules = append(rules, d.noConnection, d.apiServerEndpoints, apiServerHealth, d.someConnections, nextStart)
 		}
-		if !found && !explained {
-			f, found = apiServerHealth(a)
-		}
-		if found && a.NoStore && !explained {
-			f.Code, f.Warning = APIServerLockedOut, false
-		}
-		if found {
-			d.add(f)
+		for _, rule := range rules {
+			if f, found := rule(a); found {
+				d.add(d.weighed(a, f, explained))
+				break
+			}
 		}
 	}
+}
+
+// weighed makes a problem of the finding about a kube-apiserver if that takes Kubernetes down.
+func (d *diagnosis) weighed(a APIServer, f Finding, explained bool) Finding {
+	if a.NoStore && !explained {
+		f.Code, f.Warning = APIServerLockedOut, false
+	}
+	if d.isExpected(a) && d.kubernetes() == WritesFail {
+		f.Warning = false
+	}
+	return f
 }
 
 func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
@@ -80,6 +114,12 @@ func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
 	case d.expired(a.Client.End):
 		f.What = fmt.Sprintf("the kube-apiserver's certificate %s expired on %s", a.Client.File, a.Client.End.Format(time.DateOnly))
 		return d.newFiles(a, f), true
+	case d.expired(a.ServesUntil):
+		return Finding{
+			Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status,
+			What:   fmt.Sprintf("clients refuse the kube-apiserver: its certificate %s expired on %s", a.ServingFile, a.ServesUntil.Format(time.DateOnly)),
+			Remedy: "renew it with the installer of Kubernetes, as with kubeadm certs renew apiserver",
+		}, true
 	case a.Missing != "":
 		f.What, f.Next = "the kube-apiserver's "+a.Missing+" is missing, so it cannot connect to a member again", apply
 		if f = d.newFiles(a, f); a.Delivered && a.Pod { // a pod keeps a mounted directory that was deleted
@@ -144,10 +184,48 @@ func apiServerHealth(a APIServer) (Finding, bool) {
 	case a.NoOverride:
 		f.What = "the kube-apiserver can use this cluster, but not a store of its --etcd-servers-overrides, such as that for events"
 		f.Remedy = "check that cluster with its own status"
-	case a.Waits:
-		f.What = "the static pod of the kube-apiserver has no process"
+	case a.Stopped != "":
+		f.What = "the kube-apiserver does not run: " + a.Stopped
+		if a.Idle && a.Unit != "" {
+			f.Remedy = "unless it is stopped on purpose, " + Command{Exec, a.Machine + " -- systemctl start " + shellword.Quote(a.Unit)}.run()
+		} else if a.Idle {
+			f.Remedy = "correct that, and " + status.run() + " again"
+		}
+	case a.Fails:
+		f.What = "the kube-apiserver is not ready: " + a.NotReady
+		f.Remedy = "if it has just started, wait a minute; otherwise " + f.Remedy
 	case a.NotReady != "":
 		f.What = "it is not known whether the kube-apiserver can use the members: " + a.NotReady
+	}
+	switch {
+	case f.What == "":
+		return f, false
+	case len(a.Obstacles) > 0 && a.Stopped != "":
+		f.What += ", and " + strings.Join(a.Obstacles, ", and ")
+		f.Remedy = "put that file back, or correct the flag that names it"
+	case a.Quote != "" && a.Stopped != "":
+		f.Remedy = "correct what the log names, and start it again"
+	case undecryptable.MatchString(a.Quote):
+		f.Remedy = "stored values need a key that its EncryptionConfiguration lacks: add the former keys again, and restart it"
+	}
+	if a.Quote != "" {
+		f.What += ", and " + a.Quote
+	}
+	return f, true
+}
+
+var undecryptable = regexp.MustCompile(`unable to transform|failed to decrypt|no matching (key|prefix)`)
+
+// nextStart warns of a kube-apiserver that works only because it started before a change.
+func nextStart(a APIServer) (Finding, bool) {
+	f := Finding{Where: a.Machine, Code: APIServerOutdated, Warning: true, Needs: Inspection, Next: status}
+	switch {
+	case len(a.Obstacles) > 0:
+		f.What = "the kube-apiserver runs, but would not start again: " + strings.Join(a.Obstacles, ", and ")
+		f.Remedy = "put that file back before you restart the kube-apiserver or its machine"
+	case len(a.Untried) > 0:
+		f.What = "it is not known whether the kube-apiserver would start again, because these have changed since its start: " + strings.Join(a.Untried, ", ")
+		f.Remedy = "check the change, and restart the kube-apiserver while another one works"
 	}
 	return f, f.What != ""
 }

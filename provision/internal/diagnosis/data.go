@@ -87,6 +87,10 @@ func dataOf(h Host) data {
 		return data{state: foreign, cause: fmt.Sprintf("%s has data of cluster %s, but this host belongs to cluster %s", h.DataDir, file.Cluster, h.ClusterID)}
 	case report.ReasonIn(exitLine(h)) == report.Emptied:
 		return data{state: emptied, cause: h.DataDir + " was emptied, and the other members refuse this one"}
+	case h.damageAtStart() != "" && h.Member.Serves:
+		return data{state: emptied, cause: "the member runs, but would not start again: " + h.damageAtStart()}
+	case h.damageAtStart() != "":
+		return data{state: damaged, cause: h.damageAtStart()}
 	case h.Data != nil && h.Data.Problem != "" && !h.Member.Serves:
 		return data{state: damaged, cause: h.Data.Problem}
 	}
@@ -94,7 +98,7 @@ func dataOf(h Host) data {
 }
 
 // exitText is the line with which a member ends, on standard error or in its log.
-var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b`)
+var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b|Failed at step |killed by the OOM killer`)
 
 // exitLine returns why a member has ended, unless a person has stopped it or it has run well since.
 func exitLine(h Host) string {

@@ -28,6 +28,8 @@ type StoreUse struct {
 	Leases []string
 	// HasObjects reports a key that begins with a slash, as each of Kubernetes does.
 	HasObjects bool
+	// HasNamespaces reports the namespace kube-system, with the default prefix.
+	HasNamespaces bool
 }
 
 // KubeMachine is a machine that may have a kube-apiserver.

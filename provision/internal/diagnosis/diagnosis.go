@@ -20,11 +20,14 @@ func Of(o Observation) Findings {
 	if !d.unadopted() && !d.otherClusters() && !d.restoredByHand() && !d.outsiders() && !d.nothingInstalled() {
 		d.damage()
 	}
+	d.kubernetesDown()
 	d.holdBack()
 	d.gaps()
 	d.unexplained()
 	d.access()
 	d.obstructions()
+	d.quoteWitnesses()
+	d.blameWorkstation()
 	return d.found
 }
 
@@ -55,6 +58,8 @@ type diagnosis struct {
 	found Findings
 	// rebuilding reports that only recover or restore can help.
 	rebuilding bool
+	// askedAPIServers reports that no other finding has hidden the rule on the kube-apiservers.
+	askedAPIServers bool
 }
 
 type host struct {
@@ -119,6 +124,9 @@ func (d *diagnosis) unreachable() {
 			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory and run muster status again"
 		}
 		what := h.Unreachable
+		if changedKey.MatchString(what) && h.Member.ID == "" {
+			remedy = "first check that no second machine has this address (arping shows two answers then); otherwise " + remedy
+		}
 		if h.Member.Silent > 0 {
 			what += "; the leader has no contact with its member either"
 		}
@@ -180,7 +188,7 @@ func (d *diagnosis) addresses() {
 				Where: h.Name, Code: MemberFailing, Next: apply, Remedy: apply.run(),
 				What: fmt.Sprintf("%s has changed, but systemd still starts the earlier version, which exits with %s", h.Unit, exitLine(h.Host)),
 			})
-		case strings.Contains(exitLine(h.Host), "cannot assign requested address"):
+		case strings.Contains(exitLine(h.Host), "cannot assign requested address") && !d.explained(h):
 			d.add(Finding{
 				Where: h.Name, Code: AddressChanged, Needs: Inventory, Next: status,
 				What: "the host does not have the address of " + h.PeerURL + " any more", Remedy: "enter its new address in the inventory (internalAddress)",

@@ -11,31 +11,34 @@ type Topic string
 
 // The readings that can fail.
 const (
-	HostState        Topic = "the state of the host"
-	MemberState      Topic = "the status of the member"
-	OwnRoute         Topic = "the client port from the member's own host"
-	Readiness        Topic = "the readiness of the member"
-	MemberHistory    Topic = "the history of the member"
-	MemberMetrics    Topic = "the metrics of the member"
-	MemberCondition  Topic = "the sync times of the member"
-	MemberLog        Topic = "the log of the member"
-	MemberContents   Topic = "the revision of the member"
-	KeyHash          Topic = "the hash of the keys"
-	UnitSettings     Topic = "the settings in effect"
-	PeerPorts        Topic = "the connections to the peer ports"
-	FormerAddress    Topic = "the member at the address in the unit"
-	DataDirectory    Topic = "the data directory"
-	SnapshotTimer    Topic = "the result of the last scheduled snapshot"
-	HostSnapshots    Topic = "the scheduled snapshots"
-	LocalSnapshots   Topic = "the snapshots on this workstation"
-	Certificates     Topic = "the certificates on this workstation"
-	Ledger           Topic = "the ledger of this workstation"
-	Store            Topic = "the continuous backup"
-	OtherMember      Topic = "a member that the inventory lacks"
-	FormerMember     Topic = "a member of a replaced cluster"
-	KubeAPIServer    Topic = "the state of the kube-apiserver"
-	ControlPlaneKeys Topic = "the keys of Kubernetes"
-	FormerMachines   Topic = "the former machines of the cluster"
+	HostState         Topic = "the state of the host"
+	MemberState       Topic = "the status of the member"
+	OwnRoute          Topic = "the client port from the member's own host"
+	Readiness         Topic = "the readiness of the member"
+	MemberHistory     Topic = "the history of the member"
+	MemberMetrics     Topic = "the metrics of the member"
+	MemberCondition   Topic = "the sync times of the member"
+	MemberLog         Topic = "the log of the member"
+	MemberContents    Topic = "the revision of the member"
+	KeyHash           Topic = "the hash of the keys"
+	UnitSettings      Topic = "the settings in effect"
+	StartTrial        Topic = "whether the member would start"
+	OtherLogs         Topic = "the logs of what the member needs"
+	KubernetesObjects Topic = "whether Kubernetes uses the cluster"
+	PeerPorts         Topic = "the connections to the peer ports"
+	FormerAddress     Topic = "the member at the address in the unit"
+	DataDirectory     Topic = "the data directory"
+	SnapshotTimer     Topic = "the result of the last scheduled snapshot"
+	HostSnapshots     Topic = "the scheduled snapshots"
+	LocalSnapshots    Topic = "the snapshots on this workstation"
+	Certificates      Topic = "the certificates on this workstation"
+	Ledger            Topic = "the ledger of this workstation"
+	Store             Topic = "the continuous backup"
+	OtherMember       Topic = "a member that the inventory lacks"
+	FormerMember      Topic = "a member of a replaced cluster"
+	KubeAPIServer     Topic = "the state of the kube-apiserver"
+	ControlPlaneKeys  Topic = "the keys of Kubernetes"
+	FormerMachines    Topic = "the former machines of the cluster"
 )
 
 // Gap is a reading that has failed. It proves neither health nor damage.
@@ -84,7 +87,7 @@ func (d *diagnosis) hidesWrites(g Gap) bool {
 // closedRoutes comes before the repairs, which all talk to a member through its own host.
 func (d *diagnosis) closedRoutes() {
 	for _, g := range d.Gaps {
-		if g.Topic == OwnRoute {
+		if g.Topic == OwnRoute && d.named(g.Where).LostAddress == "" {
 			d.add(Finding{Where: g.Where, Code: NotRead, Needs: Inspection, Next: status, What: g.cause(), Remedy: g.Hint})
 		}
 	}
@@ -105,6 +108,9 @@ func (d *diagnosis) holdBack() {
 func (d *diagnosis) told(g Gap) bool {
 	about := func(codes ...Code) bool { _, found := d.found.With(codes...).About(g.Where); return found }
 	_, rebuilds := d.found.Rebuild()
+	if (g.Topic == OwnRoute || g.Topic == MemberState) && d.named(g.Where).LostAddress != "" {
+		return about(AddressChanged)
+	}
 	switch g.Topic {
 	case HostState, KubeAPIServer:
 		return about(HostUnreachable)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/kvserver/report"
 	"muster/provision/shellword"
 )
 
@@ -13,6 +14,8 @@ import (
 type Installation struct {
 	// Obstacles keep the member from starting. Differences are the other things that apply would correct.
 	Obstacles, Differences []string `json:",omitzero"`
+	// Suspicions stand in for the check of the start, which etcd and earlier releases lack.
+	Suspicions []string `json:",omitzero"`
 	// Disabled reports a unit that does not start at boot.
 	Disabled, KubeletStopped bool `json:",omitzero"`
 	// Owner is the account of the member, USER:GROUP.
@@ -40,10 +43,43 @@ type FileSystem struct {
 
 func (h host) obstacles() []string {
 	all := slices.Clone(h.Installation.Obstacles)
+	if h.Trial.State != Present {
+		all = append(all, h.Installation.Suspicions...)
+	} else if len(all) == 0 { // musterd would only repeat them
+		all = slices.Clone(h.Trial.Value)
+	}
 	if program := h.Surroundings.MissingProgram; program != "" {
 		all = append(all, "the program "+program+" is missing, or cannot be run")
 	}
 	return all
+}
+
+// damageAtStart returns the error of a check of the start that has found files of the data missing or damaged.
+func (h Host) damageAtStart() string {
+	for _, fault := range h.Trial.Value {
+		if report.ReasonIn(fault) == report.Damaged {
+			return fault
+		}
+	}
+	return ""
+}
+
+// repair returns a finding with the fix for the obstacles of a member. apply cannot repair what it has not installed.
+func (h host) repair(installer Command, purpose string) Finding {
+	f := Finding{Where: h.Name, Next: installer, Remedy: installer.run() + purpose}
+	faults := strings.Join(h.Trial.Value, "; ")
+	switch inData := strings.Contains(faults, h.DataDir+"/"); {
+	case faults == "" || len(h.Installation.Obstacles)+len(h.Installation.Suspicions) > 0:
+	case inData && strings.Contains(faults, "permission denied") && h.Start != "":
+		script := shellword.Join("chown", "-R", h.Installation.Owner, h.DataDir) + " && " + shellword.Join("chmod", "-R", "u+rwX", h.DataDir)
+		f.Next = onHost(h, shellword.Quote(script))
+		f.Remedy = f.Next.run()
+	case strings.Contains(faults, "read-only file system"):
+		f.Needs, f.Next, f.Remedy = Disk, status, "look for errors of the disk in dmesg, and mount it writable again"
+	case h.Settings.DropIn != "":
+		f.Needs, f.Remedy = Inspection, "correct or delete "+h.Settings.DropIn+", and "+f.Remedy
+	}
+	return f
 }
 
 // ends reports whether the member is known to have no process that lasts.
@@ -71,11 +107,14 @@ func (d *diagnosis) cannotStart() {
 		case isTaken:
 			f.Code, f.Needs, f.Next = PortTaken, Inspection, status
 			f.What, f.Remedy = "the member cannot start: "+taken.What, taken.Remedy
+		case h.LostAddress != "": // the rule on addresses has the fix
+			continue
 		case len(obstacles) > 0:
 			if len(d.serving()) > 0 { // without a quorum only apply works
 				f.Next = d.installer()
 			}
-			f.What, f.Remedy = "the member cannot start: "+strings.Join(obstacles, "; "), f.Next.run()+" to repair that"
+			f = h.repair(f.Next, " to repair that")
+			f.Code, f.What = CannotStart, "the member cannot start: "+strings.Join(obstacles, "; ")
 		case strings.Contains(exited, h.DataDir+"/") && strings.Contains(exited, "permission denied") && h.Start != "" && h.Installation.Owner != "":
 			f.Next = onHost(h, shellword.Join("chown", "-R", h.Installation.Owner, h.DataDir))
 			f.What, f.Remedy = "the member cannot use its own files: "+exited, f.Next.run()
@@ -106,10 +145,9 @@ func (d *diagnosis) wouldNotStart() {
 			d.add(kubeletStopped(h))
 		}
 		if len(obstacles) > 0 {
-			d.add(Finding{
-				Where: h.Name, Code: WouldNotStart, Warning: true, Next: apply,
-				What: "the member runs, but would not start again: " + strings.Join(obstacles, "; "), Remedy: apply.run() + " before you restart a member or a host",
-			})
+			f := h.repair(apply, " before you restart a member or a host")
+			f.Code, f.Warning, f.What = WouldNotStart, true, "the member runs, but would not start again: "+strings.Join(obstacles, "; ")
+			d.add(f)
 		}
 	}
 }

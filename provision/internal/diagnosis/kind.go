@@ -67,6 +67,8 @@ const (
 	Unexplained
 	// NotForDoctor is no problem for doctor, which also runs before the installation and on copies.
 	NotForDoctor
+	// ShowsChanges is a warning for which status lists what has changed on the machine, as it does for each problem.
+	ShowsChanges
 	// Ignorable is a warning that ignoreWarnings in the inventory turns off, and that does not fail doctor.
 	Ignorable
 )

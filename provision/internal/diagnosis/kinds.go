@@ -113,6 +113,7 @@ func table() []rule {
 				Cause: "SSH fails, or the host does not answer in time. [Work on the others goes on](hosts.md#while-a-host-is-away).",
 				Fix:   "Repair the access, start the machine, or enter a new one in the inventory."},
 		}},
+		{find: (*diagnosis).lostAddresses},
 		{find: (*diagnosis).closedRoutes, kinds: []Kind{
 			{Code: NotRead, Effects: Unexplained,
 				Cause: "A reading has failed, which proves neither health nor damage. This is a warning unless it can hide a problem, as with a member, a backup or the ledger.",
@@ -191,7 +192,7 @@ func table() []rule {
 				Fix:   "`ctl`, to add that user with the role root"},
 		}},
 		{find: (*diagnosis).cannotStart, repair: true, kinds: []Kind{
-			{Code: KubeletStopped, Effects: NoRestart | Degrades, Alerts: []string{"MusterMemberDown"},
+			{Code: KubeletStopped, Effects: ShowsChanges | NoRestart | Degrades, Alerts: []string{"MusterMemberDown"},
 				Cause: "The kubelet of a stacked member does not run. This is a warning while the member does.",
 				Fix:   "`exec`, to start it"},
 			{Code: PortTaken, Alerts: []string{"MusterMemberDown"},
@@ -263,16 +264,16 @@ func table() []rule {
 			{Code: APIServerLockedOut,
 				Cause: "The members serve, but a kube-apiserver cannot use them, or lacks a file for its next connection.",
 				Fix:   "`certs renew`, `apply` or `doctor`, by the cause"},
-			{Code: APIServerOutdated,
-				Cause: "A kube-apiserver started before its CA file changed, or its `--etcd-servers` differs from the members. This is a warning.",
+			{Code: APIServerOutdated, Effects: ShowsChanges,
+				Cause: "A kube-apiserver started before its CA file changed, its `--etcd-servers` differs from the members, or its next start lacks a file or has other flags. This is a warning.",
 				Fix:   "`apply`; for a systemd unit, set the printed flag"},
-			{Code: APIServerNotReady,
-				Cause: "A kube-apiserver has no process, cannot use the cluster for its events, or is not ready for another reason. This is a warning.",
-				Fix:   "Read its log."},
+			{Code: APIServerNotReady, Effects: ShowsChanges,
+				Cause: "A kube-apiserver has no process, cannot reach a member or the cluster for its events, or is not ready. This is a warning unless no kube-apiserver can store.",
+				Fix:   "Correct what the quoted error names."},
 		}},
 		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
-			{Code: WouldNotStart, Effects: NoRestart | Degrades,
-				Cause: "The member runs, but its unit is disabled, or it lacks its program, its account or a file. This is a warning. Do not reboot the host.",
+			{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
+				Cause: "The member runs, but its unit is disabled, it lacks its program, its account or a file, or a trial of its start fails. This is a warning. Do not reboot the host.",
 				Fix:   "`apply`"},
 		}},
 		{find: (*diagnosis).growthLimited, repair: true, kinds: []Kind{
@@ -326,12 +327,12 @@ func table() []rule {
 				Fix:   "`exec`, to move it away"},
 		}},
 		{find: (*diagnosis).settings, hiddenBy: []Code{Interrupted}, kinds: []Kind{
-			{Code: SettingsDiffer, Effects: Overrides,
+			{Code: SettingsDiffer, Effects: ShowsChanges | Overrides,
 				Cause: "The flags in effect differ from the inventory. This is a warning. While a systemd drop-in overrides them, `apply` exits with 1.",
 				Fix:   "`plan`; move the settings of a drop-in to the inventory"},
 		}},
 		{find: (*diagnosis).installationDiffers, repair: true, hiddenBy: noPKI, kinds: []Kind{
-			{Code: InstallationDiffers,
+			{Code: InstallationDiffers, Effects: ShowsChanges,
 				Cause: "A file or a timer of the installation is missing, changed or not in effect. This is a warning. `doctor` also reports mixed versions, and half an installation.",
 				Fix:   "`apply`"},
 		}},
@@ -362,8 +363,8 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
 		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
-			{Code: KubernetesKeysDiffer,
-				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones. This is a warning.",
+			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
+				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones. This is a warning unless stored Secrets need a key that the node lacks.",
 				Fix:   "`apply`; after a plain `kubeadm init`, [put the saved keys back](backup-restore.md#bring-kubernetes-back)"},
 		}},
 		// Of adds these in any case.

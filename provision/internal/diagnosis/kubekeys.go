@@ -1,6 +1,9 @@
 package diagnosis
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // KubernetesKeys says how the files of a kube-apiserver relate to the saved ones.
 type KubernetesKeys struct {
@@ -9,6 +12,8 @@ type KubernetesKeys struct {
 	Changed, Replaced []string
 	// Known reports that some saved version has these files, and First that none is saved.
 	Known, First bool
+	// Lacks are the encryption keys that stored Secrets need, and that the kube-apiserver does not have.
+	Lacks []string `json:",omitzero"`
 	// Choice is the remedy for replaced files.
 	Choice string
 }
@@ -33,8 +38,21 @@ func (k KubernetesKeys) Finding() (Finding, bool) {
 
 func (d *diagnosis) kubernetesKeys() {
 	for _, k := range d.KubernetesKeys {
-		if f, differ := k.Finding(); differ {
+		if f, differ := k.Finding(); differ && len(k.Lacks) == 0 {
 			d.add(f)
 		}
 	}
+}
+
+// lostEncryptionKey reports Secrets that a kube-apiserver cannot read with its present file.
+func (d *diagnosis) lostEncryptionKey(a APIServer) (Finding, bool) {
+	at := slices.IndexFunc(d.KubernetesKeys, func(k KubernetesKeys) bool { return k.Machine == a.Machine && len(k.Lacks) > 0 })
+	if at < 0 {
+		return Finding{}, false
+	}
+	return Finding{
+		Where: a.Machine, Code: KubernetesKeysDiffer, Needs: Inspection, Next: status,
+		What:   "stored Secrets need the encryption key " + strings.Join(d.KubernetesKeys[at].Lacks, ", ") + ", which the EncryptionConfiguration of the kube-apiserver lacks",
+		Remedy: "add that key to the file again, keep the present ones, and restart the kube-apiserver; muster certs export --for control-plane DIR writes the saved keys",
+	}, true
 }

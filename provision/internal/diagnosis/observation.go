@@ -16,6 +16,9 @@ type Observation struct {
 	Workstation    Workstation
 	APIServers     []APIServer
 	KubernetesKeys []KubernetesKeys
+	// Use is read if a machine has no kube-apiserver that runs. Partial reports that Kubernetes works without this cluster.
+	Use     Reading[StoreUse]
+	Partial bool
 	// Dependents are read only before a harmful step.
 	Dependents Dependents
 	// Voters are the voting members. Listed reports that a member has named them; otherwise they
@@ -198,6 +201,12 @@ type Host struct {
 	// Starting reports a process that has just begun.
 	Starting bool `json:",omitzero"`
 	Settings Settings
+	// Trial has the errors of musterd's check of its start. It is absent for a server without that check.
+	Trial Reading[[]string] `json:",omitzero"`
+	// Witness is the last error of a unit that the member depends on.
+	Witness string `json:",omitzero"`
+	// LostAddress is that of the member, if no interface has it.
+	LostAddress string `json:",omitzero"`
 
 	Member Member
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 )
 
 // PathFault is why a machine cannot use a port of a member.
@@ -26,10 +27,13 @@ type Path struct {
 	Fault       PathFault
 	// Detail is what the machine has seen: an error, or the address of the name.
 	Detail string `json:",omitzero"`
+	Route  Route  `json:",omitzero"`
 }
 
 // Cause says what is wrong with the path.
-func (p Path) Cause() string {
+func (p Path) Cause() string { return p.symptom() + p.Route.String() }
+
+func (p Path) symptom() string {
 	name, _, _ := net.SplitHostPort(p.Address)
 	switch p.Fault {
 	case NoSuchName:
@@ -48,6 +52,16 @@ func (p Path) Cause() string {
 
 // Fix says how to repair the path.
 func (p Path) Fix() string {
+	if fix, _ := p.Route.fix(p.Address); fix != "" {
+		return fix
+	}
+	if p.Route.ForeignMAC { // some clouds answer for all neighbours
+		return "if a second machine (" + p.Route.MAC + ") has the address of " + p.To + ", turn it off; otherwise " + p.fixOfSymptom()
+	}
+	return p.fixOfSymptom()
+}
+
+func (p Path) fixOfSymptom() string {
 	name, _, _ := net.SplitHostPort(p.Address)
 	switch p.Fault {
 	case NoSuchName, NameForLoopback:
@@ -56,24 +70,74 @@ func (p Path) Fix() string {
 		return "give the interfaces the smallest MTU of the path between the hosts: 28 more (48 with IPv6) than the largest SIZE that passes with ping -M do -s SIZE " + name
 	case WrongMachine:
 		return "correct internalAddress of " + p.To + " in the inventory, or what leads there: DNS, /etc/hosts or a rule for NAT"
-	case Refused:
-		return OpenPort(p.To, p.Address) + "; `ip route get` on the machine that connects shows whether it has a route"
 	}
 	return OpenPort(p.To, p.Address)
 }
 
-func (d *diagnosis) closedPorts() {
+// closedPath is the finding about one direction between two hosts.
+type closedPath struct {
+	Finding
+	from, to string
+	weight   int
+}
+
+func (d *diagnosis) closedPaths() (all []closedPath) {
 	for _, h := range d.hosts {
-		for _, to := range d.only(func(to host) bool { return slices.Contains(h.Closed, to.Name) }) {
-			f := Finding{
+		for _, to := range d.only(func(to host) bool { return slices.Contains(h.Closed, to.Name) && h.LostAddress+to.LostAddress == "" }) {
+			c := closedPath{from: h.Name, to: to.Name, Finding: Finding{
 				Where: h.Name + " -> " + to.Name, Code: PortClosed, Needs: Network, Next: status,
 				What:   fmt.Sprintf("%s listens at %s, but %s cannot connect to it", to.Name, to.InstalledPeerURL, h.Name),
 				Remedy: "allow these connections in the firewalls on and between the hosts, and check internalAddress in the inventory",
-			}
+			}}
 			if at := slices.IndexFunc(h.Paths, func(p Path) bool { return p.To == to.Name }); at >= 0 {
-				f.What, f.Remedy = f.What+": "+h.Paths[at].Cause(), h.Paths[at].Fix()
+				p := h.Paths[at]
+				c.What, c.Remedy = c.What+": "+p.Cause(), p.Fix()
+				_, c.weight = p.Route.fix(p.Address)
 			}
-			d.add(f)
+			all = append(all, c)
 		}
+	}
+	return all
+}
+
+// closedPorts gives one finding for all paths that have one host in common, with the best explanation among them.
+func (d *diagnosis) closedPorts() {
+	paths := d.closedPaths()
+	for _, h := range d.hosts {
+		if len(paths) < 2 || slices.ContainsFunc(paths, func(c closedPath) bool { return c.from != h.Name && c.to != h.Name }) {
+			continue
+		}
+		// A wrong route is that of the common host, and so is a closed firewall.
+		rank := func(c closedPath) int {
+			if (c.weight > 0) == (c.from == h.Name) {
+				return 2*c.weight + 1
+			}
+			return 2 * c.weight
+		}
+		best := slices.MaxFunc(paths, func(a, b closedPath) int { return rank(a) - rank(b) })
+		var others []string
+		for _, c := range paths {
+			if c.Where != best.Where {
+				others = append(others, c.Where)
+			}
+		}
+		best.What += "; also closed: " + strings.Join(others, ", ")
+		paths = []closedPath{best}
+	}
+	for _, c := range paths {
+		d.add(c.Finding)
+	}
+}
+
+// lostAddresses comes before the rules on routes and ports, whose symptoms it explains.
+func (d *diagnosis) lostAddresses() {
+	for _, h := range d.only(func(h host) bool {
+		return h.LostAddress != "" && h.data.state == intact && !d.moved(h) && h.Member.ID == ""
+	}) {
+		d.add(Finding{
+			Where: h.Name, Code: AddressChanged, Needs: Inventory, Next: status,
+			What:   "no interface of the host has the address " + h.LostAddress + " any more, which its member uses",
+			Remedy: "bring back the interface, tunnel or DHCP lease with that address, or enter its new address in the inventory (internalAddress)",
+		})
 	}
 }

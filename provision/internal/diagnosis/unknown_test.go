@@ -49,7 +49,7 @@ func TestEverydayIncidents(t *testing.T) {
 		"lost to the leader":   {after(3, on("c", vanishes), on("c", is(Condition{Silent: time.Minute}))), two, Failing, "c host-unreachable: status (machine)"},
 		"no SSH":               {after(3, on("abc", refusesSSH)), all + "; the hosts were not examined", Healthy, noSSH},
 		"no route at all": {after(3, on("abc", vanishes)), "UNKNOWN whether prod serves: a, b, c could not be asked", HealthUnknown,
-			noSSH + "; cluster not-read: status (machine)"},
+			"cluster host-unreachable: status (machine)"},
 		"the last copy may be in memory": {after(1, on("a", silent), on("a", func(h *Host) { h.HasData = false })),
 			"UNKNOWN whether prod serves: a could not be asked", HealthUnknown, "cluster not-read: status (machine)"},
 		"snapshots not read": {after(3, on("a", waits), on("bc", empties), unread("b", HostSnapshots)), down, Failing, "cluster majority-lost: recover (inspection) blocks"},

@@ -20,6 +20,8 @@ const (
 // Verdict says whether clients can write now, and how many more members may fail.
 type Verdict struct {
 	Writes Writes
+	// Kubernetes says whether a kube-apiserver can store. It is empty if muster knows none.
+	Kubernetes Writes
 	// Serving and MayFail count only the voters that are known to work.
 	Voters, Serving, MayFail int
 	Text                     string
@@ -84,7 +86,9 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 			v.Text += "; " + unasked
 		}
 		for _, f := range found.With(APIServerLockedOut) {
-			v.Text += "; THE KUBE-APISERVER ON " + f.Where + " CANNOT USE IT"
+			if d.kubernetes() != WritesFail {
+				v.Text += "; THE KUBE-APISERVER ON " + f.Where + " CANNOT USE IT"
+			}
 		}
 		v.Text += d.unexamined()
 	case len(d.leaderless()) > 0:
@@ -92,7 +96,7 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 	default:
 		v.Text = "UNKNOWN whether " + cluster + " serves: " + unasked
 	}
-	return v
+	return d.withKubernetes(v)
 }
 
 // workingWithWrongData returns the members that can stop by themselves at any moment.
@@ -115,7 +119,7 @@ func (d *diagnosis) service(cluster string, v Verdict) (Writes, string) {
 	}
 	if fragile := d.only(func(h host) bool {
 		_, found := d.found.Having(NoRestart).About(h.Name)
-		return found && h.Member.Serves
+		return (found || h.damageAtStart() != "") && h.Member.Serves
 	}); len(fragile) > 0 {
 		with += ", but " + names(fragile, ", ") + " would not start again"
 	}

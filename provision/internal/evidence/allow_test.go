@@ -116,7 +116,7 @@ func interruptions() []decision {
 		{"the only member", single, given(uses("b", going)), ""},
 		{"the stopped one", reboot, given(bare("a"), other), ""},
 		{"the silent one", reboot, given(own, silent, other), ""},
-		{"all are down", reboot, given(own, answers(ErrNoStore), other, answers(ErrNoStore)), ""},
+		{"none is ready", reboot, given(uses("b", going), answers(absent("informer-sync fails"))), diagnosis.LastAPIServer},
 		{"behind a balancer", reboot, given(uses("b", prefers)), ""},
 		{"beside a stopped one", reboot, given(own, bare("b")), diagnosis.LastAPIServer},
 		{"beside one without a store", reboot, given(own, other, answers(ErrNoStore)), diagnosis.LastAPIServer},

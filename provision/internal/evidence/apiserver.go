@@ -1,8 +1,10 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"muster/pki"
@@ -14,7 +16,9 @@ import (
 
 // Caller is a machine on which the inventory expects a kube-apiserver.
 type Caller struct {
-	Name    string
+	Name string
+	// Listed reports an entry under kubernetes.apiservers.
+	Listed  bool
 	Connect func(context.Context) (*remote.Host, error)
 }
 
@@ -24,6 +28,9 @@ type OfCaller struct {
 	APIServers Reading[[]diagnosis.APIServer] `json:",omitzero"`
 	// Keys is asked for only if the inventory has kubernetes.saveKeys.
 	Keys Reading[[]diagnosis.KubernetesKeys] `json:",omitzero"`
+
+	// encryption has the EncryptionConfiguration for each of Keys. It is not exported, because the evidence is logged.
+	encryption [][]byte
 }
 
 // ReadCallers reads the kube-apiservers of a cluster.
@@ -34,12 +41,20 @@ func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []Of
 		all.Go(func() {
 			read[i] = OfCaller{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
 			if kubekeys.Wanted(owner.Cluster) && !owner.IsCopy && read[i].APIServers.State == Present {
-				read[i].Keys = readingOf(c.compareKeys(ctx, owner))
+				read[i].Keys = readingOf(c.compareKeys(ctx, owner, &read[i]))
 			}
 		})
 	}
 	all.Wait()
 	return read
+}
+
+// Fails reports whether the machine has a kube-apiserver that has been started, and is not known to work.
+func (c Caller) Fails(ctx context.Context, owner ControlPlane) bool {
+	servers, err := c.read(ctx, owner)
+	return err != nil || slices.ContainsFunc(servers, func(a diagnosis.APIServer) bool {
+		return (a.Stopped != "" && !a.Idle) || a.NoStore || a.NotReady != ""
+	})
 }
 
 func (c Caller) components(ctx context.Context, owner ControlPlane) (host *remote.Host, machine ControlPlaneMachine, err error) {
@@ -53,59 +68,129 @@ func (c Caller) components(ctx context.Context, owner ControlPlane) (host *remot
 }
 
 func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnosis.APIServer, err error) {
-	host, machine, err := c.components(ctx, owner)
+	host, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	next := diagnosis.APIServer{Machine: c.Name, Delivered: true}
+	var machine ControlPlaneMachine
+	var defined []definition
+	var undefined error
+	together(func() { _, machine, err = c.components(ctx, owner) }, func() { defined, undefined = readDefinitions(ctx, host) })
+	if err := cmp.Or(err, undefined); err != nil {
+		return nil, err
+	}
 	for _, p := range machine.Processes {
-		switch {
-		case p.Name != APIServer:
-		case p.PID == "":
-			next.Waits = true
-			named := p.Endpoints(owner.Cluster, c.Name)
-			next.Members, next.Others = named.Members, named.Others
-			if err := c.compareStores(ctx, host, owner, p, &next); err != nil {
-				return nil, err
-			}
-		default:
-			a := c.running(ctx, host, owner, p)
-			if err := c.compareStores(ctx, host, owner, p, &a); err != nil {
-				return nil, err
-			}
-			servers = append(servers, a)
+		if p.Name != APIServer || p.PID == "" {
+			continue
 		}
+		a := c.describe(owner, p)
+		if at := slices.IndexFunc(defined, func(d definition) bool { return d.Unit != "" && d.Unit == p.Unit }); at >= 0 {
+			a.Untried = defined[at].untriedFlags(p)
+		}
+		if err := c.examine(ctx, host, owner, p, &a); err != nil {
+			return nil, err
+		}
+		servers = append(servers, a)
 	}
 	if len(servers) > 0 {
 		return servers, nil
 	}
-	ours, err := owner.PKI.Ours([]byte(machine.Delivered.Text))
-	if ours && !owner.IsCopy {
-		next.Client = certificateIn(machine.Delivered.Path, []byte(machine.Delivered.Text))
-	}
-	return []diagnosis.APIServer{next}, err
+	a, err := c.withoutProcess(ctx, host, owner, machine, defined)
+	return []diagnosis.APIServer{a}, err
 }
 
-func (c Caller) running(ctx context.Context, host *remote.Host, owner ControlPlane, p Component) diagnosis.APIServer {
+// withoutProcess describes the kube-apiserver that a machine is to start, if it has one.
+func (c Caller) withoutProcess(ctx context.Context, host *remote.Host, owner ControlPlane, machine ControlPlaneMachine, defined []definition) (diagnosis.APIServer, error) {
+	a := diagnosis.APIServer{Machine: c.Name, Delivered: true, NotFound: true, Listed: c.Listed}
+	ours, err := owner.PKI.Ours([]byte(machine.Delivered.Text))
+	if err != nil {
+		return a, err
+	}
+	isMain := !owner.IsCopy && len(owner.Cluster.Resources()) == 0
+	at := slices.IndexFunc(defined, func(d definition) bool {
+		mayUseDelivered := len(d.args) == 0 || d.Client.Path == desired.KubernetesCert
+		return len(d.Endpoints(owner.Cluster, c.Name).Members) > 0 || (ours && isMain && mayUseDelivered)
+	})
+	// Of an active unit without known arguments, not even the port is known.
+	if at >= 0 && (defined[at].whyStopped() != "" || len(defined[at].args) > 0) {
+		d := defined[at]
+		a = c.describe(owner, d.Component)
+		a.Stopped, a.Delivered = d.whyStopped(), a.Delivered || len(d.args) == 0
+		a.Waits = slices.ContainsFunc(machine.Processes, func(p Component) bool { return p.Name == APIServer })
+		a.Idle = !a.Waits && (d.Pod || d.state == "inactive")
+		err = c.examine(ctx, host, owner, d.Component, &a)
+	}
+	if ours && !owner.IsCopy && a.Delivered {
+		a.Client = certificateIn(machine.Delivered.Path, []byte(machine.Delivered.Text))
+	}
+	return a, err
+}
+
+// examine asks a kube-apiserver, tries its connections, and reads its log if it does not work.
+func (c Caller) examine(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) (err error) {
+	together(func() { err = owner.tryConnections(ctx, host, p, a) }, func() {
+		if a.Stopped == "" {
+			noteHealth(a, p.Ask(ctx, host), len(owner.Cluster.Resources()) == 0)
+		}
+	})
+	if err == nil {
+		err = c.compareStores(ctx, host, owner, p, a)
+	}
+	if err != nil || !p.Supervised() || (a.Stopped == "" && a.NotReady == "" && !a.NoStore) {
+		return err
+	}
+	a.Quote = p.lastError(ctx, host)
+	return nil
+}
+
+// lastError quotes the log of a kube-apiserver, or that of the kubelet which is to start it.
+func (p Component) lastError(ctx context.Context, host *remote.Host) (quote string) {
+	sources := []string{"unit:" + p.Unit}
+	if p.Pod {
+		sources = []string{"pod:" + APIServer}
+	}
+	if p.Pod && p.PID == "" {
+		sources = append(sources, "unit:kubelet")
+	}
+	logs, err := readLogs(ctx, host, sources...)
+	if err != nil {
+		return "its log cannot be read: " + err.Error()
+	}
+	for _, log := range logs {
+		about, speaker := "", "its log"
+		if log.name == "kubelet" {
+			about, speaker = `kube-apiserver\.yaml|kube-system/kube-apiserver|"command failed"`, "the kubelet"
+		}
+		if line := lastError(log.text, about); line != "" && quote == "" {
+			quote = speaker + " says: " + line
+		}
+	}
+	return quote
+}
+
+func noteHealth(a *diagnosis.APIServer, answer error, isMainStore bool) {
+	switch health := healthOf(answer); {
+	case answer == nil:
+		a.Ready = true
+	case errors.Is(answer, ErrNoStore) && isMainStore:
+		a.NoStore = true
+	case errors.Is(answer, ErrNoOverride) && isMainStore:
+		a.NoOverride = true
+	case health.State != Present:
+		a.NotReady, a.Fails = health.Error, health.State == Absent
+	}
+}
+
+func (c Caller) describe(owner ControlPlane, p Component) diagnosis.APIServer {
 	named, main := p.Endpoints(owner.Cluster, c.Name), len(owner.Cluster.Resources()) == 0
 	a := diagnosis.APIServer{
 		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(), Missing: p.Missing,
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
 		Members: named.Members, Others: named.Others, Unit: p.Unit, Pod: p.Pod,
-		ServesUntil: Expiry([]byte(p.Serving.Text)),
+		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path, ServesUntil: Expiry([]byte(p.Serving.Text)),
 	}
 	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {
 		a.Distrusts = len(pki.NameCAs(trusted, []byte(p.CA.Text))) == len(pki.NameCAs(trusted))
-	}
-	switch err := p.Ask(ctx, host); {
-	case err == nil:
-		a.Ready = true
-	case errors.Is(err, ErrNoStore) && main:
-		a.NoStore = true
-	case errors.Is(err, ErrNoOverride) && main:
-		a.NoOverride = true
-	case !errors.Is(err, ErrPrivate):
-		a.NotReady = err.Error()
 	}
 	return a
 }

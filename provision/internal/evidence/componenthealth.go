@@ -68,6 +68,7 @@ func (p Component) Ask(ctx context.Context, host *remote.Host) error {
 		if time.Since(p.Started) > startTime {
 			return ErrPrivate
 		}
+		return errors.New("it has just started, and refuses the health check")
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
 	if err != nil {

@@ -53,7 +53,7 @@ type Dependent struct {
 
 // ReadMachine reads the kube-apiservers of the cluster on one machine. Both results have the same order.
 func (s Step) ReadMachine(ctx context.Context, c Caller) (diagnosis.KubeMachine, []Dependent) {
-	m := diagnosis.KubeMachine{Name: c.Name}
+	m := diagnosis.KubeMachine{Name: c.Name, Listed: c.Listed && !s.Owner.IsCopy}
 	host, machine, err := c.components(ctx, s.Owner)
 	var servers []diagnosis.KubeServer
 	var found []Dependent
@@ -133,6 +133,11 @@ func ReadStoreUse(get func(key string, options ...clientv3.OpOption) (*clientv3.
 	}
 	for _, lease := range leases.Kvs {
 		use.Leases = append(use.Leases, path.Base(string(lease.Key)))
+	}
+	system, err := get("/registry/namespaces/kube-system", clientv3.WithKeysOnly())
+	if err != nil || len(system.Kvs) > 0 {
+		use.HasObjects, use.HasNamespaces = true, true
+		return readingOf(use, err)
 	}
 	first, err := get("/", clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithLimit(1))
 	use.HasObjects = err == nil && len(first.Kvs) > 0

@@ -27,6 +27,8 @@ type Evidence struct {
 	Outsiders    []Outsider                  `json:",omitzero"`
 	Former       []Former                    `json:",omitzero"`
 	Original     Reading[diagnosis.Original] `json:",omitzero"`
+	// Use is read if a machine has no kube-apiserver that runs.
+	Use Reading[diagnosis.StoreUse] `json:",omitzero"`
 	// Dependents are read only before a harmful step.
 	Dependents diagnosis.Dependents `json:",omitzero"`
 	// Largest only completes the text of a finding.
@@ -43,9 +45,11 @@ type Setup struct {
 	BackupEvery time.Duration `json:",omitzero"`
 	Encrypted   bool          `json:",omitzero"`
 	// Spared reports that BackupTo belongs to the original of this cluster, and ForeignLedger that the ledger does.
-	Spared, ForeignLedger bool         `json:",omitzero"`
-	Undecided             bool         `json:",omitzero"`
-	Exposure              pki.Exposure `json:",omitzero"`
+	Spared, ForeignLedger bool `json:",omitzero"`
+	// Partial reports a cluster that stores only some resources, or a copy. Kubernetes works without it.
+	Partial   bool         `json:",omitzero"`
+	Undecided bool         `json:",omitzero"`
+	Exposure  pki.Exposure `json:",omitzero"`
 }
 
 // OfHost are the readings of one host and its member.
@@ -67,6 +71,9 @@ type OfHost struct {
 	Hash      Reading[string]           `json:",omitzero"`
 	Log       Reading[Log]              `json:",omitzero"`
 	Settings  Reading[Settings]         `json:",omitzero"`
+	// Trial has the errors of a check of its start, and Witness the last error of what the member depends on.
+	Trial   Reading[[]string] `json:",omitzero"`
+	Witness Reading[string]   `json:",omitzero"`
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.
 	Closed Reading[[]string] `json:",omitzero"`
 	// Paths say why.

@@ -3,6 +3,7 @@ package evidence
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -58,6 +59,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	}
 	if text := f.Files[unit.Path].Text; text != "" {
 		to.InstalledPeerURL = plan.Addresses(text, h.Want.Member).PeerURL
+		to.LostAddress = lostAddress(f.Network, to.InstalledPeerURL)
 		to.ImageMissing = unit.IsPod() && !slices.ContainsFunc(f.Images, func(image string) bool { return strings.Contains(text, image) })
 	}
 
@@ -96,4 +98,13 @@ func interrupted(f observed.Facts) diagnosis.Command {
 		return diagnosis.Command{Verb: diagnosis.Restore}
 	}
 	return diagnosis.Command{}
+}
+
+// lostAddress returns the IP address in a URL if the host is known not to have it.
+func lostAddress(n observed.Network, peerURL string) string {
+	at, err := netip.ParseAddrPort(path.Base(peerURL))
+	if err != nil || len(n.Local) == 0 || slices.ContainsFunc(n.Local, func(p netip.Prefix) bool { return p.Contains(at.Addr()) }) {
+		return ""
+	}
+	return at.Addr().String()
 }

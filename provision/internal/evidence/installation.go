@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
 	"fmt"
 	"io/fs"
@@ -43,7 +44,7 @@ func installationOf(h *Host) (to diagnosis.Installation) {
 		case !exists && used:
 			to.Obstacles = append(to.Obstacles, c.Name+" is missing")
 		case used && c.Name != unit.Path && !unit.IsPod() && !mayUse(account, have, c.Name == want.Member.DataDir):
-			to.Obstacles = append(to.Obstacles, fmt.Sprintf("the user %s has no access to %s", account.User, c.Name))
+			to.Suspicions = append(to.Suspicions, fmt.Sprintf("the user %s has no access to %s", account.User, c.Name))
 		case !sameRelease:
 		case !exists:
 			to.Differences = append(to.Differences, c.Name+" is missing")
@@ -53,7 +54,11 @@ func installationOf(h *Host) (to diagnosis.Installation) {
 	}
 	for _, name := range unit.RestartOn {
 		if have, exists := f.Files[name]; exists && isDamaged(name, have) {
-			to.Obstacles = append(to.Obstacles, name+" is empty or damaged")
+			to.Suspicions = append(to.Suspicions, name+" is empty or damaged")
+		}
+		ca := path.Join(path.Dir(name), "ca.crt")
+		if slices.Contains([]string{"server.crt", "peer.crt"}, path.Base(name)) && isOfAnotherCA(f.Files[name].Text, f.Files[ca].Text) { // musterd would start, and stay alone
+			to.Obstacles = append(to.Obstacles, name+" is not from a CA in "+ca)
 		}
 	}
 	switch {
@@ -93,4 +98,15 @@ func mayUse(account desired.Account, f observed.FileFact, writes bool) bool {
 func isDamaged(name string, f observed.FileFact) bool {
 	empty := sha256.Sum256(nil)
 	return f.SHA256 == hex.EncodeToString(empty[:]) || path.Ext(name) == ".crt" && f.Text != "" && pemfile.Leaf([]byte(f.Text)) == nil
+}
+
+// isOfAnotherCA is false for texts without certificates.
+func isOfAnotherCA(chain, bundle string) bool {
+	certs, cas := pemfile.Certificates([]byte(chain)), pemfile.Certificates([]byte(bundle))
+	for _, cert := range certs {
+		if slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return cert.CheckSignatureFrom(ca) == nil }) {
+			return false
+		}
+	}
+	return len(certs) > 0 && len(cas) > 0
 }

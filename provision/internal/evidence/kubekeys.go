@@ -98,7 +98,7 @@ func readKeys(ctx context.Context, host *remote.Host, files []keyFile) (kubekeys
 }
 
 // compareKeys keeps only names of files, because the evidence is logged.
-func (c Caller) compareKeys(ctx context.Context, owner ControlPlane) (all []diagnosis.KubernetesKeys, err error) {
+func (c Caller) compareKeys(ctx context.Context, owner ControlPlane, to *OfCaller) (all []diagnosis.KubernetesKeys, err error) {
 	saved, err := kubekeys.Load(owner.PKI, owner.Cluster)
 	if err != nil {
 		return nil, err
@@ -110,6 +110,7 @@ func (c Caller) compareKeys(ctx context.Context, owner ControlPlane) (all []diag
 	live, err := owner.Keys(ctx, host, c.Name)
 	for _, l := range live {
 		all = append(all, KeysOf(owner.Cluster, c.Name, saved.Compare(l.Files)))
+		to.encryption = append(to.encryption, l.Files[kubekeys.Encryption])
 	}
 	return all, err
 }

@@ -3,6 +3,7 @@ package evidence
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 
@@ -16,7 +17,12 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 		return
 	}
 	listens := func(i int) bool {
-		return seen.Hosts[i].Running && through(c.hosts[i]).listens(ctx, seen.Hosts[i].InstalledPeerURL) == nil
+		if !seen.Hosts[i].Running {
+			return false
+		}
+		at := seen.Hosts[i].InstalledPeerURL
+		err := through(c.hosts[i]).listens(ctx, at)
+		return err == nil || (errors.Is(err, errNoConnection) && isBound(c.hosts[i].Facts, at)) // a firewall can also drop the host's own packets
 	}
 	open := make([]bool, len(c.hosts))
 	c.each(func(h *Host, _ *OfHost) { i := slices.Index(c.hosts, h); open[i] = listens(i) })

@@ -13,6 +13,7 @@ import (
 func (e Evidence) observe() *Result {
 	r := &Result{Evidence: e}
 	r.Now, r.Undecided, r.Dependents = e.Now, e.Setup.Undecided, e.Dependents
+	r.Use, r.Partial = e.Use, e.Setup.Partial
 	for _, h := range e.Hosts {
 		r.Hosts = append(r.Hosts, e.host(h))
 	}
@@ -58,6 +59,8 @@ func (r *Result) listGaps() {
 		gap(r, h.Name, diagnosis.KeyHash, h.Hash)
 		gap(r, h.Name, diagnosis.MemberLog, h.Log)
 		gap(r, h.Name, diagnosis.UnitSettings, h.Settings)
+		gap(r, h.Name, diagnosis.StartTrial, h.Trial)
+		gap(r, h.Name, diagnosis.OtherLogs, h.Witness)
 		gap(r, h.Name, diagnosis.PeerPorts, h.Closed)
 		gap(r, h.Name, diagnosis.SnapshotTimer, h.SnapshotLog)
 		gap(r, h.Name, diagnosis.HostSnapshots, h.Scheduled)
@@ -68,6 +71,7 @@ func (r *Result) listGaps() {
 		gap(r, c.Name, diagnosis.ControlPlaneKeys, c.Keys)
 	}
 	gap(r, diagnosis.Cluster, diagnosis.Certificates, e.Certificates)
+	gap(r, diagnosis.Cluster, diagnosis.KubernetesObjects, e.Use)
 	gap(r, diagnosis.Cluster, diagnosis.Ledger, e.Ledger)
 	gap(r, diagnosis.Cluster, diagnosis.LocalSnapshots, e.Snapshots)
 	gap(r, diagnosis.Cluster, diagnosis.Store, e.Store)
@@ -92,6 +96,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	}
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
 	h.Log, h.Crash, h.Starting = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Starting
+	h.Trial, h.Witness = of.Trial, of.Witness.Value
 	h.Surroundings, h.Paths = of.Settings.Value.Surroundings, of.Paths
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program

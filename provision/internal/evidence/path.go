@@ -50,7 +50,11 @@ func TryPath(ctx context.Context, from *remote.Host, to Port) (*diagnosis.Path, 
 	if fault == "" || ctx.Err() != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
-	return &diagnosis.Path{To: to.Name, Address: to.Address, Fault: fault, Detail: detail}, nil
+	p := &diagnosis.Path{To: to.Name, Address: to.Address, Fault: fault, Detail: detail}
+	if slices.Contains([]diagnosis.PathFault{diagnosis.Refused, diagnosis.Filtered, diagnosis.WrongMachine}, fault) {
+		p.Route = readRoute(ctx, from, to.Address, to.Host)
+	}
+	return p, nil
 }
 
 // resolveScript uses only the sources of a static Go program. The getent of musl has no others, and no option for it.

@@ -122,6 +122,7 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 		serving = append(serving, h.Serving)
 	}
 	c.Callers = <-callers
+	c.readObjects(ctx)
 	return c.Result(), serving
 }
 

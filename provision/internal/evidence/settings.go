@@ -25,6 +25,9 @@ type Settings struct {
 	// Stale reports a process with other flags than a restart would give it.
 	Stale        bool                   `json:",omitzero"`
 	Surroundings diagnosis.Surroundings `json:",omitzero"`
+
+	// command and variables are those of the next start, with the drop-ins.
+	command, variables []string
 }
 
 // settingsScript prints the command line of the process $2, and the drop-ins of the unit $1.
@@ -36,7 +39,7 @@ for file in ${files#DropInPaths=}; do
 	[ ! -e "$file" ] || cat "$file" || exit
 done`
 
-func readSettings(ctx context.Context, h *Host) (Settings, error) {
+func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Settings, error) {
 	unit := h.unit()
 	name, parse := unit.Name, templates.ReadUnit
 	if unit.IsPod() {
@@ -47,10 +50,18 @@ func readSettings(ctx context.Context, h *Host) (Settings, error) {
 		return Settings{}, hint.Add(err, "run muster apply to write it again")
 	}
 	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
-	out, err := h.run(ctx, remote.Command{Label: "read the settings of the member", Script: surroundingsScript + settingsScript, Args: args})
+	next := installed
+	if live, _, err := templates.ReadPod(h.Facts.Files[unit.Manifest].Text); err == nil {
+		next = live
+	}
+	out, err := h.run(ctx, remote.Command{
+		Label: "read the settings of the member", Functions: tryStartFunction, Script: trialScript(h, next) + surroundingsScript + settingsScript, Args: args,
+	})
 	if err != nil {
 		return Settings{}, err
 	}
+	tried, out, _ := strings.Cut(out, endOfTrial)
+	*trial = trialOf(tried)
 	around, out, _ := strings.Cut(out, endOfSurroundings)
 	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
 	if err != nil {
@@ -60,6 +71,13 @@ func readSettings(ctx context.Context, h *Host) (Settings, error) {
 	if err != nil {
 		return s, err
 	}
+	if len(s.command)+len(s.variables) > 0 && trial.State != Absent {
+		if len(s.command) > 0 {
+			next = s.command
+		}
+		*trial = retryStart(ctx, h, next, s.variables)
+	}
+	s.command, s.variables = nil, nil
 	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, h)
 	return s, s.findOtherData(ctx, h)
 }
@@ -97,9 +115,12 @@ func compareSettings(output string, installed, wanted []string, sameRelease bool
 			return s, fmt.Errorf("%s: %w", file, err)
 		}
 		if len(command) > 0 {
-			installed, override = command, file
+			installed, override, s.command = command, file, command
 		}
 		for _, setting := range settings {
+			if words, err := templates.SplitWords(setting.Value); err == nil && setting.Name == "Service/Environment" {
+				s.variables = append(s.variables, words...)
+			}
 			for _, name := range serverVariable.FindAllString(setting.Value, -1) { // a value can be a secret
 				variables, variablesFile = append(variables, name+" is set"), file
 			}

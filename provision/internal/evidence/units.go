@@ -99,7 +99,8 @@ func crashIn(lines []string) (end string) {
 // readUnits reads the settings of the member and the result of its scheduled snapshots.
 func (c *reader) readUnits(ctx context.Context, h *Host, to *OfHost) {
 	if facts := to.Facts.Value; facts.Installed && !facts.Unprivileged {
-		to.Settings = readingOf(readSettings(ctx, h))
+		to.Settings = readingOf(readSettings(ctx, h, &to.Trial))
+		to.Witness = readHostWitness(ctx, h, facts)
 	}
 	if h.Remote == nil || h.Want.Backup == nil {
 		return

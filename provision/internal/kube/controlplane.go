@@ -60,7 +60,8 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 
 // Caller describes one of the Machines to package evidence.
 func Caller(r *engine.Run, h *engine.Host) evidence.Caller {
-	return evidence.Caller{Name: h.Name, Connect: func(ctx context.Context) (*remote.Host, error) {
+	listed := slices.ContainsFunc(r.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == h && !a.OnlyCalls })
+	return evidence.Caller{Name: h.Name, Listed: listed, Connect: func(ctx context.Context) (*remote.Host, error) {
 		err := Connect(ctx, r, h)
 		return h.Remote, err
 	}}

@@ -3,6 +3,7 @@ package kube
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -46,8 +47,7 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 	machines, step := Machines(p.Run), p.step(h.going, h.newCA)
 	var further []*engine.Host
 	if h.newCA != nil { // a controller can have a kube-apiserver that the inventory does not list
-		// Hosts are left out of a rotation only if it is the way to repair them.
-		machines, further = slices.DeleteFunc(machines, func(m *engine.Host) bool { return m.Remote == nil && slices.Contains(p.Run.Absent, m) }), p.Run.Hosts
+		further = p.Run.Hosts
 	} else if s.Stacked {
 		further = p.Run.Absent
 	}
@@ -64,7 +64,7 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 	}
 	all.Wait()
 	for i, m := range machines {
-		s.Machines[i].Listed, s.Machines[i].Retires = p.isListed(m), p.retires(m)
+		s.Machines[i].Retires = p.retires(m)
 		for j, d := range found[i] {
 			server := &s.Machines[i].Servers.Value[j]
 			c := caller{component: component{Component: d.Component, host: m, open: server.Health.Value}, stores: d.Stores, health: server.Health.State}
@@ -80,10 +80,6 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 		}
 	}
 	return s
-}
-
-func (p Plane) isListed(m *engine.Host) bool {
-	return !p.Owner.IsCopy && slices.ContainsFunc(p.Run.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == m && !a.OnlyCalls })
 }
 
 // judge reads the kube-apiservers, and asks for the permission.
@@ -110,7 +106,9 @@ func (p Plane) guard(ctx context.Context, h harm) (survey, error) {
 			}
 			return s, nil
 		}
-		at := slices.IndexFunc(s.callers, func(c caller) bool { return c.host.Name != h.Machine && time.Since(begun) < p.timeToRecover(c) })
+		at := slices.IndexFunc(s.callers, func(c caller) bool {
+			return c.host.Name != h.Machine && time.Since(begun) < min(p.timeToRecover(c), h.patience(s))
+		})
 		if at < 0 {
 			return s, engine.Local(err)
 		}
@@ -133,6 +131,17 @@ func (p Plane) timeToRecover(c caller) time.Duration {
 		return min(reconnectTime, p.Patience)
 	}
 	return 0
+}
+
+// patience is short before the restart of a member, which takes seconds and may be the repair that Kubernetes waits for.
+func (h harm) patience(s survey) time.Duration {
+	switch {
+	case h.Action != diagnosis.Interrupt || h.Machine != "":
+		return math.MaxInt64
+	case slices.ContainsFunc(s.callers, func(c caller) bool { return c.health == evidence.Present }):
+		return reconnectTime
+	}
+	return briefFailure
 }
 
 // reconnectTime covers the start of a kube-apiserver, and its next attempt to reach a member that has restarted.

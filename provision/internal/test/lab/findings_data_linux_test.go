@@ -55,6 +55,9 @@ func dataRows() []row {
 		code:  "member-emptied",
 		cause: func(s *scene) { s.whileStopped(emptyData, 2) },
 	}, {
+		code: "member-emptied", name: "of its log while it runs",
+		cause: onHost(2, "rm "+dataDir+"/log/*.wal"),
+	}, {
 		code:  "member-damaged",
 		cause: func(s *scene) { s.whileStopped("find "+dataDir+"/kv -type f -exec shred -x -n 1 {} +", 1) },
 	}, {

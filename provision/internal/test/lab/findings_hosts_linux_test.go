@@ -39,6 +39,9 @@ func hostRows() []row {
 		code:  "would-not-start",
 		cause: onHost(1, "systemctl disable musterd"),
 	}, {
+		code: "would-not-start", name: "with another key",
+		cause: onHost(1, "cat /etc/muster/pki/peer.key >/etc/muster/pki/server.key"),
+	}, {
 		code: "port-taken",
 		cause: func(s *scene) {
 			s.whileStopped("systemd-run --collect -u other python3 -m http.server 2380; timeout 60 sh -c 'until ss -ltn | grep -q :2380; do sleep 0.1; done'", 1)
@@ -86,6 +89,11 @@ func hostRows() []row {
 		cause: onHost(1, "mount -t tmpfs -o size=100m,mode=0700 small /var/backups/muster"),
 		says:  "enlarge it",
 		fix:   fixOnHost(1, "umount /var/backups/muster"),
+	}, {
+		code: "port-closed", name: "also for its own host",
+		cause: onHost(1, "iptables -A OUTPUT -p tcp -m multiport --ports 2380 -j DROP"),
+		says:  "firewall",
+		fix:   fixOnHost(1, openPorts),
 	}, {
 		code: "port-closed",
 		cause: func(s *scene) {

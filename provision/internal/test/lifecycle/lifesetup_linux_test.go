@@ -52,7 +52,8 @@ func (l *life) usePrograms(dir string) {
 	l.Must(`cp --remove-destination "$1"/muster{,d,ctl} bin`, dir)
 }
 
-func (l *life) install() {
+// installMembers returns the machines for the kube-apiservers.
+func (l *life) installMembers() []*realhost.Host {
 	l.usePrograms(map[bool]string{true: *released, false: *programs}[l.released])
 	l.Must("mkdir -m 777 shared")
 	l.buildNetwork()
@@ -70,7 +71,11 @@ func (l *life) install() {
 	l.createInventory(servers)
 	l.muster("trust --yes")
 	l.muster("apply --yes")
-	l.plane.start(servers...)
+	return servers
+}
+
+func (l *life) install() {
+	l.plane.start(l.installMembers()...)
 	l.load.start()
 	l.kubernetesWorks()
 	if !l.released {

@@ -1,0 +1,89 @@
+package diagnosis
+
+import (
+	"slices"
+)
+
+// down reports whether the kube-apiserver is known to store nothing.
+func (a APIServer) down() bool {
+	hangsWithoutStore := a.NotReady != "" && a.cutOff()
+	return a.Stopped != "" || a.NoStore || a.Fails || hangsWithoutStore
+}
+
+// isExpected is false for a machine without a kube-apiserver, and for one that waits for the installation of Kubernetes.
+func (o Observation) isExpected(a APIServer) bool {
+	unused := o.Use.State == Present && !o.Use.Value.HasObjects
+	return !a.NotFound && !(a.Idle && (unused || o.Partial))
+}
+
+// Stores says whether clients can write through a kube-apiserver. It is empty if none is expected to run.
+func (o Observation) Stores(a APIServer) Writes {
+	refusedByClients := !a.ServesUntil.IsZero() && a.ServesUntil.Before(o.Now)
+	switch {
+	case !o.isExpected(a):
+		return ""
+	case a.down() || refusedByClients:
+		return WritesFail
+	case a.Ready || a.NoOverride:
+		return WritesWork
+	}
+	return WritesUnknown
+}
+
+// kubernetes says whether any kube-apiserver can store. It is empty if muster knows none.
+func (d *diagnosis) kubernetes() Writes {
+	seen := map[Writes]bool{WritesUnknown: slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Topic == KubeAPIServer })}
+	for _, a := range d.APIServers {
+		seen[d.Stores(a)] = true
+		if a.NotFound && a.Listed && len(d.Use.Value.Leases) > 0 { // it may be the one that writes
+			seen[WritesUnknown] = true
+		}
+	}
+	for _, answer := range []Writes{WritesWork, WritesUnknown, WritesFail} {
+		if seen[answer] && !d.Partial {
+			return answer
+		}
+	}
+	return ""
+}
+
+// kubernetesDown keeps other findings from hiding the reason why no kube-apiserver can store.
+func (d *diagnosis) kubernetesDown() {
+	if !d.askedAPIServers && d.kubernetes() == WritesFail && !d.has(CertificatesExpired) {
+		d.apiServers()
+	}
+}
+
+// apiServerNotFound counts the leases, because muster cannot see every kube-apiserver that works.
+func (d *diagnosis) apiServerNotFound(a APIServer) (Finding, bool) {
+	listed := len(slices.DeleteFunc(slices.Clone(d.APIServers), func(a APIServer) bool { return !a.Listed && !a.Ready }))
+	use := d.Use.Value
+	return Finding{
+		Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status,
+		What:   "the cluster has the data of Kubernetes, but this machine has no process, unit or manifest of a kube-apiserver",
+		Remedy: "install or start its control plane, or delete the machine from kubernetes.apiservers",
+	}, a.NotFound && a.Listed && use.HasNamespaces && len(use.Leases) < listed
+}
+
+// withKubernetes puts the state of Kubernetes into a verdict on the members, unless it works.
+func (d *diagnosis) withKubernetes(v Verdict) Verdict {
+	down := "KUBERNETES IS DOWN: no kube-apiserver can store"
+	if slices.ContainsFunc(d.APIServers, func(a APIServer) bool { return a.Fails }) { // it may still accept some requests
+		down = "KUBERNETES IS DOWN: no kube-apiserver is ready"
+	}
+	v.Kubernetes = d.kubernetes()
+	if v.Kubernetes != "" && v.Writes == WritesFail { // a health check only reads
+		v.Kubernetes = WritesFail
+	}
+	// A kube-apiserver that only keeps its health private is no reason for doubt.
+	doubtful := d.has(APIServerNotReady, APIServerLockedOut) || slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Topic == KubeAPIServer })
+	switch {
+	case v.Kubernetes == WritesFail && v.Writes == WritesWork:
+		v.Text = down + "; " + v.Text
+	case v.Kubernetes == WritesFail:
+		v.Text += "; " + down
+	case v.Kubernetes != WritesWork && v.Writes == WritesWork && doubtful && !d.Partial:
+		v.Text += "; UNKNOWN whether Kubernetes works"
+	}
+	return v
+}

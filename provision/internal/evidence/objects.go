@@ -1,0 +1,74 @@
+package evidence
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube/kubekeys"
+	"muster/provision/internal/memberconn"
+)
+
+// readObjects asks a member what the kube-apiservers leave open: whether Kubernetes uses the cluster at all, and
+// whether a changed EncryptionConfiguration still opens the Secrets.
+func (c *reader) readObjects(ctx context.Context) {
+	at := slices.IndexFunc(c.Hosts, func(h OfHost) bool { return h.Member.Value.Led() && h.Member.Value.OwnRoute && !h.Member.Value.Denied })
+	if at < 0 || c.Setup.Partial {
+		return
+	}
+	h := c.hosts[at]
+	get := func(key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+		return ask(ctx, through(h), c.client, h.Serving.ClientURL, func(ctx context.Context, client *memberconn.Client) (*clientv3.GetResponse, error) {
+			return client.Get(ctx, key, append(options, clientv3.WithSerializable())...)
+		})
+	}
+	for i := range c.Callers {
+		caller := &c.Callers[i]
+		if c.Use.State == NotAsked && slices.ContainsFunc(caller.APIServers.Value, func(a diagnosis.APIServer) bool { return a.NotFound || a.Idle }) {
+			c.Use = ReadStoreUse(get)
+		}
+		for j, keys := range caller.Keys.Value {
+			if keys.First || !slices.Contains(keys.Changed, kubekeys.Encryption) {
+				continue
+			}
+			needs, err := closedSecrets(get, path.Join("/", cmp.Or(c.o.EtcdPrefix, "registry"), "secrets")+"/", caller.encryption[j])
+			if err != nil {
+				caller.Keys = readingOf(caller.Keys.Value, fmt.Errorf("try the changed EncryptionConfiguration on the Secrets: %w", err))
+				break
+			}
+			caller.Keys.Value[j].Lacks = needs
+		}
+		caller.encryption = nil
+	}
+}
+
+// closedSecrets returns the names of the keys that a configuration lacks, from the first page of Secrets that needs any.
+func closedSecrets(get func(string, ...clientv3.OpOption) (*clientv3.GetResponse, error), prefix string, config []byte) (names []string, err error) {
+	const page, limit = 100, 30 * time.Second
+	lacking, err := kubekeys.Lacking(config)
+	if err != nil {
+		return nil, err
+	}
+	for from, begun := prefix, time.Now(); time.Since(begun) < limit; {
+		got, err := get(from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(page))
+		if err != nil {
+			return nil, err
+		}
+		for _, kv := range got.Kvs {
+			from = string(kv.Key) + "\x00"
+			if name := oneLine(lacking(kv.Key, kv.Value)); name != "" && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+		if len(names) > 0 || !got.More {
+			return names, nil
+		}
+	}
+	return nil, fmt.Errorf("not all of them were read within %v", limit)
+}

@@ -1,0 +1,96 @@
+# Prints a picture of this machine, one item in a line: KIND, OWNER, NAME, VALUE and perhaps a time, with tabs between them.
+# With $1 = keep it replaces the picture in the file $2, and otherwise it also prints that one. The other arguments are the
+# units and manifests of the members. The owner of an item is the unit or manifest that reads it at its start.
+mode=$1 kept=$2
+shift 2
+[ -r /proc/sys/kernel/random/boot_id ] || exit 0
+tab=$(printf '\t')
+item() { printf '%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "${4-}"; }
+each() { while read -r line; do item "$1" '' "$line"; done; }
+without_pods() { grep -Ev '(^[0-9]+: |dev )(veth|cali|lxc[0-9a-f_]|cilium|flannel|cni0|tunl0|vxlan.calico|weave|kube-|nodelocaldns|eni[0-9a-f]{8}|antrea|ovn-)|proto (bird|80)|fe80::[^ ]*/64'; }
+
+# flag prints a value only if it cannot be a secret. Four digits of a checksum show a change, and give no secret away.
+flag() {
+	name=${2%%=*} value=${2#"${2%%=*}"} value=${value#=}
+	case $name=$value in
+	*file=/* | *dir=/* | *path=/* | *config=/* | *client-key=/* | *client-certificate=/* | *authority=/*) case $name in *log-*) ;; *) paths="$paths $value" ;; esac ;;
+	*[@?]* | *secret*=* | *password*=* | *token*=* | *key*=*) hide ;;
+	*= | *=true | *=false | *-urls=* | --etcd-servers*=* | --initial-cluster=* | --name=*) ;;
+	*=*[!0-9.:/,hms]*) hide ;;
+	esac
+	item flag "$1" "$name" "$value"
+}
+hide() { value=$(printf %s "$value" | sha256sum) && value="(hidden ${value%"${value#????}"})"; }
+
+# shellcheck disable=SC2086 # the lists are split at spaces
+describe() {
+	case $1 in
+	/*)
+		[ -e "$1" ] || return 0
+		sources=$1 paths='' pod=${1##*/}
+		# shellcheck disable=SC2012 # the names have no spaces
+		item run "$1" '' "$(ls -1t /var/log/pods/kube-system_"${pod%.*}"-*/*/*.log | head -n 1)"
+		;;
+	*)
+		shown=$(systemctl show -p FragmentPath -p DropInPaths -p EnvironmentFiles -p InvocationID -p UnitFileState -p ExecStart "$1")
+		sources='' paths=''
+		while IFS='=' read -r name value; do
+			case $name in
+			FragmentPath | DropInPaths) sources="$sources $value" ;;
+			EnvironmentFiles) sources="$sources ${value%% *}" ;;
+			ExecStart) value=${value#*path=} && stat -L -c "program$tab$1$tab%n$tab%U:%G %a, %s bytes$tab%Z" "${value%% *}" ;;
+			InvocationID) item run "$1" '' "$value" ;;
+			UnitFileState) [ -z "$value" ] || item unit '' "$1" "$value" ;;
+			esac
+		done <<END
+$shown
+END
+		for file in "/etc/systemd/system/$1.d"/*.conf; do sources="$sources $file"; done
+		;;
+	esac
+	set -f
+	last=
+	for word in $(grep -hv '^ *#' $sources /dev/null | grep -oE -e '(^|[[:space:]"=])--[a-z][a-z0-9-]*([= ][^-" \\][^" \\]*)?') --; do
+		word=${word#[\"=]}
+		case $word in
+		--*) [ -z "$last" ] || flag "$1" "$last"; last=$word ;;
+		*) last=$last=$word ;;
+		esac
+	done
+	files=
+	for file in $sources $paths; do
+		[ ! -f "$file" ] || files="$files $file"
+		[ ! -d "$file" ] || stat -L -c "file$tab$1$tab%n$tab%U:%G %a" "$file"
+		[ ! -d "$file" ] || item place "$1" "$file" "$(readlink -f "$file")"
+	done
+	if [ -n "$files" ]; then
+		stat -L -c "file$tab$1$tab%n$tab%U:%G %a$tab%Z" $files
+		sha256sum $files | while read -r sum file; do item content "$1" "$file" "${sum%"${sum#????????}"}"; done
+	fi
+	set +f
+}
+
+picture() {
+	item boot '' '' "$(cat /proc/sys/kernel/random/boot_id)$tab$(grep '^btime ' /proc/stat | cut -d ' ' -f 2)"
+	item kernel '' '' "$(uname -r)"
+	item hostname '' '' "$(uname -n)"
+	ip -o link show | without_pods | each interface
+	ip -o address show | without_pods | grep -v temporary | cut -d "\\" -f 1 | each address
+	{ ip -o -4 route show && ip -o -6 route show; } | without_pods | head -n 500 | each route
+	ip rule show | head -n 100 | each rule
+	grep -hE '^(nameserver|search|hosts:)' /etc/resolv.conf /etc/nsswitch.conf | tr '\t' ' ' | each resolver
+	grep -E '^[0-9a-f:]' /etc/hosts | cut -d '#' -f 1 | head -n 500 | tr '\t' ' ' | each hosts
+	for owner in "$@" kubelet.service /etc/kubernetes/manifests/kube-apiserver.yaml $(apiserver_units); do describe "$owner"; done
+	grep -Ev '^[^ ]+ /(run|proc|sys|dev|snap|var/lib/(kubelet|docker|containerd|containers))[/ ]' /proc/1/mounts | head -n 200 |
+		while read -r device point type options _; do item mount '' "$point" "$device $type ${options%%,*}"; done
+} 2>/dev/null
+
+now=$(picture "$@")
+item time '' '' "$(date +%s)"
+printf '%s\n' "$now"
+if [ "$mode" != keep ]; then
+	[ ! -s "$kept" ] || { echo kept && item time '' '' "$(stat -c %Y "$kept")" && cat "$kept"; }
+elif [ "$now" != "$(cat "$kept" 2>/dev/null)" ]; then
+	umask 077
+	printf '%s\n' "$now" >"$kept.new" && mv -f "$kept.new" "$kept"
+fi

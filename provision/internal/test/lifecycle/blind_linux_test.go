@@ -1,0 +1,176 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision"
+	"muster/provision/internal/picture"
+	"muster/provision/internal/test/testenv/realhost"
+)
+
+var (
+	blindChanges = flag.Int("blind.changes", 0, "number of random changes on one cluster of each topology")
+	blindFrom    = flag.Int("blind.from", 0, "number of the first change")
+)
+
+// TestBlindChanges breaks what a seed picks from muster's picture of a machine. A restart shows whether the change
+// does harm. If it does, status must name the thing, before that restart and after it. Otherwise it must add no problem.
+func TestBlindChanges(t *testing.T) {
+	if *blindChanges == 0 {
+		t.Skip("make test-blind runs it")
+	}
+	seed := cmp.Or(*firstSeed, 1+rand.Uint64N(1e6))
+	for name, stacked := range map[string]bool{"external": false, "stacked": true} {
+		t.Run(name, func(t *testing.T) {
+			l := newLife(t, plan{
+				layout:  layout{members: 3, disk: true, stacked: stacked, pods: stacked, bucket: stacked},
+				network: network{private: true, extra: "none", family: "IPv4", naming: "addresses"},
+			}, seed)
+			m := l.installMembers()[1]
+			l.plane.manager = m // so that no controller manager is started
+			l.plane.start(m)
+			l.clusterIsWell()
+			for i := *blindFrom; i < *blindFrom+*blindChanges; i++ {
+				l.random = rand.New(rand.NewPCG(seed, uint64(i)))
+				l.breakBlindly(m, fmt.Sprintf("seed %d, change %d", seed, i))
+			}
+		})
+	}
+}
+
+func (l *life) breakBlindly(m *realhost.Host, title string) {
+	var b breakage
+	for items := l.pictureOf(m); b.do == ""; {
+		b = l.drawBreakage(m, items)
+	}
+	title += ": " + b.title
+	m.Must(b.do + "\nsystemctl daemon-reload")
+	var before, after provision.Status
+	if !b.restarts {
+		before = l.anyStatus()
+	}
+	harms := false
+	for _, program := range b.programs {
+		harms = harms || !l.startsAgain(m, program)
+	}
+	// A member can work and still have become useless to the kube-apiserver.
+	harms = harms || (!holdsWithin(5*time.Second, func() bool { return l.serves(m, apiServer) }) && !l.startsAgain(m, apiServer))
+	right := func() bool {
+		after = l.anyStatus()
+		return (harms && namesThing(after, b.names)) || (!harms && after.Healthy)
+	}
+	switch {
+	case harms && !b.restarts && !namesThing(before, b.names):
+		l.t.Errorf("%s does harm, and before the restart status says:\n%s", title, said(before))
+	case !holdsWithin(30*time.Second, right):
+		l.t.Errorf("%s (harm: %v), and status says:\n%s", title, harms, said(after))
+	}
+	l.logf("%s%s (harm: %v)\n%s", summary, title, harms, said(after))
+	m.Must(b.undo + "\nsystemctl daemon-reload")
+	for _, program := range b.programs {
+		if !l.startsAgain(m, program) && !holdsWithin(startPatience, func() bool { return l.serves(m, program) }) {
+			l.fatalf("%s: the %s does not recover:\n%s", title, program, said(l.anyStatus()))
+		}
+	}
+	if !holdsWithin(5*time.Second, func() bool { return l.serves(m, apiServer) }) { // it would wait long before it connects again
+		l.startsAgain(m, apiServer)
+	}
+	if !holdsWithin(startPatience, func() bool { after = l.anyStatus(); return len(after.Findings) == 0 }) {
+		l.fatalf("%s: status stays:\n%s", title, said(after))
+	}
+}
+
+func holdsWithin(patience time.Duration, holds func() bool) bool {
+	for deadline := time.Now().Add(patience); !holds(); <-time.After(time.Second) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// anyStatus leaves out the warnings that the restarts of the test cause.
+func (l *life) anyStatus() (s provision.Status) {
+	out, _ := l.Run(roleVariable + " muster status -o json 2>/dev/null")
+	l.check(json.NewDecoder(strings.NewReader(out)).Decode(&s))
+	s.Findings = slices.DeleteFunc(s.Findings, func(f provision.Finding) bool {
+		return f.Warning && (slices.Contains(ofBusyMachine, f.Code) || f.Code == "member-restarted" || f.Code == "frequent-elections")
+	})
+	return s
+}
+
+// said has the causes, and the changes that the text of status shows.
+func said(s provision.Status) (text string) {
+	for _, f := range s.Findings {
+		text += fmt.Sprintf("    %s on %s: %s\n", f.Code, f.Where, f.What)
+	}
+	for _, c := range s.Changes[:min(5, len(s.Changes))] {
+		text += fmt.Sprintf("    changed on %s: %s\n", c.Machine, c.What)
+	}
+	return text
+}
+
+func namesThing(s provision.Status, thing string) bool {
+	return len(s.Findings) > 0 && strings.Contains(said(s), thing)
+}
+
+func (l *life) pictureOf(m *realhost.Host) []picture.Item {
+	var all map[string]picture.Picture
+	l.check(json.Unmarshal([]byte(l.Must("cat "+mainCluster+"-backups/.pictures1.json")), &all))
+	return all[m.Name+" "+m.Address].Items
+}
+
+const memberProgram = "musterd"
+
+// startsAgain restarts a program, and reports whether it works then.
+func (l *life) startsAgain(m *realhost.Host, program string) bool {
+	restart := "systemctl stop --no-block $name; pkill -9 -x $name; systemctl stop $name; systemctl reset-failed $name; systemctl start --no-block $name"
+	ended := `[ "$(systemctl show -p NRestarts --value $name)" != 0 ] || systemctl is-failed $name || [ "$(systemctl show -p LoadState --value $name)" != loaded ]`
+	name, patience := program, 45*time.Second
+	if l.pods { // a new kubelet does not wait after earlier crashes
+		name = strings.Replace(program, memberProgram, "etcd", 1)
+		restart = `systemctl stop kubelet; pkill -9 -x $name; while pgrep -x $name; do sleep 0.1; done
+truncate -c -s 0 /var/log/pods/*/$name/*.log; systemctl reset-failed kubelet; systemctl start kubelet`
+		ended = `! grep -qs "^kind: Pod" ` + manifests + `/$name.yaml || grep -sqE ' F ([Ee]rror: |F[0-9]{4} |.*"command failed")' /var/log/pods/*/$name/*.log`
+	} else if program == memberProgram {
+		patience = 15 * time.Second
+	}
+	m.Must("set +e; name=" + name + "\n" + restart + "; true")
+	works := false
+	holdsWithin(patience, func() bool {
+		_, lasts := m.Run("name=" + name + "\n" + ended)
+		works = l.serves(m, program)
+		return works || lasts == nil
+	})
+	return works
+}
+
+// serves asks a program as its clients do.
+func (l *life) serves(m *realhost.Host, program string) bool {
+	if program == apiServer {
+		_, err := apiOf(m)("GET", "/readyz", "")
+		return err == nil || succeeded(lifeClient.Get("https://"+m.Address+":6443/readyz")) //nolint:bodyclose // succeeded closes it
+	}
+	files := filepath.Join(l.Dir, mainCluster+"-pki", "healthcheck-client")
+	identity, err := tls.LoadX509KeyPair(files+".crt", files+".key")
+	l.check(err)
+	client := apiClient(identity)
+	defer client.CloseIdleConnections()
+	client.Transport.(*http.Transport).DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+		return l.controllers[0].Dial(ctx, address)
+	}
+	return succeeded(client.Get("https://" + l.memberAddress(m) + ":2379/health")) //nolint:bodyclose // succeeded closes it
+}
