@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -81,6 +82,9 @@ func TestFailedSnapshotWaitsForTheMember(t *testing.T) {
 		if rpc.Reader != nil {
 			_, _ = io.Copy(io.Discard, rpc.Reader)
 		}
+		if probe, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(probe) {
+			t.Error("a member whose disk hangs would answer this, and get one snapshot after the other")
+		}
 		if messages.Add(1) < 3 {
 			return nil, errors.New("not yet")
 		}
@@ -89,7 +93,7 @@ func TestFailedSnapshotWaitsForTheMember(t *testing.T) {
 	sender := openTransport(t, 2)
 	sender.Current = func(uint64, raft.ServerID, raft.ServerAddress) bool { return true }
 	for _, want := range []bool{false, true} {
-		request := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte("2")}, Term: 1, Size: 4}
+		request := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte("2")}, Term: 1, LastLogIndex: 9, Size: 4}
 		if err := sender.InstallSnapshot("1", target, request, &raft.InstallSnapshotResponse{}, strings.NewReader("data")); (err == nil) != want {
 			t.Errorf("%v, want success to be %v", err, want)
 		}
@@ -98,4 +102,26 @@ func TestFailedSnapshotWaitsForTheMember(t *testing.T) {
 	if failed, received := testutil.ToFloat64(counted.SnapshotReceiveFailed.WithLabelValues("2")), testutil.ToFloat64(counted.SnapshotsReceived.WithLabelValues("2")); failed != 1 || received != 1 {
 		t.Errorf("%v snapshots failed and %v were received, want 1 and 1", failed, received)
 	}
+}
+
+func TestMessagesDoNotWaitForEver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hanging := &Transport{Config: Config{View: func() (uint64, uint64) { return 1, 2 }}}
+		snapshot := strings.NewReader("data")
+		for command, body := range map[any]io.Reader{
+			&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 5}: nil,
+			&raft.AppendEntriesRequest{Term: 2}:                  nil,
+			&raft.RequestVoteRequest{}:                           nil,
+			&raft.InstallSnapshotRequest{}:                       snapshot,
+		} {
+			answers := make(chan raft.RPCResponse, 1)
+			hanging.deliver(raft.RPC{Command: command, RespChan: answers}, body)
+			if answer := <-answers; !errors.Is(answer.Error, errBusy) {
+				t.Errorf("%T is answered with %+v", command, answer)
+			}
+		}
+		if snapshot.Len() > 0 {
+			t.Error("the snapshot is left on the connection")
+		}
+	})
 }

@@ -36,9 +36,10 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 		if checkpoint, ok := data.(io.Closer); ok {
 			_ = checkpoint.Close()
 		}
-		heartbeat := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
+		// Unlike a heartbeat, this gets no answer from a member whose disk hangs.
+		probe := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term, PrevLogEntry: args.LastLogIndex, PrevLogTerm: args.LastLogTerm}
 		for t.awaitResend(args.Term, id, target) {
-			if t.appendOnce(id, target, heartbeat, &raft.AppendEntriesResponse{}) == nil {
+			if t.appendOnce(id, target, probe, &raft.AppendEntriesResponse{}) == nil {
 				break
 			}
 		}

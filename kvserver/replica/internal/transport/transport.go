@@ -157,11 +157,13 @@ func (t *Transport) receive() {
 			}
 			term, _ := t.View()
 			t.Detector.observe(rpc.Command, term)
-			rpc = t.Adapt(t.trackSnapshots(rpc, term), t.closed)
+			rpc = t.trackSnapshots(rpc, term)
+			body := rpc.Reader
+			rpc = t.Adapt(rpc, t.closed)
 			select {
 			case t.incoming <- rpc:
 			default: // raft is busy
-				go t.deliver(rpc)
+				go t.deliver(rpc, body)
 			}
 		case <-t.closed:
 			return
@@ -169,7 +171,15 @@ func (t *Transport) receive() {
 	}
 }
 
-func (t *Transport) deliver(rpc raft.RPC) {
+// longestWait is how long a message waits for raft. Its sender has given up before, and has sent
+// another one, so a member whose disk hangs would collect them without end.
+const longestWait = 2 * requestTimeout
+
+var errBusy = errors.New("the member takes no messages, probably because its disk does not respond")
+
+// deliver waits until raft takes a message. body is that of a snapshot, or nil.
+func (t *Transport) deliver(rpc raft.RPC, body io.Reader) {
+	outdated := time.After(longestWait)
 	var late <-chan time.Time
 	heartbeat, isAppend := rpc.Command.(*raft.AppendEntriesRequest)
 	if isAppend && isHeartbeat(heartbeat) {
@@ -180,6 +190,12 @@ func (t *Transport) deliver(rpc raft.RPC) {
 	for {
 		select {
 		case t.incoming <- rpc:
+			return
+		case <-outdated:
+			if body != nil { // the connection would take it for the next message
+				_, _ = io.Copy(io.Discard, body)
+			}
+			rpc.Respond(nil, errBusy)
 			return
 		case <-late:
 			if term, leader := t.View(); term == heartbeat.Term && string(raftconfig.ServerID(leader)) == string(heartbeat.ID) {
