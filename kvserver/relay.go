@@ -30,12 +30,15 @@ func (s *Server) relayWhenSlow(ctx context.Context, responses *budget.Budget) wa
 }
 
 // slowMembers are answered whatever the flags of this member are.
-type slowMembers struct{ *Server }
+type slowMembers struct {
+	*Server
+	responses *budget.Budget
+}
 
 // Serve implements etcdapi.Config.Members.
 func (s slowMembers) Serve(server *grpc.Server) {
 	s.relayed = server
-	relay.RegisterEvents(server, watch.SourceOf(s.replica.Machine()), s.watches)
+	relay.RegisterEvents(server, watch.SourceOf(s.replica.Machine()), s.watches, s.responses)
 	relay.RegisterResults(server, s.replica.Machine())
 	s.serve("requests of slow members", func() error {
 		if err := server.Serve(s.replica.RelayListener()); !errors.Is(err, grpc.ErrServerStopped) {

@@ -30,7 +30,7 @@ const emptySize = 4096
 // caught up with its cluster since it started does not answer: its revision may be older
 // than before the start.
 func (s *maintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if err := s.awaitRead(ctx, true); err != nil {
+	if err := s.awaitOwnStore(ctx); err != nil {
 		return nil, wireError(err)
 	}
 	view, used := s.replica.Status(), max(emptySize, s.store.Space().InUseWithV2())

@@ -274,6 +274,13 @@ func (a *api) awaitRead(ctx context.Context, serializable bool) error {
 	return a.awaitReady(ctx)
 }
 
+// awaitOwnStore is awaitRead for an answer about this member, which may be older than the relayed ones.
+func (a *api) awaitOwnStore(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, a.limits.RequestTimeout)
+	defer cancel()
+	return a.awaitReady(ctx)
+}
+
 func (a *api) awaitReady(ctx context.Context) error {
 	select {
 	case <-a.replica.Ready():

@@ -48,7 +48,7 @@ type usageHandler struct {
 func (h *usageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, begun := asCall(r), false
 	out := bufio.NewWriterSize(impatientWriter{w}, 64<<10)
-	err := h.awaitRead(ctx, true)
+	err := h.awaitOwnStore(ctx)
 	if err == nil {
 		err = h.permittedRead(ctx, func(rights auth.Rights) error { return rights.Read([]byte{0}, []byte{0}) }, func() error {
 			begun = true

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/relay"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/rpcserver"
 	"muster/kvserver/token"
@@ -67,9 +68,7 @@ func (s *watchService) awaitPresent(ctx context.Context) error {
 	case s.forMembers:
 		return s.awaitRead(ctx, true)
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.limits.RequestTimeout)
-	defer cancel()
-	return s.awaitReady(ctx)
+	return s.awaitOwnStore(ctx)
 }
 
 // watchError tells the client that canceled so in etcd's words, and passes on
@@ -111,38 +110,52 @@ func (s *watchService) receive(ctx context.Context, client pb.Watch_WatchServer,
 // create asks for the permission after looking at the start, as etcd does.
 func (s *watchService) create(ctx context.Context, r *pb.WatchCreateRequest, stream *watch.Stream) error {
 	if r.GetStartRevision() >= 0 {
-		if reason := s.objection(ctx, r); reason != "" {
+		reason, err := s.objection(ctx, r)
+		if err != nil {
+			return err
+		}
+		if reason != "" {
 			return stream.Refuse(ctx, reason)
 		}
 	}
 	return stream.Create(ctx, watchRequest(r))
 }
 
-// objection returns why the client may not watch, or an empty string. A refusal is final for the
-// client, so a check that the route has interrupted begins again. If the healthy member keeps failing, this one decides.
-func (s *watchService) objection(ctx context.Context, r *pb.WatchCreateRequest) string {
+// objection returns why the client may not watch, or an empty string. All watchers of a relaying member get
+// the events of the healthy one, so that one decides, also for a client that examines this member.
+// A refusal is final for the client. If no member can decide, the error ends the stream, and the client asks again.
+func (s *watchService) objection(ctx context.Context, r *pb.WatchCreateRequest) (string, error) {
 	for began := time.Now(); ; {
 		route := s.relay.Route()
-		if relays(ctx, route) && time.Since(began) < s.limits.RequestTimeout {
+		if route.Relays() && time.Since(began) < s.limits.RequestTimeout {
 			reason, err := route.MayWatch(ctx, s.describe(ctx), r.GetKey(), r.GetRangeEnd())
 			if err == nil {
-				return reason
+				return reason, nil
 			}
 			if err := route.Pause(ctx); err != nil {
-				return refusal(err)
+				return "", err
 			}
 			continue
 		}
-		during, cancel := route.While(ctx)
-		err := s.mayWatch(during, r)
-		cancel()
-		if err == nil {
-			return ""
-		}
-		if !route.Replaced() {
-			return refusal(err)
+		reason, err := s.ownObjection(ctx, route, r)
+		if permitted := reason == "" && err == nil; permitted || !route.Replaced() {
+			return reason, err
 		}
 	}
+}
+
+func (s *watchService) ownObjection(ctx context.Context, route *relay.Route, r *pb.WatchCreateRequest) (string, error) {
+	ctx, cancel := route.While(ctx)
+	defer cancel()
+	if stale := route.Relays() || s.relay.Seen() > s.store.Revision(); stale {
+		if err := s.awaitRead(ctx, false); err != nil {
+			return "", err
+		}
+	}
+	if err := s.mayWatch(ctx, r); err != nil {
+		return refusal(err), nil
+	}
+	return "", nil
 }
 
 // refusal is the reason etcd gives for err: the error as gRPC prints it.

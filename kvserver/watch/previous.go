@@ -16,17 +16,34 @@ func lacksPrevious(e *mvccpb.Event) bool { return e.PrevKv == nil && !mvcc.IsCre
 // readPrevious adds the missing previous versions, to copies: other topics have the same events.
 func (b *batch) readPrevious(ctx context.Context, from history) {
 	b.reading.Do(func() {
+		var lacking []*mvccpb.Event
 		for i, e := range b.events {
-			if !lacksPrevious(e) {
-				continue
+			if lacksPrevious(e) {
+				b.events[i] = &mvccpb.Event{Type: e.Type, Kv: e.Kv}
+				lacking = append(lacking, b.events[i])
 			}
-			b.events[i] = &mvccpb.Event{Type: e.Type, Kv: e.Kv}
-			if b.err = from.AddPrevious(ctx, b.events[i]); b.err != nil {
-				return
-			}
-			b.previous += eventSize(b.events[i]) - eventSize(e)
 		}
+		before := eventsSize(lacking)
+		b.err = addPrevious(ctx, from, lacking)
+		b.previous = eventsSize(lacking) - before
 	})
+}
+
+// remoteSource is a Source for which each call is a round trip. The released Source cannot get another method.
+type remoteSource interface {
+	AddAllPrevious(ctx context.Context, events []*mvccpb.Event) error
+}
+
+func addPrevious(ctx context.Context, from history, events []*mvccpb.Event) error {
+	if remote, ok := from.(remoteSource); ok {
+		return remote.AddAllPrevious(ctx, events)
+	}
+	for _, e := range events {
+		if err := from.AddPrevious(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mayRead bounds the previous versions of a client that does not read. The caller holds mu.

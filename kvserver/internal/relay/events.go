@@ -145,29 +145,31 @@ func (e *events) Events(ctx context.Context, q mvcc.EventQuery, fn func(int64, [
 	found := slices.DeleteFunc(past.GetEvents(), func(event *mvccpb.Event) bool {
 		return q.Match != nil && !q.Match(event.Kv.Key) || plantWatchGap && event.Kv.ModRevision == q.From
 	})
+	var lacking []*mvccpb.Event
+	if q.PrevKV {
+		lacking = slices.DeleteFunc(slices.Clone(found), func(event *mvccpb.Event) bool {
+			return event.PrevKv != nil || mvcc.IsCreate(event) || event.Kv.ModRevision <= past.GetCompactRevision()
+		})
+	}
+	last = q.From - 1
 	for revision := range revisions(found) {
-		last = revision[0].Kv.ModRevision
+		rev := revision[0].Kv.ModRevision
+		for len(lacking) > 0 && lacking[0].Kv.ModRevision == rev {
+			done, compacted, err := e.addSomePrevious(ctx, lacking)
+			if err != nil {
+				return last, err
+			}
+			if rev < compacted { // since the events were read
+				return last, mvcc.ErrCompacted
+			}
+			lacking = lacking[done:]
+		}
+		last = rev
 		if more, err := fn(last, revision); !more || err != nil {
 			return last, err
 		}
 	}
 	return past.GetHeader().GetRevision(), nil
-}
-
-// AddPrevious implements watch.Source.
-func (e *events) AddPrevious(ctx context.Context, event *mvccpb.Event) error {
-	key, rev := event.Kv.Key, event.Kv.ModRevision
-	if e.local.Revision() >= rev {
-		return e.local.AddPrevious(ctx, event)
-	}
-	past, err := e.read(ctx, mvcc.EventQuery{From: rev, To: rev, Key: key, End: append(slices.Clip(key), 0)})
-	if past == nil && err == nil {
-		return e.local.AddPrevious(ctx, event)
-	}
-	if found := past.GetEvents(); len(found) > 0 {
-		event.PrevKv = found[0].PrevKv
-	}
-	return err
 }
 
 // read waits until a member has the first revision of the query, and returns nil if that is this one.
@@ -177,7 +179,7 @@ func (e *events) read(ctx context.Context, q mvcc.EventQuery) (*pb.WatchResponse
 		if route.Relays() {
 			during, cancel := route.While(ctx)
 			past := &pb.WatchResponse{}
-			err := route.conn.Invoke(during, HistoryMethod, &pb.RangeRequest{Key: q.Key, RangeEnd: q.End, MinModRevision: q.From, MaxModRevision: q.To}, past)
+			err := route.conn.Invoke(during, HistoryMethod, &pb.RangeRequest{Key: q.Key, RangeEnd: q.End, MinModRevision: q.From, MaxModRevision: q.To, KeysOnly: true}, past)
 			cancel()
 			compacted := q.From < past.GetCompactRevision()
 			// The own store may still have revisions that the other member has compacted.

@@ -84,6 +84,9 @@ func (r *Relay) Route() *Route {
 // Relays reports whether the route leads to another member.
 func (t *Route) Relays() bool { return t.conn != nil }
 
+// Member returns the ID of the member that answers, or 0 for this one.
+func (t *Route) Member() uint64 { return t.member }
+
 // Replaced reports whether new requests take another route.
 func (t *Route) Replaced() bool { return t.current.Err() != nil }
 

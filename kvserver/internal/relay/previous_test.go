@@ -1,0 +1,128 @@
+package relay
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"muster/kvserver/internal/budget"
+	"muster/kvserver/mvcc"
+	"muster/kvserver/watch"
+)
+
+const deletedKeys, deletedAt = 3000, 9
+
+// deletion is a store whose history is one large deletion. It counts its work.
+type deletion struct {
+	watch.Source
+	revision, compacted int64
+	scans, values       atomic.Int64
+}
+
+func (d *deletion) Revision() int64          { return d.revision }
+func (d *deletion) CompactedRevision() int64 { return d.compacted }
+
+func deletions() (all []*mvccpb.Event) {
+	for i := range deletedKeys {
+		all = append(all, &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: fmt.Append(nil, i), ModRevision: deletedAt}})
+	}
+	return all
+}
+
+func (d *deletion) Events(ctx context.Context, q mvcc.EventQuery, fn func(int64, []*mvccpb.Event) (bool, error)) (int64, error) {
+	d.scans.Add(1)
+	all := deletions()
+	for _, event := range all {
+		if q.PrevKV {
+			_ = d.AddPrevious(ctx, event)
+		}
+	}
+	_, err := fn(deletedAt, all)
+	return deletedAt, err
+}
+
+func (d *deletion) AddPrevious(_ context.Context, event *mvccpb.Event) error {
+	d.values.Add(1)
+	event.PrevKv = &mvccpb.KeyValue{Key: event.Kv.Key}
+	return nil
+}
+
+// release060 leaves out the method that this release lacks.
+type release060 struct{ *grpc.Server }
+
+func (s release060) RegisterService(service *grpc.ServiceDesc, implementation any) {
+	service.Methods = slices.DeleteFunc(service.Methods, func(m grpc.MethodDesc) bool { return m.MethodName == "Previous" })
+	s.Server.RegisterService(service, implementation)
+}
+
+func relayedTo(t *testing.T, healthy *deletion, earlierRelease bool) *events {
+	server := grpc.NewServer()
+	var registrar grpc.ServiceRegistrar = server
+	if earlierRelease {
+		registrar = release060{server}
+	}
+	RegisterEvents(registrar, healthy, nil, budget.New(1))
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(server.Stop)
+	r := New(nil, nil, nil)
+	if r.conns[1], err = grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials())); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Close)
+	r.take(1)
+	return r.Events(t.Context(), &deletion{revision: 1}).(*events)
+}
+
+func withPrevious(all []*mvccpb.Event) (count int64) {
+	for _, event := range all {
+		if bytes.Equal(event.PrevKv.GetKey(), event.Kv.Key) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestHealthyMemberReadsOnlyWantedValues(t *testing.T) {
+	for name, c := range map[string]struct {
+		query             mvcc.EventQuery
+		compacted, values int64
+	}{
+		"none":      {},
+		"all":       {query: mvcc.EventQuery{PrevKV: true}, values: deletedKeys},
+		"some":      {query: mvcc.EventQuery{PrevKV: true, Match: func(key []byte) bool { return len(key) == 1 }}, values: 10},
+		"compacted": {query: mvcc.EventQuery{PrevKV: true}, compacted: deletedAt},
+	} {
+		healthy := &deletion{revision: deletedAt, compacted: c.compacted}
+		c.query.From = deletedAt
+		var got []*mvccpb.Event
+		_, err := relayedTo(t, healthy, false).Events(t.Context(), c.query, func(_ int64, events []*mvccpb.Event) (bool, error) {
+			got = events
+			return true, nil
+		})
+		if err != nil || len(got) == 0 || withPrevious(got) != c.values || healthy.values.Load() != c.values {
+			t.Errorf("%s: %d values were read and %d have arrived, want %d (%v)", name, healthy.values.Load(), withPrevious(got), c.values, err)
+		}
+	}
+}
+
+func TestPreviousValuesTakeLinearTime(t *testing.T) {
+	for _, earlierRelease := range []bool{false, true} {
+		healthy, all := &deletion{revision: deletedAt}, deletions()
+		err := relayedTo(t, healthy, earlierRelease).AddAllPrevious(t.Context(), all)
+		if err != nil || withPrevious(all) != deletedKeys || healthy.scans.Load() > 1 {
+			t.Errorf("earlier release %v: %d values after %d scans (%v)", earlierRelease, withPrevious(all), healthy.scans.Load(), err)
+		}
+	}
+}
