@@ -3,11 +3,13 @@ package kvserver
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/slowperiod"
+	"muster/kvserver/metrics"
 	"muster/kvserver/report"
 )
 
@@ -21,6 +23,11 @@ func (s *Server) condition() report.Condition {
 	condition := s.replica.Condition()
 	condition.Started, condition.SlowPeriods = s.started, s.slow.Periods()
 	condition.Verified = s.replica.Machine().History().Verified()
+	condition.Copied = s.replica.Machine().History().UnconfirmedCopy() != 0
+	condition.Undecided = slices.Contains(s.checker.Differing(), "")
+	if route := s.relay.Load().Route(); route.Relays() {
+		condition.RelaysTo = metrics.ID(route.Member())
+	}
 	if err := s.checker.Damage(); err != nil {
 		condition.Damage = fmt.Sprintf("%.400s", err)
 	}

@@ -161,6 +161,12 @@ func TestSlowMemberAnswersThroughAHealthyOne(t *testing.T) {
 				t.Error("no request was counted")
 			}
 			own := w.servers[w.sick].Replica().Member()
+			if got, err := w.only.Status(w.ctx, w.endpoints[w.sick]); err != nil || got.Header.MemberId != own {
+				t.Errorf("its status is %v, %v", got, err)
+			}
+			if text := w.http("GET", report.ConditionPath, ""); !strings.Contains(text, `"relaysTo"`) {
+				t.Errorf("its condition is %s", text)
+			}
 			examiner := w.connect(w.sick, clientv3.Config{DialOptions: []grpc.DialOption{grpc.WithUserAgent(report.OneEndpointAgent)}})
 			if got, err := examiner.Get(w.ctx, "k", clientv3.WithSerializable()); err != nil || got.Header.MemberId != own || got.Kvs[0].Version != 3 {
 				t.Errorf("a client that examines the member gets %v, %v", got, err)
@@ -236,6 +242,9 @@ func TestHealthyMemberChecksTheRightsOfARelayedClient(t *testing.T) {
 		return w.connect(member, clientv3.Config{Username: name, Password: "secret"})
 	}
 	anonymous := w.only
+	examiner := w.connect(w.sick, clientv3.Config{Username: "app", Password: "secret", DialOptions: []grpc.DialOption{grpc.WithUserAgent(report.OneEndpointAgent)}})
+	opened, err := pb.NewWatchClient(examiner.ActiveConnection()).Watch(w.ctx)
+	w.must(nil, err)
 	w.only, w.healthy = login(w.sick, "app"), login((w.sick+1)%3, "root")
 	w.stall()
 	w.write(w.healthy, 1, 1)
@@ -269,6 +278,10 @@ func TestHealthyMemberChecksTheRightsOfARelayedClient(t *testing.T) {
 		_, err := w.only.Get(w.ctx, "k")
 		return errors.Is(err, rpctypes.ErrAuthFailed)
 	})
+	w.must(nil, opened.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("k")}}}))
+	if got, err := opened.Recv(); err != nil || !got.Canceled {
+		t.Errorf("with the ended login, a client that examines the member gets the watch %v, %v", got, err)
+	}
 }
 
 func TestRelayedResponsesCountInTheBudget(t *testing.T) {

@@ -132,6 +132,8 @@ type MemberStatus struct {
 	// ValuesVerified is when the member has last read all of its values and found them intact. It is
 	// zero before the first time, for etcd and releases before 0.6.0, and in the result of an operation.
 	ValuesVerified time.Time `json:"valuesVerified,omitzero"`
+	// RelaysTo is the ID of the member that answers the clients of this one, while this one is slow.
+	RelaysTo string `json:"relaysTo,omitempty"`
 	// Problem says why the member is not healthy.
 	Problem string `json:"problem,omitempty"`
 }
@@ -175,7 +177,7 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 		m.fill(views[i])
 		m.CertificateExpires, m.History, m.ServerRelease = read.Member.Value.Expires, h.Member.History, read.Metrics.Value.Release
 		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
-		m.ValuesVerified = h.Member.Verified
+		m.ValuesVerified, m.RelaysTo = h.Member.Verified, read.Condition.Value.RelaysTo
 		m.Problem = diagnosis.TroubleOf(h, found.Findings)
 		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
 	}

@@ -114,6 +114,7 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 		printTable(w, t)
 	}
 	printUsage(w, s)
+	printRelays(w, s.Members)
 	if text := backupText(s); text != "" {
 		fmt.Fprintln(w, text)
 	}
@@ -146,6 +147,19 @@ func changeLines(changes []provision.MachineChange, now time.Time) (lines []stri
 		lines[most-1] += fmt.Sprintf("; -o json has %d more", len(changes)-most)
 	}
 	return lines
+}
+
+func printRelays(w io.Writer, members []provision.MemberStatus) {
+	for _, m := range members {
+		if m.RelaysTo == "" {
+			continue
+		}
+		healthy := "member " + m.RelaysTo
+		if i := slices.IndexFunc(members, func(other provision.MemberStatus) bool { return other.ID == m.RelaysTo }); i >= 0 {
+			healthy = members[i].Name
+		}
+		fmt.Fprintf(w, "%s is slow, and relays the requests of its clients to %s\n", m.Name, healthy)
+	}
 }
 
 func storesText(a provision.APIServerStatus) string {

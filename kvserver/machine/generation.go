@@ -17,6 +17,8 @@ type generation struct {
 	onLast func() error  // runs when the store was closed
 	closed chan struct{} // closed when the store is
 	err    error         // of closing; read it after closed
+
+	unconfirmed atomic.Uint64 // see History.UnconfirmedCopy
 }
 
 func openGeneration(path string, opts mvcc.Options) (*generation, *state, error) {
@@ -168,6 +170,7 @@ func (m *Machine) Install(dir string) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("install the checkpoint in %s: %w", dir, err), staged.remove())
 	}
+	g.unconfirmed.Store(staged.number)
 	replaced, err := staged.makeCurrent()
 	if errors.Is(err, errInDoubt) {
 		g.release()

@@ -99,6 +99,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 	if err != nil {
 		return nil, errors.Join(err, d.close())
 	}
+	g.unconfirmed.Store(d.unconfirmedCopy())
 	m.stores.swap(g)
 	m.state.Store(s)
 	if err := d.removeOthers(); err != nil {

@@ -41,6 +41,16 @@ type Condition struct {
 	// failed, and BackupHint how to correct that. Both are empty if it has not, and before release 0.6.0.
 	BackupError string `json:"backupError,omitempty"`
 	BackupHint  string `json:"backupHint,omitempty"`
+
+	// Releases before 0.7.0 send none of the following fields.
+
+	// Copied reports that the store has come from another member, and is not yet known to equal those of
+	// the others. It does not count when the keys of members differ.
+	Copied bool `json:"copied,omitempty"`
+	// Undecided reports that the keys of members have differed, and no majority has agreed since.
+	Undecided bool `json:"undecided,omitempty"`
+	// RelaysTo is the member that answers the clients of this one, because this one is slow.
+	RelaysTo string `json:"relaysTo,omitempty"`
 }
 
 // PeerCondition is the leader's view of another member.

@@ -27,6 +27,8 @@ type Store interface {
 	HashAt(ctx context.Context, rev int64) (mvcc.KVHash, error)
 	VerifyStep(ctx context.Context, now time.Time) (done bool, err error)
 	Verified() time.Time
+	UnconfirmedCopy() uint64
+	ConfirmCopy(number uint64) error
 }
 
 // Config is what a Checker needs. All fields are required.
@@ -85,14 +87,13 @@ func (c *Checker) CompareOnce(ctx context.Context) error {
 
 // round returns an error if the data of this member is wrong, and a majority can go on without it.
 func (c *Checker) round(ctx context.Context) error {
-	members := c.config.Members()
-	others := slices.DeleteFunc(slices.Clone(members), func(m machine.Member) bool { return m.ID == c.config.Self || m.Learner })
+	others, voters := c.otherVoters()
 	if len(others) == 0 {
 		c.note(0, false)
 		return nil
 	}
 	damage := c.Damage() // before the questions: this member has refused the others since then
-	own, err := c.config.Store.HashAt(inBackground(ctx), 0)
+	own, copied, err := c.hash(ctx, 0)
 	if err != nil {
 		if ctx.Err() == nil {
 			c.config.Logger.Warn("cannot compare the data of the members", "error", err)
@@ -106,43 +107,78 @@ func (c *Checker) round(ctx context.Context) error {
 			return nil
 		}
 	}
+	votes := copied == 0 && voters > len(others)
+	return c.judge(own, votes, damage, c.askAll(ctx, others, own), voters)
+}
+
+// otherVoters also returns the number of all voters.
+func (c *Checker) otherVoters() (others []machine.Member, voters int) {
+	for _, m := range c.config.Members() {
+		if m.Learner {
+			continue
+		}
+		if voters++; m.ID != c.config.Self {
+			others = append(others, m)
+		}
+	}
+	return others, voters
+}
+
+// hash also returns the number of an unconfirmed copy, even of one that was installed meanwhile.
+func (c *Checker) hash(ctx context.Context, rev int64) (_ mvcc.KVHash, copied uint64, _ error) {
+	copied = c.config.Store.UnconfirmedCopy()
+	hash, err := c.config.Store.HashAt(inBackground(ctx), rev)
+	return hash, max(copied, c.config.Store.UnconfirmedCopy()), err
+}
+
+func (c *Checker) askAll(ctx context.Context, others []machine.Member, own mvcc.KVHash) []answer {
 	answers := make([]answer, len(others))
 	var asking sync.WaitGroup
 	for i, m := range others {
 		asking.Go(func() { answers[i] = c.ask(ctx, m, own) })
 	}
 	asking.Wait()
-	voters := len(others)
-	if slices.ContainsFunc(members, func(m machine.Member) bool { return m.ID == c.config.Self && !m.Learner }) {
-		voters++
-	}
-	return c.judge(own, damage, answers, voters)
+	return answers
 }
 
 type answer struct {
 	machine.Member
 	// compared reports that hash is of the same revision and compaction as that of this member.
 	compared bool
-	hash     uint32
+	// copied reports an unconfirmed copy, which is no witness.
+	copied bool
+	hash   uint32
 }
 
-func (c *Checker) judge(own mvcc.KVHash, damage error, answers []answer, voters int) error {
-	holders, ownVote := map[uint32][]string{}, voters-len(answers)
+// tally returns for each hash how many members have it, and the names of the witnesses among them.
+func tally(answers []answer) (holders map[uint32]int, witnesses map[uint32][]string) {
+	holders, witnesses = map[uint32]int{}, map[uint32][]string{}
 	for _, a := range answers {
-		if a.compared {
-			holders[a.hash] = append(holders[a.hash], a.Name)
+		if !a.compared {
+			continue
+		}
+		if holders[a.hash]++; !a.copied {
+			witnesses[a.hash] = append(witnesses[a.hash], a.Name)
 		}
 	}
-	for hash, names := range holders {
-		switch {
-		case len(names) <= voters/2:
-		case damage != nil:
+	return holders, witnesses
+}
+
+func (c *Checker) judge(own mvcc.KVHash, votes bool, damage error, answers []answer, voters int) error {
+	holders, witnesses := tally(answers)
+	for hash, count := range holders {
+		if damage != nil && count > voters/2 { // damage needs no witness, only a quorum that goes on
 			return damage
-		case hash != own.Hash:
+		}
+		if names := witnesses[hash]; hash != own.Hash && len(names) > voters/2 {
 			return fmt.Errorf("the keys of this member differ from those of %s at revision %d", strings.Join(names, ", "), own.Revision)
 		}
 	}
-	decided, differ := len(holders[own.Hash])+ownVote > voters/2, false
+	agreeing := len(witnesses[own.Hash])
+	if votes {
+		agreeing++
+	}
+	decided, differ := agreeing > voters/2, false
 	for _, a := range answers {
 		if !a.compared {
 			continue
@@ -172,7 +208,8 @@ func (c *Checker) ask(ctx context.Context, m machine.Member, own mvcc.KVHash) an
 	if err != nil {
 		c.config.Logger.Debug("cannot compare the data of a member", "member", m.Name, "error", err)
 	}
-	return answer{m, response.GetHashed() && response.GetCompactRevision() == own.Compacted, response.GetHash()}
+	hashed := response.GetHashed() || response.GetHashedCopy()
+	return answer{m, hashed && response.GetCompactRevision() == own.Compacted, response.GetHashedCopy(), response.GetHash()}
 }
 
 const hashTimeout = time.Minute

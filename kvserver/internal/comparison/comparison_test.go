@@ -49,6 +49,13 @@ func (s *store) VerifyStep(context.Context, time.Time) (bool, error) {
 
 func (s *store) Verified() time.Time { return s.verified }
 
+func (s *store) UnconfirmedCopy() uint64 { return uint64(strings.Count(s.words, " copy")) }
+
+func (s *store) ConfirmCopy(uint64) error {
+	s.words = strings.Replace(s.words, " copy", "", 1)
+	return nil
+}
+
 // cluster has a member for each description: its hash, and what else is true of it.
 func cluster(t *testing.T, descriptions string) (checkers []*Checker) {
 	var members []machine.Member
@@ -118,6 +125,14 @@ func TestWhoStops(t *testing.T) {
 		{"B, A, A, A, B", true, nil},
 		{"B, A, A, A down, B", false, []string{""}},
 		{"B, A, A, B", false, []string{""}},
+		{"B, A, A copy", false, []string{""}},
+		{"A, B, A copy", false, []string{""}},
+		{"A copy, B, A", false, []string{""}},
+		{"B, A copy, A copy", false, []string{""}},
+		{"B copy, A, A", true, nil},
+		{"A copy, A copy, A copy", false, nil},
+		{"B, A, A, A copy, A copy", false, []string{""}},
+		{"A damaged, A, A copy", true, []string{"0"}},
 		{"A damaged, A, A", true, []string{"0"}},
 		{"A damaged, A damaged, A", false, []string{"0"}},
 		{"A damaged, A, A down", false, []string{"0"}},
@@ -159,6 +174,25 @@ func TestAPassIsDueTwiceADay(t *testing.T) {
 		New(Config{Store: own}).verifyStep(t.Context(), now)
 		if (own.steps > 0) != due {
 			t.Errorf("%v after the last pass: %d steps", age, own.steps)
+		}
+	}
+}
+
+func TestWhenACopyBecomesAWitness(t *testing.T) {
+	for members, want := range map[string]bool{
+		"A copy":                  true,
+		"A copy, A, A":            true,
+		"A copy, A copy, A copy":  true,
+		"A copy, A, A, A, A down": true,
+		"A copy, A, B":            false,
+		"A copy learner, A, B":    false,
+		"A copy, A, A down":       false,
+		"A copy, A, A lags":       false,
+		"A copy, A, A, A copy, B": false,
+	} {
+		c := cluster(t, members)[0]
+		if got := c.confirmCopy(t.Context()); got != want || (c.config.Store.UnconfirmedCopy() == 0) != want {
+			t.Errorf("%s: %v", members, got)
 		}
 	}
 }

@@ -46,10 +46,10 @@ func (s *Service) Hash(ctx context.Context, r *comparisonpb.HashRequest) (*compa
 		return nil, status.Error(codes.DataLoss, hint.Line(damage))
 	}
 	for deadline := time.Now().Add(c.config.Patience); ; {
-		hash, err := c.config.Store.HashAt(inBackground(ctx), r.GetRevision())
+		hash, copied, err := c.hash(ctx, r.GetRevision())
 		switch {
 		case err == nil:
-			return &comparisonpb.HashResponse{Hashed: true, Hash: hash.Hash, CompactRevision: hash.Compacted}, nil
+			return &comparisonpb.HashResponse{Hashed: copied == 0, HashedCopy: copied != 0, Hash: hash.Hash, CompactRevision: hash.Compacted}, nil
 		case errors.Is(err, mvcc.ErrFutureRev) && time.Now().Before(deadline) && wait(ctx, lagPoll):
 		case errors.Is(err, mvcc.ErrFutureRev), errors.Is(err, mvcc.ErrCompacted):
 			return &comparisonpb.HashResponse{}, nil
@@ -68,6 +68,7 @@ func (s *Service) Stops(_ context.Context, r *comparisonpb.StopsRequest) (*compa
 	for _, m := range c.config.Members() {
 		if m.ID == r.GetMember() {
 			c.note(m.ID, true)
+			c.note(0, false)
 			c.config.Logger.Error("another member stops because its data is wrong", "member", m.Name)
 		}
 	}

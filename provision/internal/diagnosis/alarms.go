@@ -61,26 +61,7 @@ func (d *diagnosis) wrongData() {
 		d.add(f)
 	}
 	d.damagedValues()
-	hashed := d.only(func(h host) bool { return h.Member.Hash != "" })
-	agreeing := func(h host) []host {
-		return d.only(func(other host) bool { return other.Member.Hash == h.Member.Hash })
-	}
-	most := slices.IndexFunc(hashed, func(h host) bool { return len(agreeing(h)) > len(d.Voters)/2 })
-	switch {
-	case most >= 0:
-		right := agreeing(hashed[most])
-		for _, h := range hashed {
-			if next := (Command{Replace, h.Name}); h.Member.Hash != right[0].Member.Hash && !d.hasWrongData(h) {
-				d.add(Finding{Where: h.Name, Code: DataDiffers, What: "the keys of this member differ from those of " + names(right, ", "), Remedy: next.run(), Next: next})
-			}
-		}
-	case len(hashed) > 0 && len(agreeing(hashed[0])) < len(hashed):
-		d.add(Finding{
-			Where: Cluster, Code: DataDiffers, Blocks: true, Needs: Choice, Next: recoverFrom(hashed[0]),
-			What:   "the keys of " + names(hashed, ", ") + " differ, and no majority agrees",
-			Remedy: "find out which member has the right data, and run muster recover --from HOST with it",
-		})
-	}
+	d.differentKeys()
 	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" && !h.Member.Denied }) {
 		d.add(Finding{
 			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,

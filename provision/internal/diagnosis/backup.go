@@ -57,6 +57,8 @@ func (d *diagnosis) backups() {
 	switch {
 	case b.Damaged:
 		broken("cannot be restored", false)
+	case b.neverVerified(d.Now):
+		add("has never been verified", "muster logs has the reason, such as too little free disk space; muster backup verify checks it from here", true)
 	case !b.Verified.IsZero() && d.Now.Sub(b.Verified) > unverified:
 		broken("was last verified "+b.Verified.Format(time.DateOnly), true)
 	}
@@ -69,4 +71,10 @@ func (d *diagnosis) backups() {
 	if b.PruneFailed {
 		broken("keeps old objects, because the store refuses to delete them", true)
 	}
+}
+
+// neverVerified gives the members an hour for the first verification, or longer with long intervals.
+func (b *Backup) neverVerified(now time.Time) bool {
+	known := !b.VerifierUnread && !b.Started.IsZero() && !b.Complete.IsZero()
+	return known && b.Verified.IsZero() && now.Sub(b.Started) > max(time.Hour, lateBackup*b.Every)
 }

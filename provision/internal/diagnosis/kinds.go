@@ -212,7 +212,7 @@ func table() []rule {
 		{find: (*diagnosis).wrongData, repair: true, kinds: []Kind{
 			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm", "MusterWrongData"},
 				Cause: "The keys of a member differ from those of the others or from their sums, or the alarm CORRUPT is raised.",
-				Fix:   "`replace`"},
+				Fix:   "`replace`; `recover --from` if [no majority agrees](guarantees.md#wrong-data)"},
 			{Code: NotCompared, Effects: DoubtsHistory,
 				Cause: "A member's hash or history could not be read.",
 				Fix:   "`status`"},
@@ -293,7 +293,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).backups, kinds: []Kind{
 			{Code: BackupBroken, Alerts: []string{"MusterContinuousBackupBehind", "MusterContinuousBackupDamaged"},
-				Cause: "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed. A warning: it has lost an object, lacks a recent snapshot, or cannot delete.",
+				Cause: "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed. A warning: it is not verified, has lost an object, lacks a recent snapshot, or cannot delete.",
 				Fix:   "`logs`"},
 		}},
 		{find: (*diagnosis).starved, kinds: []Kind{

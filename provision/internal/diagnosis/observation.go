@@ -271,6 +271,9 @@ type Member struct {
 	// Hash is that of the keys, at the same revision on all members. It is empty if the members
 	// were not compared; HashError says why that has failed.
 	Hash, HashError string
+	// Copied reports that its store is, or may be, an unconfirmed copy of that of another member.
+	// Undecided reports that it knows of different keys on which no majority agrees.
+	Copied, Undecided bool `json:",omitzero"`
 	// Damage is what the member has found when it read its values.
 	Damage string `json:",omitzero"`
 	// Verified is when it has last read all of them.
@@ -303,6 +306,8 @@ type Backup struct {
 	ReadError string
 	// Missing is the number of revisions that the backup has and the cluster has lost.
 	Missing int64
+	// VerifierUnread reports that Verified may lack the time of the member that verifies.
+	VerifierUnread bool `json:",omitzero"`
 	// LeaderUnread reports that the metrics of the member that writes the backup are unknown.
 	LeaderUnread bool
 	// EmptyPlace is the place, if it was read and has no backup.

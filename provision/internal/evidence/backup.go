@@ -50,6 +50,7 @@ func (r *Result) useBackup() {
 	for i, h := range r.Evidence.Hosts {
 		seen, metrics := r.Hosts[i], h.Metrics.Value.Values
 		b.LeaderUnread = b.LeaderUnread && metrics[isLeader] == 0
+		b.VerifierUnread = b.VerifierUnread || h.Metrics.State != Present
 		// The times are those of the host's clock. One in the future was taken while that was wrong.
 		later := func(t *time.Time, metric string) {
 			if at := time.Unix(int64(metrics[metric]), 0).Add(-seen.ClockOffset); metrics[metric] > 0 && at.After(*t) && at.Sub(r.Now) < time.Minute {

@@ -135,6 +135,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	m.Condition = e.contact(cmp.Or(m.ID, e.listedID(h), h.Facts.Value.MemberID))
 	own := h.Condition.Value
 	m.Damage, m.Verified = own.Damage, own.Verified
+	m.Copied, m.Undecided = own.Copied || h.Condition.State == Failed, own.Undecided
 	if m.Pending = own.DiskPending; own.SyncSamples >= enoughSyncs {
 		m.Sync = own.Sync
 	}

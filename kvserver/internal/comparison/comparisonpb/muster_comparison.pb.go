@@ -71,8 +71,10 @@ type HashResponse struct {
 	Hashed          bool   `protobuf:"varint,1,opt,name=hashed,proto3" json:"hashed,omitempty"`
 	Hash            uint32 `protobuf:"varint,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	CompactRevision int64  `protobuf:"varint,3,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// An unconfirmed copy sets this instead of hashed, so that release 0.6.0 does not take it for a witness.
+	HashedCopy    bool `protobuf:"varint,4,opt,name=hashed_copy,json=hashedCopy,proto3" json:"hashed_copy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HashResponse) Reset() {
@@ -124,6 +126,13 @@ func (x *HashResponse) GetCompactRevision() int64 {
 		return x.CompactRevision
 	}
 	return 0
+}
+
+func (x *HashResponse) GetHashedCopy() bool {
+	if x != nil {
+		return x.HashedCopy
+	}
+	return false
 }
 
 type StopsRequest struct {
@@ -212,11 +221,13 @@ const file_muster_comparison_proto_rawDesc = "" +
 	"\n" +
 	"\x17muster_comparison.proto\x12\x14muster.comparison.v1\")\n" +
 	"\vHashRequest\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"e\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\"\x86\x01\n" +
 	"\fHashResponse\x12\x16\n" +
 	"\x06hashed\x18\x01 \x01(\bR\x06hashed\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\rR\x04hash\x12)\n" +
-	"\x10compact_revision\x18\x03 \x01(\x03R\x0fcompactRevision\"&\n" +
+	"\x10compact_revision\x18\x03 \x01(\x03R\x0fcompactRevision\x12\x1f\n" +
+	"\vhashed_copy\x18\x04 \x01(\bR\n" +
+	"hashedCopy\"&\n" +
 	"\fStopsRequest\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x04R\x06member\"\x0f\n" +
 	"\rStopsResponse2\xad\x01\n" +
