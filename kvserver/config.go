@@ -9,6 +9,7 @@ import (
 
 	"muster/kvserver/archive"
 	"muster/kvserver/discovery"
+	"muster/kvserver/internal/platform"
 	"muster/kvserver/tlsfiles"
 )
 
@@ -167,6 +168,9 @@ type Config struct {
 	Archive Archive
 
 	Logger *slog.Logger
+
+	// Platform is nil, except in a simulation.
+	Platform *platform.Platform
 }
 
 // Archive says where and how the leader writes the continuous backup of the cluster.

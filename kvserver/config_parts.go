@@ -74,6 +74,7 @@ func (c *Config) replica(connections *tlsfiles.Connections) (replica.Config, err
 		CompressLog:  c.CompressRaftLog,
 		SlowApply:    c.WarningApplyDuration,
 		Logger:       c.Logger,
+		Platform:     c.Platform,
 	}
 	for _, raw := range c.ListenPeerURLs {
 		config.PeerListen = append(config.PeerListen, sockets.Address(raw))

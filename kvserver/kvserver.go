@@ -93,7 +93,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := config.discover(start); err != nil {
 		return nil, err
 	}
-	connections := &tlsfiles.Connections{}
+	connections := &tlsfiles.Connections{Platform: config.Platform}
 	replicaConfig, err := config.replica(connections)
 	if err != nil {
 		return nil, err
@@ -199,7 +199,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 			Methods: frequent.Methods, Streams: frequent.Streams, Prepare: frequent.Prepare, Others: s.grpc,
 			MaxMessage: s.config.MaxRequestBytes + etcdapi.MessageOverhead, MaxHeader: http.DefaultMaxHeaderBytes, MaxStreams: s.config.MaxConcurrentStreams,
 			MinPing: s.config.GRPCKeepAliveMinTime, PingInterval: s.config.GRPCKeepAliveInterval, PingTimeout: s.config.GRPCKeepAliveTimeout,
-			Sent: s.metrics.rpc.Sent, Received: s.metrics.rpc.Received,
+			Sent: s.metrics.rpc.Sent, Received: s.metrics.rpc.Received, Platform: s.config.Platform,
 		})
 		s.rpc = frontedServer{s.front, s.grpc}
 	}

@@ -13,6 +13,7 @@ import (
 	"muster/kvserver/compaction"
 	"muster/kvserver/corruption"
 	"muster/kvserver/etcdapi"
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/v2tree"
 	"muster/kvserver/v2tree/v2pb"
 )
@@ -108,14 +109,7 @@ const v2ExpiryInterval = 500 * time.Millisecond
 // expireV2 deletes expired v2 keys while this member is the leader, whether or not
 // it serves the v2 API.
 func (s *Server) expireV2(ctx context.Context) {
-	ticker := time.NewTicker(v2ExpiryInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for range beat.Every(ctx.Done(), s.config.Platform.Interval(v2ExpiryInterval)) {
 		term, leading := s.replica.Leading()
 		if !leading {
 			continue

@@ -25,7 +25,7 @@ func (s *Server) relayWhenSlow(ctx context.Context, responses *budget.Budget) wa
 	s.metrics.registry.MustRegister(relayed)
 	started := relay.New(s.replica, responses, relayed.Inc)
 	s.relay.Store(started)
-	s.serve("relay", func() error { started.Run(ctx); return nil })
+	s.serve("relay", func() error { started.Run(ctx, s.config.Platform); return nil })
 	return started.Events(ctx, own)
 }
 

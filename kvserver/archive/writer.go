@@ -15,6 +15,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/platform"
 	"muster/kvserver/machine"
 )
 
@@ -51,6 +52,9 @@ type Config struct {
 	Metrics   *Metrics
 	Clock     clockwork.Clock
 	Logger    *slog.Logger
+
+	// Platform is nil, except in a simulation.
+	Platform *platform.Platform
 }
 
 // clusterName is the name of the cluster in the archive.
@@ -77,7 +81,7 @@ const (
 
 // NewWriter opens the store, without contacting it.
 func NewWriter(c Config) (*Writer, error) {
-	store, err := c.Place.open(c.DiskRecord)
+	store, err := c.openStore()
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +89,15 @@ func NewWriter(c Config) (*Writer, error) {
 		c.Archived = func(uint64) {}
 	}
 	return &Writer{config: c, store: store, requests: make(chan chan<- error), stall: min(max(c.Every, shortestStall), longestStall)}, nil
+}
+
+func (c Config) openStore() (objectstore.Store, error) {
+	if c.Platform == nil {
+		return c.Place.open(c.DiskRecord)
+	}
+	simulated := objectstore.Environment{Dial: c.Platform.Dial}
+	simulated.Role.Endpoint = c.Platform.RoleEndpoint
+	return simulated.OpenBucket(objectstore.BucketConfig(c.Place))
 }
 
 // Failure returns why the last round of this member has failed; nil if it has not, or if the member does not lead.

@@ -25,6 +25,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica"
@@ -241,14 +242,7 @@ func (k *Keeper) beginLocked(term uint64) {
 // Run revokes what expires and writes checkpoints, while this member leads and
 // until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for range beat.Every(ctx.Done(), checkInterval) {
 		term, err := k.lead()
 		if err == nil {
 			err = k.check(ctx, term)

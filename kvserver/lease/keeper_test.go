@@ -122,8 +122,8 @@ func (w *world) LeaderConn(context.Context) (grpc.ClientConnInterface, error) {
 	return nil, replica.ErrNoOtherLeader
 }
 
-// beat is one round of Run.
-func beat(t *testing.T, k *Keeper) {
+// runOnce is one round of Run.
+func runOnce(t *testing.T, k *Keeper) {
 	t.Helper()
 	term, err := k.lead()
 	if err == nil {
@@ -146,17 +146,17 @@ func TestLeaderRevokesWhatExpired(t *testing.T) {
 	w := newWorld()
 	w.term = 1
 	k := w.keeper(t)
-	beat(t, k)
+	runOnce(t, k)
 	w.grant(1, 10)
 	w.grant(2, 20)
 	w.pass(10*time.Second - 1)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t)
 	w.pass(1)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t, 1)
 	w.pass(10 * time.Second)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t, 1, 2)
 }
 
@@ -165,7 +165,7 @@ func TestFollowerRevokesNothing(t *testing.T) {
 	k := w.keeper(t)
 	w.grant(1, 10)
 	w.pass(time.Hour)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t)
 	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("a follower renews: %v", err)
@@ -178,11 +178,11 @@ func TestStoppedLeaderRevokesNothing(t *testing.T) {
 	w := newWorld()
 	w.term = 1
 	k := w.keeper(t)
-	beat(t, k)
+	runOnce(t, k)
 	w.grant(1, 10)
 	w.pass(time.Hour)
 	w.set(func() { w.cut = true })
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t)
 }
 
@@ -193,12 +193,12 @@ func TestNewLeaderGivesTheWholeTime(t *testing.T) {
 	w.store(machine.Lease{ID: 2, TTL: 1000, Remaining: 10})
 	w.pass(time.Hour)
 	w.set(func() { w.term = 5 })
-	beat(t, k)
+	runOnce(t, k)
 	w.pass(11*time.Second - 1) // the extension is a second
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t)
 	w.pass(1)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t, 1, 2)
 }
 
@@ -206,14 +206,14 @@ func TestRenewGivesTheWholeTTL(t *testing.T) {
 	w := newWorld()
 	w.term = 1
 	k := w.keeper(t)
-	beat(t, k)
+	runOnce(t, k)
 	w.grant(1, 10)
 	w.pass(9 * time.Second)
 	if lease, err := k.renewHere(t.Context(), 1); err != nil || lease.TTL != 10 {
 		t.Fatalf("renew: %+v, %v", lease, err)
 	}
 	w.pass(9 * time.Second)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t)
 	if _, left, err := k.leftHere(t.Context(), 1); err != nil || left != time.Second {
 		t.Errorf("left %v, %v, want 1s", left, err)
@@ -222,7 +222,7 @@ func TestRenewGivesTheWholeTTL(t *testing.T) {
 	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("the renewal of an expired lease that a new leader would keep ends with %v", err)
 	}
-	beat(t, k)
+	runOnce(t, k)
 	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotFound) {
 		t.Errorf("the renewal of a revoked lease ends with %v", err)
 	}
@@ -236,7 +236,7 @@ func TestRenewNeedsProofOfLeadership(t *testing.T) {
 	w := newWorld()
 	w.term = 1
 	k := w.keeper(t)
-	beat(t, k)
+	runOnce(t, k)
 	w.grant(1, 10)
 	w.set(func() { w.cut = true })
 	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, errCut) {
@@ -248,16 +248,16 @@ func TestLongLeasesAreCheckpointed(t *testing.T) {
 	w := newWorld()
 	w.term = 1
 	k := w.keeper(t)
-	beat(t, k)
+	runOnce(t, k)
 	w.grant(1, 3600)
 	w.pass(checkpointInterval)
-	beat(t, k)
+	runOnce(t, k)
 	if len(w.written) != 1 || w.written[0].GetRemaining_TTL() != 3300 {
 		t.Fatalf("checkpoints %v, want one of 3300 s", w.written)
 	}
 	// The next leader goes on from there, and a renewal wipes it out.
 	w.set(func() { w.term = 2 })
-	beat(t, k)
+	runOnce(t, k)
 	if _, left, _ := k.leftHere(t.Context(), 1); left != 3301*time.Second {
 		t.Errorf("the next leader gives %v, want 3301s", left)
 	}
@@ -280,9 +280,9 @@ func TestInstalledStoreIsReadAgain(t *testing.T) {
 		w.term = 1
 	})
 	w.observer(nil)
-	beat(t, k)
+	runOnce(t, k)
 	w.pass(time.Hour)
-	beat(t, k)
+	runOnce(t, k)
 	w.wantRevoked(t, 2)
 }
 
@@ -314,7 +314,7 @@ func TestChangesDuringALoadCount(t *testing.T) {
 			k.config.Leases = overtaken{w, sync.OnceFunc(func() { test.change(w) })}
 			w.observer(nil)
 			for range 3 {
-				beat(t, k)
+				runOnce(t, k)
 				w.pass(time.Minute)
 			}
 			w.wantRevoked(t, test.expired...)
@@ -346,7 +346,7 @@ func TestRenewalDuringACheckpointClearsIt(t *testing.T) {
 		go func() { _, err := k.renewHere(t.Context(), 1); renewed <- err }()
 		wait.Eventually(t, "the new expiry", func() bool { _, left, _ := k.leftHere(t.Context(), 1); return left == 310*time.Second })
 	}}
-	beat(t, k)
+	runOnce(t, k)
 	if err := <-renewed; err != nil || w.leases[1].Remaining != 0 {
 		t.Errorf("the next leader would give the lease %d s: %v", w.leases[1].Remaining, err)
 	}

@@ -57,9 +57,14 @@ func Knock(ctx context.Context, clientTLS *tls.Config, address string) (net.Conn
 
 // KnockFrom is Knock with Config.Source.
 func KnockFrom(ctx context.Context, source netip.Addr, clientTLS *tls.Config, address string) (net.Conn, error) {
+	return Config{ClientTLS: clientTLS, Source: source}.Knock(ctx, address)
+}
+
+// Knock is the function Knock with ClientTLS, Source and Platform.
+func (c Config) Knock(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	return dial(ctx, Config{ClientTLS: clientTLS, Source: source}, address, opening{protocol: Join})
+	return dial(ctx, Config{ClientTLS: c.ClientTLS, Source: c.Source, Platform: c.Platform}, address, opening{protocol: Join})
 }
 
 func dial(ctx context.Context, own Config, address string, line opening) (_ net.Conn, err error) {
@@ -73,7 +78,7 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 		}
 	}
 	return connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
-		conn, err := dialFrom(ctx, own.Source, network, at)
+		conn, err := own.dialSocket(ctx, network, at)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +103,7 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 		if !agreed.framed {
 			return conn, nil
 		}
-		framed := newFramedConn(conn, own.Silence)
+		framed := newFramedConn(conn, own.Silence, own.Platform.Interval(pingInterval))
 		framed.compressed = agreed.compressed
 		return framed, nil
 	})

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/records"
 )
 
@@ -76,21 +77,14 @@ func (c *calls) overdue() bool {
 	return deadline != nil && !deadline.IsZero() && time.Now().After(*deadline)
 }
 
-func newFramedConn(conn net.Conn, silence time.Duration) *framedConn {
+func newFramedConn(conn net.Conn, silence, interval time.Duration) *framedConn {
 	c := &framedConn{Conn: conn, source: bufio.NewReaderSize(conn, framesAtOnce*maxFrame), ended: make(chan struct{})}
-	go c.supervise(int64(silence / pingInterval))
+	go c.supervise(interval, int64(silence/interval))
 	return c
 }
 
-func (c *framedConn) supervise(maxSilent int64) {
-	ticker := time.NewTicker(pingInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-c.ended:
-			return
-		}
+func (c *framedConn) supervise(interval time.Duration, maxSilent int64) {
+	for range beat.Every(c.ended, interval) {
 		silent := c.silent.Load()
 		switch {
 		case silent > maxSilent:

@@ -26,7 +26,7 @@ func (c alteredConn) Write(p []byte) (int, error) {
 }
 
 func framed(t *testing.T, conn net.Conn, silence time.Duration) *framedConn {
-	c := newFramedConn(conn, silence)
+	c := newFramedConn(conn, silence, pingInterval)
 	limit := time.AfterFunc(patience, func() { _ = c.Close() })
 	t.Cleanup(func() { limit.Stop(); _ = c.Close() })
 	return c

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/platform"
 	"muster/kvserver/sockets"
 )
 
@@ -121,6 +122,9 @@ type Config struct {
 	// Compressed accepts the offer of Port.OfferCompressed.
 	Compressed bool
 	Logger     *slog.Logger
+
+	// Platform is nil, except in a simulation.
+	Platform *platform.Platform
 }
 
 // Port is a listening peer port.
@@ -271,7 +275,7 @@ func (p *Port) admit(raw net.Conn) {
 		return
 	}
 	if line.framed {
-		framed := newFramedConn(conn, p.config.Silence)
+		framed := newFramedConn(conn, p.config.Silence, p.config.Platform.Interval(pingInterval))
 		if line.standby && line.protocol == RPC {
 			p.keepStandby(framed, line.from)
 			return

@@ -28,6 +28,13 @@ func SourceOf(peerURLs []string) netip.Addr {
 	return netip.Addr{}
 }
 
+func (c Config) dialSocket(ctx context.Context, network, at string) (net.Conn, error) {
+	if c.Platform != nil {
+		return c.Platform.Dial(ctx, network, at)
+	}
+	return dialFrom(ctx, c.Source, network, at)
+}
+
 // dialFrom prefers a source address, which the other member expects. The kernel chooses one if that is
 // not local, as behind NAT, or does not get through.
 func dialFrom(ctx context.Context, source netip.Addr, network, at string) (net.Conn, error) {
@@ -146,9 +153,7 @@ func (p *Port) serves(ctx context.Context, address string, certificate *x509.Cer
 		return false
 	}
 	secure.ServerName, secure.NextProtos = name, []string{string(Join)}
-	conn, err := connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
-		return dialFrom(ctx, p.config.Source, network, at)
-	})
+	conn, err := connect(ctx, address, p.config.dialSocket)
 	if err != nil {
 		return false
 	}

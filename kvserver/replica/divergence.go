@@ -232,7 +232,7 @@ const (
 
 // run compares the histories regularly, because connections between members last long.
 func (c *historyCheck) run(ctx context.Context) {
-	for tick(ctx, greetInterval) {
+	for tick(ctx, c.config.Platform.Interval(greetInterval)) {
 		c.greetAll(ctx, greetInterval)
 	}
 }

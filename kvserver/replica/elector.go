@@ -106,7 +106,7 @@ func (e *elector) run(ctx context.Context) {
 			e.startElection(ctx)
 		}
 		longer += check / 5
-		pause = min(check+longer, noQuorumInterval, e.config.ElectionTimeout/2)
+		pause = min(check+longer, e.config.Platform.Interval(noQuorumInterval), e.config.ElectionTimeout/2)
 	}
 }
 

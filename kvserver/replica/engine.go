@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/internal/raftlog"
@@ -176,8 +177,6 @@ func newRaft(config *raft.Config, machineAdapter raft.FSM, log raftlog.Checked, 
 // entry of the leader's term is applied. The batch is appended again if it fails,
 // for example during a failed leadership transfer.
 func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.Observation) {
-	ticker := time.NewTicker(e.config.ElectionTimeout / 4)
-	defer ticker.Stop()
 	var appended time.Time
 	appendMark := func() {
 		appended = time.Now()
@@ -196,7 +195,7 @@ func (e *engine) followLeadership(instance *raft.Raft, observations <-chan raft.
 		}
 		select {
 		case <-observations:
-		case <-ticker.C: // an observation may be dropped
+		case <-time.After(beat.Until(e.config.ElectionTimeout / 5)): // an observation may be dropped
 			if leader == e.Member() && time.Since(appended) > e.config.ElectionTimeout && !e.marked(instance.CurrentTerm()) {
 				appendMark()
 			}

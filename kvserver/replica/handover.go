@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/replica/internal/raftconfig"
 )
 
@@ -43,10 +44,11 @@ func (h *handover) patienceLeft() time.Duration {
 func (h *handover) waitsForDisk() bool { return h.patienceLeft() <= 0 || h.stalled() }
 
 func (h *handover) untilNextCheck() time.Duration {
+	usual := beat.Until(h.config.ElectionTimeout / 5)
 	if left := h.patienceLeft(); left > 0 {
-		return min(left, h.survey.interval())
+		return min(left, usual)
 	}
-	return h.survey.interval()
+	return usual
 }
 
 func (h *handover) transfer(ctx context.Context, v verdict) {

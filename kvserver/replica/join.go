@@ -135,7 +135,7 @@ func askMembers(ctx context.Context, config *Config, peerURLs []string) (*peerpb
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the peer port has done TLS
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return transport.DialInTurn(ctx, peerURLs, func(ctx context.Context, address string) (net.Conn, error) {
-				return peerport.KnockFrom(ctx, peerport.SourceOf(config.Self.PeerURLs), config.ClientTLS, address)
+				return peerport.Config{Source: peerport.SourceOf(config.Self.PeerURLs), ClientTLS: config.ClientTLS, Platform: config.Platform}.Knock(ctx, address)
 			})
 		}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxPeerMessage)),

@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 )
 
@@ -60,7 +61,7 @@ func (s *space) alarmed() (members []uint64) {
 // a quorum have room. It works until ctx ends.
 func (r *Replica) DisarmNoSpace(ctx context.Context, maxInUse int64) {
 	var passed map[uint64]int // checks in a row, by the member of the alarm
-	for tick(ctx, r.config.ElectionTimeout) {
+	for range beat.Every(ctx.Done(), r.config.ElectionTimeout) {
 		attempt, cancel := context.WithTimeout(ctx, 5*r.config.ElectionTimeout)
 		before := passed
 		passed = map[uint64]int{}

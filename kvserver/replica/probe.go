@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica/peerpb"
@@ -17,12 +18,13 @@ const probeInterval = 3 * time.Second
 // prober sends a request to every other member at regular intervals, so that the
 // metrics always have the round-trip times.
 type prober struct {
-	self    uint64
-	members func() []machine.Member
-	removed func() []uint64
-	peers   *peers
-	metrics *metrics.Peers
-	longest *atomic.Int64 // round trip of the last probes
+	self     uint64
+	members  func() []machine.Member
+	removed  func() []uint64
+	peers    *peers
+	metrics  *metrics.Peers
+	longest  *atomic.Int64 // round trip of the last probes
+	interval time.Duration
 }
 
 // run probes until ctx ends.
@@ -56,7 +58,7 @@ func (p *prober) run(ctx context.Context) {
 			p.metrics.Forget(p.self, member)
 		}
 		answered = present
-		if !tick(ctx, probeInterval) {
+		if !tick(ctx, beat.Until(p.interval)) {
 			return
 		}
 	}

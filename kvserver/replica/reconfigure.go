@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/replica/peerpb"
@@ -246,8 +247,8 @@ func (c *reconfigurer) propose(ctx context.Context, change Change, server raft.S
 
 // promoteVoters promotes members that were added as voters, once they have caught
 // up, while this member is the leader.
-func (c *reconfigurer) promoteVoters(ctx context.Context) {
-	for tick(ctx, upkeepInterval) {
+func (c *reconfigurer) promoteVoters(ctx context.Context, interval time.Duration) {
+	for range beat.Every(ctx.Done(), interval) {
 		if _, leading := c.leading(); !leading {
 			continue
 		}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/lineage"
+	"muster/kvserver/internal/platform"
 	"muster/kvserver/machine"
 	"muster/kvserver/membership"
 	"muster/kvserver/metrics"
@@ -127,6 +128,9 @@ type Config struct {
 	// Metrics is what is counted; nil counts for nobody.
 	Metrics *metrics.Replica
 	Logger  *slog.Logger
+
+	// Platform is nil, except in a simulation.
+	Platform *platform.Platform
 }
 
 // Restore is the initial state of a new cluster. It must be the same on every

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/disk"
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/replica/peerpb"
 )
 
@@ -60,7 +61,7 @@ func (s *space) look() bool {
 
 // watch works until ctx ends.
 func (s *space) watch(ctx context.Context) {
-	for tick(ctx, spaceInterval) {
+	for range beat.Every(ctx.Done(), s.config.Platform.Interval(spaceInterval)) {
 		if s.look() {
 			s.warn(ctx)
 			continue

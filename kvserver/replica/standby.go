@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/replica/internal/transport"
 )
 
@@ -23,7 +24,7 @@ func (s standby) run(ctx context.Context) {
 	var offers sync.WaitGroup
 	defer offers.Wait()
 	var offered sync.Map // by member
-	for ; ctx.Err() == nil; s.leadership.changeOr(ctx, standbyInterval) {
+	for ; ctx.Err() == nil; s.leadership.changeOr(ctx, beat.Until(s.config.Platform.Interval(standbyInterval))) {
 		if s.leadership.current() != s.Member() {
 			continue
 		}

@@ -31,6 +31,9 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 	if config.Metrics == nil {
 		config.Metrics = metrics.NewReplica(nil)
 	}
+	if p := config.Platform; p != nil {
+		config.disk, config.files = p.Files, p.WrapLog(raftlog.OSFiles())
+	}
 	if config.disk == nil {
 		config.disk = vfs.Default
 	}
@@ -149,7 +152,7 @@ func (r *Replica) open() error {
 	if r.port, err = peerport.Listen(r.config.PeerListen, peerport.Config{
 		Cluster: uint64(r.identity.Cluster), Member: r.Member(), Compressed: r.config.CompressLog,
 		ServerTLS: r.config.ServerTLS, ClientTLS: r.config.ClientTLS, CheckAddress: r.config.CheckAddress, Secured: r.config.Secured,
-		Owners: r.guard.owners, Source: peerport.SourceOf(r.config.Self.PeerURLs),
+		Owners: r.guard.owners, Source: peerport.SourceOf(r.config.Self.PeerURLs), Platform: r.config.Platform,
 		Replaces: r.guard.replaces, OnReplaced: r.guard.retire, Acquaintance: r.history, Silence: peerSilence * max(time.Second, r.config.ElectionTimeout),
 		Authorize: r.guard.authorize, Removed: r.guard.isRemoved, OnRemoved: r.guard.leave, Admit: r.check.admit, OnEnd: r.detector.ConnectionsClosed, Traffic: r.config.Metrics.Peers.Traffic, Sockets: r.config.Sockets, Logger: r.logger,
 	}); err != nil {
@@ -274,12 +277,13 @@ func (r *Replica) wire() {
 func (r *Replica) launch() {
 	prober := &prober{
 		self: r.Member(), members: r.machine.Members, peers: r.peers, metrics: &r.config.Metrics.Peers,
-		removed: r.machine.Membership().Removed, longest: &r.proposer.pacer.roundTrip,
+		removed: r.machine.Membership().Removed, longest: &r.proposer.pacer.roundTrip, interval: r.config.Platform.Interval(probeInterval),
 	}
 	upkeep := &upkeep{r.engine}
 	announcer := &announcer{r}
+	promote := func(ctx context.Context) { r.members.promoteVoters(ctx, r.config.Platform.Interval(upkeepInterval)) }
 	for _, task := range []func(context.Context){
-		r.proposer.run, r.reader.run, r.commitReceiver.run, r.members.promoteVoters, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
+		r.proposer.run, r.reader.run, r.commitReceiver.run, promote, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
 		upkeep.keepSnapshots, upkeep.removeHistory, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
 		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run, (&handover{Replica: r}).run,
 	} {

@@ -26,8 +26,15 @@ type survey struct {
 func (s *survey) interval() time.Duration { return s.config.ElectionTimeout / 4 }
 
 func (s *survey) run(ctx context.Context) {
+	idleRounds := 0
 	for s.starvation.Sleep(ctx, s.interval()) {
 		s.commits.Reach(s.committed(), time.Now())
+		if idleRounds++; !s.isIdle() {
+			idleRounds = 0
+		}
+		if idleRounds > idleEvery && idleRounds%idleEvery != 0 {
+			continue
+		}
 		speeds := s.askAll(ctx)
 		s.latest.Store(&speeds)
 		s.allowForSyncs(speeds.quorumSync(atWorst(&s.log.Writes, time.Now())))
@@ -36,6 +43,21 @@ func (s *survey) run(ctx context.Context) {
 			s.applied.Reach(peer.GetApplied(), time.Now())
 		}
 	}
+}
+
+// idleEvery is in which of its rounds an idle member asks. A write or a delay of its own ends that at once.
+const idleEvery = 8
+
+// isIdle reports whether nothing was written since all voters last answered, and no member is in trouble.
+func (s *survey) isIdle() bool {
+	applied, _ := s.machine.Applied()
+	for _, peer := range s.speeds().peers {
+		if !peer.tells() || peer.GetSuspect() || peer.GetApplied() != applied {
+			return false
+		}
+	}
+	troubled := s.leadership.current() == 0 || s.verdict().score > 0 || s.bottleneck(atWorst).delay >= slowStep
+	return !troubled && s.currentRaft().LastIndex() == applied
 }
 
 func (s *survey) bottleneck(estimate func(*timing.Operations, time.Time) time.Duration) bottleneck {

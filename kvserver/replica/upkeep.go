@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/mvcc"
 )
 
@@ -34,14 +35,14 @@ type upkeep struct{ *engine }
 // interval is upkeepInterval at an election timeout of one second, and longer if the
 // election timeout is longer.
 func (u *upkeep) interval() time.Duration {
-	return min(max(upkeepInterval, u.config.ElectionTimeout/10), 10*upkeepInterval)
+	return min(max(upkeepInterval, u.config.ElectionTimeout/10), u.config.Platform.Interval(10*upkeepInterval))
 }
 
 // keepSnapshots takes a snapshot whenever the log has grown enough since the
 // last one.
 func (u *upkeep) keepSnapshots(ctx context.Context) {
 	var bytesAt uint64
-	for tick(ctx, u.interval()) {
+	for range beat.Every(ctx.Done(), u.interval()) {
 		recorded := u.snapshots.Index()
 		last := u.currentRaft().LastIndex()
 		entries := last - min(last, recorded)
@@ -89,7 +90,7 @@ func trailing(most, entries, grown uint64) uint64 {
 
 // removeHistory deletes compacted revisions. It pauses half of the time.
 func (u *upkeep) removeHistory(ctx context.Context) {
-	for tick(ctx, u.interval()) {
+	for range beat.Every(ctx.Done(), u.interval()) {
 		pause := halfTime(ctx)
 		for done := false; !done && ctx.Err() == nil; pause() {
 			var err error
@@ -129,7 +130,7 @@ func halfTime(ctx context.Context) (pause func()) {
 func (u *upkeep) watchDisk(ctx context.Context) {
 	var reported, stalledBefore bool
 	var longestBefore time.Duration
-	for tick(ctx, u.interval()) {
+	for next := u.interval(); tick(ctx, next); {
 		stalled, now := u.stalled(), time.Now()
 		longest := u.diskPending(now)
 		if stalled && stalledBefore && !reported {
@@ -140,6 +141,9 @@ func (u *upkeep) watchDisk(ctx context.Context) {
 			return
 		}
 		reported, stalledBefore, longestBefore = stalled && stalledBefore, stalled, longest
+		if next = beat.Until(u.interval()); stalled { // after a pause the next beat can be very near
+			next = u.interval()
+		}
 	}
 }
 

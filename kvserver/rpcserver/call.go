@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http2"
+
+	"muster/kvserver/internal/beat"
 )
 
 // tick is how often the server looks for requests that take too long.
@@ -130,22 +132,16 @@ var _ Limited = (*stream)(nil)
 
 // expire checks the time limits of all requests every tick, until the server stops.
 func (s *Server) expire() {
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
-	for ticks := 1; ; ticks++ {
-		select {
-		case now := <-ticker.C:
-			if ticks%trimTicks == 0 {
-				s.workers.trim()
-			}
-			s.mu.Lock()
-			for c := range s.conns {
-				c.expire(now)
-			}
-			s.mu.Unlock()
-		case <-s.base.Done():
-			return
+	ticks := 0
+	for now := range beat.Every(s.base.Done(), s.config.Platform.Interval(tick)) {
+		if ticks++; ticks%trimTicks == 0 {
+			s.workers.trim()
 		}
+		s.mu.Lock()
+		for c := range s.conns {
+			c.expire(now)
+		}
+		s.mu.Unlock()
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"muster/kvserver/internal/platform"
 )
 
 // Config describes a server. Methods and Others are required.
@@ -37,6 +39,8 @@ type Config struct {
 	PingInterval, PingTimeout time.Duration
 	// Sent and Received count the bytes of messages; nil counts nothing.
 	Sent, Received func(bytes int)
+	// Platform is nil, except in a simulation.
+	Platform *platform.Platform
 }
 
 // Method handles one unary method. Decode reads the request into a message.

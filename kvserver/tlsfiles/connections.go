@@ -8,6 +8,9 @@ import (
 	"sync"
 	"time"
 	"weak"
+
+	"muster/kvserver/internal/beat"
+	"muster/kvserver/internal/platform"
 )
 
 // reviewEvery is how long a connection may outlive its CA.
@@ -15,6 +18,9 @@ const reviewEvery = 500 * time.Millisecond
 
 // Connections closes open connections whose CA has left the bundle. The zero value is ready.
 type Connections struct {
+	// Platform is nil, except in a simulation.
+	Platform *platform.Platform
+
 	mu      sync.Mutex
 	holders map[holderID]*holder
 }
@@ -59,15 +65,8 @@ func (c *Connections) Tracker(port *Credentials) func(*tls.Conn) {
 
 // Run reviews the connections until the context ends.
 func (c *Connections) Run(ctx context.Context) {
-	tick := time.NewTicker(reviewEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			c.review()
-		}
+	for range beat.Every(ctx.Done(), c.Platform.Interval(reviewEvery)) {
+		c.review()
 	}
 }
 

@@ -3,6 +3,8 @@ package comparison
 import (
 	"context"
 	"time"
+
+	"muster/kvserver/internal/beat"
 )
 
 // copyCheck is how soon a new copy is compared. The pause doubles up to the Interval while that fails.
@@ -10,7 +12,7 @@ const copyCheck = time.Second
 
 // ConfirmCopies makes each received copy of the store a witness as soon as that is safe, until ctx ends.
 func (c *Checker) ConfirmCopies(ctx context.Context) {
-	for pause := copyCheck; wait(ctx, min(pause, c.config.Interval)); {
+	for pause := copyCheck; wait(ctx, beat.Until(min(pause, c.config.Interval))); {
 		if c.confirmCopy(ctx) {
 			pause = copyCheck
 		} else {

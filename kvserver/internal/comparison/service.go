@@ -33,7 +33,7 @@ func (s *Service) Answer(c *Checker) { s.checker.Store(c) }
 
 var errStarting = status.Error(codes.Unavailable, "the member is starting")
 
-// lagPoll is how often a member that lags looks whether it has reached a revision.
+// lagPoll is when a member that lags first looks again whether it has reached a revision. The pause doubles.
 const lagPoll = 20 * time.Millisecond
 
 // Hash implements comparisonpb.ComparisonServer.
@@ -45,12 +45,13 @@ func (s *Service) Hash(ctx context.Context, r *comparisonpb.HashRequest) (*compa
 	if damage := c.Damage(); damage != nil {
 		return nil, status.Error(codes.DataLoss, hint.Line(damage))
 	}
-	for deadline := time.Now().Add(c.config.Patience); ; {
+	deadline := time.Now().Add(c.config.Patience)
+	for pause := lagPoll; ; pause = min(2*pause, time.Until(deadline)) {
 		hash, copied, err := c.hash(ctx, r.GetRevision())
 		switch {
 		case err == nil:
 			return &comparisonpb.HashResponse{Hashed: copied == 0, HashedCopy: copied != 0, Hash: hash.Hash, CompactRevision: hash.Compacted}, nil
-		case errors.Is(err, mvcc.ErrFutureRev) && time.Now().Before(deadline) && wait(ctx, lagPoll):
+		case errors.Is(err, mvcc.ErrFutureRev) && time.Now().Before(deadline) && wait(ctx, pause):
 		case errors.Is(err, mvcc.ErrFutureRev), errors.Is(err, mvcc.ErrCompacted):
 			return &comparisonpb.HashResponse{}, nil
 		default:

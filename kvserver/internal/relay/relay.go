@@ -17,7 +17,9 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/platform"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica"
 )
@@ -125,16 +127,9 @@ func raise(value *atomic.Int64, to int64) {
 }
 
 // Run keeps the route up to date until ctx ends.
-func (r *Relay) Run(ctx context.Context) {
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			r.take(r.choose())
-		case <-ctx.Done():
-			return
-		}
+func (r *Relay) Run(ctx context.Context, on *platform.Platform) {
+	for range beat.Every(ctx.Done(), on.Interval(checkInterval)) {
+		r.take(r.choose())
 	}
 }
 

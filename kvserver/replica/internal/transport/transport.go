@@ -363,10 +363,11 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		}
 		return awaitEntries(answered.Request(), t.Durable)
 	}
-	return holdPipeline(pipeline, admit, release, func(args *raft.AppendEntriesRequest) {
+	held := holdPipeline(pipeline, admit, release, func(args *raft.AppendEntriesRequest) {
 		t.Metrics.Appends.Sent.Add(1)
 		t.noteCommitSent(id, args)
-	}), nil
+	})
+	return &quietPipeline{AppendPipeline: held, repeat: t.Election}, nil
 }
 
 const (
