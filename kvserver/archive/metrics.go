@@ -2,6 +2,7 @@ package archive
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -31,7 +32,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		}),
 		verified: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: report.BackupVerified,
-			Help: "When the continuous backup was last restored and compared with this member.",
+			Help: "When the continuous backup was last restored and compared with a member.",
 		}),
 		objectLost: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: report.BackupObjectLost,
@@ -61,6 +62,12 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	})
 	registry.MustRegister(m.complete, m.verified, damaged, m.missing, m.failures, m.objectLost, m.snapshotFailed, m.pruneFailed)
 	return m
+}
+
+func (m *Metrics) noteVerified(at time.Time) {
+	if !at.IsZero() {
+		m.verified.Set(float64(at.Unix()))
+	}
 }
 
 // resign resets what only a leader knows.

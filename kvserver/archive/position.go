@@ -56,6 +56,7 @@ func (u *uploader) find(ctx context.Context, term uint64) error {
 		}
 		next.term, u.next = term, next
 	}
+	u.Metrics.noteVerified(verifiedAt(names, u.next.series, u.Clock.Now())) // the member that verifies may be down or restarted
 	u.next.untilList, u.next.justListed = lists.pause(len(names)), true
 	return nil
 }

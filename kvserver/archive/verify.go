@@ -66,7 +66,7 @@ func (v *verifier) run(ctx context.Context) {
 			retry = v.Every
 			wait = max(v.Every, min(time.Duration(routinePace.pause(len(names)))*v.Every, v.Clock.Until(at.Add(verifyEvery))))
 			v.Metrics.failedVerification.Store(false)
-			v.Metrics.verified.Set(float64(at.Unix()))
+			v.Metrics.noteVerified(at)
 		}
 	}
 }
@@ -96,9 +96,7 @@ func (v *verifier) verifyIfDue(ctx context.Context, names []string, all []*serie
 	if now.Sub(last) < verifyEvery {
 		return last, nil
 	}
-	if !last.IsZero() {
-		v.Metrics.verified.Set(float64(last.Unix()))
-	}
+	v.Metrics.noteVerified(last)
 	var equal bool
 	chain := newest.leadingTo(time.Time{})
 	if slices.ContainsFunc(chain, object.encrypted) {
