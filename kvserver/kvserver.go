@@ -185,7 +185,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	s.watches = watch.Start(store, watch.Options{Source: s.relayWhenSlow(ctx, responses)})
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
-		Replica: s.replica, Store: store, Leases: s.keeper, Watches: s.watches,
+		Replica: s.replica, Store: store, Chunks: store, Leases: s.keeper, Watches: s.watches,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.relay.Load(), Members: slowMembers{s, responses},
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),

@@ -6,8 +6,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
+	"muster/kvserver/mvcc"
 	"muster/kvserver/rpcserver"
 )
 
@@ -16,6 +18,8 @@ type kvService struct {
 	*api
 	// inProcess is set for the calls of locks and elections, which pass no interceptor.
 	inProcess bool
+	// chunks is set only for the streams of rpcserver, which take encoded messages.
+	chunks chunkEncoder
 }
 
 var _ pb.KVServer = (*kvService)(nil)
@@ -136,6 +140,7 @@ func (s *kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.C
 
 // removeCompacted removes, on this member, what compactions have made unreadable.
 func removeCompacted(ctx context.Context, space machine.Space) error {
+	ctx = mvcc.WithPauses(ctx, beat.HalfTime(ctx))
 	for done := false; !done; {
 		err := ctx.Err()
 		if err == nil {

@@ -13,6 +13,8 @@ import (
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
+	"muster/kvserver/mvcc"
+	"muster/kvserver/rpcserver"
 )
 
 // chunkBytes is about how many bytes of keys and values one message of a stream
@@ -48,9 +50,7 @@ func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 	err = s.permittedRead(ctx, func(rights auth.Rights) error {
 		return rights.Read(r.GetKey(), r.GetRangeEnd())
 	}, func() error {
-		return s.streamRange(ctx, r, func(response *pb.RangeResponse) error {
-			return stream.Send(&pb.RangeStreamResponse{RangeResponse: response})
-		})
+		return s.streamRange(ctx, r, stream)
 	})
 	if err != nil {
 		return wireError(err)
@@ -76,25 +76,26 @@ func checkRangeStream(r *pb.RangeRequest) error {
 
 // streamRange sends the range at one revision. Only the last message has the
 // header, the count of all keys, and whether the limit left any out.
-func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, send func(*pb.RangeResponse) error) error {
+func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream grpc.ServerStream) error {
 	if r.GetCountOnly() {
 		counted, err := s.store.Range(ctx, r)
 		if err != nil {
 			return err
 		}
-		return send(&pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()})
+		return sendChunk(stream, nil, &pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()})
 	}
 	rest := proto.CloneOf(r)
 	header := &pb.ResponseHeader{}
 	count, last := int64(0), false
 	for !last {
-		chunk, err := s.store.Chunk(ctx, rest, chunkBytes)
+		chunk, encoded, err := s.readChunk(ctx, rest)
 		if err != nil {
 			return err
 		}
+		got := int64(len(chunk.KeyValues) + chunk.Encoded)
 		// A target without an order sorts, too. etcd accepts that and sorts each message, so that keys
 		// are left out or come twice. Its answer is certain to be right only for a single key.
-		if r.GetSortTarget() != pb.RangeRequest_KEY && (len(chunk.KeyValues) > 1 || chunk.Next != nil) {
+		if r.GetSortTarget() != pb.RangeRequest_KEY && (got > 1 || chunk.Next != nil) {
 			return errStreamSorted
 		}
 		if header.GetRevision() == 0 {
@@ -103,7 +104,6 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, send fu
 				rest.Revision = chunk.Revision
 			}
 		}
-		got := int64(len(chunk.KeyValues))
 		count += got
 		response := &pb.RangeResponse{Kvs: chunk.KeyValues}
 		last = chunk.Next == nil || r.GetLimit() > 0 && got == rest.GetLimit()
@@ -118,9 +118,37 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, send fu
 			}
 			response.Count += left.GetCount()
 		}
-		if err := send(response); err != nil {
+		if err := sendChunk(stream, encoded, response); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+type chunkEncoder interface {
+	EncodedChunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, keys mvcc.Fields) (mvcc.Chunk, error)
+}
+
+// rangeResponseField is the number of RangeStreamResponse.range_response (rpc.proto).
+const rangeResponseField = 1
+
+// readChunk also returns the encoded keys, if the stream takes them.
+func (s *kvService) readChunk(ctx context.Context, r *pb.RangeRequest) (mvcc.Chunk, *rpcserver.Encoded, error) {
+	if s.chunks == nil {
+		chunk, err := s.store.Chunk(ctx, r, chunkBytes)
+		return chunk, nil, err
+	}
+	encoded := rpcserver.NewEncodedField(rangeResponseField)
+	chunk, err := s.chunks.EncodedChunk(ctx, r, chunkBytes, encoded)
+	return chunk, encoded, err
+}
+
+func sendChunk(stream grpc.ServerStream, encoded *rpcserver.Encoded, rest *pb.RangeResponse) error {
+	if encoded == nil {
+		return stream.SendMsg(&pb.RangeStreamResponse{RangeResponse: rest})
+	}
+	if err := encoded.Merge(rest); err != nil {
+		return err
+	}
+	return stream.SendMsg(encoded)
 }

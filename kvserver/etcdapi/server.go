@@ -145,6 +145,8 @@ type Config struct {
 	SlowPeriods *slowperiod.Recorder
 	// Redirector passes requests to another member while this one is slow.
 	Redirector *relay.Relay
+	// Chunks replaces Store.Chunk where the keys can be sent as they are stored.
+	Chunks chunkEncoder
 	// Members serves the requests that other members pass on. No client may reach that server.
 	Members interface{ Serve(*grpc.Server) }
 }
@@ -212,6 +214,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	frequent.Methods.Add(&pb.Lease_ServiceDesc, leases, unary, "LeaseGrant")
 	rpcserver.Handle(frequent.Methods, pb.KV_Range_FullMethodName, unary, kv.encodedRange)
 	streams = append(c.Metrics.Streams(), streams...)
+	frequent.Streams.Add(&pb.KV_ServiceDesc, &kvService{api: a, chunks: c.Chunks}, streams, "RangeStream")
 	frequent.Streams.Add(&pb.Watch_ServiceDesc, watches, streams, "Watch")
 	frequent.Streams.Add(&pb.Lease_ServiceDesc, leases, streams, "LeaseKeepAlive")
 	return server, frequent

@@ -12,10 +12,15 @@ import (
 // mvcc.Store.Chunk. The request must have passed CheckRange. Errors are those
 // of Range.
 func (m *Machine) Chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (mvcc.Chunk, error) {
+	return m.EncodedChunk(ctx, r, maxBytes, nil)
+}
+
+// EncodedChunk is Chunk for a response that is only sent; see mvcc.Store.EncodedChunk.
+func (m *Machine) EncodedChunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, keys mvcc.Fields) (mvcc.Chunk, error) {
 	g, err := m.stores.acquire()
 	if err != nil {
 		return mvcc.Chunk{}, err
 	}
 	defer g.release()
-	return g.store.Chunk(ctx, r, maxBytes)
+	return g.store.EncodedChunk(ctx, r, maxBytes, keys)
 }

@@ -81,6 +81,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 			CacheBytes:    opts.CacheBytes,
 			MemTableBytes: opts.MemTableBytes,
 			StepBytes:     opts.StepBytes,
+			Stalls:        &opts.Operations.Stalls,
 		},
 	}
 	m.running, m.interrupt = context.WithCancel(context.Background())

@@ -127,6 +127,9 @@ func NewReplica(registry prometheus.Registerer) *Replica {
 	f.count("etcd_mvcc_delete_total", "Number of deleted keys.", operations.Deletes.Load)
 	f.count("etcd_mvcc_range_total", "Number of range requests served by this member.", operations.Ranges.Load)
 	f.count("etcd_mvcc_txn_total", "Number of transactions, including read-only ones.", operations.Txns.Load)
+	f.count("muster_store_write_stalls_total", "Number of times that writes waited for the store to flush or merge its files.", operations.Stalls.Count.Load)
+	f.NewCounterFunc(prometheus.CounterOpts{Name: "muster_store_write_stall_seconds_total", Help: "Duration of the write stalls that have ended."},
+		func() float64 { return time.Duration(operations.Stalls.Nanoseconds.Load()).Seconds() })
 	return &Replica{
 		Operations:        operations,
 		FsyncSeconds:      f.histogram("etcd_disk_wal_fsync_duration_seconds", "Duration of writing and syncing entries to the raft log.", short()),

@@ -15,6 +15,8 @@ type Chunk struct {
 	Revision int64
 	// KeyValues are in key order.
 	KeyValues []*mvccpb.KeyValue
+	// Encoded is the number of keys that EncodedChunk has put into the fields instead.
+	Encoded int
 	// Next is the first key that the range has beyond the chunk; nil when there
 	// is none.
 	Next []byte
@@ -24,9 +26,17 @@ type Chunk struct {
 // but no more once they have maxBytes together. Unlike Range it counts nothing,
 // and neither sorts nor filters. Errors are those of Range.
 func (s *Store) Chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (Chunk, error) {
+	return s.EncodedChunk(ctx, r, maxBytes, nil)
+}
+
+// EncodedChunk is to Chunk what EncodedRange is to Range. fields may be nil.
+func (s *Store) EncodedChunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, fields Fields) (Chunk, error) {
 	for {
+		if fields != nil {
+			fields.Reset()
+		}
 		head := s.Head()
-		chunk, err := s.view(s.reads, head).chunk(ctx, r, maxBytes)
+		chunk, err := s.view(s.reads, head).chunk(ctx, r, maxBytes, fields)
 		if s.Head().Compacted == head.Compacted {
 			return chunk, err
 		}
@@ -34,7 +44,7 @@ func (s *Store) Chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (Ch
 	}
 }
 
-func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (Chunk, error) {
+func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, fields Fields) (Chunk, error) {
 	rev, err := v.resolve(r.Revision)
 	if err != nil {
 		return Chunk{}, err
@@ -49,7 +59,7 @@ func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (Chun
 		if err != nil {
 			return false, err
 		}
-		if int64(len(chunk.KeyValues)) >= limit || size >= maxBytes {
+		if int64(len(chunk.KeyValues)+chunk.Encoded) >= limit || size >= maxBytes {
 			chunk.Next = bytes.Clone(record.Key)
 			return false, nil
 		}
@@ -57,7 +67,12 @@ func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int) (Chun
 			record.Value, record.Lease = nil, 0 // as in Range
 		}
 		size += len(record.Key) + len(record.Value)
-		chunk.KeyValues = append(chunk.KeyValues, record.KeyValue())
+		if fields == nil || r.KeysOnly {
+			chunk.KeyValues = append(chunk.KeyValues, record.KeyValue())
+		} else {
+			fields.Add(fieldKvs, raw)
+			chunk.Encoded++
+		}
 		return true, nil
 	})
 	if err != nil {

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"cmp"
+	"log/slog"
 	"runtime"
 	"time"
 
@@ -53,6 +54,12 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 		Logger:             log,
 		EventListener:      newPebbleListener(log, files),
 	}
+	stalls := &stallWatch{total: cmp.Or(opts.Stalls, &Stalls{}), log: log.log}
+	if opts.Loading { // a load always writes as fast as the disk allows
+		stalls.log = slog.New(slog.DiscardHandler)
+	}
+	o.EventListener.WriteStallBegin = func(info pebble.WriteStallBeginInfo) { stalls.begin(info.Reason) }
+	o.EventListener.WriteStallEnd = stalls.end
 	// Keys that are written again and again are in every new table. More tables are merged at once than by
 	// default, and neither because of their deletions (see Reclaim) nor because they are read: that would
 	// merge the whole store after every flush. A read looks into each table that is not merged yet.

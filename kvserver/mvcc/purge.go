@@ -40,7 +40,7 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 		state.next = Revision{Main: max(state.done, 0)}
 	}
 
-	changes, next, err := readChanges(s.db, state, max(limit, 1))
+	changes, next, err := readChanges(s.db, state, max(limit, 1), pausesOf(ctx))
 	if err != nil {
 		return false, fmt.Errorf("remove versions below revision %d: %w", state.target, err)
 	}

@@ -15,7 +15,7 @@ const purgeCommit = 1000
 
 // readChanges reads the history from where the state is, in the order of the keys, the newest change
 // of a key first. It also returns the state after these changes.
-func readChanges(db *pebble.DB, state purgeState, limit int) (changes []historyRecord, next purgeState, err error) {
+func readChanges(db *pebble.DB, state purgeState, limit int, pause func()) (changes []historyRecord, next purgeState, err error) {
 	history, err := db.NewIter(&pebble.IterOptions{
 		LowerBound: appendHistoryKey(nil, state.next),
 		UpperBound: appendHistoryKey(nil, Revision{Main: state.target + 1}),
@@ -39,6 +39,9 @@ func readChanges(db *pebble.DB, state purgeState, limit int) (changes []historyR
 		if len(changes) == limit {
 			next.done, next.next = state.done, rev
 			break
+		}
+		if len(changes)%ctxCheckInterval == 0 {
+			pause()
 		}
 		keys = append(keys, key...)
 		changes = append(changes, historyRecord{rev, kind, keys[len(keys)-len(key):]})

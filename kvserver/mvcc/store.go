@@ -43,6 +43,8 @@ type Options struct {
 	// Loading is for a store that a Loader fills. Large values are written once and without
 	// compression, which would take most of the time.
 	Loading bool
+	// Stalls, unless nil, is where they are counted.
+	Stalls *Stalls
 	// MustExist refuses to make a new store.
 	MustExist bool
 	// ReadOnly opens an existing store without changing it.

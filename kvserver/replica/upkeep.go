@@ -91,7 +91,7 @@ func trailing(most, entries, grown uint64) uint64 {
 // removeHistory deletes compacted revisions. It pauses half of the time.
 func (u *upkeep) removeHistory(ctx context.Context) {
 	for range beat.Every(ctx.Done(), u.interval()) {
-		pause := halfTime(ctx)
+		pause := beat.HalfTime(ctx)
 		for done := false; !done && ctx.Err() == nil; pause() {
 			var err error
 			done, err = u.machine.Space().ScrubStep(mvcc.WithPauses(ctx, pause), removalBatch)
@@ -104,21 +104,6 @@ func (u *upkeep) removeHistory(ctx context.Context) {
 		}
 		if err := u.machine.Space().ReclaimWhenWorthwhile(ctx); err != nil && ctx.Err() == nil {
 			u.logger.Warn("cannot free the disk space of compacted history yet; retrying", "error", err)
-		}
-	}
-}
-
-// shortestPause is how long work in the background continues without a pause at most, except for
-// single slow operations.
-const shortestPause = 2 * time.Millisecond
-
-// halfTime returns a function that pauses as long as its caller has worked since the last pause.
-func halfTime(ctx context.Context) (pause func()) {
-	since := time.Now()
-	return func() {
-		if worked := time.Since(since); worked >= shortestPause {
-			tick(ctx, worked)
-			since = time.Now()
 		}
 	}
 }

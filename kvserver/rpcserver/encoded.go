@@ -25,10 +25,17 @@ func recyclePart(part []byte) {
 type Encoded struct {
 	first message
 	rest  [][]byte
+	// outer, unless 0, is the only field of the response. Its content is rest.
+	outer protowire.Number
 }
 
 // NewEncoded begins a response.
 func NewEncoded() *Encoded { return &Encoded{first: append(newBuffer(), make([]byte, prefixSize)...)} }
+
+// NewEncodedField begins a response that has one message in a field. Add and Merge fill that message.
+func NewEncodedField(field protowire.Number) *Encoded {
+	return &Encoded{first: make([]byte, prefixSize), outer: field}
+}
 
 // Reset removes all fields.
 func (e *Encoded) Reset() {
@@ -54,9 +61,11 @@ func (e *Encoded) write(data []byte) {
 		if data = data[fits:]; len(data) == 0 {
 			return
 		}
-		e.rest = append(e.rest, parts.Get().(*[partSize]byte)[:0])
+		e.addPart()
 	}
 }
+
+func (e *Encoded) addPart() { e.rest = append(e.rest, parts.Get().(*[partSize]byte)[:0]) }
 
 // Merge adds the fields of a message.
 func (e *Encoded) Merge(m proto.Message) (err error) {
@@ -66,6 +75,9 @@ func (e *Encoded) Merge(m proto.Message) (err error) {
 }
 
 func (e *Encoded) last() *[]byte {
+	if len(e.rest) == 0 && e.outer != 0 {
+		e.addPart()
+	}
 	if len(e.rest) == 0 {
 		return (*[]byte)(&e.first)
 	}
@@ -77,6 +89,15 @@ func (e *Encoded) Size() int { return len(e.first) - prefixSize + sizeOf(e.rest)
 
 // finish returns the message.
 func (e *Encoded) finish() (first message, rest [][]byte) {
+	if e.outer != 0 {
+		size := sizeOf(e.rest)
+		e.first = protowire.AppendVarint(protowire.AppendTag(e.first, e.outer, protowire.BytesType), uint64(size))
+		if len(e.rest) == 1 { // a small message must not hold a whole part while it waits for its client
+			e.first = append(e.first, e.rest[0]...)
+			recyclePart(e.rest[0])
+			e.rest = nil
+		}
+	}
 	binary.BigEndian.PutUint32(e.first[1:], uint32(e.Size()))
 	return e.first, e.rest
 }

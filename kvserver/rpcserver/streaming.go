@@ -103,20 +103,24 @@ func SendTogether(ctx context.Context, send func() error) error {
 }
 
 // SendMsg implements grpc.ServerStream. It waits while the client has not taken enough of the
-// earlier messages. The message can be a *budget.Response with shared fields.
+// earlier messages. The message can be an *Encoded, or a *budget.Response with shared fields.
 func (s *serverStream) SendMsg(m any) error {
 	var data message
 	var shared []byte
 	var hold *budget.Hold
 	var err error
-	if response, ok := m.(*budget.Response); ok {
+	var rest [][]byte
+	switch response := m.(type) {
+	case *budget.Response:
 		shared, hold = response.Shared, response.Hold
 		data, err = encodeBefore(response.Message.(proto.Message), shared)
-	} else {
+	case *Encoded:
+		data, rest = response.finish()
+	default:
 		data, err = encode(m.(proto.Message))
 	}
 	if count := s.conn.server.config.Sent; count != nil && err == nil {
-		count(len(data) + len(shared) - prefixSize)
+		count(len(data) + len(shared) + sizeOf(rest) - prefixSize)
 	}
 	c := s.conn
 	if hold != nil { // etcd's client resumes its watches after this code
@@ -134,9 +138,12 @@ func (s *serverStream) SendMsg(m any) error {
 		return err
 	}
 	s.start()
-	if len(shared) > 0 {
+	switch {
+	case len(shared) > 0:
 		s.sendShared(data, shared, hold)
-	} else {
+	case len(rest) > 0:
+		s.sendParts(data, rest)
+	default:
 		s.send(data)
 	}
 	switch {
@@ -146,6 +153,15 @@ func (s *serverStream) SendMsg(m any) error {
 		c.flush()
 	}
 	return nil
+}
+
+// sendParts is called with the lock held.
+func (s *stream) sendParts(first message, rest [][]byte) {
+	s.rest = append(append(s.rest, first), rest...)
+	if len(s.data) == 0 {
+		s.nextPart()
+	}
+	s.conn.resume(s)
 }
 
 // awaitClient is called with the lock held.

@@ -1,5 +1,5 @@
-// Package beat lets the periodic tasks of a process run at the same moments. Waking an idle
-// process costs more than most of these tasks do.
+// Package beat paces the background work of a member. Periodic tasks run at the same moments, because
+// waking an idle process costs more than most of them do.
 package beat
 
 import (

@@ -22,6 +22,11 @@ func (o options) measureNeighbours(ctx context.Context, c *cluster, client *clie
 		return err
 	}
 	for _, noisy := range all {
+		if noisy.Before != nil {
+			if _, err := c.inTurn(ctx, pass, func() error { return noisy.Before(ctx) }); err != nil {
+				return fmt.Errorf("prepare %s: %w", noisy.Name, err)
+			}
+		}
 		var seen neighbours.Seen
 		cpu, err := c.inTurn(ctx, pass, func() (err error) {
 			seen, err = neighbours.Quiet(ctx, quiet, 3, func() error { return noisy.Run(ctx) })

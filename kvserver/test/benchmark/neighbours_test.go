@@ -38,6 +38,11 @@ func TestQuietClientBesideNoisyOnes(t *testing.T) {
 	must(err)
 	for _, noisy := range all {
 		t.Run(noisy.Name, func(t *testing.T) {
+			if noisy.Before != nil {
+				if err := noisy.Before(ctx); err != nil {
+					t.Fatal(err)
+				}
+			}
 			seen, err := neighbours.Quiet(ctx, quiet, 15, func() error { return noisy.Run(ctx) })
 			if err := errors.Join(append(seen.Errors, err)...); err != nil {
 				t.Error(err)

@@ -26,6 +26,8 @@ const (
 type Noisy struct {
 	Name string
 	Run  func(context.Context) error
+	// Before, unless nil, prepares Run and is not measured.
+	Before func(context.Context) error
 }
 
 type noise struct {
@@ -38,21 +40,26 @@ type noise struct {
 // it in this order.
 func Prepare(ctx context.Context, client *clientv3.Client, keys int) ([]Noisy, error) {
 	n := &noise{Client: client, keys: keys}
-	err := together(keys/keysPerTxn, 8, func(txn int) error {
+	return []Noisy{
+		{Name: "a slow reader", Run: n.readSlowly}, {Name: "a storm of watches", Run: n.watchHistory}, {Name: "a snapshot", Run: n.snapshot},
+		{Name: "a huge deletion", Run: n.deleteAll}, {Name: "a flood of large writes", Run: n.flood}, {Name: "a compaction", Run: n.compact},
+		{Name: "a compaction in the background", Before: n.fillAndDelete, Run: n.compactInBackground},
+	}, n.fill(ctx)
+}
+
+func (n *noise) fill(ctx context.Context) error {
+	err := together(n.keys/keysPerTxn, 8, func(txn int) error {
 		puts := make([]clientv3.Op, keysPerTxn)
 		for i := range puts {
 			puts[i] = clientv3.OpPut(fmt.Sprintf("%s%06d-%02d", noisyPrefix, txn, i), value(256))
 		}
-		_, err := client.Txn(ctx).Then(puts...).Commit()
+		_, err := n.Txn(ctx).Then(puts...).Commit()
 		return err
 	})
 	if err == nil {
 		n.filled, err = n.revision(ctx)
 	}
-	return []Noisy{
-		{"a slow reader", n.readSlowly}, {"a storm of watches", n.watchHistory}, {"a snapshot", n.snapshot},
-		{"a huge deletion", n.deleteAll}, {"a flood of large writes", n.flood}, {"a compaction", n.compact},
-	}, err
+	return err
 }
 
 func together(count, atOnce int, run func(int) error) error {
@@ -139,4 +146,28 @@ func (n *noise) compact(ctx context.Context) error {
 		_, err = n.Compact(ctx, revision, clientv3.WithCompactPhysical())
 	}
 	return err
+}
+
+func (n *noise) fillAndDelete(ctx context.Context) error {
+	if err := n.fill(ctx); err != nil {
+		return err
+	}
+	return n.deleteAll(ctx)
+}
+
+// compactInBackground does not ask for a physical compaction, like kube-apiserver. No answer tells
+// when the work ends, so both servers are observed for 5 s for every 100,000 keys.
+func (n *noise) compactInBackground(ctx context.Context) error {
+	revision, err := n.revision(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := n.Compact(ctx, revision); err != nil {
+		return err
+	}
+	select {
+	case <-time.After(time.Duration(n.keys) * 50 * time.Microsecond):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
 }
