@@ -23,28 +23,32 @@ const KubeadmConfigMap = "kube-system/kubeadm-config"
 // Kubeadm is a wanted state of the configuration. The zero value wants no change.
 type Kubeadm struct {
 	nodes []*engine.Host // may have a control plane
-	edit  edit
+	edits []edit
 }
 
 // KubeadmOf returns the configuration for the cluster of a run. The facts of the hosts must be known.
 func KubeadmOf(r *engine.Run) Kubeadm {
-	if len(r.Cluster.Resources()) > 0 {
-		return Kubeadm{} // the field etcd describes the main cluster
+	known := evidence.ReadLedger(r.Cluster).Value
+	former := known.ClientURLs()
+	arguments := followInArguments(r.Cluster, former...)
+	if len(r.Cluster.Resources()) > 0 { // the field etcd describes the main cluster
+		return Kubeadm{Machines(r), []edit{arguments}}
 	}
 	replacing := r.Only(func(h *engine.Host) bool {
 		return r.Cluster.Topology == inventory.Stacked || h.Facts.Adoption.Installer == string(found.Kubeadm)
 	})
-	known := evidence.ReadLedger(r.Cluster).Value
-	return Kubeadm{slices.Concat(replacing, r.APIServers), useCluster(r.Cluster, len(replacing) > 0, known.ClientURLs()...)}
+	return Kubeadm{slices.Concat(replacing, r.APIServers), []edit{useCluster(r.Cluster, len(replacing) > 0, former...), arguments}}
 }
 
 // AdoptedKubeadm returns the configuration for a cluster that replaces kubeadm's etcd on the nodes.
 func AdoptedKubeadm(c *inventory.Cluster, nodes []*engine.Host) Kubeadm {
-	return Kubeadm{nodes, useCluster(c, true)}
+	return Kubeadm{nodes, []edit{useCluster(c, true)}}
 }
 
 // ReturnedKubeadm returns the configuration from before the adoption.
-func ReturnedKubeadm(nodes []*engine.Host) Kubeadm { return Kubeadm{nodes, useLocal} }
+func ReturnedKubeadm(nodes []*engine.Host) Kubeadm {
+	return Kubeadm{nodes, []edit{editEtcd(useLocal)}}
+}
 
 // Compare returns the change that Update would make: nil if the configuration is right, or if
 // there is no control plane of kubeadm.
@@ -91,7 +95,7 @@ func (c Kubeadm) onNode(ctx context.Context, h *engine.Host, write bool) (*Kubea
 	if err != nil {
 		return nil, err
 	}
-	change, err := cm.apply(c.edit)
+	change, err := cm.apply(c.edits...)
 	if err != nil || change == nil || !write {
 		return change, err
 	}

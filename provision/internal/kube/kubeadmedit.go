@@ -2,6 +2,7 @@ package kube
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,13 +56,41 @@ type KubeadmChange struct {
 	Detail, Problem string
 }
 
-// edit changes the section and the annotations. It returns nil if they are right.
-type edit func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error)
+// and joins two changes, each of which may be nil.
+func (c *KubeadmChange) and(other *KubeadmChange) *KubeadmChange {
+	if c == nil || other == nil {
+		return cmp.Or(c, other)
+	}
+	return &KubeadmChange{Detail: c.Detail + "; " + other.Detail, Problem: c.Problem + ", and " + other.Problem}
+}
+
+// edit changes the fields of a ClusterConfiguration and the annotations. It returns nil if they are right.
+type edit func(fields map[string]yaml.Node, annotations map[string]*string) (*KubeadmChange, error)
+
+var errInvalidConfig = errors.New("it does not contain a valid ClusterConfiguration")
+
+// editEtcd returns an edit of the field etcd.
+func editEtcd(change func(*etcdSection, map[string]*string) (*KubeadmChange, error)) edit {
+	return func(fields map[string]yaml.Node, annotations map[string]*string) (*KubeadmChange, error) {
+		var etcd etcdSection
+		section := fields["etcd"]
+		if section.Decode(&etcd) != nil {
+			return nil, errInvalidConfig
+		}
+		made, err := change(&etcd, annotations)
+		if made == nil || err != nil {
+			return nil, err
+		}
+		err = section.Encode(etcd)
+		fields["etcd"] = section
+		return made, err
+	}
+}
 
 // useCluster makes kubeadm use the cluster as an external etcd. replacesLocal says that the cluster
 // has taken the place of kubeadm's etcd. Otherwise a local etcd is another cluster.
 func useCluster(c *inventory.Cluster, replacesLocal bool, former ...string) edit {
-	return func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error) {
+	return editEtcd(func(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange, error) {
 		if etcd.External != nil {
 			return etcd.External.follow(c, former), nil
 		}
@@ -85,20 +114,30 @@ func useCluster(c *inventory.Cluster, replacesLocal bool, former ...string) edit
 			Detail:  "etcd: local -> external at " + strings.Join(etcd.External.Endpoints, ","),
 			Problem: "has etcd.local, so kubeadm upgrade and kubeadm join start their own etcd in the place of a member",
 		}, nil
-	}
+	})
 }
 
-// follow updates a list that names members, or only former ones. Other lists, such as a load balancer, are the user's.
+// namesCluster reports whether a list names members, or only former ones. Other lists, such as a load balancer, are the user's.
+func namesCluster(list, members, former []string) bool {
+	hasMember := slices.ContainsFunc(list, func(url string) bool { return slices.Contains(members, url) })
+	hasOther := slices.ContainsFunc(list, func(url string) bool { return !slices.Contains(former, url) })
+	return hasMember || len(list) > 0 && !hasOther
+}
+
+func sameURLs(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+// follow updates the endpoints if they are those of the cluster.
 func (e *external) follow(c *inventory.Cluster, former []string) *KubeadmChange {
-	isNew := func(url string) bool { return !slices.Contains(former, url) }
 	have, want := e.Endpoints, memberURLs(c)
 	switch {
 	case c.Topology == inventory.Stacked && len(have) == 1 && strings.HasPrefix(have[0], loopback):
 		want = Endpoints(c)
-	case !slices.ContainsFunc(have, func(url string) bool { return slices.Contains(want, url) }) && (len(have) == 0 || slices.ContainsFunc(have, isNew)):
+	case !namesCluster(have, want, former):
 		return nil
 	}
-	if slices.Equal(slices.Sorted(slices.Values(have)), slices.Sorted(slices.Values(want))) {
+	if sameURLs(have, want) {
 		return nil
 	}
 	if slices.Equal(e.HTTPEndpoints, have) {
@@ -125,27 +164,26 @@ func useLocal(etcd *etcdSection, annotations map[string]*string) (*KubeadmChange
 	return &KubeadmChange{Detail: "etcd: external -> local, as before the adoption"}, nil
 }
 
-// apply makes an edit. The other fields keep their text: kubeadm reads YAML 1.1, in which more
+// apply makes edits. The other fields keep their text: kubeadm reads YAML 1.1, in which more
 // strings need quotes.
-func (cm *configMap) apply(change edit) (*KubeadmChange, error) {
+func (cm *configMap) apply(edits ...edit) (made *KubeadmChange, err error) {
 	var fields map[string]yaml.Node
-	var etcd etcdSection
-	err := yaml.Unmarshal([]byte(cm.Data.ClusterConfiguration), &fields)
-	section := fields["etcd"]
-	if err != nil || len(fields) == 0 || section.Decode(&etcd) != nil {
-		return nil, errors.New("it does not contain a valid ClusterConfiguration")
+	if yaml.Unmarshal([]byte(cm.Data.ClusterConfiguration), &fields) != nil || len(fields) == 0 {
+		return nil, errInvalidConfig
 	}
 	if cm.Metadata.Annotations == nil {
 		cm.Metadata.Annotations = map[string]*string{}
 	}
-	made, err := change(&etcd, cm.Metadata.Annotations)
-	if made == nil || err != nil {
-		return nil, err
+	for _, edit := range edits {
+		change, err := edit(fields, cm.Metadata.Annotations)
+		if err != nil {
+			return nil, err
+		}
+		made = made.and(change)
 	}
-	if err := section.Encode(etcd); err != nil {
-		return nil, err
+	if made == nil {
+		return nil, nil
 	}
-	fields["etcd"] = section
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)

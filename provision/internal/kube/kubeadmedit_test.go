@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -39,6 +40,30 @@ func TestUseCluster(t *testing.T) {
 		}
 		if again, err := cm.apply(useCluster(cluster, c.replacesLocal, "https://former:2379")); again != nil || err != nil {
 			t.Errorf("%s: the second edit: %v, %v", name, again, err)
+		}
+	}
+}
+
+func TestFollowInArguments(t *testing.T) {
+	server := inventory.Server{ClientPort: 2479}
+	cluster := &inventory.Cluster{Hosts: []inventory.Host{{InternalAddress: "a", Server: server}, {InternalAddress: "b", Server: server}}}
+	const overrides, members = "etcd-servers-overrides", "https://a:2479;https://b:2479"
+	for _, c := range []struct{ flag, have, want string }{
+		{overrides, "/events#https://former:2479", "/events#" + members},
+		{overrides, "/pods#https://a:2379,/events#https://a:2479;https://gone:2479", "/pods#https://a:2379,/events#" + members},
+		{overrides, "/events#https://lb:2479", "/events#https://lb:2479"},
+		{overrides, "/events#https://b:2479;https://a:2479", "/events#https://b:2479;https://a:2479"},
+		{"etcd-servers", "https://former:2479", "https://a:2479,https://b:2479"},
+		{"oidc-issuer-url", "https://former:2479", "https://former:2479"},
+	} {
+		for _, form := range []string{"%s: %s", "- name: %s\n      value: %s"} {
+			form = "apiServer:\n  extraArgs:\n    " + form + "\netcd:\n  local: {}\n"
+			var cm configMap
+			cm.Data.ClusterConfiguration = fmt.Sprintf(form, c.flag, c.have)
+			change, err := cm.apply(followInArguments(cluster, "https://former:2479"))
+			if got := cm.Data.ClusterConfiguration; err != nil || (change == nil) != (c.have == c.want) || got != fmt.Sprintf(form, c.flag, c.want) {
+				t.Errorf("%s: %v, %v:\n%s", c.have, change, err, got)
+			}
 		}
 	}
 }
