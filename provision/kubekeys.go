@@ -23,6 +23,16 @@ func SavedKeys(cluster *inventory.Cluster, store *pki.Store) ([]pki.File, error)
 	return saved.Files()
 }
 
+// SavedKeysWarning says why Kubernetes may misread an earlier backup with the files of SavedKeys; "" if it does not.
+func SavedKeysWarning(files []pki.File) string {
+	for _, f := range files {
+		if f.Name == EncryptionFile {
+			return kubekeys.EqualNames(f.Content)
+		}
+	}
+	return ""
+}
+
 // MissingKey is an encryption key or a KMS provider that values of a snapshot need. Its JSON form is stable.
 type MissingKey kubekeys.Need
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"runtime"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -66,9 +67,11 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	case err != nil:
 		result.KeysUnchecked = err.Error()
 		warning = "warning: it is not known whether the encryption keys of the backup are saved: " + err.Error() + "\n"
-	case len(result.MissingKeys) > 0:
+	case slices.ContainsFunc(result.MissingKeys, func(k provision.MissingKey) bool { return k.Shadowed == 0 }):
 		warning = a.advice.Complete("warning: " + lack +
 			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one if the inventory has kubernetes.saveKeys\n")
+	case len(result.MissingKeys) > 0:
+		warning = a.advice.Complete("warning: " + lack + "\n")
 	}
 	equal := "the cluster no longer has this revision, so the keys were not compared"
 	if result.Compared {

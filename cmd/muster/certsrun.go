@@ -382,6 +382,9 @@ func (c certs) export(ctx context.Context, purpose, client, to string, nameless 
 	if err != nil {
 		return err
 	}
+	if warning := provision.SavedKeysWarning(files); warning != "" {
+		fmt.Fprintln(c.err, "warning: "+warning)
+	}
 	if to == standardInput {
 		return certificates.WriteTar(raw(c.out), files)
 	}

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -115,11 +116,12 @@ func (p Plane) missingKeys(ctx context.Context, snapshot string) (sentences []st
 	}
 	fix := "add what is missing to its EncryptionConfiguration, and restart it"
 	if unloaded == nil && len(unsaved) == 0 {
-		fix = "give it the encryption.yaml of muster certs export --for control-plane DIR, and restart it"
+		fix = "give it " + kubekeys.Exported + ", and restart it"
 	}
 	for _, l := range live {
 		needs, failed := kubekeys.Missing(ctx, snapshot, l.Files[kubekeys.Encryption])
 		if err = errors.Join(err, failed); len(needs) > 0 {
+			fix := cmp.Or(kubekeys.Reorder(needs, "its EncryptionConfiguration"), kubekeys.Reorder(unsaved, kubekeys.Exported), fix)
 			sentences = append(sentences, fmt.Sprintf("the backup needs %s, which the kube-apiserver on %s lacks; %s", kubekeys.List(needs), l.Machine, fix))
 		}
 	}

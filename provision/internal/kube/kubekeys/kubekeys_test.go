@@ -272,3 +272,25 @@ func TestOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestEqualNames(t *testing.T) {
+	earlier, current := config("secrets", keyed("aescbc", "key", "1")), config("secrets", keyed("aescbc", "key", "2"))
+	merged, _ := merge(current, [][]byte{earlier})
+	swapped, _ := merge(earlier, [][]byte{current})
+	if EqualNames(merged) == "" || EqualNames(current) != "" || EqualNames(config("secrets", keyed("aesgcm", "key", "1"), keyed("aesgcm", "key", "2"))) != "" {
+		t.Fatal("only different aescbc keys with one name need a warning")
+	}
+	block, _ := aes.NewCipher(secret("1"))
+	wrong, right, positions := namesakesIn(merged)[0], namesakesIn(swapped)[0], map[int]int{}
+	for i := range 2560 {
+		sealed := fmt.Appendf(nil, "%16dk8s\x00 an object\x02\x02", i)
+		cipher.NewCBCEncrypter(block, sealed[:aes.BlockSize]).CryptBlocks(sealed[aes.BlockSize:], sealed[aes.BlockSize:])
+		value := append([]byte(magic+"aescbc:v1:key:"), sealed...)
+		if positions[wrong.shadowed(value)]++; right.shadowed(value) != 0 {
+			t.Fatalf("value %d is misread although its key is the first", i)
+		}
+	}
+	if len(positions) != 2 || positions[2] < 3 || positions[2] > 30 {
+		t.Errorf("about 10 values should need key 2 first: %v", positions)
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"crypto/cipher"
 	"encoding/base64"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +29,9 @@ type Need struct {
 	Values int    `json:"values"`
 	// SameName reports that another key with this name was found.
 	SameName bool `json:"sameName,omitempty"`
+	// Shadowed is the position, from 1, of the key among those with its name, if it is there but
+	// Kubernetes decrypts the values with an earlier one.
+	Shadowed int `json:"shadowed,omitempty"`
 }
 
 func (n Need) String() string {
@@ -39,6 +41,9 @@ func (n Need) String() string {
 	}
 	if n.Values == 1 {
 		values = "1 value"
+	}
+	if n.Shadowed > 0 {
+		return fmt.Sprintf("%s %s in the first place (an earlier key with the same name garbles %s)", what, strconv.QuoteToASCII(n.Name), values)
 	}
 	if n.SameName {
 		values += "; another key has the same name"
@@ -65,22 +70,30 @@ func Missing(ctx context.Context, file string, config []byte) ([]Need, error) {
 	if err != nil {
 		return nil, err
 	}
-	closed := map[string]string{} // the name of what is needed, by key
+	conflicts := namesakesIn(config)
+	closed := map[string]Need{} // by key
 	err = snapshot.Records(ctx, file, func(r snapshot.Record) error {
 		delete(closed, string(r.Key))
 		if name, opened := open(openers, r); !opened {
-			closed[string(r.Key)] = name
+			closed[string(r.Key)] = Need{Name: name, SameName: len(openers[name]) > 0}
+		}
+		for _, keys := range conflicts {
+			if position := keys.shadowed(r.Value); position > 0 {
+				closed[string(r.Key)] = Need{Name: keys.name, SameName: true, Shadowed: position}
+			}
 		}
 		return nil
 	})
-	counts := map[string]int{}
-	for _, name := range closed {
-		counts[name]++
+	counts := map[Need]int{}
+	for _, need := range closed {
+		counts[need]++
 	}
 	var needs []Need
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		needs = append(needs, Need{name, counts[name], len(openers[name]) > 0})
+	for need, count := range counts {
+		need.Values = count
+		needs = append(needs, need)
 	}
+	slices.SortFunc(needs, func(a, b Need) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.Shadowed-b.Shadowed) })
 	return needs, err
 }
 
@@ -171,7 +184,14 @@ func Unsaved(ctx context.Context, store *pki.Store, c *inventory.Cluster, file s
 	return Missing(ctx, file, config)
 }
 
+// Exported names the configuration with all saved keys in a message.
+const Exported = "the encryption.yaml of muster certs export --for control-plane DIR"
+
 // UnsavedText describes the result of Unsaved.
 func UnsavedText(c *inventory.Cluster, needs []Need) string {
-	return fmt.Sprintf("the backup needs %s, which %s lacks", List(needs), c.PKI.Dir)
+	text := fmt.Sprintf("the backup needs %s, which %s lacks", List(needs), c.PKI.Dir)
+	if fix := Reorder(needs, Exported); fix != "" {
+		text += "; " + fix
+	}
+	return text
 }
