@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -109,9 +110,11 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 
 	stdout, stderr := output{live: c.Stdout}, output{live: c.Stderr}
 	session.Stdin, session.Stdout, session.Stderr = c.Stdin, &stdout, &stderr
-	line, first := h.elevate(c)
-	if first != nil {
-		session.Stdin = io.MultiReader(first, cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
+	line, dialog := h.elevate(c)
+	if dialog != nil {
+		defer dialog.end()
+		session.Stderr = io.MultiWriter(&stderr, dialog)
+		session.Stdin = io.MultiReader(dialog.opening(), cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- session.Run(line) }()
@@ -162,10 +165,7 @@ func (h *Host) Start(c Command) (*Process, error) {
 		var stdout io.Reader
 		if stdout, err = session.StdoutPipe(); err == nil {
 			p.Stdout = &outputReader{r: bufio.NewReader(stdout)}
-			line, first := h.elevate(c)
-			if err = session.Start(line); err == nil && first != nil {
-				_, err = io.Copy(p.Stdin, first)
-			}
+			err = p.start(h.elevate(c))
 		}
 	}
 	if err != nil {
@@ -173,6 +173,25 @@ func (h *Host) Start(c Command) (*Process, error) {
 		return nil, h.commandError(ctx, c, err, "", "")
 	}
 	return p, nil
+}
+
+func (p *Process) start(line string, dialog *sudoDialog) error {
+	if dialog == nil {
+		return p.session.Start(line)
+	}
+	stderr, err := p.session.StderrPipe()
+	if err != nil {
+		return err
+	}
+	go func() {
+		defer dialog.end()
+		_, _ = io.Copy(dialog, stderr)
+	}()
+	if err := p.session.Start(line); err != nil {
+		return err
+	}
+	_, err = io.Copy(p.Stdin, dialog.opening())
+	return err
 }
 
 // Close ends the command by closing its standard input, and waits for its end.
@@ -257,20 +276,8 @@ type Privilege struct {
 // Privilege returns who logged in and how that user becomes root.
 func (h *Host) Privilege() Privilege { return h.privilege }
 
-const privilegeScript = `id -un
-if [ "$(id -u)" = 0 ]; then
-	echo root
-elif command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; then
-	echo sudo
-elif command -v doas >/dev/null 2>&1 && doas -n true 2>/dev/null; then
-	echo doas
-elif command -v sudo >/dev/null 2>&1; then
-	sudo -n true 2>&1 | tail -n 1
-elif command -v doas >/dev/null 2>&1; then
-	doas -n true 2>&1 | tail -n 1
-else
-	echo "neither sudo nor doas is installed"
-fi`
+//go:embed privilege.sh
+var privilegeScript string
 
 // examine finds out how to become root, and how to relay connections.
 func (h *Host) examine(ctx context.Context) error {
@@ -280,6 +287,9 @@ func (h *Host) examine(ctx context.Context) error {
 	}
 	relay, rest, _ := strings.Cut(result.Stdout, "\n")
 	h.relay, h.privilege = relay, parsePrivilege(rest)
+	if h.privilege.Problem == "sudo-rs" {
+		return h.examineSudoRS(ctx)
+	}
 	return nil
 }
 

@@ -1,10 +1,11 @@
 package remote
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -27,14 +28,7 @@ type sudoVerdict struct {
 }
 
 // becomeWithPassword always reads the password, whatever sudo remembers.
-var becomeWithPassword = []string{"sudo", "-k", "-S", "-p", "''"}
-
-// passwordEnd follows the password on the input of a script, which reads up to this line first. So the password
-// reaches no file if sudo has stopped asking for it.
-const (
-	passwordEnd  = "muster: input begins here"
-	skipPassword = "while read -r muster_line && [ \"$muster_line\" != '" + passwordEnd + "' ]; do :; done; unset muster_line\n"
-)
+var becomeWithPassword = []string{"sudo", "-k", "-S", "-p", passwordPrompt}
 
 func needsPassword(p Privilege) bool {
 	return strings.HasPrefix(p.Problem, "sudo") && (strings.Contains(p.Problem, "password is required") || strings.Contains(p.Problem, "authentication is required"))
@@ -51,8 +45,7 @@ func (s *Sudo) try(ctx context.Context, h *Host, login string) error {
 	verdict.Lock()
 	defer verdict.Unlock()
 	if verdict.refusal == "" {
-		// The end of the input keeps sudo from a second attempt.
-		_, err := h.Run(ctx, Command{Label: "try the password of sudo", Script: strings.Join(becomeWithPassword, " ") + " true", AsLogin: true, Stdin: strings.NewReader(string(s.password) + "\n")})
+		err := h.trySudo(ctx, s.password)
 		var refused *CommandError
 		if err == nil {
 			h.privilege.Become, h.privilege.Problem, h.password = becomeWithPassword, "", s.password
@@ -60,17 +53,59 @@ func (s *Sudo) try(ctx context.Context, h *Host, login string) error {
 		} else if !errors.As(err, &refused) || refused.Err != nil {
 			return err
 		}
-		verdict.refusal = "sudo has refused the password: " + strings.Join(strings.Fields(refused.Output()), " ")
+		withoutPrompts := strings.NewReplacer("[sudo: "+passwordPrompt+"] Password:", "", passwordPrompt, "")
+		verdict.refusal = "sudo has refused the password: " + strings.Join(strings.Fields(withoutPrompts.Replace(refused.Stderr)), " ")
 	}
 	h.privilege.Problem = verdict.refusal
 	return nil
 }
 
-// elevate returns the command line, and what goes before the input of the command; nil for nothing.
-func (h *Host) elevate(c Command) (line string, first io.Reader) {
+// examineSudoRS finds out whether sudo needs a password, without a failed attempt.
+func (h *Host) examineSudoRS(ctx context.Context) error {
+	var refused *CommandError
+	switch err := h.trySudo(ctx, nil); {
+	case err == nil:
+		h.privilege.Become, h.privilege.Problem = []string{"sudo", "-n"}, ""
+	case !errors.As(err, &refused) || refused.Err != nil:
+		return err
+	case strings.Contains(refused.Stderr, passwordPrompt):
+		h.privilege.Problem = "sudo: a password is required"
+	default:
+		h.privilege.Problem = cmp.Or(lastLines(refused.Stderr, 1), "cannot become root")
+	}
+	return nil
+}
+
+// trySudo gives sudo the password once, unless it is nil. If sudo asks again it is killed: PAM would count the end of
+// the input as another failure.
+func (h *Host) trySudo(ctx context.Context, password []byte) error {
+	dialog := newSudoDialog(password, h.Limit(sudoLimit))
+	defer dialog.end()
+	kill := &pieceReader{next: func() ([]byte, error) {
+		if dialog.wait() == sudoAsksAgain {
+			first, _, _ := strings.Cut(dialog.said(), "\n")
+			if pid, err := strconv.Atoi(first); err == nil {
+				_, _ = h.Run(ctx, Command{Label: "end sudo", Script: "kill -KILL " + strconv.Itoa(pid), AsLogin: true}) // the end of the input is left
+			}
+		}
+		return nil, io.EOF
+	}}
+	_, err := h.Run(ctx, Command{
+		Label: "try the password of sudo", Script: `sh -c 'echo $$ >&2; exec "$@"' muster "$@" true || exit 1`, Args: becomeWithPassword,
+		AsLogin: true, Stdin: io.MultiReader(dialog.answer(), kill), Stderr: dialog,
+	})
+	var refused *CommandError
+	if errors.As(err, &refused) {
+		_, refused.Stderr, _ = strings.Cut(dialog.said(), "\n")
+	}
+	return err
+}
+
+// elevate returns the command line, and a dialog if sudo needs the password for it.
+func (h *Host) elevate(c Command) (line string, dialog *sudoDialog) {
 	if h.password == nil || c.AsLogin {
 		return c.line(h.privilege.Become), nil
 	}
 	c.Functions = skipPassword + c.Functions
-	return c.line(h.privilege.Become), bytes.NewReader([]byte(string(h.password) + "\n" + passwordEnd + "\n"))
+	return c.line(h.privilege.Become), newSudoDialog(h.password, h.Limit(sudoLimit))
 }

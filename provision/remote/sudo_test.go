@@ -8,14 +8,22 @@ import (
 	"testing"
 )
 
-// sudoWithPassword notes each attempt. With the file "free" it stops asking.
+// sudoWithPassword notes each attempt. Like sudo-rs, it reads ahead and takes the end of the input for an attempt.
+// With the file "free" it stops asking.
 const sudoWithPassword = `#!/bin/sh
 here=${0%/*}
 echo "$*" >>"$here/arguments"
-[ "$1" != -n ] || { echo 'sudo: a password is required' >&2; exit 1; }
+case $1 in
+--version) echo "$NAME 0.2.5"; exit ;;
+-n) [ "$NAME" = sudo ] || echo unasked >>"$here/attempts"; echo 'sudo: a password is required' >&2; exit 1 ;;
+esac
+prompt=$4
 shift 4
 [ ! -e "$here/free" ] || exec "$@"
-while IFS= read -r given; do
+for attempt in 1 2 3; do
+	printf %s "$prompt" >&2
+	IFS= read -r given
+	dd bs=8192 count=1 iflag=nonblock if=/dev/stdin >/dev/null 2>&1
 	[ "$given" != 'top secret' ] || exec "$@"
 	echo wrong >>"$here/attempts"
 done
@@ -24,10 +32,16 @@ exit 1
 `
 
 func TestSudoPassword(t *testing.T) {
+	for _, name := range []string{"sudo", "sudo-rs"} {
+		t.Run(name, func(t *testing.T) { testSudoPassword(t, name) })
+	}
+}
+
+func testSudoPassword(t *testing.T, name string) {
 	w := newWorkstation(t)
 	s, target := pinned(t, w)
 	s.program("id", "#!/bin/sh\n[ \"$1\" = -u ] && echo 1000 || echo alice\n")
-	s.program("sudo", sudoWithPassword)
+	s.program("sudo", strings.ReplaceAll(sudoWithPassword, "$NAME", name))
 	read := func(name string) string {
 		text, _ := os.ReadFile(filepath.Join(s.path, name))
 		return string(text)
