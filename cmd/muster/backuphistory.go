@@ -108,6 +108,9 @@ func printChanges(w io.Writer, span archive.KeyChanges) {
 		fmt.Fprintf(table, "  %s\t%s\trevision %d%s\n", c.Time.Add(time.Millisecond-1).Local().Format(timeFormat+".000Z07:00"), c.Kind, c.Revision, size)
 	}
 	_ = table.Flush()
+	if span.Stopped != "" {
+		fmt.Fprintf(w, "warning: the list stops at %s, because %s\n", roundedUp(span.To), span.Stopped)
+	}
 }
 
 // restoreArgs returns the arguments of muster that restore a selection from a state of the backup.

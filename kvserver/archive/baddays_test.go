@@ -81,8 +81,14 @@ func TestRestoreNamesTheNewestReadableState(t *testing.T) {
 			identities = append(identities, s.key)
 		}
 		changes, err := archive.Point{}.Changes(s.Context(), store, []byte("k1"), filepath.Join(s.TempDir(), "work"), identities)
-		if err != nil || len(changes) != 1 || !changes[0].To.Equal(last) {
+		if err != nil || len(changes) != 1 || !changes[0].To.Equal(last) || !strings.Contains(changes[0].Stopped, "/log-") {
 			s.Errorf("the changes of a key: %+v, %v", changes, err)
+		}
+		if s.key != nil && f == leavesHalf { // only the key tells it from the last object of a killed leader
+			return
+		}
+		if spans, err := archive.History(s.Context(), store); err != nil || len(spans) != 1 || !spans[0].To.Equal(last) {
+			s.Errorf("the list has %+v, %v; want the end %v", spans, err, last)
 		}
 	})
 }
@@ -100,6 +106,21 @@ func TestRestorePassesOverAnUnreadableSnapshot(t *testing.T) {
 			s.Errorf("without a snapshot: %v", err)
 		}
 	})
+}
+
+func TestHalfASnapshotReplacesNothing(t *testing.T) {
+	s := newSimulation(t)
+	s.newRecipient()
+	s.run(1, 0)
+	first, want := s.truth.Now(), maps.Clone(s.model)
+	for range 6 {
+		s.run(1, day)
+		s.run(1, 0)
+		if all := s.store.find("/snapshot-"); len(all) > 2 { // the leader would repair the newest one
+			s.store.change(all[len(all)-2].Key, func(content []byte) []byte { return content[:len(content)/2] })
+		}
+	}
+	s.mustRestore(first, want)
 }
 
 func TestPartOfASnapshotIsDeleted(t *testing.T) {

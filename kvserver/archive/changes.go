@@ -48,6 +48,8 @@ type KeyChanges struct {
 	From    time.Time `json:"from"`
 	To      time.Time `json:"to"`
 	Changes []Change  `json:"changes"`
+	// Stopped says why the changes after To are unknown, if the history went on.
+	Stopped string `json:"stopped,omitempty"`
 
 	related                *regexp.Regexp
 	valueBytes, firstValue int
@@ -101,7 +103,7 @@ func (r *reading) changes(ctx context.Context, key []byte, related *regexp.Regex
 				return nil, cmp.Or(err, errOtherObjects)
 			}
 		}
-		found := KeyChanges{History: s.History, From: objects[0].time, To: s.To, related: related}
+		found := KeyChanges{History: s.History, From: objects[0].time, To: s.To, Stopped: s.whyBroken(), related: related}
 		err := withSnapshot(ctx, r.store, objects[0], dir, r.identities, func(m *machine.Machine) error {
 			return found.replay(ctx, r.store, objects, r.identities, m, key)
 		})
@@ -111,6 +113,18 @@ func (r *reading) changes(ctx context.Context, key []byte, related *regexp.Regex
 		all = append(all, found)
 	}
 	return all, nil
+}
+
+func (s Span) whyBroken() string {
+	if !s.Broken {
+		return ""
+	}
+	for _, o := range s.series.objects {
+		if o.unreadable && o.last > s.Index {
+			return "the object " + o.name + " cannot be read"
+		}
+	}
+	return "the next changes are missing from the backup"
 }
 
 // replay applies the logs to a machine that has the snapshot, which is the first object.
@@ -140,8 +154,12 @@ func (k *KeyChanges) replay(ctx context.Context, store Store, objects []object, 
 	if err != nil {
 		return err
 	}
+	early := readAhead(ctx, store, namesOf(objects[1:]))
+	defer early.close()
+	meter := replayMeter(ctx, objects[1:])
 	for _, o := range objects[1:] {
-		logs, err := readEntries(ctx, store, o, identities, index)
+		meter.Add(o.size)
+		logs, err := readEntries(ctx, early, o, identities, index)
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}

@@ -110,12 +110,15 @@ type checksums struct {
 // readChecksums returns the checksums of a chain in a series.
 func readChecksums(ctx context.Context, store Store, names []string, s *series, chain []object) (*checksums, error) {
 	c := &checksums{byName: map[string]checksum{}}
-	for _, name := range names {
-		if len(chain) == 0 || !strings.HasPrefix(name, s.name+pagePrefix) || name < pageName(s.name, chain[0].last) {
-			continue
-		}
+	var pages []string
+	if len(chain) > 0 {
+		pages = pagesFrom(names, chain[0])
+	}
+	early := readAhead(ctx, store, pages)
+	defer early.close()
+	for _, name := range pages {
 		var p page
-		if err := readJSON(ctx, store, name, &p); errors.Is(err, objectstore.ErrUnavailable) {
+		if err := readJSON(ctx, early, name, &p); errors.Is(err, objectstore.ErrUnavailable) {
 			return nil, err
 		} else if err == nil && p.Format == pageFormat {
 			c.add(p.Checksums...)
@@ -126,6 +129,17 @@ func readChecksums(ctx context.Context, store Store, names []string, s *series, 
 		c.add(s.head.Checksums...)
 	}
 	return c, nil
+}
+
+// pagesFrom returns the pages that can have the checksum of an object, or of later ones.
+func pagesFrom(names []string, o object) (pages []string) {
+	prefix, first := o.cluster+pagePrefix, pageName(o.cluster, o.last)
+	for _, name := range names {
+		if strings.HasPrefix(name, prefix) && name >= first {
+			pages = append(pages, name)
+		}
+	}
+	return pages
 }
 
 func (c *checksums) add(sums ...checksum) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"muster/kvserver/report"
@@ -46,27 +47,34 @@ type Span struct {
 // cluster was restored or created again, if objects are missing, or if the store was unreachable
 // for so long that the log did not reach back.
 func History(ctx context.Context, store Store) ([]Span, error) {
-	all, err := allSeries(ctx, store)
+	l, all, err := listSeries(ctx, store)
+	var checks sync.WaitGroup
+	for _, s := range all {
+		checks.Go(func() { l.trimEnds(ctx, s) })
+	}
+	checks.Wait()
 	return spansOf(all), err
 }
 
 func allSeries(ctx context.Context, store Store) ([]*series, error) {
-	_, all, err := survey(ctx, store)
+	_, all, err := listSeries(ctx, store)
+	return all, err
+}
+
+func listSeries(ctx context.Context, store Store) (listing, []*series, error) {
+	l, err := newListing(ctx, store)
 	if err != nil {
-		return nil, err
+		return l, nil, err
 	}
+	all, err := readSeries(ctx, store, l.names)
 	if slices.ContainsFunc(all, func(s *series) bool { return s.head != nil && s.head.Index > s.tip().last }) {
-		// The leader may have written since the list was made.
-		names, err := list(ctx, store)
-		if err != nil {
-			return nil, err
-		}
-		objects := parseObjects(names)
-		for _, s := range all {
-			s.objects = slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return o.cluster != s.name })
-		}
+		l, err = newListing(ctx, store) // the leader may have written since the list was made
 	}
-	return all, nil
+	if err != nil {
+		return l, nil, err
+	}
+	l.fill(all)
+	return l, all, nil
 }
 
 // spansOf returns the spans of all series, and relates them to each other.

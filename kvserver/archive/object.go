@@ -21,6 +21,9 @@ type object struct {
 	first, last, term uint64
 	snapshot          bool
 	time              time.Time
+	// size is that in the store. sized is false if the list has not told it.
+	size  int64
+	sized bool
 	// unreadable is set when its content has turned out to be damaged or missing.
 	unreadable bool
 }

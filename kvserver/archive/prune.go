@@ -7,13 +7,11 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"muster/kvserver/internal/objectstore"
 )
 
 // pruneAndReport only warns of a failure: many keys are not allowed to delete.
-func (u *uploader) pruneAndReport(ctx context.Context, series string) {
-	switch err := u.inBackground(ctx, "the deletion of old objects", func(ctx context.Context) error { return u.prune(ctx, series) }); {
+func (u *uploader) pruneAndReport(ctx context.Context, series, newest string) {
+	switch err := u.inBackground(ctx, "the deletion of old objects", func(ctx context.Context) error { return u.prune(ctx, series, newest) }); {
 	case ctx.Err() != nil:
 	case err != nil:
 		u.Metrics.pruneFailed.Set(1)
@@ -24,28 +22,31 @@ func (u *uploader) pruneAndReport(ctx context.Context, series string) {
 	}
 }
 
-// prune deletes the objects that only states older than Keep need.
-func (u *uploader) prune(ctx context.Context, own string) error {
-	found, err := entries(ctx, u.store, "", "")
+// prune deletes the objects that only states older than Keep need. newest is the snapshot that
+// was just written, whose checksum is not in the store yet.
+func (u *uploader) prune(ctx context.Context, own, newest string) error {
+	l, err := newListing(ctx, u.store)
 	if err != nil {
 		return err
 	}
-	names, stored, empty := objectstore.Names(found), map[string]time.Time{}, map[string]bool{}
-	for _, e := range found {
-		stored[e.Name], empty[e.Name] = e.Modified, e.Size == 0 && !e.Modified.IsZero()
-	}
-	all, err := readSeries(ctx, u.store, names)
+	all, err := readSeries(ctx, u.store, l.names)
 	at := slices.IndexFunc(all, func(s *series) bool { return s.name == own })
 	if at < 0 {
 		return err
 	}
-	// What a failed upload has left cannot replace older objects.
-	filled := slices.DeleteFunc(slices.Clone(all[at].objects), func(o object) bool { return empty[o.name] })
-	base, ok := horizon(filled, stored, u.Clock.Now(), u.Keep)
+	l.fill(all)
+	var whole []object
+	stored := map[string]time.Time{}
+	for _, o := range all[at].objects {
+		if o.name == newest || o.snapshot && l.isProven(ctx, all[at], o) {
+			whole, stored[o.name] = append(whole, o), l.entries[o.name].Modified
+		}
+	}
+	base, ok := horizon(whole, stored, u.Clock.Now(), u.Keep)
 	if !ok {
 		return nil
 	}
-	for _, name := range expired(names, all, base) {
+	for _, name := range expired(l.names, all, base) {
 		if err := cmp.Or(ctx.Err(), u.store.Delete(ctx, name)); err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/progress"
 )
 
 // unreadableError is returned for an object that is missing, or whose content is damaged. A failed
@@ -57,14 +59,11 @@ func (r *reading) exclude(err error) bool {
 
 // sift reads objects until it has excluded one.
 func (r *reading) sift(ctx context.Context, objects []object) (excluded bool, err error) {
+	objects = slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return r.sound[o.name] })
+	store := readAhead(ctx, r.store, namesOf(objects))
+	defer store.close()
 	for _, o := range objects {
-		switch {
-		case r.sound[o.name]:
-		case o.snapshot:
-			err = read(ctx, r.store, o, r.identities, func(content io.Reader) error { return copySnapshot(io.Discard, content) })
-		default:
-			_, err = readEntries(ctx, r.store, o, r.identities, o.first-1)
-		}
+		err := readThrough(ctx, store, o, r.identities)
 		if r.exclude(err) {
 			return true, nil
 		}
@@ -74,6 +73,14 @@ func (r *reading) sift(ctx context.Context, objects []object) (excluded bool, er
 		r.sound[o.name] = true
 	}
 	return false, nil
+}
+
+func readThrough(ctx context.Context, store Store, o object, identities []age.Identity) error {
+	if o.snapshot {
+		return read(ctx, store, o, identities, func(content io.Reader) error { return copySnapshot(io.Discard, content) })
+	}
+	_, err := readEntries(ctx, store, o, identities, o.first-1)
+	return err
 }
 
 // resolve is Point.resolve for the objects that are not excluded. It keeps to the history that it has
@@ -117,7 +124,7 @@ func read(ctx context.Context, store Store, o object, identities []age.Identity,
 		if err != nil {
 			return fmt.Errorf("read %s: %w", o.name, err)
 		}
-		content := &download{Reader: body}
+		content := &download{ctx: ctx, body: io.TeeReader(body, progress.Begin(ctx, "reading the backup", o.size))}
 		plain, err := unpack(o, content, identities)
 		if err == nil {
 			err = errors.Join(do(plain), plain.Close())
@@ -140,12 +147,14 @@ func read(ctx context.Context, store Store, o object, identities []age.Identity,
 
 // download keeps the error of the store, which a decoder would report as damaged content.
 type download struct {
-	io.Reader
+	ctx    context.Context
+	body   io.Reader
 	broken error
 }
 
 func (d *download) Read(p []byte) (int, error) {
-	n, err := d.Reader.Read(p)
+	n, err := d.body.Read(p)
+	err = cmp.Or(err, d.ctx.Err())
 	if err != nil && !errors.Is(err, io.EOF) {
 		d.broken = err
 	}

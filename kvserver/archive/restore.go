@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/internal/progress"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica"
 )
@@ -96,11 +97,13 @@ func (r *reading) restore(ctx context.Context, dir string, use func(*machine.Mac
 // replay applies the entries of a span that are behind a state, up to a time.
 func (r *reading) replay(ctx context.Context, s Span, at time.Time, state *State, m *machine.Machine) error {
 	anchor := s.anchor(at)
-	for _, o := range s.leadingTo(at)[1:] {
-		if o.last <= state.Index {
-			continue
-		}
-		logs, err := readEntries(ctx, r.store, o, r.identities, state.Index)
+	objects := slices.DeleteFunc(s.leadingTo(at)[1:], func(o object) bool { return o.last <= state.Index })
+	store := readAhead(ctx, r.store, namesOf(objects))
+	defer store.close()
+	meter := replayMeter(ctx, slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return !at.IsZero() && o.last > anchor.last }))
+	for _, o := range objects {
+		meter.Add(o.size)
+		logs, err := readEntries(ctx, store, o, r.identities, state.Index)
 		partly := !at.IsZero() && o.last > anchor.last
 		if err != nil && partly && (at.Equal(anchor.time) && errors.As(err, new(unreadableError)) || s.beginsAfter(ctx, r.store, o, at)) {
 			return nil
@@ -118,6 +121,14 @@ func (r *reading) replay(ctx context.Context, s Span, at time.Time, state *State
 		}
 	}
 	return nil
+}
+
+func replayMeter(ctx context.Context, logs []object) *progress.Meter {
+	var total int64
+	for _, o := range logs {
+		total += o.size
+	}
+	return progress.Begin(ctx, "replaying the changes", total)
 }
 
 // withSnapshot calls use with a state machine that has a snapshot. It creates and deletes dir.

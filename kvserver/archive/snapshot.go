@@ -95,6 +95,9 @@ func (u *uploader) awaitSnapshot(ctx context.Context) error {
 	u.next.extend(sum)
 	series := u.next.series
 	u.pruning.stop()
-	u.pruning.start(ctx, func(ctx context.Context) (struct{}, error) { u.pruneAndReport(ctx, series); return struct{}{}, nil })
+	u.pruning.start(ctx, func(ctx context.Context) (struct{}, error) {
+		u.pruneAndReport(ctx, series, sum.Name)
+		return struct{}{}, nil
+	})
 	return nil
 }

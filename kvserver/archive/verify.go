@@ -130,11 +130,12 @@ func (v *verifier) compareChecksums(ctx context.Context, names []string, s *seri
 	if _, known := sums.byName[chain[0].name]; !known {
 		return false, nil
 	}
-	for _, o := range chain {
-		if sum, known := sums.byName[o.name]; known { // the head follows the newest log
-			if err := sum.compare(ctx, v.store); err != nil {
-				return false, err
-			}
+	known := slices.DeleteFunc(namesOf(chain), func(name string) bool { return sums.byName[name].Name == "" }) // the head follows the newest log
+	store := readAhead(ctx, v.store, known)
+	defer store.close()
+	for _, name := range known {
+		if err := sums.byName[name].compare(ctx, store); err != nil {
+			return false, err
 		}
 	}
 	return true, nil

@@ -44,6 +44,8 @@ type KeyChanges struct {
 	From    time.Time `json:"from"`
 	To      time.Time `json:"to"`
 	Changes []Change  `json:"changes"`
+	// Stopped says why the changes after To are unknown, if the history went on.
+	Stopped string `json:"stopped,omitempty"`
 }
 
 // Changes returns the changes of a key in a history, or in all if that is empty. With a time, it
@@ -55,7 +57,7 @@ func (r Reader) Changes(ctx context.Context, key, history string, since time.Tim
 // ChangesBeside is Changes that also sets Change.Related for the other keys that match a regular
 // expression, unless that is empty.
 func (r Reader) ChangesBeside(ctx context.Context, key, related, history string, since time.Time) (all []KeyChanges, err error) {
-	dir, remove, err := scratch.Dir("", "muster-changes-")
+	dir, remove, err := scratch.Dir(scratch.OnDisk(), "muster-changes-")
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,8 @@ const (
 	awsEndpoint = "https://s3.amazonaws.com"
 	// tries of one request have growing pauses between them. Callers repeat whole operations.
 	tries = 4
+	// Connections to a bucket stay open for requests that run at the same time.
+	Connections = 32
 )
 
 // Environment is what a bucket uses of its machine. Only tests need another one than the zero value.
@@ -77,6 +79,7 @@ func (c BucketConfig) transport() (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
+	transport.MaxIdleConnsPerHost = Connections
 	if c.Proxy != "" {
 		proxy, err := url.Parse(c.Proxy)
 		if err != nil {

@@ -49,3 +49,9 @@ func (m *Meter) Add(bytes int64) {
 		m.logger.Info(m.activity, "done-bytes", m.done, "total-bytes", m.total)
 	}
 }
+
+// Write is Add for the length of p.
+func (m *Meter) Write(p []byte) (int, error) {
+	m.Add(int64(len(p)))
+	return len(p), nil
+}

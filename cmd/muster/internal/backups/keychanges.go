@@ -79,6 +79,10 @@ func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Mome
 		return nil, err
 	}
 	if !slices.ContainsFunc(h.Spans, func(span archive.KeyChanges) bool { return len(span.Changes) > 0 }) {
+		if last := h.Spans[len(h.Spans)-1]; last.Stopped != "" {
+			return nil, hint.Add(fmt.Errorf("the backup has no key %s until %s, where it stops because %s", keyname.Printable(key), last.To.Local().Format(ZonedFormat), last.Stopped),
+				"muster status shows whether the leader repairs the backup")
+		}
 		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(ZonedFormat)),
 			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME, not a prefix; muster backup diff --keys FROM TO lists keys")
 	}
