@@ -23,12 +23,34 @@ import (
 // restoreCacheBytes is enough to write a store once.
 const restoreCacheBytes = 8 << 20
 
+// source is a snapshot, or a store that was prepared from one.
+type source interface {
+	Digest() string
+	Restore(ctx context.Context, dir string, options machine.Options) error
+	Close() error
+}
+
+func openSource(ctx context.Context, path string) (source, error) {
+	if isPrepared(path) {
+		return openPrepared(path)
+	}
+	return etcdsnap.OpenUnverified(ctx, path)
+}
+
+func digestOf(path string) (string, error) {
+	if isPrepared(path) {
+		prepared, err := openPrepared(path)
+		return prepared.digest, err
+	}
+	return etcdsnap.Digest(path)
+}
+
 // origin is the snapshot that the cluster of this member was or will be restored
 // from.
 type origin struct {
 	digest   string
 	replaces []uint64
-	file     *etcdsnap.File // nil when the member has its data already
+	file     source // nil when the member has its data already
 	// before has what the directories of a new member contained before the start.
 	before []listing
 }
@@ -66,11 +88,11 @@ func (c *Config) origin(ctx context.Context) (*origin, error) {
 		if known == nil {
 			o.before = []listing{list(c.DataDir), list(c.WALDir)}
 		}
-		if o.file, err = etcdsnap.OpenUnverified(progress.WithLogger(ctx, c.Logger), c.RestoreSnapshot); err == nil {
+		if o.file, err = openSource(progress.WithLogger(ctx, c.Logger), c.RestoreSnapshot); err == nil {
 			o.digest = c.restored(o.file.Digest())
 		}
 	default:
-		o.digest, err = etcdsnap.Digest(c.RestoreSnapshot)
+		o.digest, err = digestOf(c.RestoreSnapshot)
 		o.digest = c.restored(o.digest)
 		if errors.Is(err, fs.ErrNotExist) && known.Snapshot != "" {
 			o.digest, err = known.Snapshot, nil
@@ -96,10 +118,13 @@ const (
 	stagedReplaces = "restore/replaces"
 )
 
-// takeStaged uses a staged snapshot, if there is one, as if it was passed by the
+// takeStaged uses a staged snapshot or prepared store, if there is one, as if it was passed by the
 // flags.
 func (c *Config) takeStaged() (staged bool, err error) {
 	path := filepath.Join(c.DataDir, StagedSnapshot)
+	if isPrepared(filepath.Dir(path)) {
+		path = filepath.Dir(path)
+	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

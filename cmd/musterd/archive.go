@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"time"
 
@@ -41,6 +43,7 @@ small object. changes writes the changes of a key to FILE as JSON, with their va
   --addressing STYLE  path or virtual (default auto)
   --proxy URL         proxy for the store
   --identity FILE     age identity file that decrypts the backup
+  --keep-free BYTES   give up when the disk of FILE has less free space
 `
 
 func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
@@ -63,6 +66,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.StringVar(&place.Addressing, "addressing", "", "")
 	flags.StringVar(&place.Proxy, "proxy", "", "")
 	flags.StringVar(&identity, "identity", "", "")
+	keepFree := flags.Uint64("keep-free", 0, "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, archiveHelp)
@@ -90,6 +94,11 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	if err != nil {
 		return usageError{err}
 	}
+	if file := flags.Arg(2); file != "" && *keepFree > 0 {
+		var stop func()
+		ctx, stop = whileFree(ctx, filepath.Dir(file), *keepFree)
+		defer stop()
+	}
 	var result any
 	switch flags.Arg(0) {
 	case "list":
@@ -105,7 +114,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
 	}
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	return json.NewEncoder(stdout).Encode(result)
 }

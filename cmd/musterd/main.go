@@ -63,10 +63,13 @@ func exitCode(err error) int {
 
 func run(ctx context.Context, args, environment []string, stdout, stderr io.Writer) (err error) {
 	if len(args) > 0 && args[0] == salvageCommand {
-		return runSalvage(ctx, args[1:], stdout, stderr)
+		return runSalvage(withProgress(ctx, environment, stderr), args[1:], stdout, stderr)
 	}
 	if len(args) > 0 && args[0] == archiveCommand {
-		return runArchive(ctx, args[1:], stdout)
+		return runArchive(withProgress(ctx, environment, stderr), args[1:], stdout)
+	}
+	if len(args) > 0 && args[0] == prepareCommand {
+		return runPrepare(withProgress(ctx, environment, stderr), args[1:], os.Stdin, stdout)
 	}
 	if len(args) > 0 && args[0] == report.CheckStartFlag {
 		return checkStart(args[1:], environment, stdout)

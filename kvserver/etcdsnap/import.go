@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/bbolt"
@@ -28,28 +29,46 @@ import (
 // state everywhere. Errors are ErrChecksum, ErrForeign, mvcc.ErrDamaged, the context's and
 // failures of the disk; dir is of no use then.
 func (f *File) Restore(ctx context.Context, dir string, opts machine.Options) error {
+	return f.RestoreWith(ctx, dir, opts, Changes{})
+}
+
+// Changes say how a restored state differs from its snapshot.
+type Changes struct {
+	// Revision, unless 0, is where the state begins. All earlier revisions are compacted.
+	Revision int64
+	// Disarm leaves out the alarms.
+	Disarm bool
+	// Admit, unless empty, is a user who gets the role root if authentication is enabled.
+	Admit string
+	// Sequel, unless nil, is called when the keys are loaded. It returns what WriteSequel has written
+	// of a later snapshot. The state is then that of the later snapshot.
+	Sequel func() (*File, error)
+}
+
+// RestoreWith is Restore with changes.
+func (f *File) RestoreWith(ctx context.Context, dir string, opts machine.Options, changes Changes) error {
 	if !f.unverified {
-		return f.restore(ctx, dir, opts)
+		return f.restore(ctx, dir, opts, changes)
 	}
 	building, cancel := context.WithCancel(ctx)
 	defer cancel()
 	verified := make(chan error, 1)
 	go func() {
-		_, err := verify(ctx, f.path)
+		_, err := verify(progress.WithLogger(ctx, nil), f.path) // the load shows the progress of both
 		if verified <- err; err != nil {
 			cancel()
 		}
 	}()
-	err := f.restore(building, dir, opts)
+	err := f.restore(building, dir, opts, changes)
 	return cmp.Or(<-verified, err)
 }
 
-func (f *File) restore(ctx context.Context, dir string, opts machine.Options) error {
+func (f *File) restore(ctx context.Context, dir string, opts machine.Options, changes Changes) error {
 	builder, err := machine.NewBuilder(dir, opts)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", f.path, err)
 	}
-	compacted, err := f.read(ctx, builder)
+	compacted, err := f.read(ctx, builder, changes)
 	if err != nil {
 		return errors.Join(fmt.Errorf("restore %s: %w", f.path, err), builder.Discard())
 	}
@@ -59,19 +78,33 @@ func (f *File) restore(ctx context.Context, dir string, opts machine.Options) er
 	return nil
 }
 
-func (f *File) read(ctx context.Context, to *machine.Builder) (compacted int64, err error) {
-	err = view(f.db, func(tx *bbolt.Tx) error {
+func (f *File) read(ctx context.Context, to *machine.Builder, changes Changes) (compacted int64, err error) {
+	r := &reader{ctx: ctx, to: to, changes: changes}
+	if changes.Sequel != nil {
+		if err := r.take(f, r.meta, r.history); err != nil {
+			return 0, err
+		}
+		if f, err = changes.Sequel(); err != nil {
+			return 0, err
+		}
+		defer f.Close() //nolint:errcheck // it is only read
+	}
+	err = r.take(f, r.meta, r.history, r.leases, r.alarms, r.auth, r.v2)
+	return cmp.Or(changes.Revision, r.compacted), err
+}
+
+// take runs steps that read a file.
+func (r *reader) take(f *File, steps ...func() error) error {
+	return view(f.db, func(tx *bbolt.Tx) error {
 		readAhead(tx)
-		r := &reader{ctx: ctx, tx: tx, to: to}
-		for _, step := range []func() error{r.meta, r.history, r.leases, r.alarms, r.auth, r.v2} {
+		r.tx = tx
+		for _, step := range steps {
 			if err := step(); err != nil {
 				return err
 			}
 		}
-		compacted = r.compacted
 		return nil
 	})
-	return compacted, err
 }
 
 // view returns an error where bbolt panics or faults because a database is
@@ -91,6 +124,7 @@ type reader struct {
 	ctx       context.Context
 	tx        *bbolt.Tx
 	to        *machine.Builder
+	changes   Changes
 	compacted int64
 }
 
@@ -194,6 +228,9 @@ func (r *reader) leases() error {
 }
 
 func (r *reader) alarms() error {
+	if r.changes.Disarm {
+		return nil
+	}
 	return r.each(schema.Alarm, func(key, _ []byte) error {
 		alarm := &pb.AlarmMember{}
 		if err := proto.Unmarshal(key, alarm); err != nil {
@@ -231,7 +268,25 @@ func (r *reader) auth() error {
 	if err != nil {
 		return err
 	}
+	if enabled && r.changes.Admit != "" {
+		users, revision = withRoot(r.changes.Admit, users, revision)
+	}
 	return r.to.Auth(enabled, revision, users, roles)
+}
+
+// withRoot gives a user the role root. A new one has no password.
+func withRoot(name string, users []*authpb.User, revision uint64) ([]*authpb.User, uint64) {
+	const root = "root"
+	at, found := slices.BinarySearchFunc(users, name, func(u *authpb.User, name string) int { return cmp.Compare(string(u.Name), name) })
+	if !found {
+		users = slices.Insert(users, at, &authpb.User{Name: []byte(name), Options: &authpb.UserAddOptions{NoPassword: true}})
+	}
+	if slices.Contains(users[at].Roles, root) {
+		return users, revision
+	}
+	users[at].Roles = append(users[at].Roles, root)
+	slices.Sort(users[at].Roles)
+	return users, revision + 1
 }
 
 func (r *reader) v2() error { return r.each(v2Bucket{}, r.to.V2) }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 
 	"muster/kvserver/internal/boltfile"
+	"muster/kvserver/internal/progress"
 	"muster/kvserver/machine"
 )
 
@@ -50,7 +51,7 @@ func Write(ctx context.Context, image *machine.Image, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return withChecksum(to, stream.Write)
+	return withChecksum(io.MultiWriter(to, progress.Begin(ctx, "writing the snapshot", stream.Size())), stream.Write)
 }
 
 func withChecksum(to io.Writer, write func(io.Writer) error) error {

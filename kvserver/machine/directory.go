@@ -156,7 +156,7 @@ func (d *directory) stage(from string) (storeDir, error) {
 	if err := d.fs.RemoveAll(s.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return storeDir{}, err
 	}
-	if err := linkFiles(d.fs, from, s.path); err != nil {
+	if err := LinkStore(d.fs, from, s.path); err != nil {
 		return storeDir{}, errors.Join(err, s.remove())
 	}
 	return s, nil
@@ -210,10 +210,10 @@ func makeDir(fs vfs.FS, path string) error {
 	return nil
 }
 
-// linkFiles creates a directory with hard links to the files of another one, durably. It
+// LinkStore creates a directory with hard links to the files of another one, durably. It
 // copies them if the file system has no hard links. Pebble never changes a file that it
 // finds when it opens a store.
-func linkFiles(fs vfs.FS, from, to string) error {
+func LinkStore(fs vfs.FS, from, to string) error {
 	names, err := fs.List(from)
 	if err != nil {
 		return err

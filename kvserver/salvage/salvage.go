@@ -21,6 +21,7 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/comparison"
 	"muster/kvserver/internal/lineage"
+	"muster/kvserver/machine"
 	"muster/kvserver/replica"
 	"muster/kvserver/report"
 )
@@ -86,12 +87,27 @@ func (o Options) musterd(ctx context.Context) (_ *State, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, image.Close()) }()
-	database, err := etcdsnap.NewExporter(filepath.Dir(o.File)).Export(ctx, image)
-	if err != nil {
+	if err := checkRoom(ctx, image, filepath.Dir(o.File)); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, database.Close()) }()
-	return stateOf(stopped.Extent, other), save(o.File, database.WriteSnapshot)
+	return stateOf(stopped.Extent, other), save(o.File, func(w io.Writer) error { return etcdsnap.Write(ctx, image, w) })
+}
+
+// checkRoom leaves space for a member that runs on the same disk.
+func checkRoom(ctx context.Context, image *machine.Image, dir string) error {
+	const keptFree = 128 << 20
+	stream, err := etcdsnap.NewStream(ctx, image)
+	if err != nil {
+		return err
+	}
+	usage, err := vfs.Default.GetDiskUsage(dir)
+	if err != nil {
+		return fmt.Errorf("read the free disk space of %s: %w", dir, err)
+	}
+	if need := uint64(stream.Size()) + keptFree; usage.AvailBytes < need {
+		return hint.Add(fmt.Errorf("%w: %d MiB are free in %s, %d MiB are needed", etcdsnap.ErrNoRoom, usage.AvailBytes>>20, dir, need>>20), "free disk space, or save the snapshot from another member")
+	}
+	return nil
 }
 
 // inspect also replays the log if the disk has space for that.
