@@ -2,6 +2,7 @@ package remote
 
 import (
 	"cmp"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ const (
 	// A link is fast if it carries probePackets of probeBytes within probeTime, which is 16 MB/s. At twice
 	// that speed, compression takes longer than it saves.
 	probePackets, probeBytes, probeTime = 32, 16 << 10, 32 * time.Millisecond
+	probeTries, probeBudget             = 6, 500 * time.Millisecond
 )
 
 // link has the moving average of the round trip to a host. Opening a session takes one round trip, so
@@ -51,28 +53,47 @@ func (h *Host) Limit(onHost time.Duration) time.Duration {
 // Slow reports whether the link to the host limits a large transfer. The first call measures it.
 func (h *Host) Slow() bool {
 	l := &h.conns.link
-	l.probed.Do(func() {
-		l.slow = true
-		for try := 0; try < 2 && l.slow && l.near.Load(); try++ { // a busy processor can spoil one try
-			l.slow = !h.probe()
-		}
-	})
+	l.probed.Do(func() { l.slow = !l.near.Load() || isSlow(h.probe, compressionTime) })
 	return l.slow
 }
 
+// isSlow compares the time to send some bytes with the time to compress them. A busy processor
+// stretches both, and can spoil single tries.
+func isSlow(send, compress func() time.Duration) bool {
+	var spent time.Duration
+	for try := 0; try < probeTries && spent < probeBudget; try++ {
+		took := send()
+		if took < probeTime || took < probeBudget && took < 2*compress() {
+			return false
+		}
+		spent += took
+	}
+	return true
+}
+
+func compressionTime() time.Duration {
+	var sample []byte
+	for i := uint64(0); len(sample) < probePackets*probeBytes; i++ {
+		sample = fmt.Appendf(sample, `{"name":"field-%d","value":"%x"},`, i%40, i*0x9e3779b97f4a7c15)
+	}
+	begun := time.Now()
+	compress(sample)
+	return time.Since(begun)
+}
+
 // probe sends requests that a server must decline (RFC 4254, 4). The start of a process would take longer than the data.
-func (h *Host) probe() (fast bool) {
-	deadline, answered := time.Now().Add(probeTime), make(chan struct{})
+func (h *Host) probe() time.Duration {
+	begun, answered := time.Now(), make(chan struct{})
 	go func() {
 		defer close(answered)
 		filling := make([]byte, probeBytes)
-		for i := 1; i <= probePackets && time.Now().Before(deadline); i++ {
+		for i := 1; i <= probePackets && time.Since(begun) < probeBudget; i++ {
 			_, _, _ = h.client.SendRequest("speed@muster.invalid", i == probePackets, filling) // the transfer reports a lost connection
 		}
 	}()
 	select {
 	case <-answered:
-	case <-time.After(probeTime):
+	case <-time.After(probeBudget):
 	}
-	return time.Now().Before(deadline)
+	return time.Since(begun)
 }
