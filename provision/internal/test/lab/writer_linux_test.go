@@ -45,11 +45,16 @@ func startWriter(t *testing.T, h *hosts) *writer { return startWriterFrom(t, h, 
 
 // startWriterFrom begins with the key of a number.
 func startWriterFrom(t *testing.T, h *hosts, first int) *writer {
+	return startPacedWriter(t, h, first, 0)
+}
+
+// startPacedWriter pauses before each write.
+func startPacedWriter(t *testing.T, h *hosts, first int, pause time.Duration) *writer {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &writer{t: t, h: h, cancel: cancel, stopped: make(chan struct{}), last: time.Now()}
 	t.Cleanup(w.stop)
-	go w.run(ctx, first)
+	go w.run(ctx, first, pause)
 	return w
 }
 
@@ -76,7 +81,7 @@ func (w *writer) client() (*clientv3.Client, error) {
 	})
 }
 
-func (w *writer) run(ctx context.Context, first int) {
+func (w *writer) run(ctx context.Context, first int, pause time.Duration) {
 	defer close(w.stopped)
 	var client *clientv3.Client
 	defer func() {
@@ -85,6 +90,7 @@ func (w *writer) run(ctx context.Context, first int) {
 		}
 	}()
 	for n := first; ctx.Err() == nil; n++ {
+		<-time.After(pause)
 		var err error
 		if client == nil {
 			if client, err = w.client(); err != nil {
