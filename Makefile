@@ -35,6 +35,7 @@ SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
 SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
+SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
@@ -337,7 +338,7 @@ bench-flags: ## bench-real with musterd against itself: with grpc-go's server, a
 
 bench-size: build $(ROOTFS)/lab ## compare hash, snapshot and restore with etcd at 2 and 8 GiB, time muster on three hosts, and load a large musterd (70 minutes, 40 GB of disk; root)
 	cd kvserver/test/benchmark && for gib in 2 8; do $(GO) run . -parts recovery -gib $$gib $(BENCHFLAGS); done
-	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.gib 2
+	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.mib 2048
 	cd kvserver/test/benchmark && for part in 'size -gib 2' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store

@@ -74,10 +74,12 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 	return append(steps,
 		engine.Together("resume", a.Resume),
 		engine.Together("rehearse", a.Rehearse),
+		engine.Together("build", a.Preload),
 		engine.Together("move", a.Guarded(
 			engine.Together("seal", a.Seal),
 			engine.Together("distribute", a.Distribute),
 			engine.EachHost("snapshot", a.Upload),
+			engine.Together("build", a.Build),
 			engine.EachHost("note", a.Note),
 			engine.Together("stop", a.Stop),
 			engine.EachHost("put aside", a.PutAside),
@@ -114,6 +116,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	defer finish(s, o)
 	a := how.adoption()
 	a.State = s
+	defer tidy(ctx, s, a.TidyTools)
 	err = a.Do(ctx, append(lookSteps(a), engine.Together("plan", a.PlanKubeadm(how.Undo)))...)
 	switch {
 	case err != nil:

@@ -48,7 +48,7 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 // takes no lock and runs no hook.
 func withReachable(ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*converge.State) error) error {
 	o = o.withDefaults()
-	o.Reporter = nobody{}
+	o.Reporter = onlyProgress{o.Reporter}
 	s, err := beginWithoutKeys(operation, cluster, o)
 	if err != nil {
 		return err
@@ -93,6 +93,7 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 // ArchivedChanges returns the changes of a key in a continuous backup of the cluster, as
 // archive.Reader.Changes does. It uses the place, the history and the time of the request.
 func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, key string) (all []archive.KeyChanges, err error) {
+	ctx = metered(ctx, o)
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
 		if want.History != "" && want.History == archive.ShortID(want.History) { // musterd needs the whole name
 			spans, err := r.List(ctx)
@@ -125,6 +126,9 @@ type ArchiveRequest struct {
 	At time.Time
 	// History is as for archive.Named; empty for any.
 	History string
+	// ForRestore lets the state stay on a host that can read the backup. Its File has the form HOST:PATH
+	// then, and its Keys are not counted. Restore must follow, and removes it.
+	ForRestore bool
 	// Related is for ArchivedChanges, as in archive.Reader.ChangesBeside.
 	Related string
 	// Choose returns the position of one of several histories that could have the state. If it is
@@ -153,6 +157,7 @@ func ArchivedStatesDir(cluster *inventory.Cluster) string {
 // SaveFromArchive saves a state of a continuous backup beside the other backups of the cluster.
 // It always reads the store: the name of the file comes from its content.
 func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest) (saved *ArchivedState, err error) {
+	ctx = metered(ctx, o)
 	dir := ArchivedStatesDir(cluster)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -168,6 +173,10 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		candidates, err := want.candidates(spans)
 		if err != nil {
 			return err
+		}
+		if saved = holdState(ctx, cluster, o, want, candidates); saved != nil {
+			saved.Spans = archive.Named(spans, saved.History)
+			return nil
 		}
 		var states []ArchivedState
 		for _, span := range candidates {
@@ -192,6 +201,36 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		return saved.err
 	})
 	return saved, err
+}
+
+// holdState returns nil if the workstation has to read the backup. That also explains a fault of the backup.
+func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, candidates []archive.Span) (held *ArchivedState) {
+	own := want.Place == ArchivePlace(cluster) && cluster.Backup.EncryptTo() == ""
+	// A directory that the workstation has may not be the one of the hosts.
+	near := !filepath.IsAbs(want.Place.URL) || sources.OnHosts(cluster, want.Place)
+	decided := len(candidates) == 1 && candidates[0].History != ""
+	if !want.ForRestore || !own || !near || !decided {
+		return nil
+	}
+	err := withReachable(ctx, "restore", cluster, o, func(s *converge.State) error {
+		if len(s.Absent) > 0 || !sources.CanBuild(ctx, s) {
+			return nil
+		}
+		if err := s.Lock(ctx); err != nil {
+			return err
+		}
+		var tools sources.Reader
+		defer tools.TidyAll(ctx, s.Run)
+		file, state, err := tools.HoldState(ctx, s, candidates[0], want.At)
+		if err == nil {
+			held = &ArchivedState{State: state, File: file.String()}
+		}
+		return err
+	})
+	if err != nil {
+		o.withDefaults().Log.Info("a host cannot read the continuous backup; reading it on the workstation", "error", err)
+	}
+	return held
 }
 
 // candidates returns at least one span. With a zero Span, musterd selects the history or fails.

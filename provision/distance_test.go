@@ -57,12 +57,15 @@ func (l *lab) takeTraffic() (sum simulated.Traffic) {
 	return sum
 }
 
-// pollCounter is a debug log that counts the sessions of the wait for a member. Their number depends on the load.
+// pollCounter is a debug log that counts the sessions of the wait for a member or a copy. Their number depends on the load.
 type pollCounter struct{ atomic.Int64 }
 
 func (c *pollCounter) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte(`command="read the journal"`)) {
 		c.Add(2) // with the state of the unit
+	}
+	if bytes.Contains(line, []byte(`command="read the size of /var/lib/.muster-new-`)) {
+		c.Add(1)
 	}
 	return len(line), nil
 }

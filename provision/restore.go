@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/provision/apiserver"
@@ -21,14 +23,13 @@ import (
 
 // RestoreOptions say what is restored.
 type RestoreOptions struct {
-	// File is a snapshot of etcd's or musterd's.
+	// File is a snapshot of etcd's or musterd's: a path on the workstation, or HOST:PATH.
 	File string
 	// Identity is the age identity file for an encrypted snapshot.
 	Identity string
 	// BumpRevision is by how much the restored cluster's revision is higher than
 	// the snapshot's, from 0. It should be more than the revisions that clients
-	// may have seen since: see snapshot.Bump. The file is copied for it to the
-	// directory for temporary files.
+	// may have seen since: see snapshot.Bump.
 	BumpRevision int64
 	// AboveKnown adds BumpRevision to the highest revision that members, hosts, backups or the
 	// workstation know of, if that is higher than the snapshot's.
@@ -44,12 +45,22 @@ type RestoreOptions struct {
 
 // restoreSteps returns what Restore does, in order. Everything that can fail for a
 // known reason comes before the members stop.
-func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (bool, error), restarts *ControlPlane) []engine.Step {
+func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *ControlPlane) []engine.Step {
 	steps := []engine.Step{
 		engine.EachHost("connect", connectAll),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("resume", s.Resume),
+		engine.Together("resume", func(ctx context.Context) error {
+			if err := s.Open(ctx, how.Identity); err != nil {
+				return err
+			}
+			if how.AboveKnown {
+				s.Margin = &how.BumpRevision
+			} else if err := s.Raise(ctx, how.BumpRevision); err != nil {
+				return engine.Local(err)
+			}
+			return s.Resume(ctx)
+		}),
 		engine.Together("preflight", func(ctx context.Context) error {
 			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
 				return err
@@ -59,13 +70,13 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.Together("examine", s.FindPresent),
 		engine.Together("preflight", s.CheckCAKey),
 		engine.Together("encryption keys", func(ctx context.Context) error {
-			restarts.Left = s.ControlPlane().MissingKeys(ctx, s.File)
+			restarts.Left = s.ControlPlane().MissingKeys(ctx, s.Readable())
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, "encryption keys", "", text)
 			}
 			return ctx.Err()
 		}),
-		engine.Together("confirm", s.Confirm(confirm)),
+		engine.Together("confirm", s.Confirm(how.Confirm)),
 		engine.Together("certificates", s.MakeCertificates),
 	}
 	steps = append(steps, installSteps(s.State,
@@ -73,6 +84,7 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.Together("revision", s.RaiseAboveKnown),
 		engine.Together("distribute", s.Distribute),
 		engine.EachHost("snapshot", s.Upload),
+		engine.Together("build", s.Build),
 	)...)
 	steps = append(steps,
 		engine.EachHost("unit", install.Unit),
@@ -84,7 +96,7 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 		engine.EachHost("data directory", install.DataDirectory),
 		engine.Together("start", s.StartStopped),
 		engine.Together("restart if due", s.Roll),
-		engine.Together("ready", s.Members.AwaitReady),
+		engine.Together("ready", s.AwaitService),
 		engine.Together("verify", s.Verify),
 		engine.Together("compare", s.CompareKeys),
 		engine.EachHost("backups", install.Backup),
@@ -101,6 +113,7 @@ func restoreSteps(s *restore.Restore, o Options, confirm func(restore.Loss) (boo
 			*restarts = ControlPlane(outcome)
 			return ctx.Err()
 		}),
+		engine.Together("save/replaced", s.SaveReplaced),
 	)
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
@@ -157,7 +170,7 @@ func InterruptedRestore(ctx context.Context, cluster *inventory.Cluster, o Optio
 
 // Restore creates the cluster again, with another cluster ID, from a snapshot, on
 // all hosts of the inventory. It needs none of the old members, and no data. Data
-// that is there is saved on the workstation if possible, moved aside and kept. A run that was
+// that is there is moved aside and kept, and saved on the workstation if possible. A run that was
 // interrupted is repeated with the same file.
 func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions) (*RestoreReport, error) {
 	return runRestore(ctx, cluster, o.withDefaults(), how, &restore.Restore{})
@@ -166,13 +179,12 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) (_ *RestoreReport, err error) {
 	begun := time.Now()
 	defer s.RemoveScratch()
-	plain, remove, err := snapshot.Decrypted(ctx, how.File, how.Identity)
-	if err != nil {
-		return nil, err
-	}
-	defer remove()
-	if err := readSource(ctx, o, how, plain, s); err != nil {
-		return nil, err
+	ctx = metered(ctx, o)
+	s.Source, s.CAKeyLost = how.Source, how.NewCA
+	if s.Source.File = how.File; !isOnHost(cluster, how.File) {
+		if err := s.Read(ctx, how.Identity, o.Log); err != nil { // before any host is contacted
+			return nil, err
+		}
 	}
 	if s.State, err = begin("restore", cluster, o); err != nil {
 		return nil, err
@@ -181,11 +193,15 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	defer tidy(ctx, s.State, s.TidyTools)
 	useClient(s.State)
 	var restarts ControlPlane
-	if err := s.Do(ctx, restoreSteps(s, o, how.Confirm, &restarts)...); err != nil {
+	if err := s.Do(ctx, restoreSteps(s, o, how, &restarts)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		return nil, withJournals(ctx, s.Run, err)
+		failure := withJournals(ctx, s.Run, err)
+		if ctx.Err() == nil {
+			_ = s.SaveReplaced(ctx) // the next run tries again
+		}
+		return nil, failure
 	}
 	observe.RememberVerified(ctx, s.State)
 	encryptWorkingCopy(ctx, s.State, how.File)
@@ -202,24 +218,8 @@ func useClient(s *converge.State) {
 	}
 }
 
-// readSource checks the snapshot, before any host is contacted.
-func readSource(ctx context.Context, o Options, how RestoreOptions, plain string, s *restore.Restore) (err error) {
-	if s.Saved, err = snapshot.Check(ctx, plain); err != nil {
-		return err
-	}
-	s.File, s.Contents, s.Source = plain, s.Saved, how.Source
-	s.CAKeyLost = how.NewCA
-	if s.Source.File, err = filepath.Abs(how.File); err != nil {
-		return err
-	}
-	if recorded, err := snapshot.ReadManifest(how.File); err != nil {
-		o.Log.Warn("ignoring the manifest of the snapshot", "error", err)
-	} else if recorded != nil && recorded.SHA256 == s.Saved.SHA256 {
-		s.Origin, s.Source.ClusterID, s.Source.Time = recorded.Origin, recorded.ClusterID, recorded.Time
-	}
-	if how.AboveKnown {
-		s.Margin = &how.BumpRevision
-		return nil
-	}
-	return s.Raise(ctx, how.BumpRevision)
+// isOnHost reports whether a name has the form HOST:PATH, and is no file on the workstation.
+func isOnHost(cluster *inventory.Cluster, name string) bool {
+	_, err := os.Stat(name)
+	return err != nil && slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return strings.HasPrefix(name, h.Name+":/") })
 }

@@ -233,7 +233,7 @@ func (l *lab) interruptRestores() {
 	reporter := l.opts.Reporter
 	for round := range *interruptions {
 		ctx, cancel := context.WithCancel(l.context())
-		left := random.IntN(16)
+		left := random.IntN(27)
 		l.opts.Reporter = reporterFunc(func(e engine.Event) {
 			reporter.Report(e)
 			if e.Kind == engine.Changed {

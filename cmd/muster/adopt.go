@@ -256,7 +256,10 @@ func takeoverText(t adoption.Takeover) string {
 	case t.InPlace:
 		fmt.Fprintf(&b, "The cluster keeps running etcd with this data. Members are restarted one at a time as %s, while the\nothers serve. Writes are not refused. The old units or manifests are disabled and kept.\n", t.Unit)
 	default:
-		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. This takes some seconds, and longer with more data: --rehearse\nestimates how long. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
+		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
+	}
+	if t.PauseSeconds > 0 {
+		fmt.Fprintf(&b, "Writes will pause for about %.0f s.\n", t.PauseSeconds)
 	}
 	return b.String() + kubeadmText(t) + leftText(t.Dropped) + takeoverWarnings(t)
 }

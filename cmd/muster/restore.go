@@ -57,9 +57,10 @@ selects the state at a time. If several histories could be meant, for example af
 the cluster was created again, restore lists them and asks; scripts pass --history.
 
 restore names the source, shows what will be lost and, if a host has data, asks for the
-name of the cluster (scripts: --yes-lose-writes CLUSTER). It saves the present state on this
-workstation and prints the command that returns to it. Then it stops all members, moves
-their data aside and starts a cluster with a new cluster ID. The old data stays on the
+name of the cluster (scripts: --yes-lose-writes CLUSTER). Each host builds the new store
+beside its running member. Then restore stops all members, moves their data aside and
+starts a cluster with a new cluster ID. Afterwards it saves the replaced state on this
+workstation, and prints the command that returns to it. The old data stays on the
 hosts, in a directory with the suffix .before-restore- and the time. Delete it when you
 no longer need it.
 
@@ -138,7 +139,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
 	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart", cluster)
-	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, nil), &how, func(states []provision.ArchivedState) (int, error) {
+	r := a.lineReporter(a.err)
+	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, r), &how, func(states []provision.ArchivedState) (int, error) {
 		return a.chooseHistory(ctx, cluster, states)
 	})
 	if err != nil {
@@ -146,7 +148,6 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	}
 	defer source.Discard(cluster, how.File)
 	printLastWrite(a.err, source, state)
-	r := a.lineReporter(a.err)
 	how.Confirm = func(loss restore.Loss) (bool, error) {
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s%s", lossText(loss), restartsText(cluster))); err != nil {
 			return false, err
@@ -276,6 +277,9 @@ func lossText(l restore.Loss) string {
 	}
 	for _, text := range l.Further {
 		b.WriteString("LOST: " + text + "\n")
+	}
+	if l.Current != nil && l.PauseSeconds > 0 {
+		fmt.Fprintf(&b, "writes will pause for about %.0f s\n", l.PauseSeconds)
 	}
 	b.WriteString("clients cannot connect until the new cluster runs; the old data is moved aside:\n")
 	for _, at := range l.Aside {

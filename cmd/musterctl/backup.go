@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,6 +36,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	var endpoint, ca, cert, key, recipient, dataDir string
 	var origin snapshot.Origin
 	var keep int
+	var forMuster bool
 	cmd := &cobra.Command{
 		Use:           "musterctl backup DIR",
 		Short:         "save and verify a snapshot of the cluster in a directory",
@@ -49,7 +53,11 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			if dataDir != "" {
 				place.Progress = room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, out}.watch(stop)
 			}
-			if err := saveBackup(ctx, out, endpoint, pemFiles{ca, cert, key}, place, origin); err != nil {
+			save := pemFiles{ca, cert, key}.saveBackup
+			if forMuster {
+				save = saveForMuster
+			}
+			if err := save(ctx, out, endpoint, place, origin); err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
 			return nil
@@ -65,12 +73,14 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&recipient, "recipient", "", "age public key that encrypts the snapshot")
 	f.StringVar(&dataDir, "data-dir", "", "data directory of the member; with it, old snapshots are deleted to keep space free")
 	f.IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
+	f.BoolVar(&forMuster, "for-muster", false, "read the certificates from the input, log the progress, and print the manifest")
+	f.Lookup("for-muster").Hidden = true
 	return cmd
 }
 
 type pemFiles struct{ ca, cert, key string }
 
-func saveBackup(ctx context.Context, out io.Writer, endpoint string, files pemFiles, place snapshot.Place, origin snapshot.Origin) error {
+func (files pemFiles) saveBackup(ctx context.Context, out io.Writer, endpoint string, place snapshot.Place, origin snapshot.Origin) error {
 	var texts [3][]byte
 	for i, name := range []string{files.ca, files.cert, files.key} {
 		text, err := os.ReadFile(name)
@@ -79,19 +89,45 @@ func saveBackup(ctx context.Context, out io.Writer, endpoint string, files pemFi
 		}
 		texts[i] = text
 	}
-	config, err := member.TLS(texts[0], pki.Pair{Cert: texts[1], Key: texts[2]})
-	if err != nil {
-		return err
-	}
-	client, err := member.Connect(endpoint, config, new(net.Dialer).DialContext)
-	if err != nil {
-		return err
-	}
-	defer client.Close() //nolint:errcheck // what it has sent is checked
-	saved, err := place.Save(ctx, client, origin)
+	saved, err := saveSnapshot(ctx, endpoint, member.Access{CA: texts[0], Cert: texts[1], Key: texts[2]}, place, origin)
 	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "saved %s: revision %d, %d keys, %d bytes; deleted %d old snapshots\n", saved.Path, saved.Revision, saved.Keys, saved.Size, len(saved.Removed))
 	return err
+}
+
+func saveForMuster(ctx context.Context, out io.Writer, endpoint string, place snapshot.Place, origin snapshot.Origin) error {
+	var access member.Access
+	if err := json.NewDecoder(os.Stdin).Decode(&access); err != nil {
+		return fmt.Errorf("read the certificates: %w", err)
+	}
+	log, logged, watch := slog.New(slog.NewTextHandler(os.Stderr, nil)), time.Now(), place.Progress
+	place.Progress = func(done, total int64) {
+		if watch != nil {
+			watch(done, total)
+		}
+		if time.Since(logged) > time.Second {
+			logged = time.Now()
+			log.Info("saving the snapshot", "done-bytes", done, "total-bytes", total)
+		}
+	}
+	saved, err := saveSnapshot(ctx, endpoint, access, place, origin)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(saved.Manifest)
+}
+
+func saveSnapshot(ctx context.Context, endpoint string, access member.Access, place snapshot.Place, origin snapshot.Origin) (*snapshot.Saved, error) {
+	config, err := member.TLS(access.CA, pki.Pair{Cert: access.Cert, Key: access.Key})
+	if err != nil {
+		return nil, err
+	}
+	client, err := member.ConnectAsRoot(access.RootPassword, endpoint, config, new(net.Dialer).DialContext)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close() //nolint:errcheck // what it has sent is checked
+	return place.Save(ctx, client, origin)
 }

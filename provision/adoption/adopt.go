@@ -53,6 +53,8 @@ type Adoption struct {
 	// writes were blocked first, as far as this run knows.
 	toMove   *restore.Restore
 	sealedAt time.Time
+	// preloaded has an earlier snapshot, which the hosts have loaded.
+	preloaded *restore.Restore
 
 	kubeadm       kube.Kubeadm
 	kubeadmChange string // empty if the configuration is right

@@ -1,6 +1,7 @@
 package adoption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/seal"
+	"muster/provision/internal/sources"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/restore"
@@ -29,6 +31,10 @@ func (a transfer) moveDir() string { return a.Members.BackupDir("adopt") }
 // about to. When the old members serve again and take writes, that snapshot is
 // of no use any more.
 func (a *Adoption) Resume(ctx context.Context) error {
+	if a.proved() {
+		a.toMove = &restore.Restore{State: a.State, Adopts: true}
+		return nil
+	}
 	sum := ""
 	for _, h := range a.Hosts {
 		if h.Facts.Adoption.Begun() {
@@ -50,6 +56,15 @@ func (a *Adoption) Resume(ctx context.Context) error {
 		}
 	}
 	path := filepath.Join(a.transfer().moveDir(), sum+".db")
+	if _, err := os.Stat(path); err != nil {
+		for _, h := range a.Hosts {
+			held := sources.Held{Host: h, Path: restore.Placed(h)}
+			if has, _ := held.Is(ctx, sum); has { // another host may answer
+				a.toMove = &restore.Restore{State: a.State, Source: restore.Source{File: held.String()}, Adopts: true}
+				return a.toMove.Open(ctx, "")
+			}
+		}
+	}
 	contents, err := snapshot.Check(ctx, path)
 	if err != nil {
 		return engine.Local(hint.Add(fmt.Errorf("cannot resume the adoption without its snapshot: %w", err), undoHint))
@@ -57,7 +72,7 @@ func (a *Adoption) Resume(ctx context.Context) error {
 	if contents.SHA256 != sum {
 		return engine.Local(hint.Add(fmt.Errorf("cannot resume the adoption: %s is not its snapshot", path), undoHint))
 	}
-	return a.transfer().moves(path, contents)
+	return a.transfer().moves(ctx, path, contents)
 }
 
 const undoHint = "put the file back, or run muster adopt --undo to return to the old members"
@@ -82,12 +97,14 @@ func (a transfer) forget(ctx context.Context) error {
 	})
 }
 
-func (a transfer) moves(path string, contents snapshot.Contents) error {
-	sum, err := snapshot.FileSum(path)
-	if err != nil {
+func (a transfer) moves(ctx context.Context, path string, contents snapshot.Contents) (err error) {
+	a.toMove = &restore.Restore{State: a.State, File: path, Contents: contents, Saved: contents, Adopts: true}
+	if !a.Undoes {
+		return a.toMove.Open(ctx, "")
+	}
+	if a.toMove.FileSum, err = snapshot.FileSum(path); err != nil {
 		return engine.Local(err)
 	}
-	a.toMove = &restore.Restore{State: a.State, File: path, FileSum: sum, Contents: contents, Saved: contents, Adopts: true}
 	return nil
 }
 
@@ -98,6 +115,24 @@ func (a *Adoption) Rehearse(ctx context.Context) error {
 		return nil
 	}
 	return a.Members.SaveBefore(ctx)
+}
+
+// Preload has the hosts load the data while the old members take writes, so that only the later
+// changes are left for the pause.
+func (a *Adoption) Preload(ctx context.Context) error {
+	if a.toMove != nil || !sources.CanBuild(ctx, a.State) {
+		return nil
+	}
+	saved, err := a.Members.SaveOnHost(ctx)
+	if err != nil {
+		a.Report(engine.Warning, "build", "", fmt.Sprintf("the data moves through this workstation while writes are blocked, because no host can save a snapshot: %v", err))
+		return ctx.Err()
+	}
+	a.preloaded = &restore.Restore{State: a.State, Source: restore.Source{File: saved.Path}, Adopts: true}
+	if err := a.preloaded.Open(ctx, ""); err != nil {
+		return err
+	}
+	return a.preloaded.Preload(ctx)
 }
 
 // Seal has all members refuse writes and saves the snapshot that is moved: every
@@ -111,38 +146,41 @@ func (a *Adoption) Seal(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	path, contents, err := a.transfer().sealAndSave(ctx, c)
+	a.sealedAt = time.Now()
+	if err := seal.Raise(ctx, c, a.Hosts...); err != nil {
+		return fmt.Errorf("block writes on the members: %w", err)
+	}
+	a.Changed("seal", "blocked writes on all members")
+	saved, err := a.transfer().saveSealed(ctx)
 	if err != nil {
 		return err
 	}
-	return a.transfer().moves(path, contents)
-}
-
-// sealAndSave has all members refuse writes and saves a snapshot that has every
-// write; the file is named by its checksum, by which an interrupted run finds it
-// again.
-func (a transfer) sealAndSave(ctx context.Context, c *membership.Conversation) (path string, contents snapshot.Contents, err error) {
-	a.sealedAt = time.Now()
-	if err := seal.Raise(ctx, c, a.Hosts...); err != nil {
-		return "", contents, fmt.Errorf("block writes on the members: %w", err)
-	}
-	a.Changed("seal", "blocked writes on all members")
-	saved, err := a.Members.Save(ctx, snapshot.Place{Dir: a.moveDir(), File: "moving-" + time.Now().UTC().Format(restore.AsideTime) + ".db"})
+	first, err := a.transfer().stateOf(ctx, c, a.Hosts...)
 	if err != nil {
-		return "", contents, err
-	}
-	first, err := a.stateOf(ctx, c, a.Hosts...)
-	if err != nil {
-		return "", contents, err
+		return err
 	}
 	if first.revision != saved.Revision {
-		return "", contents, fmt.Errorf("the snapshot ends at revision %d, but the members are at revision %d although writes are blocked", saved.Revision, first.revision)
+		return fmt.Errorf("the snapshot ends at revision %d, but the members are at revision %d although writes are blocked", saved.Revision, first.revision)
 	}
-	path = filepath.Join(a.moveDir(), saved.SHA256+".db")
+	if a.toMove = a.preloaded; a.toMove != nil {
+		return a.toMove.Advance(ctx, saved.Path, saved.Contents)
+	}
+	path := filepath.Join(a.transfer().moveDir(), saved.SHA256+".db") // by this name an interrupted run finds it again
 	if err := os.Rename(saved.Path, path); err != nil {
-		return "", contents, engine.Local(err)
+		return engine.Local(err)
 	}
-	return path, saved.Contents, nil
+	return a.transfer().moves(ctx, path, saved.Contents)
+}
+
+func (a transfer) saveSealed(ctx context.Context) (snapshot.Manifest, error) {
+	if a.preloaded != nil {
+		return a.Members.SaveOnHost(ctx)
+	}
+	saved, err := a.Members.Save(ctx, snapshot.Place{Dir: a.moveDir(), File: "moving-" + time.Now().UTC().Format(restore.AsideTime) + ".db"})
+	if err != nil {
+		return snapshot.Manifest{}, err
+	}
+	return saved.Manifest, nil
 }
 
 // Note records on the host what its new member begins with, before the old one
@@ -156,11 +194,24 @@ func (a *Adoption) Note(ctx context.Context, h *engine.Host) error {
 	return writeAdoption(ctx, h, adoption, "recorded how to start the old etcd, and the snapshot, in "+h.Want.Paths.Adoption)
 }
 
-// Distribute sends the snapshot over a slow link only once, see Restore.
+// Distribute has the hosts copy the snapshot from each other, see Restore.
 func (a *Adoption) Distribute(ctx context.Context) error { return a.toMove.Distribute(ctx) }
 
 // Upload places the snapshot on the host. The members go on meanwhile.
 func (a *Adoption) Upload(ctx context.Context, h *engine.Host) error { return a.toMove.Upload(ctx, h) }
+
+// Build builds and compares the new stores, see Restore.
+func (a *Adoption) Build(ctx context.Context) error { return a.toMove.Build(ctx) }
+
+// TidyTools removes the temporary files that no later run needs.
+func (a *Adoption) TidyTools(ctx context.Context, h *engine.Host) error {
+	move := cmp.Or(a.toMove, a.preloaded)
+	if move == nil {
+		return nil
+	}
+	move.RemoveScratch()
+	return move.TidyTools(ctx, h)
+}
 
 // PutAside has the new member begin with the snapshot, see Restore.
 func (a *Adoption) PutAside(ctx context.Context, h *engine.Host) error {
@@ -169,6 +220,11 @@ func (a *Adoption) PutAside(ctx context.Context, h *engine.Host) error {
 
 // Tidy removes what only the move needed.
 func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error { return a.toMove.Tidy(ctx, h) }
+
+// proved reports whether an earlier run has verified all new members. The snapshot may be gone then.
+func (a *Adoption) proved() bool {
+	return !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return !h.Facts.Adoption.Done })
+}
 
 // Stop stops the old members, all at once.
 func (a *Adoption) Stop(ctx context.Context) error {

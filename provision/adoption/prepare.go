@@ -38,6 +38,8 @@ type Takeover struct {
 	Dropped map[string]string `json:"dropped,omitempty"`
 	// NewCA says that each client needs new certificates.
 	NewCA bool `json:"newCA,omitempty"`
+	// PauseSeconds is roughly how long a move to musterd blocks writes.
+	PauseSeconds float64 `json:"pauseSeconds,omitempty"`
 }
 
 // TakeoverHost is one host of a Takeover.
@@ -115,6 +117,9 @@ func (a *Adoption) Describe() Takeover {
 		}
 		leads := v.Leader != 0 && v.Leader == v.MemberID
 		t.Hosts = append(t.Hosts, TakeoverHost{Name: h.Name, Leader: leads, Installer: adoption.Installer, Version: v.Version, Source: source, DataDir: adoption.DataDir})
+	}
+	if t.Server == converge.ServerProgram && !t.InPlace && !a.Undoes {
+		t.PauseSeconds = a.oldCluster().pause(t.Bytes).Seconds()
 	}
 	return t
 }

@@ -33,17 +33,18 @@ type Rehearsal struct {
 	// DatabaseBytes count against the quota. MemoryBytes are those of a musterd without clients.
 	DatabaseBytes int64 `json:"databaseBytes"`
 	MemoryBytes   int64 `json:"memoryBytes"`
-	// SaveSeconds and LoadSeconds are measured, and PauseSeconds is estimated from them.
+	// SaveSeconds and LoadSeconds are measured, and PauseSeconds is estimated.
 	SaveSeconds  float64 `json:"saveSeconds"`
 	LoadSeconds  float64 `json:"loadSeconds"`
 	PauseSeconds float64 `json:"pauseSeconds"`
 }
 
-// The part of the pause that does not depend on the data: stopping, starting and an election.
-const (
-	unitSwitch = 4 * time.Second
-	podSwitch  = 12 * time.Second
-)
+// pause estimates for how long a move blocks writes. One host saves a snapshot of its own member meanwhile.
+func (a oldCluster) pause(bytes int64) time.Duration {
+	const savedPerSecond = 80 << 20
+	pod := a.adoption(a.Hosts[0]).Unit == "" || a.Hosts[0].Unit().IsPod()
+	return sources.SwitchTime(pod) + time.Duration(bytes/savedPerSecond)*time.Second
+}
 
 // CheckRehearsal refuses a cluster that has no move to musterd ahead of it.
 func (a *Adoption) CheckRehearsal(context.Context) error {
@@ -59,7 +60,7 @@ func (a *Adoption) CheckRehearsal(context.Context) error {
 // RehearseLocally loads a snapshot into a musterd on the workstation, compares that with the running
 // etcd, and deletes both copies. It only reads from the hosts.
 func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
-	dir, remove, err := scratch.Dir("", "muster-try-")
+	dir, remove, err := scratch.Dir(scratch.OnDisk(), "muster-try-")
 	if err != nil {
 		return nil, engine.Local(err)
 	}
@@ -90,11 +91,7 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 		if err := r.compare(ctx, client, old); err != nil {
 			return err
 		}
-		// The snapshot goes to each host over the link that it came by, and each member is compared.
-		pause := loaded.Sub(begun) + time.Duration(len(a.Hosts))*(saving+time.Since(loaded)) + unitSwitch
-		if a.olds[a.Hosts[0].Name].Unit == "" || a.Hosts[0].Unit().IsPod() {
-			pause += podSwitch - unitSwitch
-		}
+		pause := a.oldCluster().pause(saved.Size) + time.Duration(len(a.Hosts))*time.Since(loaded) // each member is compared
 		r.LoadSeconds, r.PauseSeconds = loaded.Sub(started).Seconds(), pause.Seconds()
 		r.MemoryBytes, err = server.Memory(ctx)
 		return err

@@ -91,7 +91,7 @@ func (a transfer) returning(ctx context.Context) error {
 		if err != nil {
 			return engine.Local(hint.Add(fmt.Errorf("cannot resume the return to the old members without its snapshot: %w", err), "put the file back and run the same command again"))
 		}
-		return a.moves(path, contents)
+		return a.moves(ctx, path, contents)
 	}
 	return a.Seal(ctx)
 }

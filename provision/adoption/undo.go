@@ -21,6 +21,10 @@ import (
 func (a *Adoption) Guarded(steps ...engine.Step) func(context.Context) error {
 	return func(ctx context.Context) error {
 		a.Members.Ready.Blocked = true
+		if a.proved() {
+			a.oldCluster().askNew()
+			return a.DoWithin(ctx, engine.Together("start", a.StartStopped), engine.Together("ready", a.Members.AwaitReady))
+		}
 		err := a.DoWithin(ctx, steps...)
 		proved := len(a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Done })) > 0
 		if err == nil || ctx.Err() != nil || proved {

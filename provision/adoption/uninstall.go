@@ -8,9 +8,11 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/takeover"
 	"muster/provision/remote"
 	"muster/provision/removal"
+	"muster/provision/restore"
 	"muster/provision/runner"
 	"muster/provision/shellword"
 )
@@ -20,6 +22,10 @@ import (
 // may be from before the installation, so the script looks for itself.
 func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 	if err := removal.RemoveBackup(ctx, h); err != nil {
+		return err
+	}
+	program, excerpt := sources.Temporary(h)
+	if err := sources.Remove(ctx, h, program, excerpt, restore.Placed(h), sources.WorkDir(h), sources.BuiltDir(h)); err != nil {
 		return err
 	}
 	var paths []string

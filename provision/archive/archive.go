@@ -9,12 +9,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os/exec"
 	"strings"
 	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
+	"muster/provision/internal/meter"
 	"muster/provision/scratch"
 )
 
@@ -117,7 +119,7 @@ func (r Reader) run(ctx context.Context, result any, flags []string, command, fi
 	}
 	stdout, stderr, err := host.Run(ctx, append(args, command, r.Place.URL), file)
 	if err != nil {
-		cause, fix, _ := strings.Cut(strings.TrimSpace(stderr), "\nhint: ")
+		cause, fix, _ := strings.Cut(strings.TrimSpace(meter.Without(stderr)), "\nhint: ")
 		if cause = strings.TrimPrefix(cause, "error: "); cause == "" {
 			return fmt.Errorf("read the continuous backup: %w", err)
 		}
@@ -138,7 +140,9 @@ func (workstation) Run(ctx context.Context, command []string, file string) (stri
 	}
 	musterd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var stdout, stderr bytes.Buffer
-	musterd.Stdout, musterd.Stderr = &stdout, &stderr
+	log := &meter.Log{Begin: func(what string) func(done, total int64) { return meter.Begin(ctx, what) }}
+	musterd.Stdout, musterd.Stderr = &stdout, io.MultiWriter(&stderr, log)
+	musterd.Env = append(musterd.Environ(), report.ProgressVariable+"=1")
 	err := scratch.Run(musterd)
 	return stdout.String(), stderr.String(), err
 }

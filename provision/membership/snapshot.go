@@ -47,7 +47,7 @@ func (c *Cluster) SaveBefore(ctx context.Context) error {
 
 // SaveFirst is SaveBefore for the first step of an operation that disturbs a member.
 func (c *Cluster) SaveFirst(ctx context.Context) error {
-	if c.saved {
+	if c.saved = c.saved || c.saveNearby(ctx); c.saved {
 		return nil
 	}
 	if err := c.SaveBefore(ctx); err != nil {

@@ -22,6 +22,8 @@ type Restoring struct {
 	Moved bool `json:"moved,omitempty"`
 	// Adopts says that the snapshot is of an etcd that is taken over.
 	Adopts bool `json:"adopts,omitempty"`
+	// Recovers says that it is of the data that is replaced.
+	Recovers bool `json:"recovers,omitempty"`
 	// File is the snapshot on the workstation, and Request identifies what was asked for.
 	File    string `json:"file,omitempty"`
 	Request string `json:"request,omitempty"`
@@ -29,6 +31,11 @@ type Restoring struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Before is the snapshot of the replaced state on the workstation; empty for none.
 	Before string `json:"before,omitempty"`
+	// Prepared says that the hosts build their stores from Saved before the members stop. Snapshot then
+	// only identifies Saved and Bump.
+	Prepared bool `json:"prepared,omitempty"`
+	// Unsaved names a host with the replaced history, until that is saved from the data in Aside.
+	Unsaved string `json:"unsaved,omitempty"`
 	// NewCA says that the restore has created the CA.
 	NewCA bool `json:"newCA,omitempty"`
 }

@@ -1,5 +1,5 @@
 // Package recovery finds the most complete copy of the data of a cluster that has lost its
-// quorum for good, and saves it as a snapshot on the workstation.
+// quorum for good, and saves it as a snapshot.
 //
 // It is a frozen part of the implementation. Programs use package provision.
 package recovery
@@ -50,7 +50,7 @@ type Recovery struct {
 	*converge.State
 	// From is the host whose copy is used; empty for the most complete one.
 	From string
-	// File is the snapshot on the workstation, Bump by how much a run that was interrupted has
+	// File is the snapshot on the workstation or as HOST:PATH, Bump by how much a run that was interrupted has
 	// raised its revision. Resumed reports that there was such a run.
 	File    string
 	Bump    int64

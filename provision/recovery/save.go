@@ -22,7 +22,7 @@ func (r *Recovery) Resume(ctx context.Context) error {
 	return err
 }
 
-// Save saves the copy that was chosen as a snapshot on the workstation. If it turns out to be
+// Save saves the copy that was chosen as a snapshot. If it turns out to be
 // damaged, the next one is used: without a question if it goes as far.
 func (r *Recovery) Save(ctx context.Context) error {
 	if r.inMemory {
@@ -30,10 +30,8 @@ func (r *Recovery) Save(ctx context.Context) error {
 	}
 	for {
 		used := r.chosen.Copies[0]
-		file, contents, err := r.tools.Save(ctx, r.State, used.Host, r.Members.BackupDir("recover"))
+		err := r.saveCopy(ctx, used.Host)
 		if err == nil {
-			r.File = file
-			r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
 			return r.saveOtherHistory(ctx)
 		}
 		switch {
@@ -55,6 +53,21 @@ func (r *Recovery) Save(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// saveCopy leaves the snapshot on its host if the hosts can build their stores from it.
+func (r *Recovery) saveCopy(ctx context.Context, host string) error {
+	if sources.CanBuild(ctx, r.State) {
+		held, err := r.tools.Hold(ctx, r.State, host)
+		r.File = held.String()
+		return err
+	}
+	file, contents, err := r.tools.Save(ctx, r.State, host, r.Members.BackupDir("recover"))
+	if err == nil {
+		r.File = file
+		r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
+	}
+	return err
 }
 
 // asGood reports whether a copy can replace the one that the operator has accepted.

@@ -22,7 +22,8 @@ func (o Origin) function() string { return "content() {\n" + o.Script + "\n}\n" 
 const readPlain, readCompressed = "cat", "gzip -dc"
 
 // WriteFrom is WriteFile for content of any size with a known SHA-256, in
-// hexadecimal. It reads the content once, and compresses it for a slow link.
+// hexadecimal. It reads the content once, and compresses it for a slow link. With an empty sum,
+// File.Check must find out whether the file is complete.
 func (h *Host) WriteFrom(ctx context.Context, f File, sum string, content io.Reader) error {
 	plain := &countingReader{Reader: content}
 	from := Origin{readPlain, plain}
@@ -38,9 +39,13 @@ func (h *Host) WriteCopy(ctx context.Context, f File, sum string, size int64, fr
 }
 
 func (h *Host) write(ctx context.Context, f File, sum string, from Origin, size func() int64) error {
+	hash := "checksum"
+	if sum == "" {
+		hash = "true"
+	}
 	return h.transfer(ctx, size, Command{
 		Label: "write " + f.Path, Functions: ChecksumFunction + from.function(),
-		Script: fmt.Sprintf(installScript, `content "$new.tmp"`, "checksum", f.Check), Args: f.args(sum), Stdin: from.Stdin,
+		Script: fmt.Sprintf(installScript, `content "$new.tmp"`, hash, f.Check), Args: f.args(sum), Stdin: from.Stdin,
 	})
 }
 

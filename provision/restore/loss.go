@@ -3,6 +3,8 @@ package restore
 import (
 	"context"
 	"fmt"
+	"strings"
+	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/engine"
@@ -10,8 +12,10 @@ import (
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/preflight"
+	"muster/provision/remote"
 	"muster/provision/snapshot"
 )
 
@@ -35,6 +39,8 @@ type Loss struct {
 	Newer *Newer `json:"newer,omitempty"`
 	// Further describes the other places with writes that the snapshot lacks.
 	Further []string `json:"further,omitempty"`
+	// PauseSeconds is roughly how long the members will be stopped.
+	PauseSeconds float64 `json:"pauseSeconds,omitempty"`
 }
 
 // Extent says what the snapshot lacks of Current, which must not be nil; empty if it lacks nothing.
@@ -76,6 +82,8 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 			}
 			return nil
 		}
+		loss.PauseSeconds = s.pause().Seconds()
+		s.checkWayBack(ctx)
 		ok, err := ask(loss)
 		if err != nil {
 			return engine.Local(err)
@@ -85,6 +93,15 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 		}
 		return nil
 	}
+}
+
+func (s *Restore) pause() time.Duration {
+	const loadedPerSecond = 50 << 20
+	pause := sources.SwitchTime(s.Hosts[0].Unit().IsPod())
+	if !s.builds() {
+		pause += time.Duration(s.Saved.Size/loadedPerSecond) * time.Second
+	}
+	return pause
 }
 
 // mostAdvanced returns the state of the member with the highest revision; nil if none has answered.
@@ -114,7 +131,8 @@ func (s *Restore) Preflight(ctx context.Context) error {
 		return err
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkRoom,
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock,
+		func(e *preflight.Exam) error { return s.checkRoom(ctx, e) },
 		preflight.AsRoot(preflight.Ports),
 	)
 	if err != nil {
@@ -129,10 +147,24 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	return firewall.Check(ctx, s.Hosts, nil, func(*engine.Host) bool { return true })
 }
 
-func (s *Restore) checkRoom(e *preflight.Exam) error {
+func (s *Restore) checkRoom(ctx context.Context, e *preflight.Exam) error {
 	need := Room(s.Contents.Size)
-	if free, known := e.Facts.Free["data"]; known && free < need && !s.continues(e.Host) {
+	if free, known := e.Facts.Free["data"]; known && free < need && !s.continues(e.Host) && free+workingBytes(ctx, e.Host) < need {
 		e.Problem(fmt.Sprintf("%d MiB are free for %s, but restoring the snapshot needs %d MiB in addition to the old data", free>>20, e.Want.Member.DataDir, need>>20), "free disk space")
 	}
 	return nil
+}
+
+// workingBytes is the size of the files that are there for this restore already, or that it replaces.
+func workingBytes(ctx context.Context, h *engine.Host) (total int64) {
+	result, _ := h.Remote.Run(ctx, remote.Command{ // without an answer they do not count
+		Label: "measure the temporary files", Script: `for file in "$@"; do [ ! -e "$file" ] || du -sk "$file"; done`, Args: []string{Placed(h), sources.WorkDir(h), sources.BuiltDir(h)},
+	})
+	for line := range strings.Lines(result.Stdout) {
+		var kibibytes int64
+		if _, err := fmt.Sscan(line, &kibibytes); err == nil {
+			total += kibibytes << 10
+		}
+	}
+	return total
 }

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -22,7 +21,7 @@ import (
 
 // Source says where a snapshot comes from.
 type Source struct {
-	// File is the absolute path of the snapshot on the workstation.
+	// File is the absolute path of the snapshot on the workstation, or HOST:PATH.
 	File string `json:"file"`
 	// Place is that of the continuous backup that it was saved from; empty for none. History is
 	// the history there, and Index the last entry of the raft log.
@@ -62,6 +61,8 @@ type replaced struct {
 	live     bool     // that member has a leader
 	evidence *evidence.Result
 	tools    sources.Reader
+	// later is a host with the replaced history, if that is saved after the switch.
+	later string
 	// presentDone reports that SavePresent has done what it can.
 	presentDone bool
 }
@@ -115,7 +116,7 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == observed.DataFille
 // evidence reads the hosts and the backup store, once.
 func (s *Restore) evidence(ctx context.Context) *evidence.Result {
 	if s.replaced().evidence == nil {
-		s.replaced().evidence = observe.Run(ctx, s.State, observe.Options{Looked: true, Tools: &s.replaced().tools})
+		s.replaced().evidence = observe.Run(ctx, s.State, observe.Options{Looked: true, Tools: s.tools()})
 	}
 	return s.replaced().evidence
 }
@@ -178,69 +179,4 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other).String()+" keeps them")
 		}
 	}
-}
-
-// beforeDir is the directory of the cluster's backups with the states that restores have
-// replaced. muster never deletes one.
-const beforeDir = "before-restore"
-
-// SaveUnserved is SavePresent for a cluster that has no leader. It comes early, because the saved
-// state tells the revision of that cluster.
-func (s *Restore) SaveUnserved(ctx context.Context) error {
-	if s.replaced().live {
-		return nil
-	}
-	return s.SavePresent(ctx)
-}
-
-// SavePresent saves the state that the restore replaces on the workstation, once. If no member
-// sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
-// on: the data is still moved aside.
-func (s *Restore) SavePresent(ctx context.Context) error {
-	if s.replaced().presentDone || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
-		return nil
-	}
-	s.replaced().presentDone = true
-	dir := s.Members.BackupDir(beforeDir)
-	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
-	switch {
-	case saved != nil:
-		s.Before, err = saved.Path, nil
-		s.replaced().past.saw(saved.Revision)
-	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
-		if err := s.Stop(ctx); err != nil {
-			return err
-		}
-		err = s.saveStopped(ctx, dir)
-	}
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case err != nil:
-		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
-	default:
-		s.Report(engine.Note, "save", "", "to return to the present state: muster "+snapshot.RestoreCommand(s.Before))
-	}
-	return nil
-}
-
-func (s *Restore) saveStopped(ctx context.Context, dir string) error {
-	if s.replaced().now != nil { // the logs may have grown
-		s.replaced().evidence = nil
-	}
-	err := errors.New("no host has data that can be read")
-	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
-		var contents snapshot.Contents
-		if s.Before, contents, err = s.replaced().tools.Keep(ctx, s.State, c.Name, dir); err == nil {
-			s.replaced().past.saw(contents.Revision)
-			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Name))
-			return nil
-		}
-	}
-	return err
-}
-
-// TidyTools removes from a host what was needed to read its data.
-func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error {
-	return s.replaced().tools.Tidy(ctx, h)
 }

@@ -4,13 +4,16 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -35,7 +38,8 @@ import (
 type Restore struct {
 	*converge.State
 	// File is the snapshot's path on the workstation, FileSum the SHA-256 of all
-	// of it in hexadecimal, Contents what it holds.
+	// of it in hexadecimal, Contents what it holds. File is empty while only a host has it, and FileSum if
+	// the hosts verify it while they build their stores.
 	File     string
 	FileSum  string
 	Contents snapshot.Contents
@@ -65,8 +69,9 @@ type Restore struct {
 	replaces  string             // as in observed.Record
 	begun     observed.Restoring // by the run that this one resumes
 	admitted  bool               // Raise has given muster's user the role root
-	scratch   *func()            // removes a File that Raise has made
-	replacing *replaced          // see seen; a pointer, so that the released type stays comparable
+	stopped   time.Time          // when this run began to stop the members
+	supplying *supply
+	replacing *replaced // see seen; a pointer, so that the released type stays comparable
 }
 
 // Identify makes an ID for the restore, unless an earlier run has: the restored
@@ -91,6 +96,9 @@ func Placed(h *engine.Host) string { return h.DataDir().Sibling(hostdata.Snapsho
 func (s *Restore) continues(h *engine.Host) bool {
 	moved := func(h *engine.Host) bool { return h.Facts.Restoring.Of(s.Contents.SHA256) && h.Facts.Restoring.Moved }
 	over := h.Facts.Restoring == (observed.Restoring{}) && h.Facts.Record.Snapshot == s.Contents.SHA256
+	if h.Facts.Restoring.Prepared && h.Facts.Data != observed.DataFilled && h.Facts.Record.ClusterID == "" {
+		return false // the built store is lost
+	}
 	return moved(h) || over && slices.ContainsFunc(s.Hosts, moved)
 }
 
@@ -98,12 +106,26 @@ func (s *Restore) continues(h *engine.Host) bool {
 // the members start again there is no cluster. They are stopped before the
 // first of them loses its data, so that none serves what the others have not.
 func (s *Restore) Stop(ctx context.Context) error {
+	s.stopped = time.Now()
 	return s.On(s.Hosts, func(h *engine.Host) error {
 		if s.continues(h) {
 			return nil
 		}
 		return service.Stop(ctx, h)
 	})
+}
+
+// AwaitService waits for the new members, and says when they serve.
+func (s *Restore) AwaitService(ctx context.Context) error {
+	if err := s.Members.AwaitReady(ctx); err != nil {
+		return err
+	}
+	text := "clients can write again"
+	if s.replaced().live {
+		text += fmt.Sprintf(", after a pause of %v", time.Since(s.stopped).Round(100*time.Millisecond))
+	}
+	s.Report(engine.Note, "ready", "", text+"; the remaining steps do not interrupt the members")
+	return nil
 }
 
 // AsideFunction is the shell function put_aside, which moves the data in the directory $1 to $2, once.
@@ -189,6 +211,9 @@ func hasData(ctx context.Context, h *engine.Host) (bool, error) {
 // prepare has the host's server begin with the snapshot when it finds no data.
 // What it returns is called when the old data is away.
 func (s *Restore) prepare(ctx context.Context, h *engine.Host) (ready func() error, err error) {
+	if s.builds() {
+		return func() error { return s.stage(ctx, h, "the new store", sources.BuiltDir(h)) }, s.tellUnit(ctx, h, stagedDir(h))
+	}
 	etcd, err := converge.EtcdVersion(ctx, h)
 	if err != nil {
 		return nil, err
@@ -197,42 +222,36 @@ func (s *Restore) prepare(ctx context.Context, h *engine.Host) (ready func() err
 		return s.prepareEtcd(ctx, h, etcd)
 	}
 	if h.Unit().IsPod() {
-		return func() error { return s.stage(ctx, h) }, nil
+		return func() error { return s.stage(ctx, h, "the snapshot", Placed(h)) }, nil
 	}
-	lines := "ETCD_RESTORE_SNAPSHOT=" + Placed(h) + "\n"
+	return func() error { return nil }, s.tellUnit(ctx, h, Placed(h))
+}
+
+// tellUnit keeps a unit from starting a new member without the source.
+func (s *Restore) tellUnit(ctx context.Context, h *engine.Host, source string) error {
+	if h.Unit().IsPod() {
+		return nil
+	}
+	lines := "ETCD_RESTORE_SNAPSHOT=" + source + "\n"
 	if s.id != "" {
 		lines += "ETCD_RESTORE_ID=" + s.id + "\n"
 	}
 	if s.replaces != "" {
 		lines += "ETCD_RESTORE_REPLACES=" + s.replaces + "\n"
 	}
-	err = h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Environment, Mode: 0o644, Owner: "root", Group: "root"}, []byte(lines))
-	return func() error { return nil }, err
+	return h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Environment, Mode: 0o644, Owner: "root", Group: "root"}, []byte(lines))
 }
 
-// stageScript puts the snapshot $2, the ID $3 and the replaced clusters $4 into the data
-// directory $1: a container sees nothing else.
-const stageScript = `set -eu
-dir=$1 snapshot=$2 id=$3 replaces=$4
-umask 077
-mkdir -p "$dir/restore"
-chmod 0700 "$dir"
-if [ -e "$snapshot" ]; then
-	mv -fT "$snapshot" "$dir/restore/snapshot.db"
-fi
-printf '%s\n' "$id" >"$dir/restore/id"
-printf '%s\n' "$replaces" >"$dir/restore/replaces"
-sync "$dir/restore/id"
-sync "$dir/restore/replaces"
-sync "$dir/restore"
-`
+//go:embed stage.sh
+var stageScript string
 
 // stagedDir is the directory that stageScript makes.
 func stagedDir(h *engine.Host) string { return path.Join(h.Want.Member.DataDir, "restore") }
 
-func (s *Restore) stage(ctx context.Context, h *engine.Host) error {
-	return h.ChangeByScript(ctx, "moved the snapshot to "+stagedDir(h), remote.Command{
-		Label: "move the snapshot to the data directory", Script: stageScript, Args: []string{h.Want.Member.DataDir, Placed(h), s.id, s.replaces},
+func (s *Restore) stage(ctx context.Context, h *engine.Host, what, source string) error {
+	owner := cmp.Or(h.Want.Account.User, "root") + ":" + cmp.Or(h.Want.Account.Group, "root")
+	return h.ChangeByScript(ctx, "moved "+what+" to "+stagedDir(h), remote.Command{
+		Label: "move " + what + " to the data directory", Script: stageScript, Args: []string{h.Want.Member.DataDir, source, s.id, s.replaces, owner},
 	})
 }
 
@@ -280,12 +299,12 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 }
 
 // Tidy removes what only the restore needed. The data that was put aside
-// stays. The record goes last: until then the restore is not over.
+// stays. While a host has the record, the restore is not over, and that host has the snapshot.
 func (s *Restore) Tidy(ctx context.Context, h *engine.Host) error {
 	program, salvaged := sources.Temporary(h) // a run that was killed may have left them
 	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), remote.Command{
 		Label:  "remove the temporary files",
-		Script: `rm -rf -- "$1" "$2" "$3" "$5" "$6" && rm -f -- "$4"`,
-		Args:   []string{Placed(h), h.Want.Paths.Environment, stagedDir(h), h.Want.Paths.Restoring, program, salvaged},
+		Script: `rm -rf -- "$2" "$3" "$5" "$6" "$7" "$8" && rm -f -- "$4" "$1"`,
+		Args:   []string{Placed(h), h.Want.Paths.Environment, stagedDir(h), h.Want.Paths.Restoring, program, salvaged, sources.WorkDir(h), sources.BuiltDir(h)},
 	})
 }

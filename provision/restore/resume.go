@@ -20,7 +20,7 @@ type Interrupted struct {
 	Begun time.Time
 	// Request is the Source.Request of that restore.
 	Request string
-	// File is its snapshot on the workstation, and Bump by how much the revision is raised.
+	// File is its snapshot on the workstation or as HOST:PATH, and Bump by how much the revision is raised.
 	File string
 	Bump int64
 }
@@ -36,7 +36,7 @@ func latest(hosts []*engine.Host) (last observed.Restoring) {
 }
 
 // FindInterrupted returns the restore that hosts with known facts are in, if wanted accepts its
-// request; otherwise nil. If the workstation has lost the snapshot, it is copied from a host.
+// request; otherwise nil. If the workstation has lost the snapshot, that of a host is used.
 func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request string) bool) (*Interrupted, error) {
 	begun := latest(s.Hosts)
 	if begun.Snapshot == "" || !wanted(begun.Request) {
@@ -50,6 +50,13 @@ func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request
 		}
 	}
 	for _, h := range s.Hosts {
+		if begun.Prepared {
+			if has, _ := placedOn(h).Is(ctx, begun.Saved); has { // another host may answer
+				found.File, found.Bump = placedOn(h).String(), begun.Bump
+				return found, nil
+			}
+			continue
+		}
 		for _, from := range []string{Placed(h), path.Join(stagedDir(h), "snapshot.db")} {
 			file, c, err := sources.FetchSnapshot(ctx, h, from, s.Members.BackupDir("resumed"))
 			if err == nil && c.SHA256 == begun.Snapshot {
@@ -66,7 +73,7 @@ func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request
 // Resume takes over what an interrupted restore from the same snapshot has decided.
 func (s *Restore) Resume(ctx context.Context) error {
 	begun := latest(s.Hosts)
-	if s.Margin != nil && (begun.Saved == s.Saved.SHA256 || begun.Of(s.Saved.SHA256)) {
+	if s.Margin != nil && begun.Prepared == s.builds() && (begun.Saved == s.Saved.SHA256 || begun.Of(s.Saved.SHA256)) {
 		by := begun.Bump
 		if begun.Of(s.Saved.SHA256) {
 			by = 0
@@ -98,5 +105,6 @@ func (s *Restore) restoring() observed.Restoring {
 		Snapshot: s.Contents.SHA256, Saved: s.Saved.SHA256, Bump: s.Contents.Revision - s.Saved.Revision,
 		ID: s.id, Begun: time.Now().UTC().Truncate(time.Millisecond), Adopts: s.Adopts,
 		File: s.Source.File, Request: s.Source.Request, Replaces: s.replaces, Before: s.Before, NewCA: s.NewCA,
+		Prepared: s.builds(), Unsaved: s.unsaved(), Recovers: s.Recovers,
 	}
 }

@@ -2,8 +2,10 @@ package restore
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"syscall"
 
@@ -18,11 +20,14 @@ import (
 	"muster/provision/snapshot"
 )
 
-// Raise settles the file that is restored: the snapshot with a revision that is higher by so
+// Raise settles what is restored: the snapshot with a revision that is higher by so
 // many, and without alarms, which are about members of the old cluster. If it has authentication,
 // muster's user gets the role root: without it no step could verify the new cluster.
 func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 	s.Margin = nil
+	if s.supply().builds {
+		return s.raiseInBuild(by)
+	}
 	alarms, err := snapshot.HasAlarms(s.File)
 	if err != nil {
 		return err
@@ -40,13 +45,21 @@ func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 	return err
 }
 
+// raiseInBuild leaves the changes to the hosts. No file has the result, so it gets a derived checksum.
+func (s *Restore) raiseInBuild(by int64) error {
+	if by < 0 || by > math.MaxInt64-s.Saved.Revision {
+		return fmt.Errorf("bump the revision of %s: revision %d cannot be increased by %d", s.Source.File, s.Saved.Revision, by)
+	}
+	s.Contents.Revision = s.Saved.Revision + by
+	s.Contents.SHA256 = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %d", s.Saved.SHA256, by)))
+	return nil
+}
+
 func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
-	dir, remove, err := scratch.Dir("", "muster-restore-")
+	to, err := s.scratchFile(s.Saved.Size)
 	if err != nil {
 		return err
 	}
-	s.scratch = &remove
-	to := filepath.Join(dir, "snapshot.db")
 	if by == 0 {
 		err = snapshot.Disarm(ctx, s.File, s.Saved, to)
 	} else {
@@ -64,13 +77,6 @@ func (s *Restore) rewrite(ctx context.Context, by int64) (err error) {
 	s.File = to
 	s.Contents, err = snapshot.Check(ctx, to)
 	return err
-}
-
-// RemoveScratch removes the file that Raise has made.
-func (s *Restore) RemoveScratch() {
-	if s.scratch != nil {
-		(*s.scratch)()
-	}
 }
 
 // RaiseAboveKnown is Raise to the margin above every known revision, unless the file is settled.
@@ -126,12 +132,12 @@ func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 
 // readRevision restores a span of an earlier release, which does not record its revision.
 func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
-	dir, remove, err := scratch.Dir("", "muster-restore-")
+	dir, remove, err := scratch.Dir(scratch.OnDisk(), "muster-restore-")
 	if err != nil {
 		return err
 	}
 	defer remove()
-	return sources.WithBackup(ctx, s.State, &s.replaced().tools, sources.BackupPlace(s.Cluster), func(r archive.Reader) error {
+	return sources.WithBackup(ctx, s.State, s.tools(), sources.BackupPlace(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {
 			s.replaced().past.saw(state.Revision)

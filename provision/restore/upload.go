@@ -4,36 +4,94 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
+	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/hostdata"
+	"muster/provision/internal/sources"
 	"muster/provision/internal/spread"
 	"muster/provision/observed"
 	"muster/provision/remote"
+	"muster/provision/shellword"
 )
 
-// Distribute sends the snapshot over a slow link only to one host, and has the others copy it. Upload
-// serves the hosts that could not.
+// slowestCopy is the speed in bytes per second below which a copy between hosts is given up.
+const slowestCopy = 4 << 20
+
+// Distribute gets the snapshot to one host, and has the others copy it. Upload serves the hosts that could not.
 func (s *Restore) Distribute(ctx context.Context) error {
-	hosts := s.Only(s.needsSnapshot)
-	if len(hosts) < 2 || s.Contents.Size < spread.Worthwhile || !hosts[0].Remote.Slow() {
+	hosts, first, begun := s.Only(s.needsSnapshot), s.supply().held.Host, time.Now()
+	var err error
+	switch {
+	case len(hosts) == 0:
+		return nil
+	case first != nil:
+		err = s.placeHeld(ctx)
+	case len(hosts) > 1 && s.Contents.Size >= spread.Worthwhile:
+		first, err = hosts[0], s.Upload(ctx, hosts[0])
+	default:
 		return nil
 	}
-	first, begun := hosts[0], time.Now()
-	if err := s.Upload(ctx, first); err != nil {
+	if err != nil {
 		return engine.OnHost(first.Name, err)
 	}
-	source := spread.Source{Host: first, Program: converge.ProgramPath(first, converge.ClientProgram), Files: []string{Placed(first)}, Upload: time.Since(begun)}
-	source.Copy(ctx, s.Run, hosts[1:], func(h *engine.Host, origins []remote.Origin) error {
-		return s.place(ctx, h, func(ctx context.Context, file remote.File) error {
-			return h.Remote.WriteCopy(ctx, file, s.FileSum, s.Contents.Size, origins[0])
-		})
+	others := slices.DeleteFunc(hosts, func(h *engine.Host) bool { return h == first })
+	if s.copyFrom(ctx, first, others, time.Since(begun)) || s.File != "" {
+		return ctx.Err()
+	}
+	if s.File, err = s.scratchFile(s.Saved.Size); err != nil {
+		return engine.Local(err)
+	}
+	_, err = s.supply().held.Fetch(ctx, s.File)
+	return err
+}
+
+// copyFrom reports whether all hosts have the snapshot.
+func (s *Restore) copyFrom(ctx context.Context, first *engine.Host, hosts []*engine.Host, upload time.Duration) bool {
+	if len(hosts) == 0 || s.Contents.Size < spread.Worthwhile {
+		return len(hosts) == 0
+	}
+	var copies atomic.Int64
+	source := spread.Source{
+		Host: first, Program: converge.ProgramPath(first, converge.ClientProgram), Files: []string{Placed(first)},
+		Upload: max(upload, time.Duration(s.Contents.Size/slowestCopy)*time.Second),
+	}
+	source.Copy(ctx, s.Run, hosts, func(h *engine.Host, origins []remote.Origin) error {
+		err := s.placeCopy(ctx, h, origins[0])
+		if err == nil {
+			copies.Add(1)
+		}
+		return err
 	})
-	return ctx.Err()
+	return copies.Load() == int64(len(hosts))
+}
+
+// placeHeld places the snapshot on the host that has it.
+func (s *Restore) placeHeld(ctx context.Context) (err error) {
+	held := &s.supply().held
+	if held.IsTemporary() {
+		_, err = held.Host.Remote.Run(ctx, remote.Command{Label: "move the snapshot", Script: `mv -fT "$1" "$2" && sync "${2%/*}/"`, Args: []string{held.Path, Placed(held.Host)}})
+	} else {
+		err = s.placeCopy(ctx, held.Host, remote.Origin{Script: shellword.Join("cat", held.Path)})
+	}
+	if err == nil {
+		held.Path = Placed(held.Host)
+	}
+	return err
+}
+
+func (s *Restore) placeCopy(ctx context.Context, h *engine.Host, from remote.Origin) error {
+	return s.place(ctx, h, func(ctx context.Context, file remote.File) error {
+		defer sources.Held{Host: h, Path: hostdata.Arriving(file.Path)}.ShowGrowth(ctx, s.Contents.Size)()
+		return h.Remote.WriteCopy(ctx, file, s.FileSum, s.Contents.Size, from)
+	})
 }
 
 // Upload places the snapshot on the host. The members go on meanwhile.
@@ -52,18 +110,33 @@ func (s *Restore) Upload(ctx context.Context, h *engine.Host) error {
 }
 
 func (s *Restore) needsSnapshot(h *engine.Host) bool {
+	if s.builds() {
+		return !s.continues(h) && *s.builtOn(h) == report.Prepared{}
+	}
 	return !s.continues(h) || !h.Facts.Unit.Running() || h.Facts.Data != observed.DataFilled
 }
 
 // place calls write unless the host has the snapshot.
 func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.Context, remote.File) error) error {
 	file := remote.File{Path: Placed(h), Mode: 0o640, Owner: "root", Group: h.Want.Account.Group}
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for the snapshot", Functions: remote.ChecksumFunction, Script: `if [ -e "$1" ]; then checksum < "$1"; fi`, Args: []string{file.Path},
-	})
-	if err != nil || strings.HasPrefix(result.Stdout, s.FileSum) {
+	if has, err := s.isPlaced(ctx, h); has || err != nil {
 		return err
+	}
+	if s.builds() {
+		file.Check = sources.EndsWith(s.Saved.SHA256)
 	}
 	sentence := fmt.Sprintf("copied the snapshot to %s (%s)", file.Path, humanize.IBytes(uint64(s.Contents.Size)))
 	return h.Change(ctx, sentence, func(ctx context.Context) error { return write(ctx, file) })
 }
+
+func (s *Restore) isPlaced(ctx context.Context, h *engine.Host) (bool, error) {
+	if s.builds() {
+		return placedOn(h).Is(ctx, s.Saved.SHA256)
+	}
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "look for the snapshot", Functions: remote.ChecksumFunction, Script: `if [ -e "$1" ]; then checksum < "$1"; fi`, Args: []string{Placed(h)},
+	})
+	return strings.HasPrefix(result.Stdout, s.FileSum), err
+}
+
+func placedOn(h *engine.Host) sources.Held { return sources.Held{Host: h, Path: Placed(h)} }

@@ -113,7 +113,7 @@ func grantRoot(tx *bbolt.Tx) error {
 
 // noteUsers says before the confirmation what the authentication in the snapshot means for the new cluster.
 func (s *Restore) noteUsers() error {
-	found, err := lockoutsIn(s.File)
+	found, err := lockoutsIn(s.Readable())
 	if err != nil {
 		return engine.Local(err)
 	}

@@ -1,23 +1,18 @@
 package service
 
 import (
-	"regexp"
 	"slices"
-	"strconv"
 
 	"muster/provision/engine"
+	"muster/provision/internal/meter"
 )
-
-// loadingLine matches what musterd logs while it restores or receives a snapshot, as JSON or as text.
-var loadingLine = regexp.MustCompile(`msg"?[:=]"([a-z ]+)".*\bdone-bytes"?[:=](\d+).*\btotal-bytes"?[:=](\d+)`)
 
 // loading follows a member that loads its data.
 type loading struct {
-	host     *engine.Host
-	looked   bool
-	line     string // the last one that matched
-	activity string
-	report   func(done, total int64)
+	host   *engine.Host
+	looked bool
+	line   string // the last one that matched
+	log    meter.Log
 }
 
 // read reports the progress in the last lines of the member's output. The lines of the first call
@@ -25,17 +20,12 @@ type loading struct {
 func (l *loading) read(journal []string) {
 	defer func() { l.looked = true }()
 	for _, line := range slices.Backward(journal) {
-		match := loadingLine.FindStringSubmatch(line)
-		if match == nil {
+		if !meter.Line.MatchString(line) {
 			continue
 		}
 		if l.looked && line != l.line {
-			if match[1] != l.activity {
-				l.activity, l.report = match[1], l.host.Progress(match[1])
-			}
-			done, _ := strconv.ParseInt(match[2], 10, 64) // only digits
-			total, _ := strconv.ParseInt(match[3], 10, 64)
-			l.report(done, total)
+			l.log.Begin = l.host.Progress
+			l.log.Read(line)
 		}
 		l.line = line
 		return

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 
 	"muster/provision/hint"
+	"muster/provision/internal/meter"
 )
 
 var (
@@ -95,7 +96,8 @@ func checksum(ctx context.Context, path string) (c Contents, err error) {
 		return c, hint.Add(ErrIncomplete, "use a complete file that muster backup or etcdctl snapshot save has written")
 	}
 	sum := sha256.New()
-	if _, err := io.Copy(sum, bufio.NewReaderSize(untilDone{ctx, io.LimitReader(f, database)}, 1<<20)); err != nil {
+	counter := &meter.Counter{Total: database, Tell: meter.Begin(ctx, "checking the snapshot")}
+	if _, err := io.Copy(io.MultiWriter(sum, counter), bufio.NewReaderSize(untilDone{ctx, io.LimitReader(f, database)}, 1<<20)); err != nil {
 		return c, err
 	}
 	want, err := io.ReadAll(f)

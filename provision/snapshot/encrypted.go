@@ -14,7 +14,8 @@ import (
 	"muster/pki/userkey"
 	"muster/provision/durable"
 	"muster/provision/hint"
-	"muster/provision/scratch"
+	"muster/provision/internal/meter"
+	"muster/provision/internal/space"
 	"muster/provision/shellword"
 )
 
@@ -90,7 +91,12 @@ func Decrypted(ctx context.Context, file, identityFile string) (plain string, re
 	if err != nil {
 		return "", nil, hint.Add(fmt.Errorf("decrypt %s: %w", file, err), "pass the identity of the recipient that the inventory had when the snapshot was saved")
 	}
-	if plain, remove, err = scratch.File("muster-decrypted-"); err != nil {
+	info, err := in.Stat()
+	if err != nil {
+		return "", nil, err
+	}
+	content = io.TeeReader(content, &meter.Counter{Total: info.Size(), Tell: meter.Begin(ctx, "decrypting the snapshot")})
+	if plain, remove, err = space.TempFile("muster-decrypted-", info.Size()); err != nil {
 		return "", nil, err
 	}
 	if _, err := writeFile(plain, content); err != nil {

@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/hint"
+	"muster/provision/internal/meter"
 )
 
 const (
@@ -85,7 +86,19 @@ type Saved struct {
 // When an error comes with a snapshot, the snapshot is good and removing older
 // ones failed. Errors of the place wrap ErrPlace.
 func (p Place) Save(ctx context.Context, client *clientv3.Client, origin Origin) (*Saved, error) {
-	saved, err := p.save(ctx, client, origin)
+	return placeError(p.save(ctx, origin, func(f *os.File, m *Manifest) error { return fetch(ctx, client, f, m, p.Progress) }))
+}
+
+// Receive is Save for a snapshot that a function writes, and that has the state of a time.
+func (p Place) Receive(ctx context.Context, origin Origin, at time.Time, write func(io.Writer) error) (*Saved, error) {
+	return placeError(p.save(ctx, origin, func(f *os.File, m *Manifest) (err error) {
+		m.Time = at.UTC().Truncate(time.Second)
+		m.Contents, err = Fill(ctx, f, write)
+		return err
+	}))
+}
+
+func placeError(saved *Saved, err error) (*Saved, error) {
 	var local *fs.PathError
 	var renaming *os.LinkError
 	if errors.As(err, &local) || errors.As(err, &renaming) || errors.Is(err, errTaken) {
@@ -97,7 +110,7 @@ func (p Place) Save(ctx context.Context, client *clientv3.Client, origin Origin)
 // errTaken is wrapped when somebody else has the place.
 var errTaken = errors.New("the destination is in use")
 
-func (p Place) save(ctx context.Context, client *clientv3.Client, origin Origin) (*Saved, error) {
+func (p Place) save(ctx context.Context, origin Origin, fill func(*os.File, *Manifest) error) (*Saved, error) {
 	if err := os.MkdirAll(p.Dir, dirMode); err != nil {
 		return nil, fmt.Errorf("create a directory for snapshots: %w", err)
 	}
@@ -112,7 +125,7 @@ func (p Place) save(ctx context.Context, client *clientv3.Client, origin Origin)
 	}
 	defer part.Close()
 	m := Manifest{Format: manifestFormat, Time: time.Now().UTC().Truncate(time.Second), Origin: origin}
-	if err := fetch(ctx, client, part.File, &m, p.Progress); err != nil {
+	if err := fill(part.File, &m); err != nil {
 		return nil, errors.Join(err, os.Remove(part.Name()))
 	}
 	m.File = p.File
@@ -197,7 +210,7 @@ func (p Place) open(cluster string) (*fileutil.LockedFile, error) {
 	return nil, fmt.Errorf("%w: other processes keep replacing %s", errTaken, path)
 }
 
-// fetch writes the member's snapshot to the file, flushes it, reads it back
+// fetch writes the member's snapshot to the file, checks it
 // and completes the manifest.
 func fetch(ctx context.Context, client *clientv3.Client, f *os.File, m *Manifest, progress func(done, total int64)) error {
 	// A linearizable read makes the member catch up with what the cluster has
@@ -214,14 +227,13 @@ func fetch(ctx context.Context, client *clientv3.Client, f *os.File, m *Manifest
 	}
 	m.ClusterID, m.MemberID = fmt.Sprintf("%x", read.Header.ClusterId), fmt.Sprintf("%x", read.Header.MemberId)
 	m.ServerVersion = status.Version
-	if err := receive(ctx, client, f, m.Member, status.DbSize, progress); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("write the snapshot to disk: %w", err)
-	}
-	if m.Contents, err = Check(ctx, f.Name()); err != nil {
-		return fmt.Errorf("check the snapshot from %s: %w", m.Member, err)
+	var broken error
+	m.Contents, err = Fill(ctx, f, func(to io.Writer) error {
+		broken = receive(ctx, client, to, m.Member, status.DbSize, progress)
+		return broken
+	})
+	if err != nil {
+		return cmp.Or(broken, fmt.Errorf("check the snapshot from %s: %w", m.Member, err))
 	}
 	if m.Revision < read.Header.Revision {
 		return fmt.Errorf("check the snapshot from %s: it ends at revision %d, but the cluster had acknowledged revision %d before", m.Member, m.Revision, read.Header.Revision)
@@ -239,27 +251,13 @@ func receive(ctx context.Context, client *clientv3.Client, to io.Writer, from st
 	if err != nil {
 		return fmt.Errorf("request a snapshot from %s: %w", from, cmp.Or(context.Cause(ctx), err))
 	}
-	_, err = io.Copy(&counter{to, 0, size, func(done, total int64) {
+	_, err = io.Copy(io.MultiWriter(to, &meter.Counter{Total: size, Tell: func(done, total int64) {
 		if stalled.Reset(limit); progress != nil {
 			progress(done, total)
 		}
-	}}, response.Snapshot)
+	}}), response.Snapshot)
 	if err := errors.Join(err, response.Snapshot.Close()); err != nil {
 		return fmt.Errorf("receive the snapshot from %s: %w", from, cmp.Or(context.Cause(ctx), err))
 	}
 	return nil
-}
-
-// counter passes on what is written, and tells how much that was.
-type counter struct {
-	io.Writer
-	done, total int64
-	tell        func(done, total int64)
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.Writer.Write(p)
-	c.done += int64(n)
-	c.tell(c.done, max(c.done, c.total))
-	return n, err
 }

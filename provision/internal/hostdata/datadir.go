@@ -24,8 +24,12 @@ const (
 const (
 	// SnapshotSuffix is that of the snapshot that is being restored.
 	SnapshotSuffix = ".restore.db"
-	// UnpackedSuffix is that of the data of etcd that was created from the snapshot.
+	// UnpackedSuffix is that of the data that was created from the snapshot.
 	UnpackedSuffix = ".restoring"
+	// SourceSuffix is that of the directory in which a host makes the snapshot for a restore.
+	SourceSuffix = ".source" + UnpackedSuffix
+	// SafetySuffix is that of the directory with the snapshot from before a repair.
+	SafetySuffix = ".before-repair"
 	// SalvagedSuffix is that of the snapshot that musterd salvage saves.
 	SalvagedSuffix = salvageSuffix + ".db"
 	// salvageSuffix is that of the copy that musterd salvage works on.

@@ -27,12 +27,16 @@ func (k Kept) String() string {
 	return k.Path + " (" + k.What + "); to delete: " + k.Delete
 }
 
+// Arriving returns the name that a file has while package remote writes it.
+func Arriving(file string) string { return path.Join(path.Dir(file), ".muster-new-"+path.Base(file)) }
+
 // WorkingFiles returns the places at which an interrupted operation can leave a copy of the data in a directory.
 func WorkingFiles(dir string) (paths []string) {
 	for _, d := range []Dir{{dir, false}, {dir, true}} {
 		snapshot := d.Sibling(SnapshotSuffix)
-		arriving := path.Join(path.Dir(snapshot), ".muster-new-"+path.Base(snapshot)) // see remote.Host.WriteFile
+		arriving := Arriving(snapshot)
 		paths = append(paths, snapshot, arriving, arriving+".tmp", d.Sibling(UnpackedSuffix), d.Sibling(salvageSuffix), d.Sibling(SalvagedSuffix), d.Sibling(SalvagedSuffix+".part"))
+		paths = append(paths, d.Sibling(SourceSuffix), d.Sibling(SafetySuffix))
 	}
 	return paths
 }

@@ -11,7 +11,7 @@ import "muster/provision/remote"
 const LookFunctions = `is_data() {
 	case ${1##*/} in
 	lost+found | reserve | .muster-sync-probe | ` + CopyMark + ` | *` + ReplacedMark + `* | *` + RestoreMark + `*) return 1 ;;
-	*` + SnapshotSuffix + ` | *` + UnpackedSuffix + ` | *` + salvageSuffix + ` | *` + SalvagedSuffix + `*) return 1 ;;
+	*` + SafetySuffix + ` | *` + SnapshotSuffix + ` | *` + UnpackedSuffix + ` | *` + salvageSuffix + ` | *` + SalvagedSuffix + `*) return 1 ;;
 	esac
 	[ -e "$1" ] || [ -L "$1" ]
 }

@@ -15,8 +15,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/hint"
+	"muster/provision/internal/space"
 	"muster/provision/keyname"
-	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
@@ -132,7 +132,7 @@ func decodeUsage(in *bufio.Reader, each func(Key)) (revision int64, err error) {
 
 func (c *connection) readSnapshot(ctx context.Context, o Options, alive func()) (*sizes, error) {
 	const noRoom = "set TMPDIR to a directory with room for a snapshot"
-	path, remove, err := scratch.File("muster-top-*.db")
+	path, remove, err := space.TempFile("muster-top-*.db", 0)
 	if err != nil {
 		return nil, hint.Add(err, noRoom)
 	}

@@ -46,12 +46,11 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 	if err != nil {
 		return "", engine.Local(err)
 	}
-	name := converge.ProgramPath(h, converge.ServerProgram)
-	installed, err := h.Remote.Run(ctx, remote.Command{Label: "look at " + name, Functions: remote.ChecksumFunction, Script: `[ ! -x "$1" ] || checksum "$1"`, Args: []string{name}})
+	name, err := findProgram(ctx, h, program.SHA256(), converge.ProgramPath(h, converge.ServerProgram), r.temporary(h)[0])
 	if err != nil {
 		return "", err
 	}
-	if !strings.HasPrefix(installed.Stdout, program.SHA256()) {
+	if name == "" {
 		name = r.temporary(h)[0]
 		if _, err := h.Remote.Run(ctx, remote.Command{Label: "create " + path.Dir(name), Script: `umask 022; mkdir -p "$1"`, Args: []string{path.Dir(name)}}); err != nil {
 			return "", err
@@ -67,6 +66,19 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 	}
 	r.programs[h.Name] = name
 	return name, nil
+}
+
+// findProgram returns the first path that has a program; "" for none.
+func findProgram(ctx context.Context, h *engine.Host, sum string, paths ...string) (string, error) {
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "look at " + paths[0], Functions: remote.ChecksumFunction, Args: append([]string{sum}, paths...),
+		Script: `sum=$1; shift
+for file in "$@"; do
+	[ -x "$file" ] || continue
+	case $(checksum "$file") in "$sum"*) printf %s "$file"; break ;; esac
+done`,
+	})
+	return result.Stdout, err
 }
 
 func (r *Reader) program(h *engine.Host) string {
@@ -88,7 +100,7 @@ func (r *Reader) Inspect(ctx context.Context, s *converge.State, h *engine.Host)
 
 // salvage runs musterd's command of this name on the host.
 func (r *Reader) salvage(ctx context.Context, h *engine.Host, args ...string) (*report.Data, error) {
-	result, err := h.Remote.Run(ctx, remote.Command{
+	result, err := runMetered(ctx, h, remote.Command{
 		Label: "read the data of the member", Script: `program=$1; shift; exec "$program" salvage "$@"`,
 		Args: append([]string{r.program(h)}, args...),
 	})

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/remote"
 	"muster/provision/shellword"
@@ -154,23 +156,28 @@ while IFS= read -r line && [ -n "$line" ]; do printf '%s\n' "$line"; done >"$key
 cat >"$roots"
 "$@"`
 
+// withStore returns a command for musterd archive with the settings of the inventory, which may not be installed.
+func withStore(b *inventory.Backup, label string, program []string, args ...string) remote.Command {
+	file := "/run/muster-probe-" + rand.Text()
+	flags := []string{"--endpoint=" + b.Endpoint, "--region=" + b.Region, "--addressing=" + b.Addressing, "--proxy=" + b.Proxy}
+	if b.Credentials != "" {
+		flags = append(flags, "--credentials", file+".keys")
+	}
+	if b.CA != "" {
+		flags = append(flags, "--ca", file+".pem")
+	}
+	return remote.Command{
+		Label: label, Script: probeScript, Args: slices.Concat([]string{file + ".keys", file + ".pem"}, program, flags, args),
+		Stdin: strings.NewReader(string(b.Keys()) + "\n" + string(b.Roots())),
+	}
+}
+
 func probeInventory(ctx context.Context, s *converge.State, tools *Reader, h *engine.Host) error {
 	program, err := tools.Program(ctx, s, h)
 	if err != nil {
 		return fmt.Errorf("the store of the continuous backup cannot be tested: %w", err)
 	}
-	b, file := s.Cluster.Backup, "/run/muster-probe-"+rand.Text()
-	args := []string{file + ".keys", file + ".pem", program, "archive", "--endpoint=" + b.Endpoint, "--region=" + b.Region, "--addressing=" + b.Addressing, "--proxy=" + b.Proxy}
-	if b.Credentials != "" {
-		args = append(args, "--credentials", file+".keys")
-	}
-	if b.CA != "" {
-		args = append(args, "--ca", file+".pem")
-	}
-	_, err = h.Remote.Run(ctx, remote.Command{
-		Label: "test the store of the continuous backup", Script: probeScript, Args: append(args, "probe", b.To),
-		Stdin: strings.NewReader(string(b.Keys()) + "\n" + string(b.Roots())),
-	})
+	_, err = h.Remote.Run(ctx, withStore(s.Cluster.Backup, "test the store of the continuous backup", []string{program, "archive"}, "probe", s.Cluster.Backup.To))
 	var failed *remote.CommandError
 	if errors.As(err, &failed) && strings.HasPrefix(failed.Stderr, "error: ") {
 		cause, fix, _ := strings.Cut(strings.TrimSpace(strings.TrimPrefix(failed.Stderr, "error: ")), "\nhint: ")

@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -28,25 +29,65 @@ var ErrUnreadable = errors.New("the data cannot be read")
 // Save saves the data of a host whose member is stopped in a directory of the
 // cluster's backups on the workstation. The file is named after its checksum.
 func (r *Reader) Save(ctx context.Context, s *converge.State, host, dir string) (string, snapshot.Contents, error) {
-	h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == host })]
-	if _, err := r.Program(ctx, s, h); err != nil {
-		return "", snapshot.Contents{}, engine.OnHost(h.Name, err)
-	}
+	h := hostNamed(s, host)
 	_, saved := Temporary(h)
-	args := []string{h.Want.Member.DataDir, saved}
-	if h.Facts.MemberFile == "" { // etcd has none
-		if h.Unit().IsPod() {
-			return "", snapshot.Contents{}, engine.OnHost(h.Name, hint.Add(errors.New("the data of an etcd in a static pod cannot be read"), "restore the last backup: muster restore FILE"))
-		}
-		args = append([]string{"--etcd", converge.ProgramPath(h, converge.ServerProgram)}, args...)
-	}
-	if _, err := r.salvage(ctx, h, args...); err != nil {
-		if ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) && !errors.Is(err, ErrUnreadable) {
-			err = fmt.Errorf("%w: %w", ErrUnreadable, err)
-		}
+	if err := r.export(ctx, s, Held{h, saved}); err != nil {
 		return "", snapshot.Contents{}, engine.OnHost(h.Name, err)
 	}
 	return FetchSnapshot(ctx, h, saved, dir)
+}
+
+// Hold is Save for a snapshot that stays on its host. A restore must follow, which tidies up there.
+func (r *Reader) Hold(ctx context.Context, s *converge.State, host string) (Held, error) {
+	file, err := workFile(ctx, hostNamed(s, host), "state.db")
+	if err == nil {
+		err = r.export(ctx, s, file)
+	}
+	return file, r.handOver(ctx, file.Host, err)
+}
+
+// handOver leaves the program to the restore that follows. After a failure it removes WorkDir instead.
+func (r *Reader) handOver(ctx context.Context, h *engine.Host, failure error) error {
+	if failure != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+		defer cancel()
+		_ = Remove(ctx, h, WorkDir(h)) // the next restore removes it, too
+		return engine.OnHost(h.Name, failure)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.programs, h.Name)
+	return nil
+}
+
+func hostNamed(s *converge.State, name string) *engine.Host {
+	return s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == name })]
+}
+
+func (r *Reader) export(ctx context.Context, s *converge.State, to Held) error {
+	h := to.Host
+	if _, err := r.Program(ctx, s, h); err != nil {
+		return err
+	}
+	args := []string{h.Want.Member.DataDir, to.Path}
+	if h.Facts.MemberFile == "" { // etcd has none
+		if h.Unit().IsPod() {
+			return hint.Add(errors.New("the data of an etcd in a static pod cannot be read"), "restore the last backup: muster restore FILE")
+		}
+		args = append([]string{"--etcd", converge.ProgramPath(h, converge.ServerProgram)}, args...)
+	}
+	_, err := r.salvage(ctx, h, args...)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) && !errors.Is(err, ErrUnreadable) {
+		return fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	return err
+}
+
+func makeBackupDir(dir string) error {
+	if err := cmp.Or(os.MkdirAll(dir, 0o700), pki.KeepOutOfGit(filepath.Dir(dir))); err != nil {
+		return engine.Local(err)
+	}
+	return nil
 }
 
 // Keep is Save for a snapshot that this run does not read. The recipient of the inventory encrypts it.
@@ -61,18 +102,13 @@ func (r *Reader) Keep(ctx context.Context, s *converge.State, host, dir string) 
 // FetchSnapshot copies a snapshot from a host to a directory of the cluster's backups on the
 // workstation, and checks it. The file is named after its checksum.
 func FetchSnapshot(ctx context.Context, h *engine.Host, from, dir string) (file string, contents snapshot.Contents, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", contents, engine.Local(err)
-	}
-	if err := pki.KeepOutOfGit(filepath.Dir(dir)); err != nil {
-		return "", contents, engine.Local(err)
+	if err := makeBackupDir(dir); err != nil {
+		return "", contents, err
 	}
 	incoming := filepath.Join(dir, "incoming.db")
-	if err := Fetch(ctx, h, from, incoming); err != nil {
+	if contents, err = (Held{h, from}).Fetch(ctx, incoming); err != nil {
+		_ = os.Remove(incoming) // the next run overwrites it
 		return "", contents, engine.OnHost(h.Name, err)
-	}
-	if contents, err = snapshot.Check(ctx, incoming); err != nil {
-		return "", contents, engine.Local(err)
 	}
 	file = filepath.Join(dir, contents.SHA256+".db")
 	if err := os.Rename(incoming, file); err != nil {
@@ -124,7 +160,7 @@ func Fetch(ctx context.Context, h *engine.Host, from, to string) (err error) {
 		return engine.Local(err)
 	}
 	sum := sha256.New()
-	err = h.Remote.Download(ctx, from, io.MultiWriter(file, sum))
+	err = Held{h, from}.download(ctx, to, io.MultiWriter(file, sum))
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("copy the snapshot to the workstation: %w", err)
 	}

@@ -191,8 +191,11 @@ func (s Source) OrNewest(cluster *inventory.Cluster) (Source, error) {
 // saved, Prepare returns it; choose is as in provision.ArchiveRequest.
 func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provision.Options, how *provision.RestoreOptions, choose func([]provision.ArchivedState) (int, error)) (*provision.ArchivedState, error) {
 	if !s.inArchive() {
-		file, err := s.local(ctx, cluster, o)
-		how.File, how.Identity = file, s.Identity
+		var err error
+		host, _, _ := strings.Cut(s.File, ":")
+		if how.File, how.Identity = s.File, s.Identity; !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Name == host }) {
+			how.File, err = s.local(ctx, cluster, o) // it explains an unknown host
+		}
 		return nil, err
 	}
 	want, unusable := s.request(cluster)
@@ -219,7 +222,7 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 		how.BumpRevision, how.AboveKnown = begun.Bump, false
 		return nil, nil
 	}
-	want.Choose = choose
+	want.Choose, want.ForRestore = choose, true
 	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
 	if command := s.restoreBefore(err); command != "" {
 		return nil, hint.Add(err, "to restore the newest state before them, run: "+command)

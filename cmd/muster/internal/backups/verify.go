@@ -96,7 +96,7 @@ func (b Opened) gap(cluster *inventory.Cluster) error {
 }
 
 func load(ctx context.Context, o provision.Options, file, goos string) (loaded, error) {
-	dir, remove, err := scratch.Dir("", "muster-verify-")
+	dir, remove, err := scratch.Dir(scratch.OnDisk(), "muster-verify-")
 	if err != nil {
 		return loaded{}, err
 	}

@@ -1,0 +1,116 @@
+package sources
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"path"
+	"slices"
+
+	"muster/kvserver/report"
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/observed"
+	"muster/provision/remote"
+	"muster/provision/snapshot"
+)
+
+// formerData is the data that a host had before a restore.
+type formerData struct {
+	Held
+	report.Data
+}
+
+// SaveReplaced saves the state that a restore has replaced, from the most complete data of its stopped
+// members. complete reports that it has every acknowledged write.
+func (r *Reader) SaveReplaced(ctx context.Context, s *converge.State, begun observed.Restoring, place snapshot.Place) (_ *snapshot.Saved, complete bool, err error) {
+	found := make([]formerData, len(s.Hosts))
+	err = s.On(s.Hosts, func(h *engine.Host) (err error) {
+		found[slices.Index(s.Hosts, h)], err = r.inspectFormer(ctx, s, h, begun)
+		return err
+	})
+	if errors.Is(err, remote.ErrConnectionLost) {
+		return nil, false, err
+	}
+	copies := rankFormer(found, begun.Unsaved)
+	for _, c := range copies {
+		var saved *snapshot.Saved
+		if saved, err = r.saveFormer(ctx, s, c, begun, place); !errors.Is(err, ErrUnreadable) {
+			return saved, c.hasAllOf(copies), err
+		}
+	}
+	return nil, false, cmp.Or(err, errors.New("no host has data that can be read"))
+}
+
+// formerScript prints the first directory that exists. put_aside may have moved the data into the data directory.
+const formerScript = `for dir in "$@"; do
+	if [ -d "$dir" ]; then printf %s "$dir"; break; fi
+done`
+
+func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine.Host, begun observed.Restoring) (formerData, error) {
+	var places []string
+	state, dir := h.Facts.Restoring, h.Want.Member.DataDir
+	if state.Of(begun.Snapshot) && state.Aside != "" {
+		places = []string{state.Aside, path.Join(dir, path.Base(state.Aside))}
+	}
+	if moved := state.Of(begun.Snapshot) && state.Moved; !moved {
+		places = append(places, dir)
+	}
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the old data", Script: formerScript, Args: places})
+	if err != nil || result.Stdout == "" {
+		return formerData{}, err
+	}
+	if _, err := r.Program(ctx, s, h); err != nil {
+		return formerData{}, err
+	}
+	data, err := r.salvage(ctx, h, result.Stdout)
+	if err != nil {
+		return formerData{}, err
+	}
+	return formerData{Held{h, result.Stdout}, *data}, nil
+}
+
+// rankFormer returns the copies with the history of a host, the most complete first.
+func rankFormer(found []formerData, host string) []formerData {
+	found = slices.DeleteFunc(found, func(c formerData) bool { return c.Host == nil })
+	if len(found) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(found, func(a, b formerData) int {
+		wrongLast := min(len(a.WrongData), 1) - min(len(b.WrongData), 1)
+		return cmp.Or(wrongLast, b.compare(a))
+	})
+	own := found[max(0, slices.IndexFunc(found, func(c formerData) bool { return c.Host.Name == host }))]
+	return slices.DeleteFunc(found, func(c formerData) bool {
+		relation, _ := report.Compare(report.At(c.Cluster, c.Lineage), report.At(own.Cluster, own.Lineage))
+		return relation == report.Forked || relation == report.Unrelated
+	})
+}
+
+func (c formerData) compare(other formerData) int {
+	return cmp.Or(cmp.Compare(c.Term, other.Term), cmp.Compare(c.Index, other.Index))
+}
+
+// hasAllOf reports whether every quorum has a member whose log goes no further than this one.
+func (c formerData) hasAllOf(copies []formerData) bool {
+	covered := 0
+	for _, other := range copies {
+		if other.Votes && !other.LogLost && c.compare(other) >= 0 {
+			covered++
+		}
+	}
+	return c.Voters > 0 && 2*covered >= c.Voters
+}
+
+func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData, begun observed.Restoring, place snapshot.Place) (*snapshot.Saved, error) {
+	_, file := Temporary(c.Host)
+	if _, err := r.salvage(ctx, c.Host, c.Path, file); err != nil {
+		return nil, err
+	}
+	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member}
+	if err := makeBackupDir(place.Dir); err != nil {
+		return nil, err
+	}
+	return place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return Held{c.Host, file}.download(ctx, place.Dir, w) })
+}

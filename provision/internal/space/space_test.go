@@ -1,0 +1,13 @@
+package space
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func TestCheck(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "not", "yet")
+	if small, huge := Check(dir, 1), Check(dir, 1<<62); small != nil || huge == nil {
+		t.Errorf("one byte: %v; more than any disk has: %v", small, huge)
+	}
+}

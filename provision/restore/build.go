@@ -1,0 +1,82 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"muster/kvserver/report"
+	"muster/pki"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/sources"
+)
+
+func (s *Restore) builds() bool { return s.supplying != nil && s.supplying.builds }
+
+func (s *Restore) builtOn(h *engine.Host) *report.Prepared {
+	return &s.supply().built[slices.Index(s.Hosts, h)]
+}
+
+// Build has each host build its new store beside its member, and compares the results.
+func (s *Restore) Build(ctx context.Context) error {
+	if !s.builds() {
+		return nil
+	}
+	var flags []string
+	if !s.Adopts { // which keeps the alarm that blocks writes
+		flags = []string{"--disarm", "--admit=" + pki.HealthcheckUser}
+	}
+	if s.Contents.Revision != s.Saved.Revision {
+		flags = append(flags, fmt.Sprint("--revision=", s.Contents.Revision))
+	}
+	hosts := s.Only(s.needsSnapshot)
+	err := s.On(hosts, func(h *engine.Host) error {
+		return h.Change(ctx, "built the new store in "+sources.BuiltDir(h), func(ctx context.Context) (err error) {
+			*s.builtOn(h), err = s.tools().StartBuild(ctx, s.State, placedOn(h), flags...).Finish(nil)
+			return withBuildHint(err)
+		})
+	})
+	if err == nil {
+		err = s.compareBuilt()
+	}
+	if err != nil {
+		s.discard(ctx, hosts)
+	}
+	return err
+}
+
+func withBuildHint(err error) error {
+	if err == nil || hint.Of(err) != "" {
+		return err
+	}
+	return hint.Add(err, "no data was replaced; correct the cause and run the same command again, or use another snapshot")
+}
+
+func (s *Restore) compareBuilt() error {
+	hosts := s.Only(func(h *engine.Host) bool { return !s.continues(h) })
+	for _, h := range hosts {
+		got, first := s.builtOn(h), s.builtOn(hosts[0])
+		switch {
+		case got.Revision != s.Contents.Revision || got.Keys != int64(s.Contents.Keys):
+			return engine.Local(withBuildHint(fmt.Errorf("the new store of %s has %d keys at revision %d, but should have %d at revision %d", h.Name, got.Keys, got.Revision, s.Contents.Keys, s.Contents.Revision)))
+		case got.Hash != first.Hash:
+			return engine.Local(hint.Add(fmt.Errorf("the new stores of %s and %s differ", hosts[0].Name, h.Name), "no data was replaced; check the memory and the disks of both hosts"))
+		}
+	}
+	return nil
+}
+
+// discard gives the members their disk space back after a failed build. It also removes the snapshot,
+// which may be damaged, unless a later run needs this copy to resume.
+func (s *Restore) discard(ctx context.Context, hosts []*engine.Host) {
+	err := s.On(hosts, func(h *engine.Host) error {
+		if h == s.supply().held.Host && (s.resumes() || h.Facts.Adoption.Begun()) {
+			return sources.Remove(ctx, h, sources.BuiltDir(h))
+		}
+		return sources.Remove(ctx, h, sources.BuiltDir(h), Placed(h))
+	})
+	if err != nil {
+		s.Log.Info("cannot remove temporary files", "error", err)
+	}
+}

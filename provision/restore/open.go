@@ -1,0 +1,150 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"muster/kvserver/report"
+	"muster/provision/engine"
+	"muster/provision/internal/sources"
+	"muster/provision/internal/space"
+	"muster/provision/snapshot"
+)
+
+// supply says how the hosts get their new data.
+type supply struct {
+	// builds reports that they build their stores before the members stop. Otherwise they get a
+	// changed copy of the snapshot, which the server loads at its start.
+	builds bool
+	// held is the snapshot if a host has it, and excerpt the part of it that the checks need.
+	held    sources.Held
+	excerpt string
+	// preloaded are the builds that wait for a sequel, and built the results, in the order of the hosts.
+	preloaded []*sources.Build
+	built     []report.Prepared
+	// removals delete the temporary files on the workstation.
+	removals []func()
+}
+
+// supply is first called in a step for all hosts together.
+func (s *Restore) supply() *supply {
+	if s.supplying == nil {
+		s.supplying = &supply{}
+	}
+	return s.supplying
+}
+
+func (s *Restore) tools() *sources.Reader { return &s.replaced().tools }
+
+// Read checks the snapshot Source.File on the workstation. It contacts no host.
+func (s *Restore) Read(ctx context.Context, identity string, log *slog.Logger) error {
+	name := s.Source.File
+	plain, remove, err := snapshot.Decrypted(ctx, name, identity)
+	if err != nil {
+		return err
+	}
+	s.supply().removals = append(s.supply().removals, remove)
+	if s.Saved, err = snapshot.Check(ctx, plain); err != nil {
+		return err
+	}
+	s.File, s.Contents = plain, s.Saved
+	recorded, err := snapshot.ReadManifest(name)
+	if err != nil {
+		log.Warn("ignoring the manifest of the snapshot", "error", err)
+	}
+	s.takeOrigin(recorded)
+	s.Source.File, err = filepath.Abs(name)
+	return err
+}
+
+func (s *Restore) takeOrigin(recorded *snapshot.Manifest) {
+	if recorded != nil && recorded.SHA256 == s.Saved.SHA256 {
+		s.Origin, s.Source.ClusterID, s.Source.Time = recorded.Origin, recorded.ClusterID, recorded.Time
+	}
+}
+
+// Open decides how the hosts get their data. Without a File, Source.File has the form HOST:PATH. That
+// snapshot is copied to the workstation only if the hosts cannot use it as it is.
+func (s *Restore) Open(ctx context.Context, identity string) (err error) {
+	canBuild := sources.CanBuild(ctx, s.State)
+	if s.File == "" {
+		held := sources.ParseHeld(s.State, s.Source.File)
+		s.supply().held = held
+		if !canBuild || !s.describe(ctx) || s.begunWithoutBuild() {
+			if err := s.readHeld(ctx, identity); err != nil {
+				return err
+			}
+		}
+	}
+	s.replaced() // before the hosts use it in parallel
+	s.supply().builds, s.supply().built = canBuild && !s.begunWithoutBuild(), make([]report.Prepared, len(s.Hosts))
+	if s.Adopts && s.builds() { // an adoption has no step Identify, and its cluster ID follows from the snapshot
+		s.id = s.Saved.SHA256
+	}
+	if s.Adopts && !s.builds() { // nor a step Raise
+		s.FileSum, err = snapshot.FileSum(s.File)
+	}
+	return err
+}
+
+// begunWithoutBuild reports whether an earlier run, such as one of release 0.6.0, has taken the other way.
+func (s *Restore) begunWithoutBuild() bool {
+	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		r := h.Facts.Restoring
+		return !r.Prepared && (r.Saved == s.Saved.SHA256 || r.Of(s.Saved.SHA256))
+	})
+}
+
+// describe is false for a file that is encrypted or damaged, for example.
+func (s *Restore) describe(ctx context.Context) bool {
+	held := s.supply().held
+	excerpt, err := s.scratchFile(0)
+	if err == nil {
+		s.Saved, err = s.tools().Describe(ctx, s.State, held, excerpt)
+	}
+	if err != nil {
+		s.Log.Debug("the host cannot read the snapshot", "file", held.String(), "error", err)
+		return false
+	}
+	s.Contents, s.supply().excerpt = s.Saved, excerpt
+	s.takeOrigin(held.Manifest(ctx))
+	return true
+}
+
+func (s *Restore) readHeld(ctx context.Context, identity string) (err error) {
+	held := s.supply().held
+	if s.Source.File, err = sources.FetchScheduled(ctx, held.Host, held.Path, s.Members.BackupDir("scheduled")); err == nil {
+		err = s.Read(ctx, identity, s.Log)
+	}
+	if err != nil {
+		return engine.Local(err)
+	}
+	s.supply().held = sources.Held{}
+	return nil
+}
+
+// Readable returns a snapshot on the workstation with the users, and with the values that Kubernetes has encrypted.
+func (s *Restore) Readable() string { return cmp.Or(s.File, s.supply().excerpt) }
+
+// scratchFile returns the name of a file that does not exist, and is deleted by RemoveScratch.
+func (s *Restore) scratchFile(size int64) (string, error) {
+	dir, remove, err := space.TempDir("muster-restore-", size)
+	if err != nil {
+		return "", err
+	}
+	s.supply().removals = append(s.supply().removals, remove)
+	return filepath.Join(dir, "snapshot.db"), nil
+}
+
+// RemoveScratch removes the temporary files on the workstation.
+func (s *Restore) RemoveScratch() {
+	if s.supplying == nil {
+		return
+	}
+	for _, remove := range s.supplying.removals {
+		remove()
+	}
+}

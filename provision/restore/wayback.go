@@ -1,0 +1,202 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/sources"
+	"muster/provision/internal/space"
+	"muster/provision/internal/workstation"
+	"muster/provision/observed"
+	"muster/provision/remote"
+	"muster/provision/snapshot"
+)
+
+// beforeDir is the directory of the cluster's backups with the states that restores have
+// replaced. muster never deletes one.
+const beforeDir = "before-restore"
+
+// SaveUnserved decides when the present state is saved. That is after the switch, if its revision is
+// known and musterd can read its data. Otherwise the state of a cluster without a leader is saved now,
+// because it tells that revision.
+func (s *Restore) SaveUnserved(ctx context.Context) error {
+	if s.resumes() {
+		return nil
+	}
+	if err := s.saveAside(ctx, latest(s.Hosts)); err != nil { // this restore overwrites the records of an interrupted one
+		return err
+	}
+	if s.replaced().later = s.presentHost(ctx); s.replaced().live {
+		return nil
+	}
+	return s.SavePresent(ctx)
+}
+
+// presentHost returns a host with the present history whose data can be saved after the switch; "" for none.
+func (s *Restore) presentHost(ctx context.Context) string {
+	if s.Recovers {
+		if held := s.supply().held; held.Host != nil {
+			return held.Host.Name
+		}
+		return ""
+	}
+	seen := s.evidence(ctx)
+	if len(seen.Findings.With(diagnosis.RestoredByHand)) > 0 { // the members may use other directories
+		return ""
+	}
+	for _, c := range diagnosis.Rebuild(seen.Observation, diagnosis.Request{}).Copies {
+		isMusterd := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name && h.Facts.MemberFile != "" })
+		if isMusterd && !c.InMemory && c.Serves == s.replaced().live && c.Holds.Revision > 0 {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+func (s *Restore) unsaved() string {
+	if s.replacing == nil {
+		return ""
+	}
+	return s.replacing.later
+}
+
+// SaveReplaced saves the state that the restore has replaced, from the data that was moved aside. After a
+// recovery that is the snapshot which the hosts have used.
+func (s *Restore) SaveReplaced(ctx context.Context) error {
+	begun := latest(s.Hosts)
+	if !begun.Of(s.Contents.SHA256) || s.stopped.IsZero() {
+		return nil
+	}
+	held := s.supply().held
+	if !begun.Recovers || held.Host == nil {
+		return s.saveAside(ctx, begun)
+	}
+	file, contents, err := sources.FetchSnapshot(ctx, held.Host, held.Path, s.Members.BackupDir("recover"))
+	if err == nil {
+		file, err = snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo())
+	}
+	if err != nil {
+		return s.warnUnsaved(ctx, err)
+	}
+	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
+	return s.recordSaved(ctx, begun)
+}
+
+func (s *Restore) saveAside(ctx context.Context, begun observed.Restoring) error {
+	if begun.Unsaved == "" {
+		return nil
+	}
+	saved, complete, err := s.tools().SaveReplaced(ctx, s.State, begun, snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
+	if err != nil {
+		return s.warnUnsaved(ctx, err)
+	}
+	s.Before = saved.Path
+	s.replaced().past.saw(saved.Revision)
+	s.Note(func(e *workstation.Ledger) { e.Revision = max(e.Revision, saved.Revision) })
+	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", saved.Path, saved.Revision, saved.Keys, saved.Member))
+	if !complete {
+		s.Report(engine.Warning, "save", "", "it may lack the last writes, because too few of the former members have data that can be read")
+	}
+	s.Report(engine.Note, "save", "", "to return to the replaced state: muster "+snapshot.RestoreCommand(saved.Path))
+	return s.recordSaved(ctx, begun)
+}
+
+func (s *Restore) recordSaved(ctx context.Context, begun observed.Restoring) error {
+	unmoved := func(h *engine.Host) bool { return !h.Facts.Restoring.Of(begun.Snapshot) || !h.Facts.Restoring.Moved }
+	if slices.ContainsFunc(s.Hosts, unmoved) { // former members may start again, and take more writes
+		return nil
+	}
+	return s.On(s.Hosts, func(h *engine.Host) error {
+		state := h.Facts.Restoring
+		state.Before, state.Unsaved = s.Before, ""
+		return writeRestoring(ctx, h, state)
+	})
+}
+
+// warnUnsaved returns only an error after which the next run can save the state.
+func (s *Restore) warnUnsaved(ctx context.Context, cause error) error {
+	if ctx.Err() != nil || errors.Is(cause, remote.ErrConnectionLost) {
+		return cause
+	}
+	s.Report(engine.Warning, "save", "", fmt.Sprintf("the replaced state cannot be saved (%v); its data stays on the hosts, where musterd salvage can make a snapshot of it", cause))
+	return nil
+}
+
+// checkWayBack warns before the confirmation if the workstation has no room for the present state.
+func (s *Restore) checkWayBack(ctx context.Context) {
+	var size int64
+	for _, h := range s.evidence(ctx).Evidence.Hosts {
+		size = max(size, h.Member.Value.View.DBSize)
+	}
+	if s.Cluster.Backup.EncryptTo() != "" { // it is checked before it is encrypted
+		size *= 2
+	}
+	if err := space.Check(s.Members.BackupDir(beforeDir), size); err != nil {
+		s.Report(engine.Warning, "confirm", "", fmt.Sprintf("this workstation has no room for a snapshot of the present state: %v", err))
+	}
+}
+
+// SavePresent saves the state that the restore replaces on the workstation, once, unless SaveReplaced does. If no member
+// sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
+// on: the data is still moved aside.
+func (s *Restore) SavePresent(ctx context.Context) error {
+	if s.replaced().presentDone || s.unsaved() != "" || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
+		return nil
+	}
+	s.replaced().presentDone = true
+	dir := s.Members.BackupDir(beforeDir)
+	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
+	switch {
+	case saved != nil:
+		s.Before, err = saved.Path, nil
+		s.Report(engine.Warning, "save", "", fmt.Sprintf("writes after revision %d will be only in the data that is moved aside", saved.Revision))
+		s.replaced().past.saw(saved.Revision)
+	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
+		if err := s.Stop(ctx); err != nil {
+			return err
+		}
+		err = s.saveStopped(ctx, dir)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
+	default:
+		s.Report(engine.Note, "save", "", "to return to the present state: muster "+snapshot.RestoreCommand(s.Before))
+	}
+	return nil
+}
+
+func (s *Restore) saveStopped(ctx context.Context, dir string) error {
+	if s.replaced().now != nil { // the logs may have grown
+		s.replaced().evidence = nil
+	}
+	err := errors.New("no host has data that can be read")
+	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
+		var contents snapshot.Contents
+		if s.Before, contents, err = s.tools().Keep(ctx, s.State, c.Name, dir); err == nil {
+			s.replaced().past.saw(contents.Revision)
+			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Name))
+			return nil
+		}
+	}
+	return err
+}
+
+// TidyTools removes from a host what was needed to read its data.
+func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error {
+	if s.supplying != nil && h == s.supplying.held.Host {
+		if err := sources.Remove(ctx, h, sources.WorkDir(h)); err != nil {
+			return err
+		}
+	}
+	if s.replacing == nil {
+		return nil
+	}
+	return s.tools().Tidy(ctx, h)
+}
