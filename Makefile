@@ -40,7 +40,7 @@ SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/in
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
-LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants drill test-upgrade test-differential \
+LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants simulate drill test-upgrade test-differential \
   test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-blind test-networks test-hosts test-adoption fuzz
 
 BENCH ?= .
@@ -65,6 +65,7 @@ HOST_ARCHS ?= amd64 arm64
 CHAOS_TIME ?= 30m
 CHAOS_SEED ?= 0
 CHAOSFLAGS ?=
+SIMULATED_EPISODES ?= 300
 EPISODES ?= 200
 DRILL_SEED ?= 0
 DRILL_SEEDS ?=
@@ -139,7 +140,7 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet
 	$(LINT) run ./...
 	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
-	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run ./...) || exit; done
+	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run --build-tags grpcnotrace,simulation ./...) || exit; done
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(SCRIPTS)
 	shellcheck --shell sh $$(find provision -path '*/scripts/*.sh')
@@ -160,8 +161,9 @@ test-unit: ## run the tests of all packages but those of test-clusters
 test-clusters: ## run the tests that install clusters on simulated hosts
 	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
 
-test-chaos-short: ## cause faults in clusters under load for one minute
+test-chaos-short: ## cause faults in clusters under load for one minute, and for another one in simulated time
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
+	$(MAKE) simulate SIMULATED_EPISODES=8 CHAOS_SEED=1
 
 test-lab: build $(ROOTFS)/lab ## install a cluster on three systemd hosts in namespaces, and test it under faults
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run 'TestLab|TestFindings' -lab.sample 3
@@ -209,6 +211,9 @@ chaos: $(CHAOS_RELEASES) ## cause faults in clusters under load for CHAOS_TIME (
 
 chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 minutes at most)
 	cd kvserver/test/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
+
+simulate: ## run SIMULATED_EPISODES (300) of the chaos tests in simulated time; CHAOSFLAGS=-plants looks for the planted bugs
+	cd kvserver/test/chaos && $(GO) run . -simulate -time 24h -episodes $(SIMULATED_EPISODES) -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
 	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \

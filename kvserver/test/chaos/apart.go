@@ -13,8 +13,8 @@ const apartVariable = "CHAOS_APART"
 
 // apart runs the program again with mounts of its own, as root, so that none is
 // left behind however it ends.
-func apart(ctx context.Context, run func() error) error {
-	if os.Getuid() != 0 || os.Getenv(apartVariable) != "" {
+func apart(ctx context.Context, mounts bool, run func() error) error {
+	if !mounts || os.Getuid() != 0 || os.Getenv(apartVariable) != "" {
 		return run()
 	}
 	self, err := os.Executable()

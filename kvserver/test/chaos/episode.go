@@ -45,9 +45,14 @@ type stage struct {
 	founded int
 	term    uint64 // in which the cluster was led last, as far as calm episodes saw
 
-	mu     sync.Mutex
-	notify func(member, what string) // of the present episode
-	exits  map[string]int            // of it that nothing explains, with their number
+	simulator cluster.Simulator // nil for real processes
+	// epilogue has the checks that need a cluster without clients.
+	epilogue func(context.Context, *report.Episode)
+
+	mu      sync.Mutex
+	spoiled string                    // the member that has been given a wrong value
+	notify  func(member, what string) // of the present episode
+	exits   map[string]int            // of it that nothing explains, with their number
 }
 
 // prepare returns when there is a healthy cluster, and its revision.
@@ -62,10 +67,11 @@ func (s *stage) prepare(ctx context.Context, episode int) (int64, error) {
 		s.dir = filepath.Join(s.options.dir, fmt.Sprintf("cluster-%d", s.founded))
 		started, err := cluster.Start(cluster.Options{
 			Dir: s.dir, Binary: s.options.musterd, Size: sizes[s.founded%len(sizes)], Token: fmt.Sprintf("chaos-%d", s.founded),
-			Flags:  []string{"--snapshot-count", fmt.Sprint(faults.SnapshotCount), "--snapshot-catchup-entries", fmt.Sprint(faults.CatchupEntries)},
-			Disks:  s.options.disks,
-			Notify: s.happened,
-			Exited: s.exited,
+			Flags:     []string{"--snapshot-count", fmt.Sprint(faults.SnapshotCount), "--snapshot-catchup-entries", fmt.Sprint(faults.CatchupEntries)},
+			Disks:     s.options.disks,
+			Simulator: s.simulator,
+			Notify:    s.happened,
+			Exited:    s.exited,
 		})
 		if err != nil {
 			return 0, fmt.Errorf("start a cluster: %w", err)
@@ -94,9 +100,10 @@ func (s *stage) happened(member, what string) {
 
 func (s *stage) exited(member, why string, unexplained bool) {
 	s.happened(member, "exited by itself: "+why)
-	if unexplained || strings.Contains(why, "check of the data failed") { // no fault changes a value
-		s.mu.Lock()
-		defer s.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unexplained = unexplained || strings.Contains(why, "check of the data failed") // no fault of a disk changes a value
+	if unexplained && member != s.spoiled {
 		s.exits[member+": "+why]++
 	}
 }
@@ -174,8 +181,8 @@ func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error
 	if err == nil {
 		err = s.judge(ctx, e, clients)
 	}
-	if err == nil && len(e.Violations) == 0 && number%spaceInterval == spaceEpisode && !s.mixed && !s.options.calm {
-		s.checker(e).SpaceReturns(ctx)
+	if err == nil && len(e.Violations) == 0 {
+		s.epilogue(ctx, e)
 	}
 	s.mu.Lock()
 	s.notify = nil
@@ -186,6 +193,33 @@ func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error
 	s.mu.Unlock()
 	e.Count()
 	return e, err
+}
+
+func (s *stage) checkSpace(ctx context.Context, e *report.Episode) {
+	if e.Number%spaceInterval == spaceEpisode && !s.mixed && !s.options.calm {
+		s.checker(e).SpaceReturns(ctx)
+	}
+}
+
+// play runs an episode, prints its result, and keeps the files if it has failed.
+func (s *stage) play(ctx context.Context, number int) (*report.Episode, error) {
+	e, err := s.episode(ctx, number)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("episode %d: %w", number, err), s.close())
+	}
+	if len(e.Violations) > 0 {
+		if e.Dir, err = s.keep(number); err == nil {
+			err = writePage(e)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("keep the files of episode %d: %w", number, err)
+		}
+	}
+	fmt.Println(e.Line())
+	for _, violation := range e.Violations {
+		fmt.Println("  " + violation.String())
+	}
+	return e, nil
 }
 
 // noElection notes a violation when the leader has changed since the last calm
@@ -281,7 +315,7 @@ func (s *stage) followLeader(ctx context.Context, e *report.Episode) {
 			e.Leads = append(e.Leads, last)
 		}
 		select {
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(s.cluster.Pace(100 * time.Millisecond)):
 		case <-ctx.Done():
 		}
 	}

@@ -40,6 +40,8 @@ type options struct {
 	only     string
 	plants   bool
 	calm     bool
+	simulate bool
+	episodes int
 }
 
 func main() {
@@ -55,10 +57,12 @@ func main() {
 	flag.StringVar(&o.only, "faults", "", "run only these kinds of faults, separated by commas")
 	flag.BoolVar(&o.plants, "plants", false, "run musterd with each planted bug until a check finds it")
 	flag.BoolVar(&o.calm, "calm", false, "cause no faults, and report every election as a violation")
+	flag.BoolVar(&o.simulate, "simulate", false, "run the members in simulated time; -time is then processor time")
+	flag.IntVar(&o.episodes, "episodes", 300, "with -simulate: number of episodes")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := apart(ctx, func() error { return run(ctx, o) }); err != nil {
+	if err := apart(ctx, !o.simulate, func() error { return run(ctx, o) }); err != nil {
 		if ended := (*exec.ExitError)(nil); !errors.As(err, &ended) { // which has said why
 			fmt.Fprintln(os.Stderr, "error:", err)
 		}
@@ -72,6 +76,9 @@ var errViolated = errors.New("the checks found violations")
 func run(ctx context.Context, o options) error {
 	if o.seed == 0 {
 		o.seed = uint64(time.Now().Unix())
+	}
+	if o.simulate {
+		return simulate(ctx, o)
 	}
 	if err := o.makeDir(); err != nil {
 		return err
@@ -123,6 +130,10 @@ func (o *options) kinds() ([]faults.Kind, error) {
 	} else {
 		kinds = append(kinds, faults.Clock()...)
 	}
+	return o.chosen(kinds)
+}
+
+func (o *options) chosen(kinds []faults.Kind) ([]faults.Kind, error) {
 	if o.only == "" {
 		return kinds, nil
 	}
@@ -138,7 +149,7 @@ func (o *options) kinds() ([]faults.Kind, error) {
 // them have failed.
 func episodes(ctx context.Context, o options, kinds []faults.Kind) (results *report.Run, err error) {
 	s := &stage{options: o, kinds: kinds, exits: map[string]int{}}
-	results = report.NewRun(o.seed)
+	s.epilogue, results = s.checkSpace, report.NewRun(o.seed)
 	if s.clock, err = liveness.StartClock(o.dir); err != nil {
 		return results, err
 	}
@@ -148,21 +159,9 @@ func episodes(ctx context.Context, o options, kinds []faults.Kind) (results *rep
 	}()
 	begun := time.Now()
 	for number := o.episode; time.Since(begun) < o.time && results.Failures() < o.failures; number++ {
-		e, err := s.episode(ctx, number)
+		e, err := s.play(ctx, number)
 		if err != nil {
-			return results, errors.Join(fmt.Errorf("episode %d: %w", number, err), s.close())
-		}
-		if len(e.Violations) > 0 {
-			if e.Dir, err = s.keep(number); err == nil {
-				err = writePage(e)
-			}
-			if err != nil {
-				return results, fmt.Errorf("keep the files of episode %d: %w", number, err)
-			}
-		}
-		fmt.Println(e.Line())
-		for _, violation := range e.Violations {
-			fmt.Println("  " + violation.String())
+			return results, err
 		}
 		results.Add(e)
 	}

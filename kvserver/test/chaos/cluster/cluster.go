@@ -30,6 +30,8 @@ type Options struct {
 	Token  string
 	// Disks gives each member a disk that can fail.
 	Disks bool
+	// Simulator, unless nil, replaces Binary. It needs Disks.
+	Simulator Simulator
 	// Notify is called with what happens to a member.
 	Notify func(member, what string)
 	// Exited is called when a member has ended by itself, with its last words, and
@@ -42,6 +44,7 @@ type Cluster struct {
 	Network *proxy.Network
 	options Options
 	host    string
+	scheme  string
 	names   sync.Map // by member ID
 	tokens  sync.Map // by user
 
@@ -58,8 +61,12 @@ func Start(options Options) (*Cluster, error) {
 		return nil, err
 	}
 	options.Flags = slices.Concat(options.Flags, flags)
-	c := &Cluster{options: options, host: host(), conns: map[string]*grpc.ClientConn{}}
+	c := &Cluster{options: options, host: host(), scheme: "http", conns: map[string]*grpc.ClientConn{}}
 	c.Network = proxy.New(c.origin)
+	if s := options.Simulator; s != nil {
+		c.host, c.scheme, c.Network = s.Host(), s.Scheme(), proxy.New(s.Origin)
+		c.Network.Sockets = s
+	}
 	for range options.Size {
 		m, err := c.newMember()
 		if err != nil {
@@ -102,15 +109,19 @@ func (c *Cluster) newMember() (*Member, error) {
 	front := address()
 	m := &Member{
 		Name: name, Address: address(), cluster: c, dir: filepath.Join(c.options.Dir, name),
-		listens: address(), peerURL: "http://" + front, compresses: c.named%3 != 0,
+		listens: address(), peerURL: c.scheme + "://" + front, compresses: c.named%3 != 0,
 		binary: c.options.Binary, flags: c.options.Flags, wake: make(chan struct{}, 1),
 	}
 	if err := os.MkdirAll(m.DataDir(), 0o700); err != nil {
 		return nil, err
 	}
 	if c.options.Disks {
+		newDisk := disk.New
+		if c.Simulated() {
+			newDisk = disk.NewUnmounted
+		}
 		var err error
-		if m.Disk, err = disk.New(m.DataDir()); err != nil {
+		if m.Disk, err = newDisk(m.DataDir()); err != nil {
 			return nil, err
 		}
 	}
@@ -144,11 +155,15 @@ func (c *Cluster) Close() error {
 func (c *Cluster) Dial(m *Member, user string) (*grpc.ClientConn, error) { return c.dial(m, user, "") }
 
 func (c *Cluster) dial(m *Member, user, agent string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+m.Address,
+	var dialer grpc.DialOption = grpc.EmptyDialOption{}
+	if c.Simulated() {
+		dialer = grpc.WithContextDialer(c.options.Simulator.DialClient)
+	}
+	return grpc.NewClient("passthrough:///"+m.Address, dialer,
 		grpc.WithPerRPCCredentials(login{c, user}), grpc.WithUserAgent(agent),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDisableRetry(),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: time.Second, Backoff: backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1, MaxDelay: 20 * time.Millisecond}}),
+		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: time.Second, Backoff: backoff.Config{BaseDelay: c.Pace(retryPause), Multiplier: 1, MaxDelay: c.Pace(retryPause)}}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
 }
 
@@ -268,12 +283,13 @@ func after(prefix string) []byte {
 
 // Clear deletes all keys with a prefix.
 func (c *Cluster) Clear(ctx context.Context, prefix string) error {
-	conn, err := c.conn(c.Members()[0])
-	if err != nil {
-		return err
-	}
+	members, attempts := c.Members(), 0
 	return Until(ctx, func(ctx context.Context) error {
-		_, err := pb.NewKVClient(conn).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: after(prefix)})
+		kv, err := c.KV(members[attempts%len(members)])
+		if attempts++; err != nil {
+			return err
+		}
+		_, err = kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: after(prefix)})
 		return err
 	})
 }

@@ -29,7 +29,7 @@ func (m *Member) endWhenDecompressed(process *exec.Cmd, exited <-chan struct{}) 
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.process == process && process.Process.Kill() == nil {
+	if m.process == process.Process && process.Process.Kill() == nil {
 		m.asked = true
 	}
 }

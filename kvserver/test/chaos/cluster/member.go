@@ -43,7 +43,7 @@ type Member struct {
 	mu      sync.Mutex
 	binary  string
 	flags   []string
-	process *exec.Cmd
+	process Process
 	exited  chan struct{} // of the process
 	wanted  bool          // to run
 	asked   bool          // to end, since it was launched
@@ -57,13 +57,13 @@ func (m *Member) arguments() []string {
 	if m.joins {
 		state = "existing"
 	}
-	clients, peers := "http://"+m.Address, "http://"+m.listens
+	clients, peers := m.cluster.scheme+"://"+m.Address, m.cluster.scheme+"://"+m.listens
 	return append([]string{
 		"--name", m.Name, "--data-dir", m.DataDir(),
 		"--listen-client-urls", clients, "--advertise-client-urls", clients,
 		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", m.peerURL,
 		"--initial-cluster", m.initial, "--initial-cluster-state", state, "--initial-cluster-token", m.cluster.options.Token,
-		"--compact-hash-check-time", "500ms", // members compare their keys during every fault
+		"--compact-hash-check-time", m.cluster.Pace(500 * time.Millisecond).String(), // members compare their keys during every fault
 	}, m.flags...)
 }
 
@@ -150,6 +150,9 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if m.cluster.Simulated() {
+		return m.launchSimulated(log)
+	}
 	binary, newest := m.binary, m.cluster.options.Binary
 	goesBack := binary != newest && m.hasCompressedLog()
 	if goesBack {
@@ -166,7 +169,7 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 		return nil, errors.Join(err, log.Close())
 	}
 	exited = make(chan struct{})
-	m.process, m.exited, m.asked = process, exited, false
+	m.process, m.exited, m.asked = process.Process, exited, false
 	go func() {
 		_ = process.Wait() // how it ended is in its log
 		_ = log.Close()
@@ -195,14 +198,14 @@ func (m *Member) lastWords() string {
 func (m *Member) pid() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.process == nil {
-		return 0
+	if process, ok := m.process.(*os.Process); ok {
+		return process.Pid
 	}
-	return m.process.Process.Pid
+	return 0
 }
 
 // want says whether the member is to run and returns what runs now.
-func (m *Member) want(run bool) (process *exec.Cmd, exited chan struct{}) {
+func (m *Member) want(run bool) (process Process, exited chan struct{}) {
 	m.mu.Lock()
 	m.wanted = run
 	m.asked = m.asked || !run
@@ -229,8 +232,8 @@ func (m *Member) end(ctx context.Context, signal syscall.Signal) bool {
 	if process == nil {
 		return true
 	}
-	_ = process.Process.Signal(signal) // it may have ended
-	spare := context.AfterFunc(ctx, func() { _ = process.Process.Kill() })
+	_ = process.Signal(signal) // it may have ended
+	spare := context.AfterFunc(ctx, func() { _ = process.Signal(syscall.SIGKILL) })
 	<-exited
 	return spare()
 }
@@ -245,7 +248,7 @@ func (m *Member) signal(signal syscall.Signal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.process != nil {
-		_ = m.process.Process.Signal(signal) // it may have ended
+		_ = m.process.Signal(signal) // it may have ended
 	}
 }
 
@@ -253,14 +256,15 @@ func (m *Member) signal(signal syscall.Signal) {
 func (m *Member) StepClock(offset time.Duration) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.process == nil {
+	process, ok := m.process.(*os.Process)
+	if !ok {
 		return nil
 	}
 	select {
 	case <-m.exited:
 		return nil
 	default:
-		return clock.Step(m.process.Process.Pid, offset)
+		return clock.Step(process.Pid, offset)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -161,8 +160,8 @@ func (c *Cluster) Defragment(ctx context.Context, m *Member) error {
 
 // Listening waits until other members can talk to this one.
 func (m *Member) Listening(ctx context.Context) error {
-	return Until(ctx, func(ctx context.Context) error {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", m.listens)
+	return Until(ctx, func(context.Context) error {
+		conn, err := m.cluster.Network.Sockets.Dial(m.listens)
 		if err != nil {
 			return err
 		}

@@ -144,7 +144,7 @@ func (c *content) sync() error {
 	names := c.disk.journalled()
 	trouble := c.disk.trouble.Load()
 	trouble.delay(trouble.SyncDelay)
-	err := syscall.Fdatasync(int(c.file.Fd()))
+	err := c.disk.flush(c.file)
 	c.mu.Lock()
 	if c.disk.dead.Load() {
 		err = syscall.EIO

@@ -94,6 +94,9 @@ func Probe(dir string) error {
 func (d *Disk) mount() error {
 	d.contents, d.names, d.settled = map[uint64]*content{}, nil, 0
 	d.dead.Store(false)
+	if d.unmounted() {
+		return nil
+	}
 	root := &fs.LoopbackRoot{Path: d.backing}
 	top := &node{LoopbackNode: fs.LoopbackNode{RootData: root}, disk: d}
 	root.RootNode = top
@@ -115,6 +118,9 @@ func (d *Disk) mount() error {
 const unmountTimeout = 5 * time.Second
 
 func (d *Disk) unmount() error {
+	if d.unmounted() {
+		return nil
+	}
 	deadline := time.Now().Add(unmountTimeout)
 	for {
 		err := d.server.Unmount()
@@ -131,7 +137,7 @@ func (d *Disk) unmount() error {
 
 // Trouble makes the disk a bad one, or a good one again.
 func (d *Disk) Trouble(t Trouble) {
-	if t.over = make(chan struct{}); t.ReadDelay > 0 {
+	if t.over = make(chan struct{}); t.ReadDelay > 0 && !d.unmounted() {
 		dropCache(d.top)
 	}
 	d.mu.Lock()
@@ -216,6 +222,9 @@ func (d *Disk) Close() error {
 	}
 	for _, c := range d.contents {
 		_ = c.file.Close()
+	}
+	if d.unmounted() {
+		return os.RemoveAll(d.removed)
 	}
 	return errors.Join(os.RemoveAll(d.removed), os.Remove(d.path), os.Rename(d.backing, d.path))
 }

@@ -21,7 +21,8 @@ const (
 // file. A step counts only in part if it takes long, or if the threads of this process have waited
 // for a processor, because the members have waited, too.
 type Clock struct {
-	elapsed atomic.Int64
+	elapsed     atomic.Int64
+	steadySince time.Time // zero unless all time counts
 	// Stop ends the clock, and returns the last error of its file.
 	Stop func() error
 }
@@ -40,6 +41,9 @@ func StartClock(dir string) (*Clock, error) {
 	c.Stop = func() error { return errors.Join(stop(), file.Close(), os.Remove(file.Name())) }
 	return c, nil
 }
+
+// SteadyClock counts all time. It is for a simulation, whose time stands still while the machine works.
+func SteadyClock() *Clock { return &Clock{steadySince: time.Now(), Stop: func() error { return nil }} }
 
 func startClock(work func() error) *Clock {
 	stopped := make(chan error)
@@ -63,7 +67,12 @@ func startClock(work func() error) *Clock {
 }
 
 // Now is the time that has counted since the start.
-func (c *Clock) Now() time.Duration { return time.Duration(c.elapsed.Load()) }
+func (c *Clock) Now() time.Duration {
+	if !c.steadySince.IsZero() {
+		return time.Since(c.steadySince)
+	}
+	return time.Duration(c.elapsed.Load())
+}
 
 // WithTimeout is context.WithTimeout on this clock.
 func (c *Clock) WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {

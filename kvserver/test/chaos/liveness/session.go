@@ -78,7 +78,7 @@ func (s *Session) read(ctx context.Context, kv pb.KVClient) {
 }
 
 func (s *Session) keep(ctx context.Context, last time.Time, lastOnClock time.Duration) {
-	for ; ctx.Err() == nil; <-time.After(renewalPause) {
+	for ; ctx.Err() == nil; <-time.After(s.checker.Cluster.Pace(renewalPause)) {
 		sent, onClock := time.Now(), s.checker.Clock.Now()
 		left, err := cluster.Renew(ctx, s.client, s.id)
 		if err != nil {

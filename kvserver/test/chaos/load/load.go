@@ -27,6 +27,8 @@ const (
 	requestTimeout = time.Second
 	// failurePause keeps a client from asking a member that is down all the time.
 	failurePause = 5 * time.Millisecond
+	// simulatedPause is the longest one between two requests of a worker in a simulation.
+	simulatedPause = 1200 * time.Millisecond
 )
 
 // Load is all clients of one episode.
@@ -135,6 +137,9 @@ func (l *Load) work(conns *connections, client, part int) {
 	}
 	at := client + part
 	for l.ctx.Err() == nil {
+		if l.cluster.Simulated() {
+			pause(l.ctx, time.Duration(w.random.Int64N(int64(simulatedPause))))
+		}
 		members := l.cluster.Members()
 		m := members[at%len(members)]
 		conn, err := conns.to(m)
@@ -145,7 +150,7 @@ func (l *Load) work(conns *connections, client, part int) {
 		}
 		if err != nil {
 			at++ // the next member may answer
-			pause(l.ctx, failurePause)
+			pause(l.ctx, l.cluster.Pace(failurePause))
 		}
 	}
 }

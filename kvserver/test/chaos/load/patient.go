@@ -32,7 +32,7 @@ func (l *Load) readPatiently() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	for n := 0; l.ctx.Err() == nil; n++ {
-		pause(l.ctx, patientInterval)
+		pause(l.ctx, l.cluster.Pace(patientInterval))
 		for _, m := range l.cluster.Members() {
 			conn, err := conns[n%patientConns].to(m)
 			if err != nil {

@@ -27,7 +27,7 @@ func (l *Load) stay(m *cluster.Member, id int) {
 		Load: l, client: clients + 2 + id, name: fmt.Sprint("only", id), modified: map[string]int64{},
 		random: rand.New(rand.NewPCG(l.seed, 2000+uint64(id))),
 	}
-	for seen := int64(0); l.ctx.Err() == nil; pause(l.ctx, failurePause) {
+	for seen := int64(0); l.ctx.Err() == nil; pause(l.ctx, l.cluster.Pace(failurePause)) {
 		o := w.choose()
 		o.Member, o.Serializable = m.Name, o.Kind == history.Get && w.random.IntN(2) == 0
 		if w.do(pb.NewKVClient(conn), o) != nil {
@@ -54,7 +54,7 @@ func (l *Load) visit(m *cluster.Member) {
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 		return err
 	}
-	for ; l.ctx.Err() == nil; pause(l.ctx, guestInterval) {
+	for ; l.ctx.Err() == nil; pause(l.ctx, l.cluster.Pace(guestInterval)) {
 		if err := read(cluster.GuestKey); errors.Is(err, rpctypes.ErrGRPCPermissionDenied) || errors.Is(err, rpctypes.ErrGRPCUserEmpty) {
 			l.violate("wrong identity", "%s refused a user its own key: %v", m.Name, err)
 			return

@@ -77,7 +77,7 @@ func (l *Load) follow(m *cluster.Member, w *history.Watch, stay time.Duration) i
 		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create(w)}})
 	}
 	if err != nil {
-		pause(ctx, failurePause)
+		pause(ctx, l.cluster.Pace(failurePause))
 		return w.From
 	}
 	watchdog := time.AfterFunc(silence, cancel)
@@ -91,7 +91,7 @@ func (l *Load) follow(m *cluster.Member, w *history.Watch, stay time.Duration) i
 	for !l.finished(next) {
 		response, err := stream.Recv()
 		if err != nil {
-			pause(ctx, failurePause)
+			pause(ctx, l.cluster.Pace(failurePause))
 			return next
 		}
 		watchdog.Reset(silence)

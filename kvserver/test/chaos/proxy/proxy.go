@@ -48,6 +48,9 @@ type Line struct{ From, To string }
 
 // Network is the lines between members. It is safe for concurrent use.
 type Network struct {
+	// Sockets can be replaced before Listen.
+	Sockets Sockets
+
 	// origin tells which member has made a connection, and has sent first on it.
 	origin func(conn net.Conn, first []byte) (string, error)
 	trap   atomic.Pointer[Trap]
@@ -60,14 +63,25 @@ type Network struct {
 	closed    bool
 }
 
+// Sockets carry the data of a Network.
+type Sockets interface {
+	Listen(address string) (net.Listener, error)
+	Dial(address string) (net.Conn, error)
+}
+
+type tcp struct{}
+
+func (tcp) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+func (tcp) Dial(address string) (net.Conn, error)       { return net.Dial("tcp", address) }
+
 // New returns a network of perfect lines.
 func New(origin func(conn net.Conn, first []byte) (string, error)) *Network {
-	return &Network{origin: origin, qualities: map[Line]Quality{}, changed: make(chan struct{}), conns: map[net.Conn]Line{}}
+	return &Network{Sockets: tcp{}, origin: origin, qualities: map[Line]Quality{}, changed: make(chan struct{}), conns: map[net.Conn]Line{}}
 }
 
 // Listen passes on to address what arrives at front for the member.
 func (n *Network) Listen(member, front, address string) error {
-	listener, err := net.Listen("tcp", front)
+	listener, err := n.Sockets.Listen(front)
 	if err != nil {
 		return err
 	}
@@ -88,7 +102,7 @@ func (n *Network) Listen(member, front, address string) error {
 
 func (n *Network) serve(near net.Conn, member, address string) {
 	defer func() { _ = near.Close() }()
-	far, err := net.Dial("tcp", address)
+	far, err := n.Sockets.Dial(address)
 	if err != nil {
 		return // the member is down; whoever asks will ask often
 	}
