@@ -7,7 +7,11 @@ import (
 	"strings"
 )
 
-const fixUnread = "repair the access to that machine, or delete it from the inventory if it is gone; then run the same command again"
+// fixUnread is for the first machine that cannot be read.
+func (k Dependents) fixUnread() string {
+	m := k.unread()[0]
+	return cmp.Or(m.Servers.Hint, "repair the access to "+m.Name) + "; if that machine is gone, delete it from the inventory; then run the same command again"
+}
 
 // oneSurvives is the rule of all commands: after the step a kube-apiserver remains that is known to work,
 // with a member that it can reach.
@@ -97,7 +101,7 @@ func (k Dependents) mayTakeForGood(op Operation, step string, strict bool) error
 			strings.Join(fixes, "; when that one is ready, ")+"; then run the same command again")
 	}
 	if len(k.unread()) > 0 && !k.oneSurvives(op) && !k.Partial && k.mayHaveLeases() {
-		return refuse(APIServerUnknown, step+" could stop Kubernetes: "+k.fates(op), fixUnread)
+		return refuse(APIServerUnknown, step+" could stop Kubernetes: "+k.fates(op), k.fixUnread())
 	}
 	return nil
 }
@@ -106,7 +110,7 @@ func (k Dependents) mayRemove(op Operation) error {
 	step, moves := "the removal of "+strings.Join(op.Names, ", "), k.mayMove()
 	if unread := k.unread(); moves && len(unread) > 0 {
 		return refuse(APIServerUnknown, fmt.Sprintf("the former members stay, because it is not known which of them the kube-apiserver on %s uses: %s",
-			unread[0].Name, unread[0].Servers.Error), fixUnread)
+			unread[0].Name, unread[0].Servers.Error), k.fixUnread())
 	}
 	if err := k.mayTakeForGood(op, step, moves); err != nil {
 		return err

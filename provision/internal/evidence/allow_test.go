@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/kvserver/report"
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
@@ -222,5 +223,13 @@ func TestADamagedLedgerIsNoEmptyOne(t *testing.T) {
 		if got := Remembered(cluster); got.State != want {
 			t.Errorf("%s: got %+v", text, got)
 		}
+	}
+}
+
+func TestARefusalKeepsTheFixOfAFailedReading(t *testing.T) {
+	e := given(bare("b"))
+	last(&e.Dependents).Servers = readingOf([]diagnosis.KubeServer(nil), hint.Add(errors.New("host key is not known"), "run muster trust"))
+	if fix := hint.Of(diagnosis.Allow(onA(diagnosis.Remove), e.observe().Observation)); !strings.HasPrefix(fix, "run muster trust") {
+		t.Errorf("the hint is %q", fix)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
@@ -76,7 +77,8 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 	}
 	for _, e := range p.LeftOut {
 		if !slices.Contains(engine.Names(machines), e.Host) {
-			s.Machines = append(s.Machines, diagnosis.KubeMachine{Name: e.Host, Servers: evidence.Reading[[]diagnosis.KubeServer]{State: evidence.Failed, Error: e.Err.Error()}})
+			unread := evidence.Reading[[]diagnosis.KubeServer]{State: evidence.Failed, Error: e.Err.Error(), Hint: hint.Of(e.Err)}
+			s.Machines = append(s.Machines, diagnosis.KubeMachine{Name: e.Host, Servers: unread})
 		}
 	}
 	return s
