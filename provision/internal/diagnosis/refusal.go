@@ -25,6 +25,8 @@ type Refusal struct {
 	Cause, Fix string
 	// Pause reports that Kubernetes would come back by itself after the step, so the operator may accept it.
 	Pause bool
+	// Err is the error of the reading that caused the refusal, or nil.
+	Err error
 }
 
 func refuse(reason Reason, cause, fix string) *Refusal {
@@ -32,6 +34,8 @@ func refuse(reason Reason, cause, fix string) *Refusal {
 }
 
 func (r *Refusal) Error() string { return r.Cause }
+
+func (r *Refusal) Unwrap() error { return r.Err }
 
 // Hint says what to do about it.
 func (r *Refusal) Hint() string { return r.Fix }

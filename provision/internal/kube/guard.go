@@ -3,6 +3,7 @@ package kube
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
+	"muster/provision/remote"
 )
 
 // harm is a step that needs the permission of diagnosis.Allow.
@@ -93,7 +95,22 @@ func (p Plane) judge(ctx context.Context, h harm) (survey, error) {
 		refusal = diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
 	}
 	p.Run.Log.Debug("read the kube-apiservers", "operation", h.Operation, "dependents", s.Dependents, "refusal", refusal)
+	p.addHostKey(refusal)
 	return s, cmp.Or(ctx.Err(), refusal)
+}
+
+// addHostKey keeps a refused host key as the cause of a refusal, so that the command line can name muster trust.
+func (p Plane) addHostKey(err error) {
+	var refusal *diagnosis.Refusal
+	if !errors.As(err, &refusal) || refusal.Reason != diagnosis.APIServerUnknown {
+		return
+	}
+	for _, e := range p.LeftOut {
+		var key *remote.HostKeyError
+		if errors.As(e.Err, &key) {
+			refusal.Err = key
+		}
+	}
 }
 
 // guard is judge just before the step. It gives the kube-apiservers that are not ready some time, and
