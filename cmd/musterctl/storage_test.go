@@ -19,7 +19,7 @@ import (
 func TestLowerStorage(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "snapshot.db")
-	saveSnapshot(t, startMusterd(t, 1)[0], file)
+	snapshotOf(t, startMusterd(t, 1)[0], file)
 	for _, target := range []struct{ server, cluster, storage string }{
 		{"3.6.8", "3.6.0", "3.6.0"},
 		{"3.5.21", "3.5.0", ""}, // which did not say it yet
@@ -72,7 +72,7 @@ func versions(dir string) (cluster, storage string) {
 	return text(schema.NewMembershipBackend(zap.NewNop(), be).ClusterVersionFromBackend()), text(schema.ReadStorageVersion(be.ReadTx()))
 }
 
-func saveSnapshot(t *testing.T, endpoint, path string) {
+func snapshotOf(t *testing.T, endpoint, path string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
