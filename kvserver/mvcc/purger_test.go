@@ -13,7 +13,7 @@ import (
 // TestPurgeContinuesAfterACrash copies the store while old versions are removed, between two commits of
 // one step. In the copy, as after a crash, the removal must end with the same result.
 func TestPurgeContinuesAfterACrash(t *testing.T) {
-	const keys, changes = 2 * ctxCheckInterval, 6000 // so that the step commits before its first pause
+	const keys, changes = 2 * ctxCheckInterval, 6000 // so that the step commits before a pause
 	fs := vfs.NewMem()
 	s := openStore(t, fs)
 	defer closeStore(t, s)
@@ -40,22 +40,21 @@ func TestPurgeContinuesAfterACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := len(remaining(t, s))
-	copied := false
+	copied := before // the number of records in the copy
 	ctx := WithPauses(t.Context(), func() {
-		if copied {
+		if copied != before {
 			return
 		}
-		copied = true
-		if now := len(remaining(t, s)); now == before {
-			t.Error("nothing is removed before the first pause")
+		if copied = len(remaining(t, s)); copied == before { // the step still reads the history
+			return
 		}
 		if err := s.Checkpoint("copy"); err != nil {
 			t.Error(err)
 		}
 	})
 	finishPurge(ctx, t, s)
-	if !copied {
-		t.Fatal("there was no pause")
+	if copied == before || copied == len(remaining(t, s)) {
+		t.Fatal("there was no pause in the middle of the purge")
 	}
 	crashed, err := Open("copy", Options{FS: fs})
 	if err != nil {
