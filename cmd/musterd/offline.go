@@ -26,7 +26,9 @@ func withProgress(ctx context.Context, environment []string, stderr io.Writer) c
 func whileFree(ctx context.Context, dir string, bytes uint64) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		tick := time.NewTicker(100 * time.Millisecond)
+		defer tick.Stop()
+		for ; ctx.Err() == nil; <-tick.C {
 			if usage, err := vfs.Default.GetDiskUsage(dir); err == nil && usage.AvailBytes < bytes {
 				cancel(fmt.Errorf("only %d MiB are left free in %s", usage.AvailBytes>>20, dir))
 			}

@@ -7,19 +7,19 @@ import (
 
 func TestIsSlow(t *testing.T) {
 	for name, c := range map[string]struct {
-		sends    []time.Duration // milliseconds; all are used
-		compress time.Duration
+		sends    []int // milliseconds; all are used
+		compress int
 		slow     bool
 	}{
-		"a LAN":                      {[]time.Duration{5}, 15, false},
-		"a LAN with a busy host":     {[]time.Duration{90, 60, 120, 20}, 15, false},
-		"a LAN with a busy computer": {[]time.Duration{150}, 120, false},
-		"20 Mbit/s":                  {[]time.Duration{210, 210, 210}, 15, true},
-		"a modem":                    {[]time.Duration{500}, 400, true},
+		"a LAN":                      {[]int{5}, 15, false},
+		"a LAN with a busy host":     {[]int{90, 60, 120, 20}, 15, false},
+		"a LAN with a busy computer": {[]int{150}, 120, false},
+		"20 Mbit/s":                  {[]int{210, 210, 210}, 15, true},
+		"a modem":                    {[]int{500}, 400, true},
 	} {
 		tries := 0
-		send := func() time.Duration { tries++; return c.sends[tries-1] * time.Millisecond }
-		if got := isSlow(send, func() time.Duration { return c.compress * time.Millisecond }); got != c.slow || tries != len(c.sends) {
+		send := func() time.Duration { tries++; return time.Duration(c.sends[tries-1]) * time.Millisecond }
+		if got := isSlow(send, func() time.Duration { return time.Duration(c.compress) * time.Millisecond }); got != c.slow || tries != len(c.sends) {
 			t.Errorf("%s: slow is %t after %d tries", name, got, tries)
 		}
 	}
