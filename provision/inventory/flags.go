@@ -37,7 +37,7 @@ func FieldOfFlag(flag string) string {
 	case "backup-to", "backup-endpoint", "backup-credentials", "backup-every", "backup-keep", "backup-recipient",
 		"backup-ca", "backup-region", "backup-addressing", "backup-proxy":
 		return "backup"
-	case "config-file", "version", "force-new-cluster", "restore-snapshot", "restore-id", "restore-replaces",
+	case "config-file", "version", "check-start", "force-new-cluster", "restore-snapshot", "restore-id", "restore-replaces",
 		"discovery", "discovery-srv", "discovery-token", "discovery-endpoints":
 		return "muster"
 	}

@@ -69,7 +69,7 @@ func table() map[string]func(value string) (hint string) {
 		{boolean, `initial-election-tick-advance memory-mlock experimental-memory-mlock socket-reuse-port socket-reuse-address enable-grpc-gateway auto-disarm-nospace hand-over-when-slow redirect-when-slow compare-members limit-growth compress-raft-log
 			discovery-insecure-transport discovery-insecure-skip-tls-verify strict-reconfig-check pre-vote client-cert-auth auto-tls peer-client-cert-auth peer-auto-tls
 			peer-skip-client-san-verification experimental-peer-skip-client-san-verification enable-pprof enable-log-rotation
-			enable-distributed-tracing experimental-enable-distributed-tracing force-new-cluster unsafe-no-fsync version enable-v2 debug
+			enable-distributed-tracing experimental-enable-distributed-tracing force-new-cluster unsafe-no-fsync version check-start enable-v2 debug
 			experimental-initial-corrupt-check experimental-compact-hash-check-enabled experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist
 			experimental-stop-grpc-service-on-defrag experimental-txn-mode-write-with-shared-buffer experimental-set-member-localaddr`},
 		{whole(64), `snapshot-count max-snapshots max-wals self-signed-cert-validity
