@@ -135,7 +135,7 @@ func TestResetLeavesOnlyWhatItNames(t *testing.T) {
 	}{
 		"restore, in the upload":    {func(l *lab) { l.crash("sync /var/lib/.muster-new-muster.restore.db", restoring(l)) }, "/var/lib/.muster-new-*"},
 		"restore, before the start": {func(l *lab) { l.crash("mv -fT "+data+" ", restoring(l)) }, data + ".restore.db"},
-		"recover, after the export": {func(l *lab) { l.crash("mv -fT "+data+".salvage.db ", recovering(l)) }, data + ".salvage.db"},
+		"recover, after the export": {func(l *lab) { l.crash("mv -fT "+data+".source.restoring/state.db ", recovering(l)) }, data + ".source.restoring"},
 		"recover, in the copy":      {killed(data + ".salvage/kv/1"), data + ".salvage"},
 		"recover, in the export":    {killed(data + ".salvage.db.part"), data + ".salvage.db.part"},
 		"restore for etcd":          {killed(data + ".restoring/member/snap/db"), data + ".restoring"},
