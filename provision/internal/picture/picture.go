@@ -15,7 +15,7 @@ import (
 	"muster/provision/remote"
 )
 
-// Picture is a machine at one time of its own clock. The zero Picture is none.
+// Picture is the recorded state of a machine, dated by its own clock. The zero value means that nothing is recorded.
 type Picture struct {
 	Taken time.Time `json:"taken"`
 	Items []Item    `json:"items"`

@@ -81,7 +81,7 @@ func EqualNames(config []byte) string {
 		"let muster backup verify say which key must come first", Encryption, len(all[0].secrets), strconv.QuoteToASCII(all[0].name))
 }
 
-// Reorder says how a configuration gets to read the values whose keys are shadowed; "" if there are none.
+// Reorder returns the advice to reorder encryption keys that have the same name; "" if no key is shadowed.
 func Reorder(needs []Need, config string) string {
 	at := slices.IndexFunc(needs, func(n Need) bool { return n.Shadowed > 0 })
 	if at < 0 {
