@@ -86,7 +86,7 @@ var layoutRows = []layoutRow{
 	{line: "certs decrypt-key --ca-identity identity $ONE"},
 	{line: "certs recover $ONE"},
 	{line: "certs renew --all $ONE"},
-	{line: "certs rotate-ca --yes --prepared $MACHINES"}, // no kube-apiserver runs on them
+	{line: "certs rotate-ca --yes"},
 	{line: "backup $CLUSTER.db $ONE"},
 	{line: "backup list $ONE"},
 	{line: "backup verify $CLUSTER.db $ONE"},
@@ -281,15 +281,6 @@ func onlySlow(out []byte) bool {
 }
 
 func (s *simulatedLayout) run(row layoutRow) {
-	var machines []string
-	for _, c := range s.clusters {
-		for _, h := range c.Hosts {
-			machines = append(machines, h.Name)
-		}
-		for _, a := range c.APIServers() {
-			machines = append(machines, a.Name)
-		}
-	}
 	clusters := s.clusters[:1]
 	if strings.Contains(row.line, "$ONE") {
 		clusters = s.clusters
@@ -309,7 +300,7 @@ func (s *simulatedLayout) run(row layoutRow) {
 				s.machines[entry.Name].Reboot()
 			}
 		}
-		line := strings.NewReplacer("$ONE", "--cluster "+c.Name, "$CLUSTER", c.Name, "$MACHINES", strings.Join(machines, ","),
+		line := strings.NewReplacer("$ONE", "--cluster "+c.Name, "$CLUSTER", c.Name,
 			"$HOST", last.Name, "$NODE", node, "$RECIPIENT", s.recipient).Replace(row.line)
 		cmd := s.command(strings.Fields(line)...)
 		cmd.Dir = s.home

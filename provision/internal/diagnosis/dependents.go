@@ -26,7 +26,7 @@ type Remembered struct{ Listed, Unlisted int }
 type StoreUse struct {
 	// Leases are the addresses of the kube-apiservers that have written in the last seconds, with the default prefix.
 	Leases []string
-	// HasObjects reports a key that begins with a slash, as each of Kubernetes does.
+	// HasObjects is false if no key can be one of Kubernetes.
 	HasObjects bool
 	// HasNamespaces reports the namespace kube-system, with the default prefix.
 	HasNamespaces bool

@@ -3,9 +3,11 @@ package evidence
 import (
 	"context"
 	"path"
+	"regexp"
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/pki"
@@ -139,7 +141,13 @@ func ReadStoreUse(get func(key string, options ...clientv3.OpOption) (*clientv3.
 		use.HasObjects, use.HasNamespaces = true, true
 		return readingOf(use, err)
 	}
-	first, err := get("/", clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithLimit(1))
-	use.HasObjects = err == nil && len(first.Kvs) > 0
-	return readingOf(use, err)
+	first, err := get("/", clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithLimit(1000))
+	if err != nil {
+		return readingOf(use, err)
+	}
+	use.HasObjects = first.More || slices.ContainsFunc(first.Kvs, func(kv *mvccpb.KeyValue) bool { return kubernetesKey.Match(kv.Key) })
+	return readingOf(use, nil)
 }
+
+// kubernetesKey matches a key that each store of Kubernetes has, whatever --etcd-prefix is.
+var kubernetesKey = regexp.MustCompile(`^/registry/|/namespaces/kube-system$|/(events|leases)/[^/]+/`)
