@@ -5,11 +5,8 @@ go 1.26.0
 // raft-wal 0.4.2 needs a package that later versions of go-metrics do not have.
 replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.5.4
 
-// x/net asks for this version, but uses it only for QUIC. It would refuse logins that work with earlier releases of muster.
-exclude golang.org/x/crypto v0.61.0
-
 require (
-	filippo.io/age v1.3.1 // encrypts the CA key; operators have its tools
+	filippo.io/age v1.4.0 // encrypts the CA key; operators have its tools
 	github.com/agext/levenshtein v1.2.3 // finds the name that a misspelt key or flag is nearest to
 	github.com/anishathalye/porcupine v1.3.1 // checks that a history was linearizable
 	github.com/cloudflare/cfssl v1.6.5 // the CA library that operators know; newer ones need a newer Go
@@ -33,7 +30,7 @@ require (
 	github.com/kevinburke/ssh_config v1.6.0 // reads ~/.ssh/config as ssh does
 	github.com/klauspost/compress v1.20.3 // gzip that keeps up with the network; zstd for the tests' data
 	github.com/minio/minio-go/v7 v7.4.1 // the continuous backup in S3-compatible stores
-	github.com/pkg/sftp v1.13.12 // uploads with concurrent writes; the simulated hosts' server
+	github.com/pkg/sftp v1.13.13 // uploads with concurrent writes; the simulated hosts' server
 	github.com/prometheus/client_golang v1.25.0 // /metrics
 	github.com/prometheus/client_model v0.6.3 // reads metrics back, in the tests
 	github.com/prometheus/common v0.72.0 // reads the metrics of members
@@ -46,27 +43,27 @@ require (
 	github.com/urfave/cli v1.22.17 // the command line of etcdctl of version 2, whose parsing and help scripts know
 	github.com/xhit/go-str2duration/v2 v2.1.0 // the durations of Go, with days and weeks
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // private keys in encrypted PKCS#8
-	go.etcd.io/bbolt v1.5.0 // the file format of etcd's snapshots, and of raft's term and vote
-	go.etcd.io/etcd/api/v3 v3.7.3 // etcd's API, from etcd
-	go.etcd.io/etcd/client/pkg/v3 v3.7.3 // file locks as etcd takes them
+	go.etcd.io/bbolt v1.5.1 // the file format of etcd's snapshots, and of raft's term and vote
+	go.etcd.io/etcd/api/v3 v3.7.5 // etcd's API, from etcd
+	go.etcd.io/etcd/client/pkg/v3 v3.7.5 // file locks as etcd takes them
 	go.etcd.io/etcd/client/v2 v2.305.35 // etcd's client of version 2
-	go.etcd.io/etcd/client/v3 v3.7.3 // etcd's client: what verifies a cluster is what its users run
-	go.etcd.io/etcd/etcdctl/v3 v3.7.3 // musterctl is etcdctl
-	go.etcd.io/etcd/etcdutl/v3 v3.7.3 // and etcdutl
-	go.etcd.io/etcd/pkg/v3 v3.7.3 // intervals, request IDs and exit codes, as etcd has them
-	go.etcd.io/etcd/server/v3 v3.7.3 // what is in etcd's snapshots; in the tests etcd itself, the reference for ours
+	go.etcd.io/etcd/client/v3 v3.7.5 // etcd's client: what verifies a cluster is what its users run
+	go.etcd.io/etcd/etcdctl/v3 v3.7.5 // musterctl is etcdctl
+	go.etcd.io/etcd/etcdutl/v3 v3.7.5 // and etcdutl
+	go.etcd.io/etcd/pkg/v3 v3.7.5 // intervals, request IDs and exit codes, as etcd has them
+	go.etcd.io/etcd/server/v3 v3.7.5 // what is in etcd's snapshots; in the tests etcd itself, the reference for ours
 	go.etcd.io/raft/v3 v3.7.0 // one message in etcd's snapshots
 	go.uber.org/goleak v1.3.0 // finds goroutines that outlive a member
 	go.uber.org/zap v1.27.1 // the logger that etcd's client wants, silenced
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
-	golang.org/x/crypto v0.58.0 // SSH, both ends; bcrypt for passwords. 0.59 drops DSA keys and host certificates without names
+	golang.org/x/crypto v0.62.0 // SSH, both ends; bcrypt for passwords
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
 	golang.org/x/net v0.65.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
 	golang.org/x/sync v0.25.0 // hosts in parallel; the queue of large writes
 	golang.org/x/sys v0.51.0 // system calls that the standard library lacks
 	golang.org/x/term v0.49.0 // passphrases without echo; is this a terminal
 	golang.org/x/text v0.45.0 // key files in UTF-16
-	google.golang.org/grpc v1.85.0 // the transport of etcd's API
+	google.golang.org/grpc v1.86.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // a simulated host's journal, bounded
@@ -112,7 +109,7 @@ require (
 	github.com/golang/snappy v0.0.5-0.20231225225746-43d5d4cd4e0e // indirect
 	github.com/google/certificate-transparency-go v1.1.7 // indirect
 	github.com/google/uuid v1.6.0 // indirect
-	github.com/gorilla/websocket v1.5.3 // indirect
+	github.com/gorilla/websocket v1.5.4-0.20240701034025-d67f41855da4 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/providers/prometheus v1.1.0 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/v2 v2.3.3 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
@@ -160,12 +157,13 @@ require (
 	github.com/zmap/zlint/v3 v3.5.0 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
 	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.68.0 // indirect
-	go.opentelemetry.io/otel v1.45.0 // indirect
+	go.opentelemetry.io/otel v1.47.0 // indirect
 	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.45.0 // indirect
 	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.45.0 // indirect
-	go.opentelemetry.io/otel/metric v1.45.0 // indirect
-	go.opentelemetry.io/otel/sdk v1.45.0 // indirect
-	go.opentelemetry.io/otel/trace v1.45.0 // indirect
+	go.opentelemetry.io/otel/log v1.47.0 // indirect
+	go.opentelemetry.io/otel/metric v1.47.0 // indirect
+	go.opentelemetry.io/otel/sdk v1.47.0 // indirect
+	go.opentelemetry.io/otel/trace v1.47.0 // indirect
 	go.opentelemetry.io/proto/otlp v1.11.0 // indirect
 	go.shabbyrobe.org/gocovmerge v0.0.0-20230507111327-fa4f82cfbf4d // indirect
 	go.uber.org/multierr v1.11.0 // indirect
@@ -174,8 +172,8 @@ require (
 	golang.org/x/exp v0.0.0-20240325151524-a685a6edb6d8 // indirect
 	golang.org/x/time v0.15.0 // indirect
 	golang.org/x/tools v0.53.0 // indirect
-	google.golang.org/genproto/googleapis/api v0.0.0-20260817212433-ac3dfec99bb1 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
+	google.golang.org/genproto/googleapis/api v0.0.0-20260921155816-b14227669459 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260921155816-b14227669459 // indirect
 	k8s.io/klog/v2 v2.100.1 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect

@@ -26,12 +26,16 @@ const (
 
 var errDamaged = errors.New("the key file is damaged")
 
-// ParseSSH returns a private key for ssh.NewSignerFromKey. The error for a key that needs
+// ParseSSH returns a private key for ssh.NewSignerFromKey, or a *dsa.PrivateKey. The error for a key that needs
 // DecryptSSH is an *ssh.PassphraseMissingError.
 func ParseSSH(text []byte) (any, error) {
 	text = tidy(text)
-	if block, _ := pem.Decode(text); block != nil && block.Type == encryptedPKCS8 {
+	switch block, _ := pem.Decode(text); {
+	case block == nil:
+	case block.Type == encryptedPKCS8:
 		return nil, &ssh.PassphraseMissingError{}
+	case block.Type == dsaType && block.Headers["DEK-Info"] == "":
+		return parseDSA(block.Bytes)
 	}
 	return ssh.ParseRawPrivateKey(text)
 }
@@ -46,6 +50,8 @@ func DecryptSSH(text, passphrase []byte) (any, error) {
 		return nil, x509.IncorrectPasswordError
 	case block.Type == encryptedPKCS8:
 		return decryptPKCS8(block.Bytes, passphrase)
+	case block.Type == dsaType:
+		return decryptDSA(block, passphrase)
 	case block.Type == openSSHType:
 		return decryptOpenSSH(block.Bytes, passphrase)
 	}

@@ -111,7 +111,7 @@ type sshd struct {
 	authorized string
 }
 
-func newSSHLab(t *testing.T) *sshLab {
+func newSSHLab(t *testing.T, hostOptions ...string) *sshLab {
 	t.Helper()
 	testenv.Slow(t)
 	program := "/usr/sbin/sshd" // not in the PATH of most users
@@ -142,12 +142,12 @@ func newSSHLab(t *testing.T) *sshLab {
 		t.Fatal(err)
 	}
 	lab.keys = append(lab.keys, ec, rsaKey)
-	lab.host, lab.gate = lab.start(t, program, "host"), lab.start(t, program, "gate")
+	lab.host, lab.gate = lab.start(t, program, "host", hostOptions...), lab.start(t, program, "gate")
 	return lab
 }
 
 // start starts a server. With its SHLVL, bash reads no startup files, which may be slow.
-func (l *sshLab) start(t *testing.T, program, name string) *sshd {
+func (l *sshLab) start(t *testing.T, program, name string, options ...string) *sshd {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -178,7 +178,7 @@ LogLevel VERBOSE
 MaxAuthTries 20
 MaxStartups 1000
 `, s.port, l.dir, name, s.authorized, l.dir, name))
-	args := []string{"-D", "-f", config, "-E", s.log}
+	args := append([]string{"-D", "-f", config, "-E", s.log}, options...)
 	const newer = "PerSourcePenalties=no" // servers from 9.8 on refuse clients that fail often
 	if exec.Command(program, "-t", "-f", config, "-o", newer).Run() == nil {
 		args = append(args, "-o", newer)

@@ -216,22 +216,19 @@ func TestHostCertificate(t *testing.T) {
 
 func dialCertifiedHost(t *testing.T, principals []string) {
 	w := newWorkstation(t)
-	ca, _ := ed25519Key(t)
 	key, _ := ed25519Key(t)
-	cert := &ssh.Certificate{
-		Key: key.PublicKey(), CertType: ssh.HostCert, ValidPrincipals: principals,
-		ValidBefore: ssh.CertTimeInfinity,
+	var options []string
+	if len(principals) > 0 {
+		options = []string{"-n", strings.Join(principals, ",")}
 	}
-	if err := cert.SignCert(strings.NewReader(strings.Repeat("n", 1000)), ca); err != nil {
-		t.Fatal(err)
-	}
+	cert := hostCertificate(t, key.PublicKey(), options...)
 	certified, err := ssh.NewCertSigner(cert, key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := newServer(t, w.key.PublicKey(), key, certified)
 	host := knownhosts.Normalize(s.listener.Addr().String())
-	w.write("known_hosts", "@cert-authority "+host+" "+string(ssh.MarshalAuthorizedKey(ca.PublicKey())))
+	w.write("known_hosts", "@cert-authority "+host+" "+string(ssh.MarshalAuthorizedKey(cert.SignatureKey)))
 	w.write("config", "UserKnownHostsFile ~/.ssh/known_hosts\n")
 	dialed(t, w, s.target("controller-0"))
 }

@@ -290,6 +290,9 @@ func validFor(cert *ssh.Certificate, host string) error {
 	if cert.CertType != ssh.HostCert {
 		return errors.New("it is no host certificate")
 	}
+	if len(cert.ValidPrincipals) == 0 {
+		return checkNameless(cert)
+	}
 	for _, name := range cert.ValidPrincipals {
 		if matchesPattern(name, host) {
 			host = name

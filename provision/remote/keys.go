@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bytes"
+	"crypto/dsa" //nolint:staticcheck // earlier releases log in with such keys
 	"errors"
 	"fmt"
 	"io"
@@ -109,6 +110,9 @@ func signerOf(private any, err error) (ssh.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if key, ok := private.(*dsa.PrivateKey); ok {
+		return newDSASigner(key)
+	}
 	return ssh.NewSignerFromKey(private)
 }
 
@@ -133,7 +137,7 @@ func readPublic(path string) ssh.PublicKey {
 	}
 	public, _, _, _, err := ssh.ParseAuthorizedKey(text)
 	if err != nil {
-		return nil
+		return publicDSA(string(text))
 	}
 	return public
 }

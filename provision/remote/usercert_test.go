@@ -110,7 +110,7 @@ func TestCertificateWithoutKey(t *testing.T) {
 			w := newWorkstation(t)
 			_, target := pinned(t, w)
 			authority, other := ed25519Key(t)
-			cert := &ssh.Certificate{Key: w.key.PublicKey(), CertType: ssh.UserCert, ValidBefore: ssh.CertTimeInfinity}
+			cert := &ssh.Certificate{Key: w.key.PublicKey(), CertType: ssh.UserCert, ValidPrincipals: []string{"root"}, ValidBefore: ssh.CertTimeInfinity}
 			if err := cert.SignCert(rand.Reader, authority); err != nil {
 				t.Fatal(err)
 			}
