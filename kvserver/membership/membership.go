@@ -46,11 +46,14 @@ func ParseInitialCluster(text, token string) (Cluster, error) {
 	urls := map[string][]string{}
 	owner := map[string]string{}
 	for _, part := range strings.Split(text, ",") {
+		if strings.TrimSpace(part) == "" && strings.Contains(text, "=") {
+			continue // as in etcd
+		}
 		name, raw, ok := strings.Cut(strings.TrimSpace(part), "=")
 		if !ok || name == "" {
 			return Cluster{}, fmt.Errorf("--initial-cluster: %q must have the form name=peer-url, for example controller-0=https://10.0.0.10:2380", part)
 		}
-		peerURL, err := CheckURL(raw)
+		peerURL, err := CheckURL(strings.TrimSpace(raw))
 		if err != nil {
 			return Cluster{}, fmt.Errorf("--initial-cluster: member %s: %w", name, err)
 		}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	etcdmembership "go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 )
@@ -89,6 +91,15 @@ func TestFromSnapshot(t *testing.T) {
 	for i, peer := range first.Peers {
 		if peer.ID != cluster.Peers[i].ID {
 			t.Errorf("member %s has id %x, without a snapshot %x", peer.Name, peer.ID, cluster.Peers[i].ID)
+		}
+	}
+}
+
+func TestEmptyEntriesAreSkippedAsByEtcd(t *testing.T) {
+	for _, text := range []string{"a=https://h:1,", ",a=https://h:1", "a=https://h:1,,b=https://h:2", "a= https://h:1 ,b=https://h:2\n"} {
+		theirs, refused := types.NewURLsMap(text)
+		if ours, err := ParseInitialCluster(text, "t"); err != nil || refused != nil || len(ours.Peers) != len(theirs) {
+			t.Errorf("%q: %v, %v; etcd has %v, %v", text, ours.Peers, err, theirs, refused)
 		}
 	}
 }
