@@ -49,6 +49,7 @@ func complete(text []byte, c *inventory.Cluster, address string, edit func(mappi
 		return "", err
 	}
 	edit(cluster)
+	dropPlaceholders(byKind["InitConfiguration"])
 	if address != "" {
 		if byKind["InitConfiguration"] == nil {
 			byKind["InitConfiguration"] = mapping{"apiVersion": cluster["apiVersion"], "kind": "InitConfiguration"}
@@ -87,8 +88,8 @@ func documents(text []byte) (map[string]mapping, error) {
 }
 
 func useCluster(config mapping, c *inventory.Cluster) error {
-	if local := child(child(config, "etcd"), "local"); len(local) > 0 {
-		return errors.New("the settings under etcd.local would have no effect; they belong in the inventory")
+	if err := checkLocalEtcd(child(child(config, "etcd"), "local"), c); err != nil {
+		return err
 	}
 	text, err := Config(c, path.Base(fmt.Sprint(config["apiVersion"])))
 	if err != nil {

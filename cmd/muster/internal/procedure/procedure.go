@@ -3,6 +3,7 @@
 package procedure
 
 import (
+	"cmp"
 	_ "embed" // for the scripts
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"text/template"
 
 	"muster/cmd/muster/internal/usage"
+	"muster/kvserver/hint"
 	"muster/pki"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -112,7 +114,8 @@ func (p ControlPlane) Init(file string, saved []pki.File, restore bool) (string,
 		})
 	}
 	if err != nil {
-		return "", usage.Error(fmt.Errorf("read kubeadm's configuration %s: %w", file, err), "pass a file with a ClusterConfiguration; muster kubeadm config prints one to begin with")
+		return "", usage.Error(fmt.Errorf("read kubeadm's configuration %s: %w", file, err),
+			cmp.Or(hint.Of(err), "pass a file with a ClusterConfiguration; muster kubeadm config prints one to begin with"))
 	}
 	return p.render("init")
 }
