@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"muster/provision/internal/ansible"
+	"muster/provision/shellword"
 )
 
 // MaxSize is the largest inventory accepted, in bytes. A hundred hosts with
@@ -102,6 +105,9 @@ func LoadAll(name string, r io.Reader, opts ...Option) ([]*Cluster, []Warning, e
 	}
 	warnings.sort()
 	if len(problems) > 0 {
+		if other := ansible.Read(string(decoded(text))); other != nil {
+			return nil, nil, Problems{ansibleProblem(name, other)}
+		}
 		problems.sort()
 		return nil, warnings, problems
 	}
@@ -113,6 +119,17 @@ func LoadAll(name string, r io.Reader, opts ...Option) ([]*Cluster, []Warning, e
 		}
 	}
 	return clusters, warnings, nil
+}
+
+func ansibleProblem(file string, other *ansible.Inventory) Problem {
+	command := "muster init with the addresses of the etcd hosts"
+	if logins := other.EtcdLogins(); logins != nil {
+		command = "muster init " + shellword.Join(logins...)
+	}
+	return Problem{
+		File: file, Line: 1, Column: 1, Text: "this is an inventory of Ansible or Kubespray, not of muster",
+		Hint: "docs/adopt.md has the steps if etcd runs there already; for a new cluster, run " + command,
+	}
 }
 
 // cluster decodes, completes and checks the cluster of one document.
