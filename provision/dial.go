@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 
+	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
 )
 
@@ -28,7 +29,9 @@ func DialMembers(ctx context.Context, cluster *inventory.Cluster, o Options) (me
 	members = MemberDialers{}
 	for i, h := range r.Hosts {
 		if address := strings.TrimPrefix(h.ClientURL(), "https://"); unreachable[i] == nil {
-			members[address] = func(ctx context.Context) (net.Conn, error) { return h.Remote.DialContext(ctx, "tcp", address) }
+			members[address] = func(ctx context.Context) (net.Conn, error) {
+				return memberconn.Through(h.Remote).DialContext(ctx, "tcp", address)
+			}
 		}
 	}
 	return members, func() { finish(r, o) }, nil

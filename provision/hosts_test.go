@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"muster/provision/engine"
+	"muster/provision/inventory"
+	"muster/provision/remote"
 	"muster/provision/simulated"
 )
 
@@ -18,13 +21,6 @@ func TestRestrictedHostIsRefused(t *testing.T) {
 		l.mustFail(texts...)
 		l.mustBeUntouched(before)
 	}
-	peer := l.hosts[0].Ports().Peer
-	l.hosts[1].Inject(simulated.Faults{Unreachable: []int{peer}})
-	refused("the peer port of controller-0 cannot be reached from controller-1", fmt.Sprintf("ufw allow %d/tcp", peer))
-	l.load("hooks: [{on: before-host, run: open-the-ports}]\n")
-	l.mustPlan()
-	l.mustHaveWarned("unless a hook does so")
-	l.load("")
 	l.hosts[1].Inject(simulated.Faults{NoForwarding: true}) // simulated hosts have no bash
 	refused("controller-1: sshd does not forward", "AllowTcpForwarding yes")
 	l.hosts[1].Inject(simulated.Faults{})
@@ -68,4 +64,42 @@ func (l *lab) mountReadOnly(host int, points ...string) {
 		mounts += "disk " + point + " ext4 ro,relatime 0 0\n"
 	}
 	l.sh(host, "mkdir -p /proc/self; echo '"+mounts+"root / ext4 rw,errors=remount-ro 0 0' >/proc/self/mounts")
+}
+
+func TestPathsAreTriedByTheProgram(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	before := l.snapshot()
+	l.hosts[1].Inject(simulated.Faults{Unreachable: []int{l.hosts[0].Ports().Peer}}) // only for its sshd
+	if got := l.plan().Listeners; len(got) != 2 || got[1].Peer != l.cluster.Hosts[1].PeerURL() {
+		t.Errorf("the plan has the listeners %v", got)
+	}
+	if warnings := fmt.Sprint(l.events.texts(engine.Warning)); strings.Contains(warnings, "not checked") {
+		t.Error(warnings)
+	}
+	l.hosts[1].Inject(simulated.Faults{FailCommands: map[string]string{"musterctl": "Permission denied"}})
+	l.mustPlan()
+	l.mustHaveWarned("were not checked: Permission denied")
+	l.mustBeUntouched(before)
+	l.mustBeTidy()
+}
+
+func TestClosedPortIsRefusedUnlessAHookMayOpenIt(t *testing.T) {
+	t.Parallel()
+	l, master := newKubernetesLab(t)
+	before, port := l.snapshot(), l.hosts[0].Ports().Client
+	master.Inject(simulated.Faults{Unreachable: []int{port}})
+	l.useLargePrograms()
+	l.opts.SSH.Kept = new(remote.Kept)
+	l.mustFail("the client port of controller-0 cannot be reached from master", fmt.Sprintf("ufw allow %d/tcp", port))
+	first := l.takeTraffic()
+	l.cluster.Hooks = []inventory.Hook{{On: "before-host"}}
+	l.mustPlan()
+	l.mustHaveWarned("unless a hook does so")
+	if second := l.takeTraffic(); second.Received > first.Received/10 {
+		t.Errorf("the program was sent again: %d bytes, then %d", first.Received, second.Received)
+	}
+	l.opts.SSH.Kept.Close()
+	l.mustBeUntouched(before)
+	l.mustBeTidy()
 }

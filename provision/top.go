@@ -16,6 +16,7 @@ import (
 	"muster/provision/found"
 	"muster/provision/hint"
 	"muster/provision/internal/keyusage"
+	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/serverflag"
@@ -132,7 +133,7 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 				failed = errors.Join(failed, fmt.Errorf("%s: %w", h.Name, err))
 				continue
 			}
-			m.Name, m.Dial = h.Name, h.Remote.DialContext
+			m.Name, m.Dial = h.Name, memberconn.Through(h.Remote).DialContext
 			known[h.Name], members = m, append(members, m)
 		}
 		if len(members) > 0 {

@@ -16,7 +16,7 @@ func (a *app) applyAtOwnAddresses(ctx context.Context, flags operationFlags, clu
 	if completed == nil || flags.approved != "" || flags.asks() && !a.canPrompt() {
 		return result
 	}
-	fmt.Fprintf(a.err, "the members cannot use the addresses in the inventory; the hosts have these:\n  %s\n", strings.Join(completed.Added, "\n  "))
+	fmt.Fprintf(a.err, "the members cannot use the addresses in the inventory; the hosts reach each other at these:\n  %s\n", strings.Join(completed.Added, "\n  "))
 	if flags.asks() {
 		if yes, _ := a.askYes(ctx, fmt.Sprintf("Write them to %s as internalAddress? [y/N] ", cluster.File())); !yes {
 			return result

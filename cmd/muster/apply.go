@@ -17,6 +17,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/inventory"
 	"muster/provision/plan"
+	"muster/provision/remote"
 	"muster/provision/shellword"
 )
 
@@ -100,6 +101,10 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 	case len(clusters) > 1:
 		a.briefProgress = true
 		return a.applyFleet(ctx, flags, clusters)
+	}
+	if flags.kept == nil { // the run with the corrected inventory uses the uploads of this one
+		flags.kept = new(remote.Kept)
+		defer flags.kept.Close()
 	}
 	return a.applyAtOwnAddresses(ctx, flags, clusters[0], a.apply(ctx, flags, clusters[0], provision.Apply))
 }

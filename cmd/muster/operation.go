@@ -35,6 +35,7 @@ type operationFlags struct {
 	etcdPrefix  string
 	quick       bool
 	approved    string // the fingerprint of a plan
+	kept        *remote.Kept
 }
 
 // asks reports whether to ask for confirmation.
@@ -97,7 +98,7 @@ func (p *readyTimeout) String() string {
 // with the context.
 func (a *app) options(ctx context.Context, f operationFlags, r reporter) provision.Options {
 	o := provision.Options{
-		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx)},
+		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx), Kept: f.kept},
 		CAKeys:         a.caKeys(ctx),
 		BinaryDir:      f.binaryDir,
 		Concurrency:    f.concurrency,

@@ -15,7 +15,7 @@ import (
 const checkout = "../.."
 
 // shared has the packages that the other column may import, with the path prefix of the importers.
-var shared = map[string]string{"kvserver/hint": "cmd/musterctl", "kvserver/report": "", "pki/userkey": ""}
+var shared = map[string]string{"kvserver/hint": "cmd/musterctl", "kvserver/report": "", "kvserver/sockets": "provision/internal/pathprobe", "pki/userkey": ""}
 
 // place is the position of a package in the tables. The highest layer has the lowest number.
 type place struct{ column, layer int }

@@ -77,7 +77,7 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 			return nil, err
 		}
 	}
-	return connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
+	return sockets.Connect(ctx, address, func(ctx context.Context, network, at string) (net.Conn, error) {
 		conn, err := own.dialSocket(ctx, network, at)
 		if err != nil {
 			return nil, err

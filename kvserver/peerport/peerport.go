@@ -57,7 +57,7 @@ func Protocols() []string {
 }
 
 const (
-	handshakeTimeout = 10 * time.Second
+	handshakeTimeout = sockets.OpenTimeout
 	// maxHandshakes bounds the connections that have not been admitted yet.
 	maxHandshakes = 256
 	maxLine       = 512

@@ -10,11 +10,12 @@ import (
 	"net/netip"
 	"net/url"
 	"time"
+
+	"muster/kvserver/sockets"
 )
 
-// sourceHeadStart is how long a connection from the advertised address is tried alone. A network can drop
-// packets whose source does not belong to the interface by which they leave.
-const sourceHeadStart = 200 * time.Millisecond
+// addressHeadStart is how long the address of a connection is checked before its owner is asked.
+const addressHeadStart = 200 * time.Millisecond
 
 // SourceOf returns the first IP address in the peer URLs of a member; the zero Addr if they have only names.
 func SourceOf(peerURLs []string) netip.Addr {
@@ -32,53 +33,7 @@ func (c Config) dialSocket(ctx context.Context, network, at string) (net.Conn, e
 	if c.Platform != nil {
 		return c.Platform.Dial(ctx, network, at)
 	}
-	return dialFrom(ctx, c.Source, network, at)
-}
-
-// dialFrom prefers a source address, which the other member expects. The kernel chooses one if that is
-// not local, as behind NAT, or does not get through.
-func dialFrom(ctx context.Context, source netip.Addr, network, at string) (net.Conn, error) {
-	if !source.IsValid() || network == "unix" {
-		return new(net.Dialer).DialContext(ctx, network, at)
-	}
-	type result struct {
-		conn net.Conn
-		err  error
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results := make(chan result)
-	attempt := func(dialer *net.Dialer) {
-		conn, err := dialer.DialContext(ctx, network, at)
-		select {
-		case results <- result{conn, err}:
-		case <-ctx.Done():
-			if conn != nil {
-				_ = conn.Close()
-			}
-		}
-	}
-	go attempt(&net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))})
-	underWay := 1
-	select {
-	case r := <-results:
-		if r.err == nil {
-			return r.conn, nil
-		}
-		underWay--
-	case <-time.After(sourceHeadStart):
-	}
-	go attempt(new(net.Dialer))
-	for ; ; underWay-- {
-		select {
-		case r := <-results:
-			if r.err == nil || underWay == 0 {
-				return r.conn, r.err
-			}
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
+	return sockets.DialFrom(ctx, c.Source, network, at)
 }
 
 // Owner is a member to which a certificate was issued.
@@ -109,7 +64,7 @@ func (p *Port) checkSource(certificate *x509.Certificate, from net.Addr, protoco
 		if refusal == nil {
 			return nil
 		}
-	case <-time.After(sourceHeadStart): // a name server that is down must not keep a member out
+	case <-time.After(addressHeadStart): // a name server that is down must not keep a member out
 		pending++
 	}
 	proofs := make(chan bool)
@@ -153,7 +108,7 @@ func (p *Port) serves(ctx context.Context, address string, certificate *x509.Cer
 		return false
 	}
 	secure.ServerName, secure.NextProtos = name, []string{string(Join)}
-	conn, err := connect(ctx, address, p.config.dialSocket)
+	conn, err := sockets.Connect(ctx, address, p.config.dialSocket)
 	if err != nil {
 		return false
 	}

@@ -1,5 +1,5 @@
 // Package sockets opens the listening sockets of a member, or uses those that
-// systemd passed to the process.
+// systemd passed to the process. It also connects to other members.
 package sockets
 
 import (

@@ -28,7 +28,7 @@ func (s *State) Preflight(ctx context.Context) error {
 		found.AddFinding(f)
 	}
 	if err := s.Refuse(found); err != nil {
-		return err
+		return s.surveyor().withTriedAddresses(ctx, found)
 	}
 	if missing := s.Cluster.Backup.MissingKeys(); missing != nil {
 		s.Report(engine.Warning, "preflight", "", "the hosts keep their keys of the continuous backup, because this workstation has none: "+missing.Text)
@@ -42,15 +42,38 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := s.surveyor().checkUpgrades(ctx); err != nil {
 		return err
 	}
-	isNew := func(h *engine.Host) bool {
-		return !hasBegun(h) || h.Serving.PeerURL != h.Want.Member.PeerURL || h.Serving.ClientURL != h.Want.Member.ClientURL
+	if err := s.surveyor().unlessHookOpens(s.surveyor().checkBackupDir(ctx)); err != nil {
+		return err
 	}
-	// A member that is cut off must not keep another one from joining the rest.
-	members := s.Only(func(h *engine.Host) bool { return isNew(h) || s.Roster.Views[h.Name].Leader != 0 })
-	return s.surveyor().unlessHookOpens(firewall.Check(ctx, members, s.APIServers, isNew))
+	return s.surveyor().unlessHookOpens(s.surveyor().paths().Check(ctx))
 }
 
-// unlessHookOpens turns closed ports into warnings if a hook that has not run yet may open them.
+// withTriedAddresses looks for addresses that work, if those of new members are the only problems.
+func (s surveyor) withTriedAddresses(ctx context.Context, found *preflight.Error) error {
+	paths := s.paths()
+	unusable, err := s.examiner().Examine(s.Only(hasNewAddress), preflight.Name)
+	if err != nil {
+		return err
+	}
+	if len(unusable.Problems) != len(found.Problems) {
+		return found
+	}
+	paths.Unusable = *unusable
+	return paths.Check(ctx)
+}
+
+// hasNewAddress reports a member that has never run at the address of the inventory.
+func hasNewAddress(h *engine.Host) bool {
+	return !hasBegun(h) || h.Serving.PeerURL != h.Want.Member.PeerURL || h.Serving.ClientURL != h.Want.Member.ClientURL
+}
+
+func (s surveyor) paths() firewall.Paths {
+	// A member that is cut off must not keep another one from joining the rest.
+	members := s.Only(func(h *engine.Host) bool { return hasNewAddress(h) || s.Roster.Views[h.Name].Leader != 0 })
+	return firewall.Paths{Run: s.Run, Programs: s.Programs, Members: members, APIServers: s.APIServers, IsNew: hasNewAddress}
+}
+
+// unlessHookOpens turns closed ports and directories into warnings if a hook that has not run yet may open them.
 func (s surveyor) unlessHookOpens(err error) error {
 	pending := func(h inventory.Hook) bool {
 		return h.On == "before-host" || h.On == "before-apply" && diagnosis.Verb(s.Operation) == diagnosis.Plan

@@ -47,6 +47,9 @@ func (s *State) MakePlan(ctx context.Context) error {
 		s.planner().postponeRestart(h)
 		p.Hosts = append(p.Hosts, h.Name)
 		p.Changes = append(p.Changes, h.Planned...)
+		if hasNewAddress(h) && len(h.Planned) > 0 {
+			p.Listeners = append(p.Listeners, plan.Listener{Host: h.Name, Peer: h.PeerListenURL(), Clients: h.ClientListenURLs(), Metrics: h.MetricsListenURLs()})
+		}
 	}
 	for _, a := range s.APIServers {
 		if !a.OnlyCalls && !slices.Contains(p.Hosts, a.Name) {

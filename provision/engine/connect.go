@@ -3,8 +3,13 @@ package engine
 import (
 	"context"
 	"errors"
+	"net"
+	"slices"
+	"strconv"
 
+	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
+	"muster/provision/observed"
 	"muster/provision/remote"
 )
 
@@ -30,7 +35,26 @@ func (h *Host) Dial(ctx context.Context) (*remote.Host, error) {
 	if err := h.run.hook(ctx, after+"connect", h); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
+	h.useLoopback(conn, nil)
 	return conn, nil
+}
+
+// useLoopback lets muster reach a member that has a name without that name. Such a member listens on all
+// interfaces, unless the sockets show that it still runs with other settings.
+func (h *Host) useLoopback(conn *remote.Host, open []observed.Socket) {
+	if conn == nil || h.controller != nil || net.ParseIP(h.InternalAddress) != nil {
+		return
+	}
+	var local []string
+	for _, port := range []int{h.Server.ClientPort, h.Server.PeerPort} {
+		onOneAddress := func(s observed.Socket) bool {
+			return int(s.Address.Port()) == port && !s.Address.Addr().IsUnspecified()
+		}
+		if !slices.ContainsFunc(open, onOneAddress) {
+			local = append(local, net.JoinHostPort(h.InternalAddress, strconv.Itoa(port)))
+		}
+	}
+	memberconn.Through(conn).SetLocal(local)
 }
 
 // Target returns how to connect to a host.

@@ -52,7 +52,6 @@
 //	                     Result UnitFileState MainPID NeedDaemonReload NRestarts,
 //	                     is-active UNIT, is-enabled UNIT
 //	systemd-analyze      verify FILE
-//	systemd-socket-activate  --accept --listen ADDRESS COMMAND (optional)
 //	tail                 -n N, -n +N FILE
 //	timeout              SECONDS COMMAND ARG...
 //	uname                -m, -s

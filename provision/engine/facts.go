@@ -10,11 +10,15 @@ import (
 // converge while it reads them.
 
 // MarkRead takes over what was read from the host.
-func (h *Host) MarkRead(facts observed.Facts) { h.Facts = facts }
+func (h *Host) MarkRead(facts observed.Facts) {
+	h.Facts = facts
+	h.useLoopback(h.Remote, facts.Sockets)
+}
 
 // MarkStarted notes that the member runs with everything that is installed.
 func (h *Host) MarkStarted() {
 	h.Facts.RestartPending, h.Facts.Guard.Refuses, h.Serving = false, false, h.Want.Member
+	h.useLoopback(h.Remote, nil)
 }
 
 // MarkStopped notes that the member was stopped.

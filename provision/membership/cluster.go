@@ -120,7 +120,7 @@ func IsListening(ctx context.Context, from *engine.Host, text string) bool {
 	if err != nil {
 		return false
 	}
-	conn, err := from.Remote.DialWithin(ctx, u.Host, listenTimeout)
+	conn, err := memberconn.Through(from.Remote).DialWithin(ctx, u.Host, listenTimeout)
 	if err != nil {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"path"
 	"strings"
@@ -91,7 +92,8 @@ func Measure(ctx context.Context, r *engine.Run, programs install.Programs) *Mes
 			defer s.close()
 			listening.Wait()
 			var result probe.Measured
-			err = s.ask(ctx, probe.Measuring{Dial: addresses}, &result)
+			source, _ := netip.ParseAddr(h.InternalAddress) // a member with a name has none
+			err = s.ask(ctx, probe.Measuring{Dial: addresses, Source: source}, &result)
 			measuring.Done()
 			if err != nil {
 				fail(h, err)

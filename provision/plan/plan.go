@@ -78,6 +78,16 @@ type Plan struct {
 	// Recipients are those of the inventory. They are part of what a person agrees to, also if the
 	// run for another cluster with the same certificates adds them first.
 	Recipients []string `json:"-"`
+	// Listeners has the members that are new or get another address.
+	Listeners []Listener `json:"listeners,omitempty"`
+}
+
+// Listener has the URLs on which the member of a host will listen.
+type Listener struct {
+	Host    string   `json:"host"`
+	Peer    string   `json:"peer"`
+	Clients []string `json:"clients"`
+	Metrics []string `json:"metrics"`
 }
 
 // Empty says that nothing is to be done.

@@ -44,8 +44,20 @@ func (p *Plan) WriteText(w io.Writer, colors bool) error {
 	}
 	p.section(&b, "members", colors, func(c Change) bool { return c.Kind == Member })
 	p.section(&b, "kubernetes", colors, func(c Change) bool { return c.Kind == ConfigMap })
+	p.writeListeners(&b)
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func (p *Plan) writeListeners(b *strings.Builder) {
+	short := strings.NewReplacer("https://0.0.0.0:", "all interfaces, port ", "http://0.0.0.0:", "all interfaces, port ", "https://", "", "http://", "")
+	for i, l := range p.Listeners {
+		if i == 0 {
+			b.WriteString("the members will listen\n")
+		}
+		b.WriteString(short.Replace(fmt.Sprintf("  %s: for peers on %s; for clients on %s; for metrics on %s\n",
+			l.Host, l.Peer, strings.Join(l.Clients, " and "), strings.Join(l.Metrics, " and "))))
+	}
 }
 
 func (p *Plan) section(b *strings.Builder, title string, colors bool, of func(Change) bool) {

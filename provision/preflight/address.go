@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/provision/engine"
+	"muster/provision/internal/evidence"
 	"muster/provision/observed"
 )
 
@@ -50,7 +51,7 @@ func isForwarded(login string) bool {
 	return ip.IsLoopback() || login == "localhost"
 }
 
-// suggest offers an address for the last problem. To move a member is the operator's decision.
+// suggest names an address to try for the last problem. To move a member is the operator's decision.
 func (e *Exam) suggest(address string) {
 	if e.Facts.Record.ClusterID != "" {
 		return
@@ -72,13 +73,16 @@ func has(f observed.Facts, ip netip.Addr) bool {
 	return slices.ContainsFunc(f.Network.Local, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// ownAddresses returns the best addresses for a member. It skips addresses that another host has too, such as
-// that of Docker's bridge or of Vagrant's NAT, and prefers the subnet of the address in the inventory.
+// ownAddresses returns the best addresses for a member. It prefers the subnet of the address in the inventory.
 func ownAddresses(h *engine.Host, all []*engine.Host) (addresses []string) {
 	network := h.Facts.Network
-	own := slices.DeleteFunc(slices.Clone(network.Addresses), func(a observed.InterfaceAddress) bool {
-		return slices.ContainsFunc(all, func(other *engine.Host) bool { return other != h && has(other.Facts, a.IP) })
-	})
+	var others []observed.Network
+	for _, other := range all {
+		if other != h {
+			others = append(others, other.Facts.Network)
+		}
+	}
+	own := evidence.MemberAddresses(network, others)
 	written, _ := netip.ParseAddr(h.InternalAddress)
 	for _, worse := range []func(observed.InterfaceAddress) bool{
 		func(a observed.InterfaceAddress) bool { return a.IP.Is6() != strings.Contains(h.InternalAddress, ":") },

@@ -26,10 +26,11 @@ func hostWith(addresses string) *engine.Host {
 
 func TestOwnAddresses(t *testing.T) {
 	for addresses, want := range map[string]string{
-		"eth0=10.1.0.5 eth0=2001:db8::5 docker0=172.17.0.1": "10.1.0.5",
-		"eth0=10.0.2.15 eth1=192.168.56.5":                  "192.168.56.5",
-		"eth0=10.1.0.5 eth0=10.1.0.6":                       "10.1.0.5 10.1.0.6",
-		"eth0=10.0.2.15":                                    "",
+		"eth0=10.1.0.5 eth0=2001:db8::5 docker0=172.17.0.1":                                "10.1.0.5",
+		"eth0=10.0.2.15 eth1=192.168.56.5":                                                 "192.168.56.5",
+		"eth0=10.1.0.5 eth0=10.1.0.6":                                                      "10.1.0.5 10.1.0.6",
+		"eth0=10.0.2.15 vxlan.calico=10.244.1.0 cilium_host=10.0.1.7 kube-ipvs0=10.96.0.1": "",
+		"eth0=10.0.2.15": "",
 	} {
 		h := hostWith(addresses)
 		if got := strings.Join(ownAddresses(h, []*engine.Host{h, hostWith("eth0=10.0.2.15")}), " "); got != want {

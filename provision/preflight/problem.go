@@ -24,6 +24,8 @@ type Error struct {
 	Problems []Problem
 	// InternalAddresses are, by host, values of internalAddress that each solve one of the problems.
 	InternalAddresses map[string]string
+	// Interfaces names, by host, the interface of such an address. It has only those that have worked from all other hosts.
+	Interfaces map[string]string
 }
 
 func (e *Error) Error() string {

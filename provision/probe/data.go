@@ -36,10 +36,10 @@ func unfinishedHello() []byte {
 
 // deliver tests the way to an address. A connection without data tells a network that loses packets
 // from a process that does not read, and the second attempt from a process that has paused.
-func deliver(ctx context.Context, address string, limit time.Duration) Delivery {
-	err := send(ctx, address, unfinishedHello(), limit)
-	if errors.Is(err, errNotRead) && send(ctx, address, nil, limit) == nil {
-		if err = send(ctx, address, unfinishedHello(), limit); errors.Is(err, errNotRead) {
+func deliver(ctx context.Context, dialer *net.Dialer, address string, limit time.Duration) Delivery {
+	err := send(ctx, dialer, address, unfinishedHello(), limit)
+	if errors.Is(err, errNotRead) && send(ctx, dialer, address, nil, limit) == nil {
+		if err = send(ctx, dialer, address, unfinishedHello(), limit); errors.Is(err, errNotRead) {
 			return Lost
 		}
 	}
@@ -52,8 +52,8 @@ func deliver(ctx context.Context, address string, limit time.Duration) Delivery 
 var errNotRead = errors.New("the other side has not closed the connection")
 
 // send writes data, and waits until the other side closes or resets the connection.
-func send(ctx context.Context, address string, data []byte, limit time.Duration) error {
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+func send(ctx context.Context, dialer *net.Dialer, address string, data []byte, limit time.Duration) error {
+	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func TestDeliver(t *testing.T) {
 					}()
 				}
 			}()
-			if got := deliver(t.Context(), l.Addr().String(), test.limit); got != test.want {
+			if got := deliver(t.Context(), new(net.Dialer), l.Addr().String(), test.limit); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})

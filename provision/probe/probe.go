@@ -14,12 +14,15 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
+
+	"muster/provision/internal/pathprobe"
 )
 
 // Opening is what a host is asked first: to accept connections at these
@@ -40,6 +43,8 @@ type Opened struct {
 type Measuring struct {
 	// Dial are the addresses to connect to.
 	Dial []string `json:"dial"`
+	// Source is the address that the member of the host advertises; zero for a name.
+	Source netip.Addr `json:"source,omitzero"`
 }
 
 // Measured is the answer.
@@ -103,7 +108,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
 		return fmt.Errorf("read the addresses to connect to: %w", err)
 	}
 	// One after the other: flushing takes time away from connecting.
-	result := Measured{Trips: connect(ctx, m.Dial)}
+	result := Measured{Trips: connect(ctx, m)}
 	result.Sync = unlessHanging(&writing, hangLimit, func() Sync { return flush(ctx, Near(dir)) })
 	if err := answers.Encode(result); err != nil {
 		return err
@@ -112,6 +117,11 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
 		return fmt.Errorf("unexpected input after the measurement: %w", err)
 	}
 	return nil
+}
+
+// ServePaths tries single paths for muster until in ends. Its messages may change with each release.
+func ServePaths(ctx context.Context, in io.Reader, out io.Writer) error {
+	return pathprobe.Serve(ctx, in, out)
 }
 
 type listeners []net.Listener
@@ -156,13 +166,13 @@ func accept(l net.Listener) {
 
 // connect measures all addresses at the same time: they are few, and a host
 // that does not answer takes its time.
-func connect(ctx context.Context, addresses []string) map[string]Trip {
+func connect(ctx context.Context, m Measuring) map[string]Trip {
 	trips := map[string]Trip{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, address := range addresses {
+	for _, address := range m.Dial {
 		wg.Go(func() {
-			t := trip(ctx, address)
+			t := trip(ctx, pathprobe.Try{Address: address, Source: m.Source})
 			mu.Lock()
 			defer mu.Unlock()
 			trips[address] = t
@@ -172,8 +182,17 @@ func connect(ctx context.Context, addresses []string) map[string]Trip {
 	return trips
 }
 
-func trip(ctx context.Context, address string) Trip {
-	dialer := net.Dialer{Timeout: dialTimeout}
+// trip measures between the two addresses that a member would use.
+func trip(ctx context.Context, path pathprobe.Try) Trip {
+	first, err := path.Dial(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return Trip{Error: path.Unanswered().Error}
+	} else if err != nil {
+		return Trip{Error: err.Error()}
+	}
+	_ = first.Close() // nothing was sent
+	address := first.RemoteAddr().String()
+	dialer := &net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: first.LocalAddr().(*net.TCPAddr).IP}}
 	var took []time.Duration
 	for range attempts {
 		begun := time.Now()
@@ -185,7 +204,7 @@ func trip(ctx context.Context, address string) Trip {
 		_ = conn.Close() // that it was opened is all
 	}
 	slices.Sort(took)
-	t := Trip{Median: took[len(took)/2], Worst: took[len(took)-1], Data: deliver(ctx, address, deliveryLimit)}
+	t := Trip{Median: took[len(took)/2], Worst: took[len(took)-1], Data: deliver(ctx, dialer, address, deliveryLimit)}
 	if t.Data == Lost {
 		t.Error = "large packets are lost"
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	// KeepAlive is the interval of keepalive requests; a connection that
 	// receives nothing for three intervals is closed. Default 15 s.
 	KeepAlive time.Duration
+	// Kept, unless it is nil, keeps uploads for the next Dialer. The caller closes it.
+	Kept *Kept
 }
 
 // DefaultConnectTimeout is enough if two packets are lost.
@@ -117,6 +119,13 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
+	key := t.Name
+	for _, h := range route {
+		key += "|" + h.key()
+	}
+	if h := d.opts.Kept.take(key); h != nil {
+		return h, nil
+	}
 	via, err := d.approach(ctx, t, route)
 	if err != nil {
 		return nil, err
@@ -130,6 +139,7 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 		return nil, err
 	}
 	h := newHost(t.Name, last.host, client, login, d.opts.Log)
+	h.kept, h.keptAs = d.opts.Kept, key
 	if err = h.examine(ctx); err == nil && d.opts.Sudo != nil && needsPassword(h.privilege) {
 		err = d.opts.Sudo.try(ctx, h, last.user+"@"+last.address())
 	}
@@ -154,6 +164,13 @@ func (d *Dialer) approach(ctx context.Context, t Target, route []hop) (via *ssh.
 // Close closes the connections to bastions, and with them those to the hosts
 // behind.
 func (d *Dialer) Close() error {
+	if d.opts.Kept.keepBastions(d) {
+		return nil
+	}
+	return d.closeBastions()
+}
+
+func (d *Dialer) closeBastions() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var errs []error

@@ -49,6 +49,8 @@ type Host struct {
 	stallLimit time.Duration
 	attached   sync.Map
 	closeOnce  sync.Once
+	kept       *Kept
+	keptAs     string
 }
 
 func newHost(name, address string, client *ssh.Client, login func(context.Context) (*ssh.Client, error), log *slog.Logger) *Host {
@@ -81,6 +83,13 @@ func (h *Host) Attached(key, initial any) any {
 
 // Close removes the files of uploads and closes the connection.
 func (h *Host) Close() error {
+	if h.kept.keep(h) {
+		return nil
+	}
+	return h.close()
+}
+
+func (h *Host) close() error {
 	var err error
 	h.closeOnce.Do(func() {
 		h.stage.remove(h)

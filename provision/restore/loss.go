@@ -144,7 +144,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
-	return firewall.Check(ctx, s.Hosts, nil, func(*engine.Host) bool { return true })
+	return firewall.Paths{Run: s.Run, Programs: s.Programs, Members: s.Hosts, IsNew: func(*engine.Host) bool { return true }}.Check(ctx)
 }
 
 func (s *Restore) checkRoom(ctx context.Context, e *preflight.Exam) error {

@@ -11,6 +11,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/engine"
+	"muster/provision/internal/memberconn"
 	"muster/provision/member"
 	"muster/provision/membership"
 	"muster/provision/pemfile"
@@ -30,7 +31,7 @@ func LookAtServed(ctx context.Context, h *engine.Host, client pki.Pair) []Served
 	var all []Served
 	for _, e := range endpoints(h) {
 		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
-		shown, err := member.Shake(call, e.url, client, h.Remote.DialContext)
+		shown, err := member.Shake(call, e.url, client, memberconn.Through(h.Remote).DialContext)
 		cancel()
 		all = append(all, Served{Endpoint: e.url, Role: e.role, Handshake: shown, Err: err})
 	}
@@ -69,7 +70,7 @@ func endpoints(h *engine.Host) []endpoint {
 func shakeAll(ctx context.Context, h *engine.Host, pair pki.Pair, judge func(url string, role pki.Role, shown member.Handshake) error) error {
 	for _, e := range endpoints(h) {
 		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
-		shown, err := member.Shake(call, e.url, pair, h.Remote.DialContext)
+		shown, err := member.Shake(call, e.url, pair, memberconn.Through(h.Remote).DialContext)
 		cancel()
 		if err == nil {
 			err = judge(e.url, e.role, shown)

@@ -13,6 +13,7 @@ type PathFault string
 // The faults of a path.
 const (
 	NoSuchName       PathFault = "no such name"
+	NoNameServer     PathFault = "no name server"
 	NameForLoopback  PathFault = "loopback"
 	Refused          PathFault = "refused"
 	Filtered         PathFault = "filtered"
@@ -38,6 +39,8 @@ func (p Path) symptom() string {
 	switch p.Fault {
 	case NoSuchName:
 		return "neither /etc/hosts nor DNS has the name " + name + " there"
+	case NoNameServer:
+		return "/etc/hosts lacks the name " + name + " there, and no name server answers in time"
 	case NameForLoopback:
 		return fmt.Sprintf("the name %s is the loopback address %s there", name, p.Detail)
 	case LargePacketsLost:
@@ -64,6 +67,8 @@ func (p Path) Fix() string {
 func (p Path) fixOfSymptom() string {
 	name, _, _ := net.SplitHostPort(p.Address)
 	switch p.Fault {
+	case NoNameServer:
+		return fmt.Sprintf("repair the name servers of /etc/resolv.conf, or give %s the address of %s in /etc/hosts of every machine", name, p.To)
 	case NoSuchName, NameForLoopback:
 		return fmt.Sprintf("give %s the address of %s in DNS, or in /etc/hosts of every machine (musterd uses no other source, such as mDNS), or set internalAddress to an IP address", name, p.To)
 	case LargePacketsLost:

@@ -18,7 +18,10 @@ type Route struct {
 	IsOwn, ForeignMAC bool `json:",omitzero"`
 }
 
-var containerBridge = regexp.MustCompile(`^(docker\d|br-[0-9a-f]{12}|podman\d|cni|virbr|lx[cd]br|flannel|cali|vxlan\.calico|cilium)`)
+var containerInterface = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}|podman\d|nerdctl|cni|cbr0|virbr|lx[cd]br|flannel|cali|cilium|tunl0|weave|kube-|nodelocaldns|antrea-|ovn0|ovn-k8s|kilo)|\.cali(co)?$`)
+
+// IsContainerInterface reports an interface that Kubernetes or a container runtime creates.
+func IsContainerInterface(name string) bool { return containerInterface.MatchString(name) }
 
 // String continues a sentence about a failed connection.
 func (r Route) String() string {
@@ -53,7 +56,7 @@ func (r Route) fix(address string) (text string, weight int) {
 		return "give the machine that connects a route to " + name + ", or delete the route or rule that blocks it (ip route, ip rule)", sure
 	case r.IsOwn:
 		return "two machines have the address " + name + ": take it from the one that connects", sure
-	case containerBridge.MatchString(r.Device):
+	case IsContainerInterface(r.Device):
 		return "the container network " + r.Device + " has taken the route to " + name + ": delete that network, or give it other addresses", sure
 	case r.Silent:
 		return "check that " + r.Device + " is the right interface, and that " + cmp.Or(r.Via, name) + " is up on that network", likely

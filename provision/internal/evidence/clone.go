@@ -36,7 +36,7 @@ func (c *reader) cloneOf(ctx context.Context, h *Host) (string, error) {
 	status, err := c.statusAt(ctx, h, at)
 	if err == nil && hexID(status.Header.MemberId) == record.MemberID {
 		where = locate(installed, h.Facts, func(base string) float64 {
-			metrics := metricsOf(through(h).get(ctx, c.client, base+"/metrics"))
+			metrics := metricsOf(outward(h, base).get(ctx, c.client, base+"/metrics"))
 			err = cmp.Or(err, metrics.Err())
 			return metrics.Value.Values[report.ProcessStart]
 		}, func() (observed.Facts, error) {

@@ -8,6 +8,7 @@ import (
 
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/keyusage"
+	"muster/provision/internal/memberconn"
 )
 
 // consumerTimeout bounds the delay of a diagnosis that is useful without the largest consumer.
@@ -23,7 +24,7 @@ func (c *reader) findLargestConsumer(ctx context.Context, found diagnosis.Findin
 	var members []keyusage.Member
 	for i, h := range c.hosts {
 		if c.Hosts[i].Member.State == Present && h.Remote != nil {
-			members = append(members, keyusage.Member{Name: h.Name, URL: h.Serving.ClientURL, TLS: c.client, Dial: h.Remote.DialContext})
+			members = append(members, keyusage.Member{Name: h.Name, URL: h.Serving.ClientURL, TLS: c.client, Dial: memberconn.Through(h.Remote).DialContext})
 		}
 	}
 	if len(members) == 0 {

@@ -41,7 +41,7 @@ var errNoClient = errors.New("a process listens there, and the workstation has n
 func (c *reader) statusAt(ctx context.Context, from *Host, at string) (*clientv3.StatusResponse, error) {
 	r := route{}
 	if from != nil {
-		r = through(from)
+		r = outward(from, at)
 	}
 	if err := r.reaches(ctx, c.client, at); err != nil {
 		return nil, err

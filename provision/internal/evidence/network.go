@@ -33,6 +33,7 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 		}
 		paths, errs := make([]*diagnosis.Path, len(c.hosts)), make([]error, len(c.hosts))
 		var tries []func()
+		var prober *Prober
 		for j, other := range seen.Hosts {
 			if i == j || !open[j] || !suspect(seen.Hosts[i]) && !suspect(other) {
 				continue
@@ -43,10 +44,14 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 			}
 			tries = append(tries, func() {
 				// The port is checked again: a member that fails at start listens for a moment.
-				if paths[j], errs[j] = TryPath(ctx, from.Remote, port); paths[j] != nil && !listens(j) {
+				if paths[j], errs[j] = prober.TryPath(ctx, port); paths[j] != nil && !listens(j) {
 					paths[j] = nil
 				}
 			})
+		}
+		if len(tries) > 0 {
+			prober = installedProber(ctx, from, seen.Hosts[i].InstalledPeerURL)
+			defer prober.Close()
 		}
 		together(tries...)
 		var names []string

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 	"time"
 
@@ -25,15 +26,27 @@ const (
 )
 
 // route is a way to the members: through a host, or with none directly from the workstation.
-type route struct{ host *remote.Host }
+type route struct {
+	host *remote.Host
+	// byName follows the name of the host's own member to wherever it leads.
+	byName bool
+}
 
-func through(h *Host) route { return route{h.Remote} }
+func through(h *Host) route { return route{host: h.Remote} }
+
+// outward is through for the question which machine answers at a URL.
+func outward(h *Host, at string) route {
+	return route{host: h.Remote, byName: memberconn.Through(h.Remote).IsLocal(path.Base(at))}
+}
 
 func (r route) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if r.host == nil {
 		return (&net.Dialer{Timeout: listenTimeout}).DialContext(ctx, network, address)
 	}
-	return r.host.DialContext(ctx, network, address)
+	if r.byName {
+		return r.host.DialContext(ctx, network, address)
+	}
+	return memberconn.Through(r.host).DialContext(ctx, network, address)
 }
 
 func (r route) call(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -53,10 +66,13 @@ func (r route) listens(ctx context.Context, text string) error {
 		return err
 	}
 	var conn net.Conn
-	if r.host == nil {
+	switch {
+	case r.host == nil:
 		conn, err = r.dial(ctx, "tcp", u.Host)
-	} else {
+	case r.byName:
 		conn, err = r.host.DialWithin(ctx, u.Host, listenTimeout)
+	default:
+		conn, err = memberconn.Through(r.host).DialWithin(ctx, u.Host, listenTimeout)
 	}
 	if err == nil {
 		release(conn)
@@ -66,7 +82,7 @@ func (r route) listens(ctx context.Context, text string) error {
 
 // reaches is listens for a client URL. It keeps the connection for the questions that follow.
 func (r route) reaches(ctx context.Context, config *tls.Config, at string) error {
-	if r.host == nil || config == nil {
+	if r.host == nil || r.byName || config == nil {
 		return r.listens(ctx, at)
 	}
 	return listening(ctx, at, memberconn.Through(r.host).Reach(ctx, at, config, listenTimeout))
@@ -96,7 +112,7 @@ func isRefusal(err error) bool {
 func release(conn io.Closer) { conn.Close() }
 
 func (r route) client(at string, config *tls.Config) (_ *memberconn.Client, done func(error), err error) {
-	if r.host == nil {
+	if r.host == nil || r.byName {
 		return memberconn.Direct(at, config, r.dial)
 	}
 	return memberconn.Through(r.host).Client(at, config)

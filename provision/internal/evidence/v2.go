@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"muster/provision/internal/memberconn"
 	"muster/provision/remote"
 )
 
@@ -19,7 +20,7 @@ const v2Timeout = 15 * time.Second
 func ReadV2(ctx context.Context, host *remote.Host, clientURL string, config *tls.Config) Reading[[]string] {
 	ctx, cancel := within(ctx, host.Limit(v2Timeout))
 	defer cancel()
-	transport := &http.Transport{DialContext: host.DialContext, TLSClientConfig: config, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: memberconn.Through(host).DialContext, TLSClientConfig: config, DisableKeepAlives: true}
 	var auth struct{ Enabled bool }
 	if err := getV2(ctx, transport, clientURL+"/v2/auth/enable", &auth); err != nil || auth.Enabled {
 		return readingOf([]string{"users and roles"}, err)

@@ -1,5 +1,5 @@
 // Package firewall tries the paths between machines before their members run: the names, the ports, and
-// large packets. It creates no file on a host.
+// large packets. It leaves no file on a host.
 package firewall
 
 import (
@@ -7,160 +7,169 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"time"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/install"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
-	"muster/provision/observed"
 	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
+// Paths are the paths to the ports of members, from each other and from the machines with a kube-apiserver.
+type Paths struct {
+	Run                 *engine.Run
+	Programs            install.Programs
+	Members, APIServers []*engine.Host
+	// IsNew selects the members from and to which the paths count, so that a partition prevents no repair.
+	IsNew func(*engine.Host) bool
+	// Unusable is what preflight.Name has found.
+	Unusable preflight.Error
+}
+
 // route is the way from a machine to a port of a member.
 type route struct {
-	from, to *engine.Host
+	from, to *machine
 	port     string // "peer" or "client"
 	address  string
 	// needed is false for the client port between members, which work without it.
 	needed bool
+	// ofClient reports the route of a kube-apiserver.
+	ofClient bool
 	// cause and fix are empty if the route is open, or unknown.
 	cause, fix string
 	// unnamed reports that the name of the host is the cause.
 	unnamed bool
 }
 
-// Check tries the ports of the members from each other and from the machines with a kube-apiserver.
-// Only routes from and to new members count, so that a partition prevents no repair. The error is a
-// *preflight.Error.
-func Check(ctx context.Context, members, apiServers []*engine.Host, isNew func(*engine.Host) bool) error {
-	routes := routesOf(members, apiServers, isNew)
-	if len(routes) == 0 {
-		return nil
+// Check tries the paths, and other addresses where they fail. The error for closed paths is a *preflight.Error.
+func (p Paths) Check(ctx context.Context) error {
+	members := p.machines()
+	routes := p.routes(members)
+	if len(routes) > 0 {
+		defer each(members, func(m *machine) { m.prober.Close() })
+		if err := p.startProbes(ctx, members); err != nil {
+			return err
+		}
+		each(routes, func(r *route) { r.try(ctx) })
 	}
-	proposals := make([]alternatives, len(members))
-	var wg sync.WaitGroup
-	for i, h := range members {
-		wg.Go(func() {
-			toHost := slices.DeleteFunc(slices.Clone(routes), func(r *route) bool { return r.to != h })
-			tryAll(ctx, h, toHost, isNew(h))
-			if slices.ContainsFunc(toHost, func(r *route) bool { return r.cause != "" && r.needed }) {
-				proposals[i] = otherAddresses(ctx, h, members, toHost)
-			}
-		})
-	}
-	wg.Wait()
+	each(members, func(m *machine) {
+		closed := slices.ContainsFunc(routes, func(r *route) bool { return r.to == m && r.cause != "" && r.needed })
+		if (closed || m.unusable != nil) && !m.Facts.Unit.Running() {
+			m.candidates = candidatesOf(m, members)
+		}
+		if len(m.candidates) > 0 && len(routes) > 0 {
+			m.standIn(ctx, fmt.Sprint(":", m.Server.PeerPort), fmt.Sprint(":", m.Server.ClientPort))
+		}
+	})
+	each(members, func(m *machine) { tryCandidates(ctx, m, routes) })
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return report(slices.DeleteFunc(routes, func(r *route) bool { return r.cause == "" }), func(h *engine.Host) alternatives { return proposals[slices.Index(members, h)] })
+	return report(members, slices.DeleteFunc(routes, func(r *route) bool { return r.cause == "" }))
 }
 
-func tryAll(ctx context.Context, to *engine.Host, routes []*route, standsIn bool) {
-	echoes := false
-	if standsIn && !to.Facts.Unit.Running() {
-		addresses := []string{addressOf(to.PeerListenURL())}
-		for _, u := range to.ClientListenURLs() {
-			addresses = append(addresses, addressOf(u))
+func (p Paths) machines() (members []*machine) {
+	for _, h := range p.Members {
+		m := &machine{Host: h, prober: evidence.Prober{Host: h.Remote}, guess: p.Unusable.InternalAddresses[h.Name]}
+		m.prober.Source, _ = netip.ParseAddr(cmp.Or(m.guess, h.InternalAddress)) // a member with a name has none
+		if at := slices.IndexFunc(p.Unusable.Problems, func(p preflight.Problem) bool { return p.Host == h.Name }); at >= 0 {
+			m.unusable = &p.Unusable.Problems[at]
 		}
-		var stop func()
-		echoes, stop = standIn(ctx, to, addresses...)
-		defer stop()
+		members = append(members, m)
 	}
-	var tries sync.WaitGroup
-	for _, r := range routes {
-		tries.Go(func() { r.try(ctx, echoes) })
-	}
-	tries.Wait()
+	return members
 }
 
-func (r *route) try(ctx context.Context, echoes bool) {
-	from := r.from.Remote
-	if r.from.Controller() == r.to {
-		from = r.to.Remote
+// startProbes fails only if a connection is lost. The probes start after the last upload, because their lifetime is limited.
+func (p Paths) startProbes(ctx context.Context, members []*machine) error {
+	if len(p.Unusable.Problems) == 0 { // the hosts copy at the addresses of the inventory
+		p.Programs.Distribute(ctx, p.Run, p.Members, isClient)
 	}
-	closed, err := evidence.TryPath(ctx, from, evidence.Port{
-		Name: r.to.Name, Address: r.address, Host: r.to.Remote, Networked: len(r.to.Facts.Network.Addresses) > 0,
-		Echoes: echoes, Serves: r.port == "peer" && r.to.Facts.Unit.Running() && !r.from.Facts.Unit.Running(), // status reports on two members that run
+	commands := make([]remote.Command, len(members))
+	err := p.Run.On(p.Members, func(h *engine.Host) error {
+		i := slices.Index(p.Members, h)
+		commands[i], members[i].failure = probeCommand(ctx, p.Programs, h)
+		if errors.Is(members[i].failure, remote.ErrConnectionLost) {
+			return members[i].failure
+		}
+		return nil
 	})
+	if err != nil {
+		return err
+	}
+	each(members, func(m *machine) {
+		if m.failure == nil {
+			m.failure = m.prober.Start(commands[slices.Index(members, m)])
+		}
+		var addresses []string
+		if p.IsNew(m.Host) && !m.Facts.Unit.Running() && m.unusable == nil {
+			addresses = m.listenAddresses()
+		}
+		m.standIn(ctx, addresses...)
+	})
+	return nil
+}
+
+func (r *route) try(ctx context.Context) {
+	if r.to.unusable != nil {
+		return
+	}
+	closed, err := r.tryAt(ctx, r.address)
 	if closed != nil {
 		r.cause, r.fix = closed.Cause(), closed.Fix()
-		r.unnamed = closed.Fault == diagnosis.NoSuchName || closed.Fault == diagnosis.NameForLoopback
-	} else if errors.Is(err, remote.ErrNoForwarding) && len(r.from.Want.Units) == 0 { // preflight checks only members
+		r.unnamed = slices.Contains([]diagnosis.PathFault{diagnosis.NoSuchName, diagnosis.NoNameServer, diagnosis.NameForLoopback}, closed.Fault)
+	} else if errors.Is(err, remote.ErrNoForwarding) { // preflight checks only members
 		r.cause, r.fix = remote.ErrNoForwarding.Error(), "on "+r.from.Name+", "+hint.Of(remote.ErrNoForwarding)
 	}
 }
 
-// alternatives is what the other addresses of a host have shown.
-type alternatives struct {
-	// working are those at which all machines that need it reach its peer port.
-	working []string
-	// fault is that of the first one, if none works.
-	fault *diagnosis.Path
-}
-
-func otherAddresses(ctx context.Context, h *engine.Host, members []*engine.Host, routes []*route) (found alternatives) {
-	candidates := slices.DeleteFunc(slices.Clone(h.Facts.Network.Addresses), func(a observed.InterfaceAddress) bool {
-		return a.IP.String() == h.InternalAddress || slices.ContainsFunc(members, func(other *engine.Host) bool {
-			return other != h && slices.ContainsFunc(other.Facts.Network.Addresses, func(b observed.InterfaceAddress) bool { return a.IP == b.IP })
-		})
+// tryAt returns an error if the state of the path is unknown.
+func (r *route) tryAt(ctx context.Context, address string) (*diagnosis.Path, error) {
+	m, to := r.from, r.to
+	serves := r.port == "peer" && r.to.Facts.Unit.Running() && !r.from.Facts.Unit.Running() // status reports on two members that run
+	if err := cmp.Or(m.failure, to.failure); err != nil {
+		return nil, err
+	}
+	closed, err := m.prober.TryPath(ctx, evidence.Port{
+		Name: to.Name, Address: address, Host: to.Remote, Networked: len(to.Facts.Network.Addresses) > 0, Echoes: to.echoes, Serves: serves, OfClient: r.ofClient,
+		SlowLookup: func(took time.Duration) {
+			m.warn(fmt.Sprintf("the lookup of a member's name takes %v, which delays each new connection; remove name servers that do not answer from /etc/resolv.conf", took.Round(time.Second)))
+		},
 	})
-	if len(candidates) == 0 || h.Facts.Unit.Running() {
-		return found
+	if err != nil && ctx.Err() == nil && !errors.Is(err, remote.ErrNoForwarding) {
+		m.warn(fmt.Sprintf("the path to %s was not checked: %v", to.Name, err))
 	}
-	port := strconv.Itoa(h.Server.PeerPort)
-	echoes, stop := standIn(ctx, h, net.JoinHostPort(anyAddress, port))
-	defer stop()
-	if !echoes {
-		return found
-	}
-	failed := make([]atomic.Pointer[diagnosis.Path], len(candidates))
-	var tries sync.WaitGroup
-	for i, a := range candidates {
-		for _, r := range slices.DeleteFunc(slices.Clone(routes), func(r *route) bool { return !r.needed }) {
-			tries.Go(func() {
-				other := evidence.Port{Name: h.Name, Address: net.JoinHostPort(a.IP.String(), port), Host: h.Remote, Echoes: true}
-				if closed, err := evidence.TryPath(ctx, r.from.Remote, other); closed != nil || err != nil {
-					failed[i].Store(cmp.Or(closed, &diagnosis.Path{}))
-				}
-			})
-		}
-	}
-	tries.Wait()
-	for i, a := range candidates {
-		if failed[i].Load() == nil {
-			found.working = append(found.working, a.IP.String())
-		}
-	}
-	if slices.Contains(found.working, h.Remote.Address()) {
-		found.working = []string{h.Remote.Address()}
-	} else if len(found.working) == 0 && failed[0].Load().Fault != "" {
-		found.fault = failed[0].Load()
-	}
-	return found
+	return closed, err
 }
 
-// routesOf returns the routes to try.
-func routesOf(members, apiServers []*engine.Host, isNew func(*engine.Host) bool) (routes []*route) {
+func (p Paths) routes(members []*machine) (routes []*route) {
+	var callers []*machine
+	for _, a := range p.APIServers {
+		if at := slices.Index(p.Members, a.Controller()); at >= 0 {
+			callers = append(callers, members[at])
+		} else if a.Remote != nil {
+			callers = append(callers, &machine{Host: a, prober: evidence.Prober{Host: a.Remote}})
+		}
+	}
 	for _, to := range members {
 		peer, client := addressOf(to.Want.Member.PeerURL), addressOf(to.Want.Member.ClientURL)
-		others := slices.DeleteFunc(slices.Clone(members), func(h *engine.Host) bool { return h == to || !isNew(h) && !isNew(to) })
+		others := slices.DeleteFunc(slices.Clone(members), func(m *machine) bool { return m == to || (!p.IsNew(m.Host) && !p.IsNew(to.Host)) })
 		for _, from := range others {
 			routes = append(routes, &route{from: from, to: to, port: "peer", address: peer, needed: true})
 		}
 		for _, from := range others {
 			routes = append(routes, &route{from: from, to: to, port: "client", address: client})
 		}
-		for _, from := range apiServers {
-			if from.Remote != nil && isNew(to) {
-				routes = append(routes, &route{from: from, to: to, port: "client", address: client, needed: true})
+		for _, from := range callers {
+			if p.IsNew(to.Host) {
+				routes = append(routes, &route{from: from, to: to, port: "client", address: client, needed: true, ofClient: true})
 			}
 		}
 	}
@@ -168,8 +177,22 @@ func routesOf(members, apiServers []*engine.Host, isNew func(*engine.Host) bool)
 }
 
 // report names each cause once for each port.
-func report(closed []*route, proposalsFor func(*engine.Host) alternatives) error {
-	found := &preflight.Error{InternalAddresses: map[string]string{}}
+func report(members []*machine, closed []*route) error {
+	found := &preflight.Error{InternalAddresses: map[string]string{}, Interfaces: map[string]string{}}
+	for _, m := range members {
+		if m.failure != nil {
+			m.Warn(fmt.Sprintf("the paths from and to this host were not checked: %v", m.failure))
+		}
+		if m.unusable == nil {
+			continue
+		}
+		if proposal := m.propose(found); proposal != "" {
+			found.Add(m.Name, m.unusable.Text, proposal)
+		} else {
+			text, fix := m.nextFault()
+			found.Add(m.Name, m.unusable.Text+text, cmp.Or(fix, m.unusable.Hint))
+		}
+	}
 	for len(closed) > 0 {
 		first, needed := closed[0], false
 		var names []string
@@ -182,14 +205,10 @@ func report(closed []*route, proposalsFor func(*engine.Host) alternatives) error
 		})
 		slices.Sort(names)
 		text, fix := fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", first.port, first.to.Name, strings.Join(slices.Compact(names), ", "), first.cause), first.fix
-		switch other := proposalsFor(first.to); {
-		case len(other.working) > 0:
-			fix = "set internalAddress: " + strings.Join(other.working, " or ") + " for this host in the inventory, where all machines reach it; or " + fix
-			if len(other.working) == 1 && first.to.Facts.Record.ClusterID == "" { // to move a member is the operator's decision
-				found.InternalAddresses[first.to.Name] = other.working[0]
-			}
-		case other.fault != nil && first.unnamed: // the next run would find this
-			text, fix = text+"; and at "+other.fault.Address+": "+other.fault.Cause(), fix+"; also "+other.fault.Fix()
+		if proposal := first.to.propose(found); proposal != "" {
+			fix = proposal + "; or " + fix
+		} else if more, also := first.to.nextFault(); first.unnamed && more != "" {
+			text, fix = text+more, fix+"; also "+also
 		}
 		if needed {
 			found.Add(first.to.Name, text, fix)

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/provision/remote"
@@ -23,6 +24,7 @@ import (
 type Pool struct {
 	host  *remote.Host
 	watch sync.Once
+	local atomic.Pointer[[]string]
 
 	mu      sync.Mutex
 	clients map[string]*connection // by client URL
@@ -80,7 +82,7 @@ func (p *Pool) Reach(ctx context.Context, at string, config *tls.Config, limit t
 	if err != nil {
 		return err
 	}
-	conn, err := p.host.DialWithin(ctx, u.Host, limit)
+	conn, err := p.DialWithin(ctx, u.Host, limit)
 	if err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ func (p *Pool) ClientAsRoot(password, at string, config *tls.Config) (_ *Client,
 
 // add returns a new connection that is acquired.
 func (p *Pool) add(password, at string, config *tls.Config, first net.Conn) (*connection, error) {
-	c, err := connect(password, at, config, p.host.DialContext, first)
+	c, err := connect(password, at, config, p.DialContext, first)
 	if err != nil {
 		return nil, err
 	}

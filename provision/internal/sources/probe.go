@@ -19,6 +19,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/remote"
@@ -105,7 +106,7 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 	if err != nil {
 		return result, err
 	}
-	transport := &http.Transport{DialContext: h.Remote.DialContext, TLSClientConfig: config, TLSHandshakeTimeout: patience, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: memberconn.Through(h.Remote).DialContext, TLSClientConfig: config, TLSHandshakeTimeout: patience, DisableKeepAlives: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil && h.Server.Flags["listen-client-http-urls"] != "" { // the client port serves only gRPC
 		return result, errNoProbe

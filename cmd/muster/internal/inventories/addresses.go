@@ -11,7 +11,7 @@ import (
 
 // Completion is an inventory with the internal addresses that its hosts have reported.
 type Completion struct {
-	// Added has one "HOST: ADDRESS" for each.
+	// Added has one "HOST: ADDRESS on INTERFACE" for each.
 	Added []string
 
 	file string
@@ -21,7 +21,7 @@ type Completion struct {
 // Complete returns the inventory that solves every problem of a failed run, or nil.
 func Complete(cluster *inventory.Cluster, failure error) *Completion {
 	var found *preflight.Error
-	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return found.InternalAddresses[p.Host] == "" }) {
+	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return found.Interfaces[p.Host] == "" }) {
 		return nil
 	}
 	c := &Completion{file: cluster.File()}
@@ -33,7 +33,7 @@ func Complete(cluster *inventory.Cluster, failure error) *Completion {
 	for i, h := range cluster.Hosts {
 		if address := found.InternalAddresses[h.Name]; address != "" && err == nil {
 			c.text, err = cluster.AddInternalAddress(c.text, i, address)
-			c.Added = append(c.Added, h.Name+": "+address)
+			c.Added = append(c.Added, h.Name+": "+address+" on "+found.Interfaces[h.Name])
 		}
 	}
 	if err != nil {

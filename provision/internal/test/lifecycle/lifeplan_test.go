@@ -156,7 +156,7 @@ func planOf(seed uint64) plan {
 
 func TestAnyTwentySeedsCoverEverything(t *testing.T) {
 	wanted := slices.Concat(allJobs, layout{members: 1}.values(), layout{members: 3}.values(), layout{5, true, true, true, true, true, true, true, true}.values(),
-		network{extra: "none", family: "IPv4", naming: "addresses"}.values(), network{true, "second", "IPv6", "DNS", true, true, true, true}.values(),
+		network{extra: "none", family: "IPv4", naming: "addresses"}.values(), network{true, "second", "IPv6", "DNS", true, true, true, true, ""}.values(),
 		[]string{"extra=virtual", "both", "hosts", "aliases"})
 	var chosen [][]string
 	for seed := range uint64(3000) {

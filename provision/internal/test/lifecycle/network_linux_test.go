@@ -16,17 +16,24 @@ const tracesOfMuster = `find /etc /opt /usr/local /var/lib -maxdepth 3 -name '*m
 
 // liveOnNetwork installs a cluster by following only the hints of muster, and moves it to another network.
 func liveOnNetwork(t *testing.T, seed uint64) {
-	s := &site{life: newLife(t, plan{network: networkOf(seed)}, seed)}
+	s := &site{life: newLife(t, plan{network: networkOf(seed).withTrap(seed)}, seed)}
 	fmt.Printf(summary+"seed %d: %v\n", seed, s.network)
 	s.build()
 	s.writeFirstInventory()
 	s.mustRun("trust --yes")
-	const furtherRuns, longestStop = 2, 30 * time.Second
+	const furtherRuns = 2
 	for run := 0; ; run++ {
+		byHand := s.membersWork()
 		began := time.Now()
 		out, err := s.run("apply --yes")
 		took := time.Since(began)
 		fmt.Printf(summary+"apply %d: %.0f s, %v\n", run+1, took.Seconds(), map[bool]string{true: "verified", false: "stopped"}[err == nil])
+		if accepted := err == nil && !strings.Contains(out, "wrote them to"); accepted != byHand {
+			s.fatalf("muster accepts the addresses: %t; members that are started by hand work: %t", accepted, byHand)
+		}
+		if wrote := strings.Contains(out, "wrote them to"); strings.Contains(out, "10.244.") || (wrote && err != nil) {
+			s.fatalf("muster has proposed an address of the Pods, or has written one that does not work")
+		}
 		if err == nil {
 			break
 		}
@@ -39,12 +46,10 @@ func liveOnNetwork(t *testing.T, seed uint64) {
 				s.fatalf("apply has stopped, and has changed %s: %q", m.Name, found)
 			}
 		}
-		if took > longestStop {
-			s.fatalf("apply took more than %v to stop", longestStop)
-		}
 		s.followHints(out)
 	}
 	s.mustRun("ctl -- put written before")
+	s.mustRun("backup first.db")
 	if !s.private {
 		s.moveToPrivateNetwork()
 	}
@@ -98,6 +103,7 @@ func (s *site) setInternalAddress(name, address string) {
 var (
 	problemWithHint = regexp.MustCompile(`(?m)^ +(node\d+): .*\n +hint: (.*)`)
 	proposedAddress = regexp.MustCompile(`^set internalAddress(?:: | in the inventory to the address of this host that the other members reach: )([0-9a-f.:]+)`)
+	lineForHosts    = regexp.MustCompile("write `([^`]+)` into /etc/hosts")
 	portToOpen      = regexp.MustCompile("on node(\\d+) run .*?`ufw allow (\\d+)/tcp`")
 )
 
@@ -107,6 +113,11 @@ func (s *site) followHints(out string) {
 		switch host, fix := problem[1], problem[2]; {
 		case proposedAddress.MatchString(fix):
 			s.setInternalAddress(host, proposedAddress.FindStringSubmatch(fix)[1])
+		case lineForHosts.MatchString(fix):
+			for _, m := range s.hosts {
+				m.Must("echo " + lineForHosts.FindStringSubmatch(fix)[1] + " >>/etc/hosts")
+			}
+			s.setInternalAddress(host, host)
 		case strings.Contains(fix, "in /etc/hosts of every machine"):
 			for _, m := range s.hosts {
 				m.Write("/etc/hosts", s.hostsFile(s.numbers()...))

@@ -19,6 +19,42 @@ type network struct {
 	naming string
 	// nat gives the workstation addresses that the hosts do not have.
 	nat, smallMTU, firewall, password bool
+	// trap is one of traps. Lives under Kubernetes have none.
+	trap string
+}
+
+// A trap is a property of a network on which a check can differ from a member.
+const (
+	slowDNS      = "slow-DNS"
+	deadFirstDNS = "dead-first-DNS"
+	deadDNS      = "dead-DNS"
+	filteredIPv6 = "filtered-IPv6"
+	bySource     = "firewall-by-source"
+	clouds       = "no-shared-network"
+	noHairpin    = "no-hairpin"
+	podNetwork   = "Pod-network"
+)
+
+var traps = []string{slowDNS, deadFirstDNS, deadDNS, filteredIPv6, bySource, clouds, noHairpin, podNetwork, "", "", ""}
+
+// withTrap gives a network the trap of a seed, and the shape that the trap needs.
+func (n network) withTrap(seed uint64) network {
+	n.trap = traps[seed%uint64(len(traps))]
+	switch n.trap {
+	case slowDNS, deadFirstDNS, deadDNS:
+		n.naming, n.private = "DNS", false
+	case filteredIPv6:
+		n.naming, n.private, n.family = "DNS", false, "IPv4"
+	case bySource:
+		n.naming, n.extra, n.family = "addresses", "second", "IPv4"
+	case clouds:
+		n.naming, n.nat, n.private, n.family = "addresses", true, false, "IPv4"
+	case noHairpin:
+		n.naming, n.nat, n.private, n.family = "hosts", true, false, "IPv4"
+	case podNetwork:
+		n.firewall = true
+	}
+	return n
 }
 
 func (n network) values() []string {
@@ -29,7 +65,9 @@ func (n network) values() []string {
 	}
 }
 
-func (n network) String() string { return strings.Join(n.values(), " ") }
+func (n network) String() string {
+	return strings.TrimSpace(strings.Join(append(n.values(), n.trap), " "))
+}
 
 func networkOf(seed uint64) network {
 	dealer := rand.New(rand.NewPCG(seed/deck, 3))

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 
@@ -127,6 +128,7 @@ func (s *site) build() {
 		s.addExtra(n, s.private)
 		s.obstruct(n)
 		s.name(m, n)
+		s.setTrap(m, n)
 		m.Boot()
 		if s.password {
 			askForPassword(m)
@@ -203,6 +205,10 @@ func (l *life) serveNames() {
 	conn, err := net.ListenPacket("udp", realhost.WorkstationAddress+":53")
 	l.check(err)
 	l.t.Cleanup(func() { conn.Close() })
+	var delay time.Duration
+	if l.trap == slowDNS {
+		delay = 4500 * time.Millisecond // a resolver waits for 5 s
+	}
 	go func() {
 		packet := make([]byte, 512)
 		for size, from, err := conn.ReadFrom(packet); err == nil; size, from, err = conn.ReadFrom(packet) {
@@ -212,8 +218,9 @@ func (l *life) serveNames() {
 			}
 			m.Response, m.RecursionAvailable, m.Additionals = true, true, nil
 			m.Answers, m.RCode = l.answers(m.Questions[0])
+			to := from
 			if reply, err := m.Pack(); err == nil {
-				conn.WriteTo(reply, from)
+				time.AfterFunc(delay, func() { conn.WriteTo(reply, to) })
 			}
 		}
 	}()
@@ -226,7 +233,11 @@ func (l *life) answers(q dnsmessage.Question) (answers []dnsmessage.Resource, co
 			continue
 		}
 		code = dnsmessage.RCodeSuccess
-		for _, text := range l.addresses(n) {
+		addresses := l.addresses(n)
+		if l.trap == filteredIPv6 {
+			addresses = append(addresses, globalIPv6(n))
+		}
+		for _, text := range addresses {
 			header := dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class}
 			if ip := netip.MustParseAddr(text); ip.Is4() && q.Type == dnsmessage.TypeA {
 				answers = append(answers, dnsmessage.Resource{Header: header, Body: &dnsmessage.AResource{A: ip.As4()}})

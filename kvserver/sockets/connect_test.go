@@ -1,4 +1,4 @@
-package peerport
+package sockets
 
 import (
 	"context"
@@ -14,7 +14,7 @@ func TestAnotherAttemptConnects(t *testing.T) {
 	ended := make(chan struct{})
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
-	conn, err := connect(t.Context(), "member", func(ctx context.Context, _, _ string) (net.Conn, error) {
+	conn, err := Connect(t.Context(), "member", func(ctx context.Context, _, _ string) (net.Conn, error) {
 		if attempts.Add(1) == 1 {
 			<-ctx.Done()
 			close(ended)
@@ -27,7 +27,7 @@ func TestAnotherAttemptConnects(t *testing.T) {
 	}
 	<-ended
 	refused := errors.New("refused")
-	if _, err := connect(t.Context(), "member", func(context.Context, string, string) (net.Conn, error) { return nil, refused }); !errors.Is(err, refused) {
+	if _, err := Connect(t.Context(), "member", func(context.Context, string, string) (net.Conn, error) { return nil, refused }); !errors.Is(err, refused) {
 		t.Errorf("%v, want what the first attempt says", err)
 	}
 }
