@@ -103,7 +103,7 @@ func TestTraffic(t *testing.T) {
 	saved := l.saveSnapshot()
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
-	check("restore", 90, 52, 200, 350)
+	check("restore", 93, 40, 200, 350)
 	l.mustBeTidy()
 }
 
