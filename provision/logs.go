@@ -2,6 +2,7 @@ package provision
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -108,34 +109,10 @@ func journalCommand(h *engine.Host, logs LogOptions) remote.Command {
 // containerScript is journalScript for the files in which the kubelet keeps what
 // the pod prints. A cursor is the name of a file and a number of lines. $1 is how
 // many lines are wanted at first.
-const containerScript = `numbered() {
-	number=$2
-	tail -n +$((number + 1)) "$1" 2>/dev/null | while read -r line; do
-		number=$((number + 1))
-		printf '%s %s %s\n' "$1" "$number" "$line"
-	done
-}
-behind() {
-	wanted=$1 from=$2
-	for file in $(ls -1tr ` + desired.PodLogs + `/*.log 2>/dev/null); do
-		if [ "$file" = "$wanted" ]; then
-			numbered "$file" "$from"
-			wanted=
-		elif [ -z "$wanted" ]; then
-			numbered "$file" 0
-		fi
-	done
-}
-while read -r file lines; do
-	if [ -n "$file" ] && [ -e "$file" ]; then
-		behind "$file" "$lines"
-	elif [ -n "$1" ]; then
-		behind "" 0 | tail -n "$1"
-	else
-		behind "" 0
-	fi
-	echo
-done`
+var containerScript = strings.ReplaceAll(containerSource, "@PodLogs@", desired.PodLogs)
+
+//go:embed scripts/container.sh
+var containerSource string
 
 func containerCommand(logs LogOptions) remote.Command {
 	args := []string{""}

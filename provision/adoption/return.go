@@ -3,6 +3,7 @@ package adoption
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -133,35 +134,10 @@ func (a transfer) startOldInTurn(ctx context.Context, h *engine.Host) error {
 // replaceDataScript moves the member in the directory $2 to $1, and its WAL to $5 if that is set. The
 // data that was there goes to $3. Other files stay, such as certificates, unless the directory has
 // become that of the new member ($6).
-const replaceDataScript = hostdata.MoveFunctions + `dir=$1 new=$2 aside=$3 owner=$4 wal=$5
-collect() (
-	into=$1
-	shift
-	for entry in "$@"; do
-		[ -e "$entry" ] || continue
-		mkdir -p -m 0700 "$into"
-		mv -fT "$entry" "$into/${entry##*/}"
-		sync "$into/${entry##*/}"
-		sync "$into"
-	done
-)
-if [ "$dir" = "$6" ]; then
-	put_aside "$dir" "$aside"
-else
-	collect "$aside" "$dir/member" "$dir/member.before-muster"
-fi
-collect "$dir" "$new/member"
-if [ -n "$wal" ] && [ "$wal" != "$dir/member/wal" ]; then
-	collect "$wal/${aside##*/}" "$wal"/*.wal
-	collect "$wal" "$dir/member/wal"/*.wal
-	rm -rf "$dir/member/wal"
-	chown "$owner" "$wal"
-fi
-rmdir "$new"
-chown "$owner" "$dir"
-chmod 0700 "$dir"
-sync "$dir"
-`
+var replaceDataScript = hostdata.MoveFunctions + replaceDataSource
+
+//go:embed scripts/replacedata.sh
+var replaceDataSource string
 
 // restoreOldData gives the old member the data of the snapshot. What it had when it
 // was taken over, or the new member has where that is in the same directory, is

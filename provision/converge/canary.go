@@ -2,6 +2,7 @@ package converge
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"strings"
@@ -17,36 +18,15 @@ import (
 // keepScript keeps the files that are about to be replaced, each beside the new
 // one. What an earlier run kept and did not come to use is older than what is
 // there now, unless that run was cut off before the restart ($1).
-const keepScript = `set -eu
-umask 077
-pending=$1
-shift
-for path in "$@"; do
-	old=${path%/*}/.muster-old-${path##*/}
-	[ "$pending" = pending ] && [ -e "$old" ] && continue
-	rm -f "$old"
-	[ -e "$path" ] || continue
-	cat "$path" >"$old.new"
-	mv -fT "$old.new" "$old"
-	sync "$old"
-done`
+//
+//go:embed scripts/keep.sh
+var keepScript string
 
 // bringBackScript puts back what was kept; it says what. Its arguments are
 // triples of path, owner and mode.
-const bringBackScript = `set -eu
-while [ -n "${1-}" ]; do
-	old=${1%/*}/.muster-old-${1##*/}
-	if [ -e "$old" ] && [ "$(sha256sum <"$old")" = "$(sha256sum <"$1")" ]; then
-		rm -f "$old"
-	elif [ -e "$old" ]; then
-		chown "$2" "$old"
-		chmod "$3" "$old"
-		mv -fT "$old" "$1"
-		echo "$1"
-	fi
-	shift 3
-done
-unit_reload`
+//
+//go:embed scripts/bringback.sh
+var bringBackScript string
 
 const forgetScript = `for path in "$@"; do
 	rm -f "${path%/*}/.muster-old-${path##*/}"

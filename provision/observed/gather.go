@@ -2,6 +2,7 @@ package observed
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -21,90 +22,26 @@ import (
 // Arguments: data directory, commands it needs, user, group, record, "probe" to
 // measure the disk, the container images asked for, then the paths of everything
 // the host should have. The functions of package runner go before it.
-const script = `datadir=$1 tools=$2 user=$3 group=$4 record=$5 probe=$6 images=$7
-shift 7
-` + sayScript + `free() {
-	dir=$2
-	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
-	say free "$1 $(df -Pk "$dir" | tail -n 1)"
-}
-[ -z "$images" ] || say kubelet "$(unit_kubelet)"
-say clock "$(date +%s%N)"
-say machine "$(uname -m)"
-say kernel "$(uname -s)"
-[ -z "$images" ] || tools="$tools $(image_tool)"
-for tool in $tools; do
-	command -v "$tool" >/dev/null 2>&1 || say missing "$tool"
-done
-[ -z "$images" ] || [ -z "$(ps -C etcd -o pid=,args= 2>&1 >/dev/null)" ] || say missing 'ps with the option -C'
-[ -d /run/systemd/system ] && say systemd "$(systemctl --version 2>/dev/null | head -n 1)"
-[ -z "$name" ] || getent hosts "$name" >/dev/null || say unresolved "$name"
-say user "$(getent passwd "$user")"
-say group "$(getent group "$group")"
-ss -Hltnp 2>/dev/null | while read -r line; do say 'earlier socket' "$line"; done
-unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done
-if [ -n "$images" ]; then
-	image_facts | while read -r line; do say image "$line"; done
-fi
-say timer "$(systemctl is-active "$timer" 2>/dev/null)"
-say timer "$(systemctl is-enabled "$timer" 2>/dev/null)"
-command -v ss >/dev/null 2>&1 || say sockets unknown
-ss -Hltnp 2>/dev/null | while read -r line; do say socket "$line"; done
-unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done # once more: the sockets may be of a process that started since
-` + filesScript + systemScript + networkScript + `free data "$datadir"
-free programs "$programs"
-free uploads /var/tmp
-` + dataScript + `say record "$(cat "$record" 2>/dev/null)"
-say restoring "$(cat "$restoring" 2>/dev/null)"
-say adoption "$(cat "$adoption" 2>/dev/null)"
-[ -e "$mark" ] && say restart "$(cat "$mark")"
-say clock "$(date +%s%N)"
-`
+var script = strings.NewReplacer(
+	"@sayScript@\n", sayScript,
+	"@filesScript@\n", filesScript,
+	"@systemScript@\n", systemScript,
+	"@networkScript@\n", networkScript,
+	"@dataScript@\n", dataScript,
+).Replace(gatherSource)
+
+//go:embed scripts/gather.sh
+var gatherSource string
 
 const sayScript = `say() { printf '%s|%s\n' "$1" "$2"; }
 `
 
 // filesScript tells of the files, directories and links that its arguments name. It reads a large
 // file once, whatever the number of links to it.
-const filesScript = remote.ChecksumFunction + `leads_to_listed() (
-	target=$(readlink "$1")
-	case $target in
-	/*) ;;
-	*) target=${1%/*}/$target ;;
-	esac
-	shift
-	for path in "$@"; do
-		[ "$path" != "$target" ] || [ -L "$path" ] || exit 0
-	done
-	exit 1
-)
-checksums() {
-	for path in "$@"; do
-		shift
-		[ -L "$path" ] && leads_to_listed "$path" "$@" || set -- "$@" "$path"
-	done
-	checksum "$@" 2>/dev/null | while read -r sum path; do say sha256 "$sum|${path#\*}"; done
-}
-stat -c 'file|%F|%a|%U|%G|%n' -- "$@" 2>/dev/null
-for path in "$@"; do
-	if [ -L "$path" ]; then
-		say link "$(readlink "$path")|$path"
-		stat -L -c 'file|%F|%a|%U|%G|%n' -- "$path" 2>/dev/null
-	fi
-done
-checksums "$@"
-for path in "$@"; do
-	case $path in
-	*.crt | *.service | *.timer | *.yaml)
-		if [ -f "$path" ]; then
-			say text "$path"
-			head -c 65536 "$path"
-			printf '\nend of text|%s\n' "$path"
-		fi
-		;;
-	esac
-done
-`
+var filesScript = remote.ChecksumFunction + filesSource
+
+//go:embed scripts/files.sh
+var filesSource string
 
 // requiredTools are the commands a host must have beyond the shell's own.
 const requiredTools = "cat chmod chown date dd df flock getent grep groupadd gzip head install journalctl ln mktemp mv readlink rm sha256sum sleep stat sync systemctl systemd-analyze tail timeout useradd"

@@ -3,6 +3,7 @@ package remote
 import (
 	"bufio"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -35,17 +36,9 @@ fi
 // relayScript has the program $1 connect to host $2 and port $3. It prints the line "connected" or
 // an error, and copies in both directions until one of them ends. The cat of busybox is avoided: its
 // sendfile locks the pipe to sshd while it waits for the socket.
-const relayScript = `pump='copy=cat
-cat --version >/dev/null 2>&1 || copy="dd bs=65536"
-exec >&5 2>/dev/null 5>&-
-echo connected
-{ $copy <&4 >&3; kill $$; } >/dev/null &
-exec $copy <&3'
-exec 2>&1 4<&0 5>&1
-case $1 in
-bash) exec bash --norc -c 'exec 3<>"/dev/tcp/$1/$2" || exit; '"$pump" muster "$2" "$3" ;;
-busybox) exec busybox nc "$2" "$3" -e sh -c "exec 3<&0; $pump" ;;
-esac`
+//
+//go:embed scripts/relay.sh
+var relayScript string
 
 // DialContext connects to an address as seen from the host. Where sshd does not forward the
 // connection, a session relays it.

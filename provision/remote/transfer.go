@@ -3,7 +3,6 @@ package remote
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"path"
 
@@ -45,7 +44,7 @@ func (h *Host) write(ctx context.Context, f File, sum string, from Origin, size 
 	}
 	return h.transfer(ctx, size, Command{
 		Label: "write " + f.Path, Functions: ChecksumFunction + from.function(),
-		Script: fmt.Sprintf(installScript, `content "$new.tmp"`, hash, f.Check), Args: f.args(sum), Stdin: from.Stdin,
+		Script: installScript(`content "$new.tmp"`, hash, f.Check), Args: f.args(sum), Stdin: from.Stdin,
 	})
 }
 
@@ -73,7 +72,7 @@ func (h *Host) Upload(ctx context.Context, f File, p *Payload, progress func(sen
 	h.stage.sums.Delete(staged)
 	return h.transfer(ctx, p.Size, Command{
 		Label: "install " + f.Path, Functions: ChecksumFunction,
-		Script: fmt.Sprintf(installScript, `cat "$5"`, "checksum", f.Check) + `rm -f "$5"`, Args: append(f.args(p.sum), staged),
+		Script: installScript(`cat "$5"`, "checksum", f.Check) + `rm -f "$5"`, Args: append(f.args(p.sum), staged),
 	})
 }
 

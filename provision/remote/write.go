@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	_ "embed"
 	"encoding/hex"
 	"fmt"
 	"io/fs"
@@ -40,27 +41,12 @@ const ChecksumFunction = `checksum() {
 // beside the old one, checked, flushed to disk and renamed, so that $1 is complete at
 // any time. The file of an interrupted run has the same name and is overwritten. The
 // name has the suffix of $1, because systemd-analyze needs it.
-const installScript = `set -eu
-umask 077
-target=$1 mode=$2 owner=$3 want=$4
-dir=${target%%/*}
-new=$dir/.muster-new-${target##*/}
-trap 'rm -f "$new"' EXIT
-%s > "$new"
-got=$(%s < "$new")
-got=${got%%%% *}
-if [ "$got" != "$want" ]; then
-	echo "$target: sha256 is $got after the transfer, not $want" >&2
-	exit 1
-fi
-chown "$owner" "$new"
-chmod "$mode" "$new"
-sync "$new"
-%s
-mv -fT "$new" "$target"
-trap - EXIT
-sync "$dir"
-`
+func installScript(content, hash, check string) string {
+	return strings.NewReplacer("@content@", content, "@hash@", hash, "@check@", check).Replace(installSource)
+}
+
+//go:embed scripts/install.sh
+var installSource string
 
 // WriteFile writes a small file, such as a certificate or a unit. The content is sent
 // on standard input and appears in no argument list.
@@ -68,7 +54,7 @@ func (h *Host) WriteFile(ctx context.Context, f File, content []byte) error {
 	sum := sha256.Sum256(content)
 	_, err := h.Run(ctx, Command{
 		Label:  "write " + f.Path,
-		Script: fmt.Sprintf(installScript, "cat", "sha256sum", f.Check),
+		Script: installScript("cat", "sha256sum", f.Check),
 		Args:   f.args(hex.EncodeToString(sum[:])),
 		Stdin:  bytes.NewReader(content),
 	})
@@ -79,50 +65,9 @@ func (h *Host) WriteFile(ctx context.Context, f File, content []byte) error {
 // follow each other on standard input. All of them are complete on the disk before the
 // first one is renamed. The arguments are path, mode, owner, hash and size of each.
 // It uses dd, because head of busybox and uutils reads more than it prints.
-const installTogetherScript = `set -eu
-umask 077
-new_of() { new=${1%/*}/.muster-new-${1##*/}; }
-discard() {
-	while [ $# -gt 0 ]; do
-		new_of "$1"
-		rm -f "$new"
-		shift 5
-	done
-}
-receive() {
-	while [ $# -gt 0 ]; do
-		new_of "$1"
-		said=$(dd bs=1 count="$5" 2>&1 > "$new") || { echo "$said" >&2; return 1; }
-		got=$(sha256sum < "$new")
-		got=${got%% *}
-		if [ "$got" != "$4" ]; then
-			echo "$1: sha256 is $got after the transfer, not $4" >&2
-			return 1
-		fi
-		chown "$3" "$new" && chmod "$2" "$new" && sync "$new" || return 1
-		shift 5
-	done
-}
-replace() {
-	while [ $# -gt 0 ]; do
-		new_of "$1"
-		mv -fT "$new" "$1"
-		shift 5
-	done
-}
-flush() {
-	while [ $# -gt 0 ]; do
-		sync "${1%/*}"
-		shift 5
-	done
-}
-if ! receive "$@"; then
-	discard "$@"
-	exit 1
-fi
-replace "$@"
-flush "$@"
-`
+//
+//go:embed scripts/installtogether.sh
+var installTogetherScript string
 
 // WriteTogether writes small files that belong together, such as a certificate and its
 // key. Except in the moment between two renames, all are old or all are new. File.Check

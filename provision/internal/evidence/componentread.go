@@ -3,6 +3,7 @@ package evidence
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"fmt"
 	"path"
 	"slices"
@@ -18,32 +19,15 @@ import (
 const componentsLimit = 20 * time.Second
 
 // printFile omits a key that is in the same file as a certificate.
-const printFile = `print_file() {
-	part file
-	printf '%s\n' "$(stat -L -c %Y -- "$1" 2>/dev/null)"
-	[ -e "$1" ] || return 0
-	inside=
-	while IFS= read -r line || [ -n "$line" ]; do
-		case $line in *'BEGIN CERTIFICATE'*) inside=1 ;; esac
-		[ -z "$inside" ] || printf '%s\n' "$line"
-		case $line in *'END CERTIFICATE'*) inside= ;; esac
-	done <"$1"
-}
-`
+//
+//go:embed scripts/printfile.sh
+var printFile string
 
 // componentsScript lists the processes, and the static pods that the kubelet has started before. The kernel
 // cuts the name of a process at 15 characters.
-const componentsScript = `print_file "$1" || exit
-for dir in /proc/[0-9]*; do
-	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
-	case $name in kube-apiserver | kube-controller | kube-scheduler) print_process "$dir" "$name" ;; esac
-done
-for name in kube-apiserver kube-controller-manager kube-scheduler; do
-	[ -e "/etc/kubernetes/manifests/$name.yaml" ] || continue
-	set -- /var/log/pods/kube-system_"$name"-*
-	if [ -e "$1" ] && systemctl is-active kubelet >/dev/null; then part pod; printf %s "$name"; fi
-done
-true`
+//
+//go:embed scripts/components.sh
+var componentsScript string
 
 // ControlPlaneMachine is the control plane of one machine.
 type ControlPlaneMachine struct {
@@ -108,18 +92,9 @@ func componentOf(process Process) (p Component, ok bool) {
 
 // filesScript prints the first $1 files, and names those of the others that do not exist. All files of a process
 // that has ended seem to be missing, so it looks for the process afterwards.
-const filesScript = `count=$1
-shift
-for file in "$@"; do
-	count=$((count - 1))
-	process=${file#/proc/}
-	if [ "$count" -ge 0 ]; then
-		print_file "$file" || exit
-	elif [ ! -e "$file" ] && [ -d "/proc/${process%%/*}/root" ]; then
-		part missing
-		printf %s "$file"
-	fi
-done`
+//
+//go:embed scripts/files.sh
+var filesScript string
 
 // readFiles reads the files as the processes see them, which may be in containers.
 func readFiles(ctx context.Context, host *remote.Host, all []Component) error {

@@ -3,6 +3,7 @@ package evidence
 import (
 	"context"
 	"crypto/rand"
+	_ "embed"
 	"errors"
 	"fmt"
 	"strconv"
@@ -45,19 +46,10 @@ type Process struct {
 // processFunctions print parts. Each begins with the mark, which no process can know, and a line with its name.
 //
 //	print_process DIR NAME    fails for a process of which only the ID and the name are printed
-const processFunctions = hostdata.StarterFunctions + `part() { printf '%s%s\n' "$mark" "$1"; }
-print_process() {
-	part pid; echo "${1##*/}"
-	part name; printf '%s\n' "$2"
-	if starter=$(process_starter "${1##*/}"); then part counts; fi
-	[ -n "$starter" ] || return 1
-	part starter; printf '%s\n' "$starter"
-	for file in stat cmdline; do part "$file"; cat "$1/$file" 2>/dev/null; done
-	for link in exe cwd; do part "$link"; readlink "$1/$link"; done
-	part boot; grep '^btime ' /proc/stat
-	if process_shares "${1##*/}" net; then part 'host network'; fi
-}
-`
+var processFunctions = hostdata.StarterFunctions + processSource
+
+//go:embed scripts/process.sh
+var processSource string
 
 // part is a named piece of the output of a script.
 type part struct{ name, text string }

@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"context"
+	_ "embed"
 	"strings"
 
 	"muster/provision/internal/etcdconfig"
@@ -17,24 +18,9 @@ type Running struct {
 }
 
 // runningScript knows an etcd by its name, or by the database that it has mapped.
-const runningScript = `mapping=$(grep -ls /member/snap/db /proc/[0-9]*/maps 2>/dev/null)
-for dir in /proc/[0-9]*; do
-	{ read -r name <"$dir/comm"; } 2>/dev/null || continue
-	case $name in
-	etcd | kube-apiserver | kube-controller) ;;
-	etcdctl | etcdutl | muster*) continue ;;
-	*) case $mapping in *"$dir/maps"*) ;; *) continue ;; esac ;;
-	esac
-	print_process "$dir" "$name" || continue
-	part environ; cat "$dir/environ" || [ ! -e "$dir/exe" ] || exit
-	case $starter in 'unit '*) unit=${starter#* } ;; *) continue ;; esac
-	part 'unit text'; systemctl cat "$unit"
-	part 'bound by'; systemctl show -p BoundBy --value "$unit"
-	part transient; systemctl show -p Transient --value "$unit"
-done
-for file in /etc/kubernetes/manifests/*; do
-	if [ -f "$file" ]; then part manifest; printf '%s\n' "$file"; cat "$file" || exit; fi
-done`
+//
+//go:embed scripts/running.sh
+var runningScript string
 
 // ReadRunning needs root.
 func ReadRunning(ctx context.Context, h Host) Reading[Running] {

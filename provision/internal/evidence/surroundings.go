@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	_ "embed"
 	"path"
 	"regexp"
 	"slices"
@@ -15,24 +16,9 @@ import (
 // surroundingsScript tells whether the program $3 is missing, which other pods may be in the place of the
 // manifest $4, and how full the file systems of the further arguments are. It shares the session of
 // settingsScript, which follows it and has the first two arguments.
-const surroundingsScript = `(
-	[ -z "$3" ] || [ -x "$3" ] || printf '\nmuster program %s\n' "$3"
-	[ -z "$4" ] || for file in "${4%/*}"/*; do
-		if [ "$file" != "$4" ] && [ -f "$file" ] && grep -Eq 'name"?: *.?etcd' <"$file"; then
-			printf '\nmuster manifest %s\n' "$file"
-			head -c 65536 "$file"
-		fi
-	done
-	shift 4
-	for dir in "$@"; do
-		[ -d "$dir" ] || continue
-		printf '\nmuster disk %s\n' "$dir"
-		df -Pk "$dir" 2>/dev/null
-		df -Pi "$dir" 2>/dev/null
-	done
-)
-printf '\nmuster settings\n'
-`
+//
+//go:embed scripts/surroundings.sh
+var surroundingsScript string
 
 const endOfSurroundings = "\nmuster settings\n"
 

@@ -1,30 +1,21 @@
 package hostdata
 
-import "muster/provision/remote"
+import (
+	_ "embed"
+	"strings"
+
+	"muster/provision/remote"
+)
 
 // CopyMark is a file in a directory that Copy is filling. It has the ID of the member.
 const CopyMark = ".muster-copy"
 
 // copyScript deletes only what an interrupted copy of the same member has left. The mark must not show
 // up in the source: two paths can be one directory.
-const copyScript = `from=$1 to=$2 id=$3
-rm -f "$from/` + CopyMark + `"
-if has_data "$to" && [ "$(cat "$to/` + CopyMark + `")" != "$id" ]; then
-	echo "$to is not empty" >&2
-	exit 1
-fi
-umask 022
-mkdir -p "${to%/*}/"
-install -d -m 0700 -o "$4" -g "$5" "$to"
-echo "$id" >"$to/` + CopyMark + `"
-sync "$to/` + CopyMark + `"
-for entry in "$to"/* "$to"/.[!.]*; do
-	if is_data "$entry"; then rm -rf -- "$entry"; fi
-done
-for entry in "$from"/* "$from"/.[!.]*; do
-	if is_data "$entry"; then cp -a "$entry" "$to/${entry##*/}"; fi
-done
-sync -f "$to"`
+var copyScript = strings.ReplaceAll(copySource, "@CopyMark@", CopyMark)
+
+//go:embed scripts/copy.sh
+var copySource string
 
 // CopyData returns the command that copies the data of a stopped member to another directory.
 func CopyData(from, to, memberID, user, group string) remote.Command {

@@ -1,6 +1,10 @@
 package hostdata
 
-import "muster/provision/remote"
+import (
+	_ "embed"
+
+	"muster/provision/remote"
+)
 
 // The start guard keeps a member that has run from starting without its data.
 //
@@ -15,20 +19,9 @@ import "muster/provision/remote"
 // GuardFunction is the shell function guard_target DIR LINK, which prints where the link should lead.
 // The files are those by which musterd and etcd decide that they are not new. If neither exists,
 // the link stays as it is: what is left of the data must not pass for all of it.
-const GuardFunction = `guard_target() (
-	for name in member.json member/wal; do
-		if [ -e "$1/$name" ]; then
-			printf '%s\n' "$1/$name"
-			exit 0
-		fi
-	done
-	target=$(readlink "$2") || :
-	case $target in
-	"$1"/member*) printf '%s\n' "$target" ;;
-	*) printf '%s\n' "$1/member" ;;
-	esac
-)
-`
+//
+//go:embed scripts/guard.sh
+var GuardFunction string
 
 const setGuardScript = `set -eu
 new=${2%/*}/.muster-new-${2##*/}

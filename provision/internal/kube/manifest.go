@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"crypto/sha256"
+	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,19 +20,10 @@ import (
 // swapScript replaces the manifest $1, which has the hash $2, by its input, which has the hash $3. The other
 // arguments are those of stopScript. The kubelet ignores a file that begins with a dot. runner.PodFunctions
 // says why the kubelet is stopped meanwhile.
-const swapScript = `file=$(readlink -f "$1") || exit
-new=${file%/*}/.muster-new-${file##*/}
-trap 'rm -f "$new"' EXIT
-cp -p "$file" "$new" && cat >"$new" && [ "$(sha256sum <"$new")" = "$3  -" ] && sync "$new" || exit
-[ "$(sha256sum <"$file")" = "$2  -" ] || { echo "$file has changed since muster read it" >&2; exit 1; }
-[ "$(unit_kubelet)" = active ] || { echo "the kubelet does not run" >&2; exit 1; }
-shift 3
-swap() (
-	mv -fT "$new" "$file" || exit
-	[ -n "$1" ] || exit 0
-` + stopScript + `
-)
-unit_without_kubelet swap "$@"`
+var swapScript = strings.ReplaceAll(swapSource, "@stopScript@", stopScript)
+
+//go:embed scripts/swap.sh
+var swapSource string
 
 // rewrite gives a static pod its lists, and returns when it is ready with them. Otherwise it gets its old
 // manifest back, unless it has no store with that one.

@@ -1,0 +1,12 @@
+count=$1
+shift
+for file in "$@"; do
+	count=$((count - 1))
+	process=${file#/proc/}
+	if [ "$count" -ge 0 ]; then
+		print_file "$file" || exit
+	elif [ ! -e "$file" ] && [ -d "/proc/${process%%/*}/root" ]; then
+		part missing
+		printf %s "$file"
+	fi
+done

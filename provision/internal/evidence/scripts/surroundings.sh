@@ -1,0 +1,17 @@
+(
+	[ -z "$3" ] || [ -x "$3" ] || printf '\nmuster program %s\n' "$3"
+	[ -z "$4" ] || for file in "${4%/*}"/*; do
+		if [ "$file" != "$4" ] && [ -f "$file" ] && grep -Eq 'name"?: *.?etcd' <"$file"; then
+			printf '\nmuster manifest %s\n' "$file"
+			head -c 65536 "$file"
+		fi
+	done
+	shift 4
+	for dir in "$@"; do
+		[ -d "$dir" ] || continue
+		printf '\nmuster disk %s\n' "$dir"
+		df -Pk "$dir" 2>/dev/null
+		df -Pi "$dir" 2>/dev/null
+	done
+)
+printf '\nmuster settings\n'
