@@ -33,7 +33,7 @@ VULN_VERSION := v1.10.0
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
-SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
+SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
 SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
 

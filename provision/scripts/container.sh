@@ -7,6 +7,7 @@ numbered() {
 }
 behind() {
 	wanted=$1 from=$2
+	# shellcheck disable=SC2045 # sorts by time
 	for file in $(ls -1tr @PodLogs@/*.log 2>/dev/null); do
 		if [ "$file" = "$wanted" ]; then
 			numbered "$file" "$from"

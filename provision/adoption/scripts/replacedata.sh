@@ -4,6 +4,7 @@ collect() (
 	shift
 	for entry in "$@"; do
 		[ -e "$entry" ] || continue
+		# shellcheck disable=SC2174 # only the last directory holds data
 		mkdir -p -m 0700 "$into"
 		mv -fT "$entry" "$into/${entry##*/}"
 		sync "$into/${entry##*/}"

@@ -13,7 +13,7 @@ leads_to_listed() (
 checksums() {
 	for path in "$@"; do
 		shift
-		[ -L "$path" ] && leads_to_listed "$path" "$@" || set -- "$@" "$path"
+		{ [ -L "$path" ] && leads_to_listed "$path" "$@"; } || set -- "$@" "$path"
 	done
 	checksum "$@" 2>/dev/null | while read -r sum path; do say sha256 "$sum|${path#\*}"; done
 }

@@ -1,6 +1,6 @@
 mount_options() (
 	[ -r /proc/self/mounts ] || exit 0
-	dir=$1 best= found=
+	dir=$1 best='' found=
 	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
 	dir=$(readlink -f "$dir")
 	grep -Ev '^[^ ]+ /(run|var/lib/kubelet)/' </proc/self/mounts | {
@@ -34,6 +34,7 @@ if [ "$fixed" = false ]; then
 		say 'program directory' "$programs"
 	fi
 fi
+# shellcheck disable=SC2086 # splits PATH
 for dir in $(IFS=:; echo $PATH) /snap/bin /opt/bin /opt/*/bin; do
 	for tool in "$dir/etcdctl" "$dir/etcdutl"; do
 		[ -x "$tool" ] || continue

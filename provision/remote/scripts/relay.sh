@@ -1,3 +1,4 @@
+# shellcheck disable=SC2016 # for the inner shell
 pump='copy=cat
 cat --version >/dev/null 2>&1 || copy="dd bs=65536"
 exec >&5 2>/dev/null 5>&-

@@ -1,3 +1,4 @@
+# shellcheck disable=SC2012 # sorts by time
 unit_logs() { ls -1dt @PodLogs@ 2>/dev/null | head -n 1; }
 unit_restarts() (
 	restarts=0
@@ -8,7 +9,7 @@ unit_restarts() (
 	echo "$restarts"
 )
 unit_facts() (
-	pid= state=inactive sub=dead load=not-found reload=no
+	pid='' state=inactive sub=dead load=not-found reload=no
 	if [ -e "$unit_file" ]; then
 		load=loaded pid=$(unit_pid "$unit_data")
 		if [ -e "$unit_manifest" ]; then

@@ -5,7 +5,8 @@ uses() (
 	[ "$1" -gt 0 ] || exit 1
 	for file in $(printf '%s\n' "$text" | grep -Eo '/[A-Za-z0-9_./-]+'); do
 		case $file in /dev/* | /proc/* | /sys/*) continue ;; esac
-		[ -f "$file" ] && [ "$(stat -L -c %s "$file")" -lt 65536 ] || continue
+		[ -f "$file" ] || continue
+		[ "$(stat -L -c %s "$file")" -lt 65536 ] || continue
 		if uses $(($1 - 1)) <"$file"; then exit 0; fi
 	done
 	exit 1

@@ -1,4 +1,4 @@
-part() { printf '%s%s\n' "$mark" "$1"; }
+part() { printf '%s%s\n' "${mark?}" "$1"; }
 print_process() {
 	part pid; echo "${1##*/}"
 	part name; printf '%s\n' "$2"

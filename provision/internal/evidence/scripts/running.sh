@@ -8,6 +8,7 @@ for dir in /proc/[0-9]*; do
 	esac
 	print_process "$dir" "$name" || continue
 	part environ; cat "$dir/environ" || [ ! -e "$dir/exe" ] || exit
+	# shellcheck disable=SC2154 # print_process sets it
 	case $starter in 'unit '*) unit=${starter#* } ;; *) continue ;; esac
 	part 'unit text'; systemctl cat "$unit"
 	part 'bound by'; systemctl show -p BoundBy --value "$unit"

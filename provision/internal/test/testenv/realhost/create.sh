@@ -1,3 +1,5 @@
+#!/bin/bash
+set -euo pipefail
 rootfs=$1 dir=$2 name=$3 address=$4 link=$5
 mkdir "$dir"/{root,changes,work}
 mount -t overlay -o "lowerdir=$rootfs,upperdir=$dir/changes,workdir=$dir/work" overlay "$dir/root"
@@ -10,7 +12,6 @@ link set eth0 address $(printf 02:00:00:00:00:%02x "${address##*.}") up
 address add $address/24 dev eth0
 route add default dev eth0
 END
-
 
 cd "$dir/root"
 rm -f etc/{machine-id,resolv.conf} etc/ssh/ssh_host_*
