@@ -130,15 +130,35 @@ func (g generator) rangeRequest(head Head) *pb.RangeRequest {
 	return r
 }
 
+// openStore opens a store whose caches hold anything from nothing to all keys of the generator.
+func (g generator) openStore(t testing.TB, fs vfs.FS) *Store {
+	t.Helper()
+	s, err := Open(testDir, Options{
+		FS:            fs,
+		CacheBytes:    64 << 10 << g.IntN(9),
+		MemTableBytes: 32 << 10 << g.IntN(6),
+		RecentBytes:   16 << 10 << g.IntN(7),
+		RowCacheBytes: 1 << 10 << g.IntN(11),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.latest = newLatest(1 << g.IntN(11))
+	s.counts.worth = 1 << g.IntN(6)
+	s.tally.merge = 2 << g.IntN(6)
+	s.tally.split = 4 * s.tally.merge
+	return s
+}
+
 // TestLikeEtcd makes the same random changes to etcd's store and to ours, and
 // compares what random reads of the two return, field by field. Compaction,
-// purging and reopening happen in between.
+// purging and reopening with other cache sizes happen in between.
 func TestLikeEtcd(t *testing.T) {
 	tier.Slow(t)
 	g := newGenerator(t)
 	judge := newEtcd(t)
 	fs := vfs.NewMem()
-	store := openStore(t, fs)
+	store := g.openStore(t, fs)
 	defer func() { closeStore(t, store) }()
 	ctx := context.Background()
 
@@ -182,7 +202,7 @@ func TestLikeEtcd(t *testing.T) {
 			}
 			before := store.Head()
 			closeStore(t, store)
-			store = openStore(t, fs)
+			store = g.openStore(t, fs)
 			if store.Head() != before {
 				t.Fatalf("operation %d: head %+v before, %+v after reopening", i, before, store.Head())
 			}
@@ -203,6 +223,12 @@ func TestLikeEtcd(t *testing.T) {
 func sameChanges(ctx context.Context, g generator, judge etcdmvcc.KV, store *Store) error {
 	store.aheadAfter = []int64{1, 2, 3, aheadAfter, aheadAfter, aheadAfter}[g.IntN(6)]
 	w := store.NewWriter()
+	switch g.IntN(3) { // events fill recent and rows
+	case 0:
+		w.Record()
+	case 1:
+		w.RecordLazily()
+	}
 	for range 1 + g.IntN(3) {
 		tx := judge.Write(traceutil.TODO())
 		err := sameTransaction(ctx, g, tx, w)
