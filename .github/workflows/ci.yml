@@ -20,14 +20,14 @@ jobs:
           - {name: lab, targets: setup test-chaos-short test-lab test-manual}
           - {name: readme, targets: test-readme}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # lint and some tests compare with released commits
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
           cache: false # its one key would be shared by jobs that compile different packages
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: |
             ~/go/pkg/mod

@@ -11,10 +11,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: 1.26.x # go.mod names the oldest release that compiles, which lacks security fixes
           check-latest: true
@@ -23,10 +23,10 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(make version)"
       - run: make vulnerabilities
       - run: make dist
-      - uses: actions/attest-build-provenance@v3
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-path: dist/*
-      - name: Create a draft with the archives, packages and SHA256SUMS
+      - name: Create a draft with the archives, packages, image and SHA256SUMS
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See docs/upgrading.md before you upgrade." dist/*
         env:
           GH_TOKEN: ${{ github.token }}

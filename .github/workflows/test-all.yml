@@ -12,7 +12,7 @@ jobs:
     outputs:
       list: ${{ steps.list.outputs.list }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: list
         run: echo "list=$(make list-test-all | jq -Rc 'split(" ")')" >>"$GITHUB_OUTPUT"
   test:
@@ -24,21 +24,21 @@ jobs:
       matrix:
         target: ${{ fromJSON(needs.targets.outputs.list) }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # test-upgrade builds the last release
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
       - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-kubernetes' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - run: sudo apt-get install -y debian-archive-keyring
       - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-life' && matrix.target != 'test-blind' && matrix.target != 'test-networks' && matrix.target != 'test-adoption' && matrix.target != 'test-hosts'
         run: make setup ${{ matrix.target }}
       - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption' || matrix.target == 'test-hosts'
         run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ matrix.target }}
           path: |
