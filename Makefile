@@ -58,6 +58,8 @@ HOSTS ?= 50,125,250,500
 INVENTORIES ?= 10,25,50,100
 TAGS ?=
 COMMIT ?= HEAD
+BASE ?= main
+CHECK_ONLY ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 PLATFORMS ?=
@@ -117,7 +119,7 @@ install: build man ## install the programs, manual pages and completions into DE
 man: build ## write the manual pages into bin/man
 	bin/muster man bin/man
 
-dist: $(NFPM) $(SBOM) ## create archives, packages, SBOMs and checksums in dist/, for all or for PLATFORMS="linux/amd64 ..."
+dist: $(NFPM) $(SBOM) ## create archives, packages, the image, SBOMs and checksums in dist/, for all or for PLATFORMS="linux/amd64 ..."
 	NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
 
 vulnerabilities: ## look for known advisories in the programs (needs vuln.go.dev; the workflows run it)
@@ -128,15 +130,28 @@ clean: ## remove what build, dist and lint created
 
 ##@ Before a commit (CI runs lint, test and test-readme)
 
-check: ## vet and short tests of all packages; needs only Go (3 minutes)
-	$(GO) vet -tags clients,grpcnotrace ./...
+check: ## vet and short tests of all packages; needs only Go (3 minutes; the first run downloads and compiles, about 16 on a slow machine)
+	$(GO) vet -tags clients,grpcnotrace $(or $(CHECK_ONLY),./...)
 	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
-	CI= $(GO) test -short $(TESTFLAGS) ./...
-	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
+	CI= $(GO) test -short $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
+	for module in $(if $(CHECK_ONLY),,$(TESTED_MODULES)); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
 
-lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet, golangci-lint and shellcheck (tools go into .cache)
+test-changed: ## run the parts of make test that the changes since BASE (main) can affect, committed or not
+	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(GO) run ./internal/changed); \
+	  if [ -n "$$suites" ]; then $(MAKE) test-suites SUITES="$$suites"; else echo 'nothing has changed since $(BASE)'; fi
+
+# SUITES are directories of packages and modules. Go's cache of results does not know the programs that a test builds.
+test-suites: units = $(filter-out $(CLUSTER_PACKAGES) $(MODULES:%=muster/%),$(SUITES:%=muster/%))
+test-suites: clusters = $(filter $(SUITES:%=muster/%),$(CLUSTER_PACKAGES))
+test-suites:
+	$(if $(units),$(GO) test -count=1 -timeout 40m $(TESTFLAGS) $(units))
+	for module in $(filter $(SUITES),$(TESTED_MODULES)); do $(GO) -C $$module test -count=1 $(TESTFLAGS) ./...; done
+	$(if $(clusters),$(MAKE) test-clusters CLUSTER_PACKAGES='$(clusters)')
+	$(if $(filter kvserver/test/chaos,$(SUITES)),$(MAKE) test-chaos-short)
+	$(if $(filter provision/internal/test/lab,$(SUITES)),$(MAKE) test-lab test-manual)
+
+lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint (with vet) and shellcheck (tools go into .cache)
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
-	$(GO) vet -tags clients,grpcnotrace ./...
 	$(LINT) run ./...
 	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
@@ -149,7 +164,7 @@ setup: ## install what the tests need
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ps:procps ssh:openssh-client \
 	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client \
 	  iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
-	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip
+	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip shellcheck:shellcheck
 	examples/lab/references
 
 test: setup test-unit test-clusters test-chaos-short test-lab test-manual ## install what the tests need, and run the five parts below (root or sudo, Debian)
@@ -172,7 +187,7 @@ test-manual: build $(ROOTFS)/lab ## run the tutorial and the examples of the man
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestManual
 
 test-readme: $(ROOTFS)/minimal ## run the first two commands of the README of COMMIT (HEAD) as a new user on a minimal Debian (root or sudo)
-	TESTED_MODULES='$(TESTED_MODULES)' .ci/readme $< $(COMMIT)
+	TESTED_MODULES='$(TESTED_MODULES)' CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)
 
 ##@ Long tests
 
