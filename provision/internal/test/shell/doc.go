@@ -1,0 +1,2 @@
+// Package shell tests that shellcheck reads every long shell script.
+package shell
