@@ -138,7 +138,7 @@ type Host struct {
 	// Address is the IP address or host name that the workstation connects to.
 	Address string `yaml:"address" json:"address"`
 	// InternalAddress is the IP address or host name that the members and the
-	// kube-apiservers connect to. Defaults to Address.
+	// kube-apiservers connect to. Defaults to the address.
 	InternalAddress string `yaml:"internalAddress,omitempty" json:"internalAddress,omitempty"`
 	// Zone is the name of what can fail as a whole with this host, such as an
 	// availability zone, a rack or a hypervisor. muster warns if the failure of
@@ -154,7 +154,7 @@ type Host struct {
 // the user's ssh_config, or else from the defaults (port 22, user root).
 type SSH struct {
 	// Address is the machine to log in to. Only a bastion has one: a
-	// controller has its own Address.
+	// controller has its own address.
 	Address string `yaml:"address,omitempty" json:"address,omitempty"`
 	// User is the user to log in as. muster uses sudo or doas if it is not
 	// root.

@@ -53,10 +53,13 @@ func split(key, comment string) (meaning, standard string) {
 	}
 	subject, rest, _ := strings.Cut(text, " ")
 	verb, object, _ := strings.Cut(rest, " ")
-	if strings.EqualFold(subject, key) && (verb == "is" || verb == "are") && object != "" {
-		text = strings.ToUpper(object[:1]) + object[1:]
+	if !strings.EqualFold(subject, key) || object == "" {
+		return text, standard
 	}
-	return text, standard
+	if slices.Contains([]string{"is", "are", "has"}, verb) {
+		rest = object
+	}
+	return strings.ToUpper(rest[:1]) + rest[1:], standard
 }
 
 func typeOf(s *jsonschema.Schema) string {
