@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"muster/docs/section"
 )
@@ -22,27 +23,55 @@ func TestCommandsPage(t *testing.T) {
 	root := newRootCommand(&app{streams: streams{out: io.Discard, err: io.Discard}})
 	var page strings.Builder
 	fmt.Fprintf(&page, "## Flags of every command\n\n%s", flagBlock(root.PersistentFlags().FlagUsages()))
-	describe(&page, root)
+	shared := sharedFlags(root)
+	fmt.Fprintf(&page, "\n## Shared flags\n\n%s", flagBlock(shared.FlagUsages()))
+	describe(&page, root, shared)
 	section.Check(t, "../../docs/commands.md", page.String(), *update)
 }
 
-func describe(page *strings.Builder, parent *cobra.Command) {
+// sharedFlags returns the flags that the page explains once, because many commands have them.
+func sharedFlags(root *cobra.Command) *pflag.FlagSet {
+	restore, _, _ := root.Find([]string{"restore"})
+	shared := pflag.NewFlagSet("", pflag.ContinueOnError)
+	for _, name := range []string{"allow-downgrade", "binary-dir", "concurrency", "history", "identity", "timeout"} {
+		shared.AddFlag(restore.Flag(name))
+	}
+	return shared
+}
+
+func describeFlags(page *strings.Builder, flags, shared *pflag.FlagSet) {
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	var names []string
+	flags.VisitAll(func(f *pflag.Flag) {
+		if s := shared.Lookup(f.Name); s != nil && s.Usage == f.Usage && s.DefValue == f.DefValue && !f.Hidden {
+			names = append(names, "`--"+f.Name+"`")
+		} else {
+			own.AddFlag(f)
+		}
+	})
+	if own.HasAvailableFlags() {
+		fmt.Fprintf(page, "\n%s", flagBlock(own.FlagUsages()))
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(page, "\n[Shared flags](#shared-flags): %s.\n", strings.Join(names, ", "))
+	}
+}
+
+func describe(page *strings.Builder, parent *cobra.Command, shared *pflag.FlagSet) {
 	for _, c := range parent.Commands() {
 		if c.Hidden || c.Name() == "help" || c.Name() == "completion" {
 			continue
 		}
 		text, _, _ := strings.Cut(c.Long, "\n\n") // the guides have the rest
 		if !strings.HasSuffix(text, ".") {
-			text = c.CommandPath() + ": " + c.Short
+			text = strings.ToUpper(c.Short[:1]) + c.Short[1:] + "."
 		}
 		fmt.Fprintf(page, "\n## %s\n\n%s\n\n    %s\n", c.CommandPath(), text, c.UseLine())
 		if c.Example != "" {
 			fmt.Fprintf(page, "\nFor example:\n\n%s\n", indented(c.Example))
 		}
-		if flags := c.LocalNonPersistentFlags().FlagUsages(); flags != "" {
-			fmt.Fprintf(page, "\n%s", flagBlock(flags))
-		}
-		describe(page, c)
+		describeFlags(page, c.LocalNonPersistentFlags(), shared)
+		describe(page, c, shared)
 	}
 }
 
