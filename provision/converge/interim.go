@@ -82,7 +82,7 @@ func (s planner) planInterim(h *engine.Host) (before, after []plan.Change) {
 	return before, after
 }
 
-// hasInterim reports whether an earlier run has given a host the key on the workstation, with a certificate for it.
+// hasInterim reports whether a host already has the wanted peer key, and a certificate for that key with the wanted expiry.
 func hasInterim(h *engine.Host) bool {
 	cert, key := peerPair(h)
 	have, want, sum := pemfile.Leaf([]byte(h.Facts.Files[cert.Path].Text)), pemfile.Leaf(cert.Content), sha256.Sum256(key.Content)

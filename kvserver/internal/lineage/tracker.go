@@ -55,7 +55,7 @@ func (t *Tracker) Skip(index, term uint64, revision int64) {
 	}
 	t.Tip.Last, t.Tip.Sum, t.Tip.Revision = index, 0, revision
 	if t.Past.ID == 0 && len(t.Past.Terms) > 0 {
-		// Commit 7ce39c2 takes the sum of the first term for proof that no mark was skipped.
+		// Release 0.3.0 assumes that no mark was skipped if the first term has a sum, so clear it.
 		t.Past.Terms = slices.Clone(t.Past.Terms)
 		t.Past.Terms[0].Sum = 0
 	}

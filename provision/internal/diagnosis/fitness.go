@@ -42,7 +42,7 @@ func (d *diagnosis) fullSystemDisks() {
 				d.add(Finding{
 					Where: h.Name, Code: SystemDiskFull, Warning: true, Needs: DiskSpace, Next: status,
 					Refuses: h.Surroundings.MissingProgram != "" || disk.Free == 0 || disk.lacksInodes(),
-					What:    fmt.Sprintf("only %s are free on %s, which has %s; a renewal, an upgrade or a scheduled snapshot can fail", lack, disk.Mount, disk.Dir),
+					What:    fmt.Sprintf("only %s are free on %s, the file system of %s; a renewal, an upgrade or a scheduled snapshot can fail", lack, disk.Mount, disk.Dir),
 					Remedy:  "delete files on " + disk.Mount + ", or enlarge it",
 				})
 			}

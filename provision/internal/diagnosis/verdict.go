@@ -192,7 +192,7 @@ func TroubleOf(h Host, found Findings) string {
 	return cmp.Or(h.Member.Problem, h.Member.Complaint, wrong.What)
 }
 
-// unexplained makes sure that a cluster without a problem among its findings is healthy.
+// unexplained reports each unhealthy member if no other rule has found a problem.
 func (d *diagnosis) unexplained() {
 	if _, found := d.found.First(); found {
 		return
