@@ -125,6 +125,18 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 		}
 		fmt.Fprintln(w, line)
 	}
+	printEmergencyPage(w, s.Verdict)
+}
+
+// printEmergencyPage names the page of the manual unless writes and Kubernetes are known to work.
+// Unknown counts, because machines that are lost cannot be asked.
+func printEmergencyPage(w io.Writer, v *provision.Verdict) {
+	if v == nil {
+		return
+	}
+	if v.Writes != "yes" || cmp.Or(v.Kubernetes, "yes") != "yes" {
+		fmt.Fprintln(w, "\nif machines or data are lost, follow docs/cluster-down.md")
+	}
 }
 
 // changeLines describes the most likely causes among the changes.
@@ -234,6 +246,7 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 			fmt.Fprintf(w, "cluster %s (%s) at %s\n\n", s.Cluster, orDash(s.ClusterID), now.Format(time.TimeOnly))
 			printMemberTable(w, *s, a.output == outputWide)
 			printProblems(w, *s)
+			printEmergencyPage(w, s.Verdict)
 			fmt.Fprintln(w)
 		})
 	})

@@ -38,3 +38,20 @@ func TestBackupTextHasTheAge(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesThePageForEmergencies(t *testing.T) {
+	for verdict, want := range map[provision.Verdict]bool{
+		{Writes: "yes"}:                        false,
+		{Writes: "yes", Kubernetes: "yes"}:     false,
+		{Writes: "yes", Kubernetes: "no"}:      true,
+		{Writes: "yes", Kubernetes: "unknown"}: true,
+		{Writes: "no"}:                         true,
+		{Writes: "unknown"}:                    true,
+	} {
+		var out strings.Builder
+		printStatus(&out, provision.Status{Verdict: &verdict}, false)
+		if got := strings.Contains(out.String(), "docs/cluster-down.md"); got != want {
+			t.Errorf("%+v: the page is named: %v, want %v", verdict, got, want)
+		}
+	}
+}
