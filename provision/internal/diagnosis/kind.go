@@ -18,7 +18,7 @@ const (
 // Kind is what all findings with one code have in common.
 type Kind struct {
 	Code Code
-	// Only is the command that alone reports it; empty if status does.
+	// Only is the command that reports it in place of status; empty if status does.
 	Only    Verb
 	Effects Effect
 	// Alerts are those of Prometheus that can have this cause.

@@ -365,7 +365,7 @@ func table() []rule {
 		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
 			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
 				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones. This is a warning unless stored Secrets need a key that the node lacks.",
-				Fix:   "`apply`; after a plain `kubeadm init`, [put the saved keys back](backup-restore.md#bring-kubernetes-back)"},
+				Fix:   "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
 		}},
 		// Of adds these in any case.
 		{kinds: []Kind{

@@ -70,7 +70,7 @@ func TestRunbookHasTheCodes(t *testing.T) {
 	for _, k := range Kinds() {
 		code, alerts := "`"+string(k.Code)+"`", []string{}
 		if k.Only != "" {
-			code += " (only `" + string(k.Only) + "`)"
+			code += " (`" + string(k.Only) + "`)"
 		}
 		for _, alert := range k.Alerts {
 			alerts = append(alerts, fmt.Sprintf("[%s](#%s)", strings.TrimPrefix(alert, "Muster"), strings.ToLower(alert)))

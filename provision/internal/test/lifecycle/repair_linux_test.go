@@ -23,7 +23,7 @@ func (c *cluster) restore() {
 	for range 3 { // the EndpointSlice gets a generation that one more rollout does not reach
 		c.serves(c.nodes...)
 	}
-	c.follow(guide, "Restore")
+	c.follow(guide, "Restore", "before.db", "before.db --yes-lose-writes kubernetes")
 	c.writer.keepOnly(saved)
 	c.settled(c.nodes...)
 }
