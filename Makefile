@@ -137,7 +137,7 @@ check: ## vet and short tests of all packages; needs only Go (3 minutes; the fir
 	for module in $(if $(CHECK_ONLY),,$(TESTED_MODULES)); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
 
 test-changed: ## run the parts of make test that the changes since BASE (main) can affect, committed or not
-	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(GO) run ./internal/changed); \
+	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(GO) run ./provision/internal/test/changed); \
 	  if [ -n "$$suites" ]; then $(MAKE) test-suites SUITES="$$suites"; else echo 'nothing has changed since $(BASE)'; fi
 
 # SUITES are directories of packages and modules. Go's cache of results does not know the programs that a test builds.
@@ -150,8 +150,9 @@ test-suites:
 	$(if $(filter kvserver/test/chaos,$(SUITES)),$(MAKE) test-chaos-short)
 	$(if $(filter provision/internal/test/lab,$(SUITES)),$(MAKE) test-lab test-manual)
 
-lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run golangci-lint (with vet) and shellcheck (tools go into .cache)
+lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet, golangci-lint and shellcheck (tools go into .cache)
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
+	$(GO) vet -tags clients,grpcnotrace ./...
 	$(LINT) run ./...
 	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-const checkout = "../.."
+const checkout = "../../../.."
 
 func mustReadSuites(t *testing.T) suites {
 	t.Helper()
