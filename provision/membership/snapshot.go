@@ -25,7 +25,7 @@ import (
 const snapshotsKept = 14
 
 // ErrNoMember is the error of a cluster of which no member can be asked.
-var ErrNoMember = hint.Add(errors.New("there is no healthy member to save a snapshot from"), "run muster status to see the state of each member")
+var ErrNoMember = hint.Add(errors.New("there is no healthy member to save a snapshot from"), "run muster status to see the state of each member; docs/cluster-down.md shows how to save the data without a quorum")
 
 // BackupDir returns a directory for snapshots of the cluster, beside the directory of its
 // certificates.

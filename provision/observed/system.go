@@ -23,6 +23,8 @@ type Restrictions struct {
 // DirRestrictions are those of a directory, which need not exist.
 type DirRestrictions struct {
 	ReadOnly, NoExec bool
+	// InMemory reports a file system that a reboot empties.
+	InMemory bool `json:",omitzero"`
 	// Closed is a directory on the path that the user of the server cannot enter.
 	Closed string
 }
@@ -93,5 +95,6 @@ func (f *Facts) addSystem(kind, value string) {
 
 func parseDirRestrictions(value string) DirRestrictions {
 	options, closed, _ := strings.Cut(value, "|")
-	return DirRestrictions{ReadOnly: strings.Contains(options, ",ro,"), NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
+	inMemory := strings.Contains(options, ",type=tmpfs,") || strings.Contains(options, ",type=ramfs,")
+	return DirRestrictions{InMemory: inMemory, ReadOnly: strings.Contains(options, ",ro,"), NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
 }

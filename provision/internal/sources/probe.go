@@ -80,8 +80,7 @@ func (r probeResult) failure(s *converge.State) error {
 	return hint.Add(fmt.Errorf("the continuous backup in %s does not work: %s", s.Cluster.Backup.To, r.Error), r.Hint)
 }
 
-// ofMember is failure with the fix for a directory of another user. The first apply creates the user of the
-// members, so the operator could not prepare the directory.
+// ofMember is failure with the fix for a directory of another user.
 func (r probeResult) ofMember(s *converge.State, h *engine.Host) error {
 	if dir, user := s.Cluster.Backup.To, h.Want.Account.User; path.IsAbs(dir) && strings.Contains(r.Error, "permission denied") {
 		r.Hint = fmt.Sprintf("let the user %s write to %s on every host, and run muster apply; if only this cluster uses that directory: %s",

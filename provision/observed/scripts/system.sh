@@ -4,9 +4,9 @@ mount_options() (
 	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
 	dir=$(readlink -f "$dir")
 	grep -Ev '^[^ ]+ /(run|var/lib/kubelet)/' </proc/self/mounts | {
-		while read -r _ point _ options _; do
+		while read -r _ point type options _; do
 			case $dir/ in
-			"${point%/}"/*) [ "${#point}" -lt "${#best}" ] || best=$point found=$options ;;
+			"${point%/}"/*) [ "${#point}" -lt "${#best}" ] || best=$point found=$options,type=$type ;;
 			esac
 		done
 		echo ",$found,"
