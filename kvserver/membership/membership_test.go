@@ -7,7 +7,6 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	etcdmembership "go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 )

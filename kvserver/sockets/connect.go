@@ -15,20 +15,32 @@ const connectInterval = time.Second
 // OpenTimeout is the time that a member allows for a connection to another one, with the lookup of its name.
 const OpenTimeout = 10 * time.Second
 
+type dialed struct {
+	conn net.Conn
+	err  error
+}
+
+// deliver closes a connection for which nobody waits any more.
+func (d dialed) deliver(ctx context.Context, to chan<- dialed) {
+	select {
+	case to <- d:
+	case <-ctx.Done():
+		if d.conn != nil {
+			_ = d.conn.Close()
+		}
+	}
+}
+
 // Connect returns the first connection that comes about, or the first error.
 func Connect(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (net.Conn, error) {
-	type result struct {
-		conn net.Conn
-		err  error
-	}
 	network, at := Split(address)
 	ctx, cancel := context.WithCancel(ctx)
-	results, underWay := make(chan result), 0
+	results, underWay := make(chan dialed), 0
 	attempt := func() {
 		underWay++
 		go func() {
 			conn, err := dial(ctx, network, at)
-			results <- result{conn, err}
+			results <- dialed{conn, err}
 		}()
 	}
 	attempt()
@@ -59,25 +71,22 @@ const sourceHeadStart = 200 * time.Millisecond
 // DialFrom prefers a source address, which the other member expects. The kernel chooses one if that is
 // not local, as behind NAT, or does not get through.
 func DialFrom(ctx context.Context, source netip.Addr, network, at string) (net.Conn, error) {
+	if _, err := netip.ParseAddrPort(at); err == nil || network == "unix" {
+		return preferSource(ctx, source, network, at)
+	}
+	return names.dial(ctx, at, func(ctx context.Context, at string) (net.Conn, error) { return preferSource(ctx, source, network, at) })
+}
+
+func preferSource(ctx context.Context, source netip.Addr, network, at string) (net.Conn, error) {
 	if !source.IsValid() || network == "unix" {
 		return new(net.Dialer).DialContext(ctx, network, at)
 	}
-	type result struct {
-		conn net.Conn
-		err  error
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan result)
+	results := make(chan dialed)
 	attempt := func(dialer *net.Dialer) {
 		conn, err := dialer.DialContext(ctx, network, at)
-		select {
-		case results <- result{conn, err}:
-		case <-ctx.Done():
-			if conn != nil {
-				_ = conn.Close()
-			}
-		}
+		dialed{conn, err}.deliver(ctx, results)
 	}
 	go attempt(&net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))})
 	underWay := 1
