@@ -21,7 +21,7 @@
 //	doas, sudo           -n COMMAND ARG...
 //	echo, printf, exit, set -eu, shift, trap EXIT, trap '' SIGNAL, umask, read -r, case, for, while
 //	flock                -n FILE COMMAND ARG...
-//	getent               passwd NAME, group NAME, hosts NAME, -s SERVICES ahosts NAME
+//	getent               passwd NAME, group NAME, hosts NAME, ahosts NAME
 //	grep                 [-E] [-q] PATTERN, of standard input
 //	groupadd             --system NAME
 //	gzip                 -dc FILE

@@ -176,7 +176,7 @@ func (p Paths) routes(members []*machine) (routes []*route) {
 	return routes
 }
 
-// report names each cause once for each port.
+// report names each fix once for each port, with the cause that the first machine has seen.
 func report(members []*machine, closed []*route) error {
 	found := &preflight.Error{InternalAddresses: map[string]string{}, Interfaces: map[string]string{}}
 	for _, m := range members {
@@ -197,7 +197,7 @@ func report(members []*machine, closed []*route) error {
 		first, needed := closed[0], false
 		var names []string
 		closed = slices.DeleteFunc(closed, func(r *route) bool {
-			same := r.address == first.address && r.cause == first.cause
+			same := r.address == first.address && r.fix == first.fix
 			if same {
 				names, needed = append(names, r.from.Name), needed || r.needed
 			}
