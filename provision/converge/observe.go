@@ -80,8 +80,8 @@ func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool)
 	if err != nil {
 		return err
 	}
-	h.MarkRead(facts)
 	h.Serving = serving(h.Want, facts)
+	h.MarkRead(facts)
 	if h.Adapt == nil || facts.System == h.Want.System {
 		return nil
 	}

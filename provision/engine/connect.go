@@ -3,9 +3,10 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
-	"strconv"
+	"strings"
 
 	"muster/provision/internal/memberconn"
 	"muster/provision/inventory"
@@ -42,16 +43,18 @@ func (h *Host) Dial(ctx context.Context) (*remote.Host, error) {
 // useLoopback lets muster reach a member that has a name without that name. Such a member listens on all
 // interfaces, unless the sockets show that it still runs with other settings.
 func (h *Host) useLoopback(conn *remote.Host, open []observed.Socket) {
-	if conn == nil || h.controller != nil || net.ParseIP(h.InternalAddress) != nil {
+	if conn == nil || h.controller != nil {
 		return
 	}
 	var local []string
-	for _, port := range []int{h.Server.ClientPort, h.Server.PeerPort} {
+	for _, u := range []string{h.ClientURL(), h.PeerURL(), h.Serving.ClientURL, h.Serving.PeerURL} {
+		address := strings.TrimPrefix(u, "https://")
+		name, port, err := net.SplitHostPort(address)
 		onOneAddress := func(s observed.Socket) bool {
-			return int(s.Address.Port()) == port && !s.Address.Addr().IsUnspecified()
+			return fmt.Sprint(s.Address.Port()) == port && !s.Address.Addr().IsUnspecified()
 		}
-		if !slices.ContainsFunc(open, onOneAddress) {
-			local = append(local, net.JoinHostPort(h.InternalAddress, strconv.Itoa(port)))
+		if err == nil && net.ParseIP(name) == nil && !slices.ContainsFunc(open, onOneAddress) {
+			local = append(local, address)
 		}
 	}
 	memberconn.Through(conn).SetLocal(local)

@@ -87,6 +87,7 @@ func safeAddresses(h *Host, inUnit string, where location) desired.Member {
 		if safe = h.Want.Member; safe.ClientURL == inUnit {
 			safe.ClientURL = ""
 		}
+	case h.Remote != nil && outward(h, inUnit).byName: // the operation asks at the loopback address
 	case where == unknownMachine && safe.ClientURL == inUnit && !isBound(h.Facts, inUnit):
 		safe.ClientURL = h.Want.Member.ClientURL
 	}
