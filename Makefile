@@ -306,7 +306,8 @@ test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random cl
 	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
 
 test-blind: ## make 60 random changes on a cluster of each topology, and check what status names (root, micromamba; LIFE_SEED=N repeats)
-	$(MAKE) test-life TESTFLAGS='-run TestBlindChanges -blind.changes 60 $(TESTFLAGS)'
+	@# Each cluster needs the network of a new process.
+	$(foreach topology,external stacked,$(MAKE) test-life TESTFLAGS='-run TestBlindChanges/$(topology) -blind.changes 60 $(TESTFLAGS)';)
 
 test-networks: ## install clusters on 40 random networks by muster's hints alone, and move them to another one (root; LIFE_SEEDS=N,N repeats)
 	$(MAKE) test-life LIVES=40 LIFE_LOGS=.cache/networks TESTFLAGS='-life.networks $(TESTFLAGS)'

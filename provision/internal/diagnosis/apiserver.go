@@ -44,6 +44,8 @@ type APIServer struct {
 	Fails bool `json:",omitzero"`
 	// NotFound reports a machine with neither a process, a unit nor a manifest, and Listed that the inventory expects one there.
 	NotFound, Listed bool `json:",omitzero"`
+	// Stacked reports such a machine that is a node of a stacked cluster. It may not have joined Kubernetes yet.
+	Stacked bool `json:",omitzero"`
 	// Stopped says why it has no process. Idle reports that it may never have been started.
 	Stopped string `json:",omitzero"`
 	Idle    bool   `json:",omitzero"`

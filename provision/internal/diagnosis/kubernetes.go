@@ -58,11 +58,16 @@ func (d *diagnosis) kubernetesDown() {
 func (d *diagnosis) apiServerNotFound(a APIServer) (Finding, bool) {
 	listed := len(slices.DeleteFunc(slices.Clone(d.APIServers), func(a APIServer) bool { return !a.Listed && !a.Ready }))
 	use := d.Use.Value
+	missing, remedy := a.Listed && len(use.Leases) < listed, "install or start its control plane, or delete the machine from kubernetes.apiservers"
+	if a.Stacked && !a.Listed {
+		missing = len(use.Leases) == 0 && !slices.ContainsFunc(d.APIServers, func(other APIServer) bool { return !other.NotFound })
+		remedy = "put its manifest back into /etc/kubernetes/manifests, or create the control plane"
+	}
 	return Finding{
 		Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status,
 		What:   "the cluster has the data of Kubernetes, but this machine has no process, unit or manifest of a kube-apiserver",
-		Remedy: "install or start its control plane, or delete the machine from kubernetes.apiservers",
-	}, a.NotFound && a.Listed && use.HasNamespaces && len(use.Leases) < listed
+		Remedy: remedy,
+	}, a.NotFound && use.HasNamespaces && missing
 }
 
 // withKubernetes puts the state of Kubernetes into a verdict on the members, unless it works.

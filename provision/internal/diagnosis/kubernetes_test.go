@@ -32,6 +32,8 @@ func TestKubernetesIsTheFirstAnswer(t *testing.T) {
 		"private health":       {after(3, at("a", APIServer{})), WritesUnknown, true, "[]"},
 		"invisible":            {after(3, at("a", hidden), holds(StoreUse{HasNamespaces: true, Leases: []string{"x"}})), WritesUnknown, true, "[]"},
 		"deleted":              {after(3, at("a", hidden), holds(StoreUse{HasNamespaces: true})), "", true, "no process, unit or manifest"},
+		"deleted manifest":     {after(3, at("a", APIServer{NotFound: true, Stacked: true}), holds(StoreUse{HasNamespaces: true})), "", true, "put its manifest back"},
+		"before kubeadm join":  {after(3, at("a", APIServer{NotFound: true, Stacked: true}), at("b", APIServer{Ready: true}), holds(StoreUse{HasNamespaces: true})), WritesWork, true, "[]"},
 		"stopped":              {after(3, at("a", idle), holds(StoreUse{HasObjects: true})), WritesFail, false, "systemctl start api.service"},
 		"the only one":         {after(3, at("a", crashes)), WritesFail, false, "unknown flag"},
 		"one of two":           {after(3, at("a", crashes), at("b", APIServer{Ready: true})), WritesWork, true, "unknown flag"},

@@ -11,6 +11,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/kube/kubekeys"
+	"muster/provision/inventory"
 	"muster/provision/remote"
 )
 
@@ -107,6 +108,7 @@ func (c Caller) withoutProcess(ctx context.Context, host *remote.Host, owner Con
 		return a, err
 	}
 	isMain := !owner.IsCopy && len(owner.Cluster.Resources()) == 0
+	a.Stacked = isMain && owner.Cluster.Topology == inventory.Stacked
 	at := slices.IndexFunc(defined, func(d definition) bool {
 		mayUseDelivered := len(d.args) == 0 || d.Client.Path == desired.KubernetesCert
 		return len(d.Endpoints(owner.Cluster, c.Name).Members) > 0 || (ours && isMain && mayUseDelivered)

@@ -39,7 +39,7 @@ func TestBlindChanges(t *testing.T) {
 				layout:  layout{members: 3, disk: true, stacked: stacked, pods: stacked, bucket: stacked},
 				network: network{private: true, extra: "none", family: "IPv4", naming: "addresses"},
 			}, seed)
-			m := l.installMembers()[1]
+			m := l.installMembers()[0]
 			l.plane.manager = m // so that no controller manager is started
 			l.plane.start(m)
 			l.clusterIsWell()
@@ -170,7 +170,7 @@ func (l *life) serves(m *realhost.Host, program string) bool {
 	client := apiClient(identity)
 	defer client.CloseIdleConnections()
 	client.Transport.(*http.Transport).DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		return l.controllers[0].Dial(ctx, address)
+		return l.controllers[1].Dial(ctx, address)
 	}
 	return succeeded(client.Get("https://" + l.memberAddress(m) + ":2379/health")) //nolint:bodyclose // succeeded closes it
 }
