@@ -30,7 +30,7 @@ func checkLocalEtcd(local mapping, c *inventory.Cluster) error {
 			moves = append(moves, movedFlags(value, c)...)
 		case "imageRepository": // the members need no registry
 		default:
-			places := map[any]string{"extraEnvs": "becomes flags under server.flags", "imageTag": "is not needed, because the server is musterd or server.binary"}
+			places := map[any]string{"extraEnvs": "has no key, but a variable ETCD_NAME becomes a flag under server.flags", "imageTag": "is not needed, because the server is musterd or server.binary"}
 			if !isEmpty(value) {
 				moves = append(moves, fmt.Sprint(key, " ", cmp.Or(places[key], "has no key in the inventory")))
 			}
@@ -78,8 +78,14 @@ func movedFlags(args any, c *inventory.Cluster) (moves []string) {
 	return moves
 }
 
-// dropPlaceholders removes the two values of kubeadm config print init-defaults that are only examples.
+// dropPlaceholders removes the values of kubeadm config print init-defaults that are only examples.
 func dropPlaceholders(init mapping) {
+	tokens, _ := init["bootstrapTokens"].([]any)
+	for _, token := range tokens {
+		if fields, _ := token.(mapping); fields["token"] == "abcdef.0123456789abcdef" {
+			delete(fields, "token") // everybody knows it, and kubeadm then creates a random one
+		}
+	}
 	endpoint, _ := init["localAPIEndpoint"].(mapping)
 	if endpoint["advertiseAddress"] != "1.2.3.4" {
 		return
