@@ -35,7 +35,7 @@ func backupSteps(s *converge.State) []engine.Step {
 				s.Report(engine.Warning, name, "", apart.Error()+"; "+hint.Of(apart))
 			}
 		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
-			s.Report(engine.Warning, name, "", err.Error())
+			s.Report(engine.Warning, name, "", err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
 			return nil
 		default:
 			observe.RememberVerified(ctx, s) // the cluster exists, although the run fails

@@ -128,7 +128,7 @@ func ansibleProblem(file string, other *ansible.Inventory) Problem {
 	}
 	return Problem{
 		File: file, Line: 1, Column: 1, Text: "this is an inventory of Ansible or Kubespray, not of muster",
-		Hint: "docs/adopt.md has the steps if etcd runs there already; for a new cluster, run " + command,
+		Hint: "docs/adopt.md has the steps if etcd runs there already; for a new cluster, add names and private addresses (internalAddress) to the file from " + command,
 	}
 }
 

@@ -48,7 +48,7 @@ func (p Path) symptom() string {
 	case WrongMachine:
 		return "another machine answers at " + p.Address + ", " + p.Detail
 	case Refused:
-		return "something on the way refuses the connection, although the port is open on " + p.To
+		return "something on the way refuses the connection, although the port is open on " + p.To + " (" + p.Detail + ")"
 	}
 	return p.Detail
 }

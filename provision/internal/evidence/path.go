@@ -76,6 +76,9 @@ func (p *Prober) faultOf(ctx context.Context, to Port) (_ diagnosis.PathFault, d
 	}
 	dependsOnMember := result.Outcome == pathprobe.Refused || result.Outcome == pathprobe.Stalled || result.Certificate != nil
 	if to.Echoes || !dependsOnMember {
+		if result.Error != "" && len(result.Found) > 0 {
+			result.Error += fmt.Sprintf("; the name is %s there", result.Found[0].Unmap())
+		}
 		return faultOfOutcome[result.Outcome], result.Error, nil
 	}
 	fault, detail := compareWithOwnHost(ctx, try, result, to.Host)

@@ -83,8 +83,8 @@ func (r probeResult) failure(s *converge.State) error {
 // ofMember is failure with the fix for a directory of another user.
 func (r probeResult) ofMember(s *converge.State, h *engine.Host) error {
 	if dir, user := s.Cluster.Backup.To, h.Want.Account.User; path.IsAbs(dir) && strings.Contains(r.Error, "permission denied") {
-		r.Hint = fmt.Sprintf("let the user %s write to %s on every host, and run muster apply; if only this cluster uses that directory: %s",
-			user, dir, shellword.Join("muster", "exec", h.Name, "--", "chown", user, dir))
+		r.Hint = fmt.Sprintf("give the user %s the same ID on every host, let it write to %s, and run muster apply; if only this cluster uses that directory: %s",
+			user, dir, shellword.Join("muster", "exec", h.Name, "--", "chown", "-RH", user, dir))
 	}
 	return r.failure(s)
 }

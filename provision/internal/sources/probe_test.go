@@ -14,7 +14,7 @@ func TestHintForAStoreThatRefusesTheMember(t *testing.T) {
 	h := &engine.Host{Host: inventory.Host{Name: "a"}}
 	h.Want.Account.User = "muster"
 	for _, c := range []struct{ to, cause, want string }{
-		{"/mnt/our backup", "open x: permission denied", "muster exec a -- chown muster '/mnt/our backup'"},
+		{"/mnt/our backup", "open x: permission denied", "muster exec a -- chown -RH muster '/mnt/our backup'"},
 		{"/mnt/backup", "mkdir x: read-only file system", "the hint of the member"},
 		{"s3://bucket/prod", "open keys: permission denied", "the hint of the member"},
 	} {
