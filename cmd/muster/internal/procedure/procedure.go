@@ -15,9 +15,9 @@ import (
 	"text/template"
 
 	"muster/cmd/muster/internal/usage"
-	"muster/kvserver/hint"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
 )
