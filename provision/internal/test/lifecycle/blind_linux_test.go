@@ -40,6 +40,12 @@ func TestBlindChanges(t *testing.T) {
 				network: network{private: true, extra: "none", family: "IPv4", naming: "addresses"},
 			}, seed)
 			m := l.installMembers()[0]
+			if !stacked { // only this machine gets a kube-apiserver
+				all := l.readInventory()
+				plane := all[0]["kubernetes"].(document)
+				plane["apiservers"] = plane["apiservers"].([]any)[:1]
+				l.writeInventory(all)
+			}
 			l.plane.manager = m // so that no controller manager is started
 			l.plane.start(m)
 			l.clusterIsWell()
