@@ -30,6 +30,9 @@ func installationOf(h *Host) (to diagnosis.Installation) {
 	if !unit.IsPod() && (!f.HasUser || !f.HasGroup) {
 		to.Obstacles = append(to.Obstacles, "the user or the group "+account.User+" does not exist")
 	}
+	if _, exists := f.Files[unit.Path]; exists && !unit.IsPod() && f.Unit.Running() && !f.Unit.Loaded {
+		to.Obstacles = append(to.Obstacles, "systemd cannot load "+unit.Path)
+	}
 	want := h.Want
 	want.Files = slices.Clone(want.Files)
 	for i := range want.Files {
