@@ -104,10 +104,12 @@ func LoadAll(name string, r io.Reader, opts ...Option) ([]*Cluster, []Warning, e
 		problems, warnings = append(problems, doc.problems...), append(warnings, doc.warnings...)
 	}
 	warnings.sort()
-	if len(problems) > 0 {
+	if len(problems) > 0 && len(text) <= MaxSize {
 		if other := ansible.Read(string(decoded(text))); other != nil {
 			return nil, nil, Problems{ansibleProblem(name, other)}
 		}
+	}
+	if len(problems) > 0 {
 		problems.sort()
 		return nil, warnings, problems
 	}
