@@ -29,7 +29,8 @@ func (l *life) drawBreakage(m *realhost.Host, items []picture.Item) (b breakage)
 	candidates := slices.DeleteFunc(slices.Clone(items), func(i picture.Item) bool {
 		forSSH := strings.Contains(i.Name, "eth0") || strings.HasSuffix(i.Name, " lo")
 		shared := strings.HasPrefix(i.Name, kubernetesPrograms) || i.Name == backupDirectory || (kind == "mount" && i.Name != dataDisk)
-		return strings.Replace(i.Kind, "program", "file", 1) != kind || forSSH || shared || i.Owner == "kubelet.service"
+		ofEarlierChange := strings.HasPrefix(i.Name, "blackhole") || strings.Contains(i.Name, "docker0") // a harmless one gets into the picture
+		return strings.Replace(i.Kind, "program", "file", 1) != kind || forSSH || shared || ofEarlierChange || i.Owner == "kubelet.service"
 	})
 	if len(candidates) == 0 {
 		l.fatalf("the picture of %s has no %s", m.Name, kind)
