@@ -91,6 +91,9 @@ linters:
       # A comment behind a constant documents it too.
       - linters: [revive]
         text: exported const .* should have comment \(or a comment on this block\)
+      # Users have keys and backups for the types of recipient that age has deprecated.
+      - linters: [staticcheck]
+        text: 'SA1019: filippo.io/age.* not post-quantum'
 formatters:
   enable: [gofmt, goimports]
   settings:
