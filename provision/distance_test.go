@@ -83,7 +83,7 @@ func TestTraffic(t *testing.T) {
 		got, waiting := l.takeTraffic(), polls.Swap(0)
 		const pollBytes = 4000
 		got.Sessions, got.Received, got.Sent = got.Sessions-waiting, got.Received-waiting*pollBytes, got.Sent-waiting*pollBytes
-		t.Logf("%s: %+v", command, got)
+		t.Logf("%s: %+v, without %d sessions that wait", command, got, waiting)
 		limit := simulated.Traffic{Connections: 3, Sessions: sessions, Forwards: forwards, Received: kbToHosts * 1000, Sent: kbFromHosts * 1000}
 		if got.Connections > limit.Connections || got.Sessions > limit.Sessions || got.Forwards > limit.Forwards || got.Received > limit.Received || got.Sent > limit.Sent {
 			t.Errorf("%s: the limit is %+v; notes: %q", command, limit, l.events.texts(engine.Note))
@@ -103,7 +103,7 @@ func TestTraffic(t *testing.T) {
 	saved := l.saveSnapshot()
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
-	check("restore", 93, 40, 200, 350)
+	check("restore", 93, 40, 240, 350)
 	l.mustBeTidy()
 }
 

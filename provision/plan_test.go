@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -44,7 +45,12 @@ func (l *lab) everything() []string {
 		if strings.Contains(path, "journal") { // written by the host itself
 			return nil
 		}
-		all = append(all, fmt.Sprintf("%s %v %d %v %q", path, info.Mode(), info.Size(), info.ModTime(), content))
+		// The upload that tries the paths changes the time of its parent, and that of the simulated host's list of owners.
+		changed := info.ModTime()
+		if strings.HasSuffix(path, "/var/tmp") || d.Name() == "owners.json" || strings.HasPrefix(d.Name(), "host-") {
+			changed = time.Time{}
+		}
+		all = append(all, fmt.Sprintf("%s %v %d %v %q", path, info.Mode(), info.Size(), changed, content))
 		return nil
 	})
 	if err != nil {
