@@ -46,7 +46,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 
 // Plan says what Apply would do. It only reads: nothing is locked, and no file or certificate is
 // made. Only the data of a cluster that must be rebuilt is read from a temporary copy.
-// The ports of new members are opened for a moment, to try
+// A temporary copy of musterctl opens the ports of new members for a moment, to try
 // them. The error of a plan that began is a *Failure. If hosts were left out, the plan for the
 // others comes with it.
 func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Plan, error) {
