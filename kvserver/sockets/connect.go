@@ -20,7 +20,7 @@ type dialed struct {
 	err  error
 }
 
-// deliver closes a connection for which nobody waits any more.
+// deliver sends the result, or closes the connection if the caller has given up.
 func (d dialed) deliver(ctx context.Context, to chan<- dialed) {
 	select {
 	case to <- d:

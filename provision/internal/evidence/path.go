@@ -85,7 +85,7 @@ func (p *Prober) faultOf(ctx context.Context, to Port) (_ diagnosis.PathFault, d
 	return fault, detail, nil
 }
 
-// compareWithOwnHost finds a fault only if the member gives its own host a better answer.
+// compareWithOwnHost repeats the connection on the host of the member. The path is at fault only if the results differ.
 func compareWithOwnHost(ctx context.Context, try pathprobe.Try, got pathprobe.Result, host *remote.Host) (_ diagnosis.PathFault, detail string) {
 	conn, err := memberconn.Through(host).DialWithin(ctx, try.Address, pathprobe.Patience)
 	if err != nil {

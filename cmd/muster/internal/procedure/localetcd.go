@@ -83,7 +83,7 @@ func dropPlaceholders(init mapping) {
 	tokens, _ := init["bootstrapTokens"].([]any)
 	for _, token := range tokens {
 		if fields, _ := token.(mapping); fields["token"] == "abcdef.0123456789abcdef" {
-			delete(fields, "token") // everybody knows it, and kubeadm then creates a random one
+			delete(fields, "token") // the example token is public; kubeadm creates a random one instead
 		}
 	}
 	endpoint, _ := init["localAPIEndpoint"].(mapping)
