@@ -40,7 +40,7 @@ SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/in
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
-LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants simulate drill test-upgrade test-differential \
+LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants simulate simulate-life drill test-upgrade test-differential \
   test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-blind test-networks test-hosts test-adoption fuzz
 
 BENCH ?= .
@@ -230,6 +230,9 @@ chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 
 
 simulate: ## run SIMULATED_EPISODES (300) of the chaos tests in simulated time; CHAOSFLAGS=-plants looks for the planted bugs
 	cd kvserver/test/chaos && $(GO) run . -simulate -time 24h -episodes $(SIMULATED_EPISODES) -seed $(CHAOS_SEED) $(CHAOSFLAGS)
+
+simulate-life: ## run one cluster for nine days of simulated time, with a hanging disk and an absent member
+	cd kvserver/test/chaos && $(GO) run . -simulate -life 218h -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
 	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \

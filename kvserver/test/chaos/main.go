@@ -42,6 +42,7 @@ type options struct {
 	calm     bool
 	simulate bool
 	episodes int
+	life     time.Duration
 }
 
 func main() {
@@ -59,6 +60,7 @@ func main() {
 	flag.BoolVar(&o.calm, "calm", false, "cause no faults, and report every election as a violation")
 	flag.BoolVar(&o.simulate, "simulate", false, "run the members in simulated time; -time is then processor time")
 	flag.IntVar(&o.episodes, "episodes", 300, "with -simulate: number of episodes")
+	flag.DurationVar(&o.life, "life", 0, "with -simulate: run one cluster for this simulated time, in place of episodes")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -72,6 +72,9 @@ func (s *simulations) buildAndRun(ctx context.Context) error {
 	}
 	s.used = 0
 	defer func() { fmt.Printf("%v of processor time\n", s.used.Round(time.Second)) }()
+	if s.life > 0 {
+		return s.run(ctx, "TestLife", "-life", s.life.String())
+	}
 	var failed []error
 	clusters := 0
 	for first := s.episode - s.episode%clusterAge; first < s.episode+s.episodes; first += clusterAge {

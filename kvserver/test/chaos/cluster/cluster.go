@@ -32,6 +32,8 @@ type Options struct {
 	Disks bool
 	// Simulator, unless nil, replaces Binary. It needs Disks.
 	Simulator Simulator
+	// Direct lets the members connect to each other without Network.
+	Direct bool
 	// Notify is called with what happens to a member.
 	Notify func(member, what string)
 	// Exited is called when a member has ended by itself, with its last words, and
@@ -124,6 +126,10 @@ func (c *Cluster) newMember() (*Member, error) {
 		if m.Disk, err = newDisk(m.DataDir()); err != nil {
 			return nil, err
 		}
+	}
+	if c.options.Direct {
+		m.listens = front
+		return m, nil
 	}
 	return m, c.Network.Listen(name, front, m.listens)
 }

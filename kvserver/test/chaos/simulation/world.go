@@ -81,6 +81,9 @@ func (w *World) DialClient(ctx context.Context, address string) (net.Conn, error
 	return tls.Client(conn, w.authority.client.Load()), nil
 }
 
+// RenewCertificates replaces the files of the running members. A certificate lasts three days.
+func (w *World) RenewCertificates() error { return w.authority.renew() }
+
 func (w *World) dialer(from *process) func(context.Context, string, string) (net.Conn, error) {
 	return func(_ context.Context, _, address string) (net.Conn, error) {
 		<-time.After(networkLatency)
