@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,7 +90,14 @@ func (l *life) measure(ctx context.Context, hour int) error {
 	if l.samples = append(l.samples, now); hour%6 == 0 {
 		fmt.Printf("hour %d: %v\n", hour, now)
 	}
-	return nil
+	if hour%day != 0 {
+		return nil
+	}
+	profile, err := os.Create(filepath.Join(*dirFlag, fmt.Sprintf("heap-%d.prof", hour)))
+	if err != nil {
+		return err
+	}
+	return errors.Join(pprof.WriteHeapProfile(profile), profile.Close())
 }
 
 func (s sample) String() string {
