@@ -2,6 +2,7 @@ package disk
 
 import (
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -157,7 +158,7 @@ func (c *content) sync() error {
 		return err
 	}
 	if count := written - c.synced; count > 0 {
-		c.undo = c.undo[count:]
+		c.undo = slices.Delete(c.undo, 0, count)
 		c.synced = written
 	}
 	c.mu.Unlock()
