@@ -34,6 +34,27 @@ type bottleneck struct {
 	delay  time.Duration
 }
 
+// delays are what a write waits for on this member.
+type delays struct{ sync, apply, processor, behind time.Duration }
+
+func (d delays) bottleneck() bottleneck {
+	work := max(d.sync, d.apply)
+	own := bottleneck{slowDisk, max(work, d.processor, d.behind)}
+	// The times of sync and apply include the waits for a processor.
+	waitsExplainWork := d.processor >= slowStep && work < muchSlower*d.processor
+	switch {
+	case waitsExplainWork:
+		own.reason = slowProcessor
+	case d.behind > muchSlower*max(work, d.processor): // otherwise it is only the consequence
+		own.reason = slowBehind
+	case d.processor > work:
+		own.reason = slowProcessor
+	case d.apply > d.sync:
+		own.reason = slowApply
+	}
+	return own
+}
+
 // sustained is the estimate by which a member judges itself: single slow operations do not count.
 func sustained(operations *timing.Operations, now time.Time) time.Duration {
 	median, samples := operations.Median(speedSamples, now.Add(-speedWindow))

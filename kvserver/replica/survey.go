@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,18 +60,11 @@ func (s *survey) isIdle() bool {
 
 func (s *survey) bottleneck(estimate func(*timing.Operations, time.Time) time.Duration) bottleneck {
 	now := time.Now()
-	own := slices.MaxFunc([]bottleneck{
-		{slowDisk, estimate(&s.log.Writes, now)},
-		{slowApply, estimate(&s.progress.applies, now)},
-		{slowProcessor, wakeUps * estimate(&s.starvation.Operations, now)},
-	}, func(a, b bottleneck) int { return cmp.Compare(a.delay, b.delay) })
 	applied, _ := s.machine.Applied()
-	behind := s.applied.Behind(applied, now)
-	if behind > muchSlower*own.delay { // otherwise it is only the consequence
-		own.reason = slowBehind
-	}
-	own.delay = max(own.delay, behind)
-	return own
+	return delays{
+		sync: estimate(&s.log.Writes, now), apply: estimate(&s.progress.applies, now),
+		processor: wakeUps * estimate(&s.starvation.Operations, now), behind: s.applied.Behind(applied, now),
+	}.bottleneck()
 }
 
 func (s *survey) judge(others peerSpeeds) {
@@ -87,6 +78,9 @@ func (s *survey) judge(others peerSpeeds) {
 		s.tasks.Go(func() {
 			s.logger.Warn("this member is much slower than the others", "reason", now.own.reason, "delay", now.own.delay, "delay-there", time.Duration(now.faster.GetDelay()))
 		})
+	case now.slow && now.own.reason != before.own.reason:
+		s.config.Metrics.Slow.WithLabelValues(string(now.own.reason)).Set(1)
+		s.config.Metrics.Slow.DeleteLabelValues(string(before.own.reason))
 	case before.slow && !now.slow:
 		s.config.Metrics.Slow.Reset()
 		s.tasks.Go(func() { s.logger.Info("this member is no longer much slower than a quorum of the others") })

@@ -135,3 +135,22 @@ func TestWhoIsStarved(t *testing.T) {
 		t.Error("one late wake-up, or a slow disk, counts as starvation")
 	}
 }
+
+func TestReasonOfSlowness(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		delays
+		want bottleneck
+	}{
+		"slow disk":                   {delays{sync: 500 * ms, behind: 900 * ms}, bottleneck{slowDisk, 900 * ms}},
+		"slow disk on a busy machine": {delays{sync: 500 * ms, processor: 80 * ms}, bottleneck{slowDisk, 500 * ms}},
+		"starved, with slow syncs":    {delays{sync: 628 * ms, processor: 400 * ms}, bottleneck{slowProcessor, 628 * ms}},
+		"starved, and far behind":     {delays{sync: 300 * ms, processor: 400 * ms, behind: time.Minute}, bottleneck{slowProcessor, time.Minute}},
+		"slow network":                {delays{sync: ms, processor: 2 * ms, behind: 300 * ms}, bottleneck{slowBehind, 300 * ms}},
+		"slow store":                  {delays{sync: ms, apply: 90 * ms}, bottleneck{slowApply, 90 * ms}},
+	} {
+		if got := c.bottleneck(); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
