@@ -115,11 +115,14 @@ func (d *diagnosis) nothingInstalled() bool {
 }
 
 func (d *diagnosis) unreachable() {
+	anyReached := slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unreachable == "" })
 	for _, h := range d.only(func(h host) bool { return h.Unreachable != "" }) {
 		remedy := "start the machine; if it is lost or has a new address, enter the new one in the inventory and run muster status again"
 		switch {
 		case h.works():
 			remedy = cmp.Or(h.UnreachableHint, "repair the SSH access") + "; the member on this host works"
+		case d.Stacked && anyReached: // a new node needs kubeadm, and so a cluster that serves
+			remedy = cmp.Or(h.UnreachableHint, "start the machine") + "; if the machine is lost, delete it from the inventory and run muster status again"
 		case h.UnreachableHint != "":
 			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory and run muster status again"
 		}

@@ -101,3 +101,15 @@ func TestManyGrowthLimitsAreOneCause(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 }
+
+func TestLostNodesOfAStackedClusterAreDeleted(t *testing.T) {
+	found := Of(after(3, on("ab", vanishes), on("c", waits), func(o *Observation) { o.Stacked = true }))
+	if len(found.With(MajorityLost)) != 1 || len(found.With(HostUnreachable)) != 2 {
+		t.Fatal(summary(found))
+	}
+	for _, f := range found {
+		if !strings.Contains(f.Remedy, "from the inventory") {
+			t.Errorf("%s: %s", f.Code, f.Remedy)
+		}
+	}
+}

@@ -19,6 +19,8 @@ type Observation struct {
 	// Use is read if a machine has no kube-apiserver that runs. Partial reports that Kubernetes works without this cluster.
 	Use     Reading[StoreUse]
 	Partial bool
+	// Stacked reports members on the nodes of the control plane.
+	Stacked bool
 	// Dependents are read only before a harmful step.
 	Dependents Dependents
 	// Voters are the voting members. Listed reports that a member has named them; otherwise they

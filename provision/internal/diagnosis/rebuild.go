@@ -59,11 +59,17 @@ func (d *diagnosis) majority() {
 			Remedy: "get access to these hosts, and " + status.run(),
 		})
 	case mayReturn:
+		edit, verb := "enter new ones in the inventory", Restore
+		if d.Stacked {
+			edit = "delete them from the inventory"
+		}
+		if len(decision.Copies) > 0 {
+			verb = Recover
+		}
 		d.add(Finding{
 			Where: Cluster, Code: MajorityLost, Needs: Machine, Next: status,
-			What: fmt.Sprintf("%d of %d members are available, and %d are needed", len(inPlace), len(d.Voters), need),
-			Remedy: fmt.Sprintf("bring %s back, which loses nothing; for machines that are lost for good, enter new ones in the inventory and run %s",
-				names(away, ", "), map[bool]string{true: "muster recover", false: "muster restore"}[len(decision.Copies) > 0]),
+			What:   fmt.Sprintf("%d of %d members are available, and %d are needed", len(inPlace), len(d.Voters), need),
+			Remedy: fmt.Sprintf("bring %s back, which loses nothing; for machines that are lost for good, %s and run muster %s", names(away, ", "), edit, verb),
 		})
 	case len(usable) >= need && placed < need:
 		d.addRebuild(Finding{Where: Cluster, Code: AddressChanged, Blocks: true, What: "a majority of the members has new addresses, so they cannot find each other"}, decision)

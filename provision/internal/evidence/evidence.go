@@ -48,6 +48,7 @@ type Setup struct {
 	Spared, ForeignLedger bool `json:",omitzero"`
 	// Partial reports a cluster that stores only some resources, or a copy. Kubernetes works without it.
 	Partial   bool         `json:",omitzero"`
+	Stacked   bool         `json:",omitzero"`
 	Undecided bool         `json:",omitzero"`
 	Exposure  pki.Exposure `json:",omitzero"`
 }

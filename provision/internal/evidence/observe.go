@@ -13,7 +13,7 @@ import (
 func (e Evidence) observe() *Result {
 	r := &Result{Evidence: e}
 	r.Now, r.Undecided, r.Dependents = e.Now, e.Setup.Undecided, e.Dependents
-	r.Use, r.Partial = e.Use, e.Setup.Partial
+	r.Use, r.Partial, r.Stacked = e.Use, e.Setup.Partial, e.Setup.Stacked
 	for _, h := range e.Hosts {
 		r.Hosts = append(r.Hosts, e.host(h))
 	}

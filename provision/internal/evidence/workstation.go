@@ -48,6 +48,7 @@ func SparedPlace(cluster *inventory.Cluster) string {
 func (c *reader) readWorkstation(s Subject) {
 	c.Setup = Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
+		Stacked:          c.cluster.Topology == inventory.Stacked,
 		Partial:          c.o.IsCopy || len(c.cluster.Resources()) > 0,
 		Exposure:         c.o.PKI.Exposure(desired.Certificates(c.cluster)),
 		KeyElsewhere:     c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
