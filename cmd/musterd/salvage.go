@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os/signal"
+	"syscall"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/salvage"
@@ -15,7 +17,7 @@ import (
 
 const salvageCommand = "salvage"
 
-const salvageHelp = `usage: musterd salvage [--etcd PROGRAM] [--compare LINEAGE] DATA_DIR [FILE]
+const salvageHelp = `usage: musterd salvage [--etcd PROGRAM] [--compare LINEAGE] [--stream] DATA_DIR [FILE]
 
 salvage saves the data of a member that does not run, with everything in its log, as a
 snapshot. Use it when the cluster has lost its quorum for good. The data directory does not
@@ -25,6 +27,8 @@ term, and then the highest index, has every acknowledged write that the others h
   --etcd PROGRAM     the etcd that has written the data, if it was not musterd
   --compare LINEAGE  the "lineage" of another member; "differs" is printed if the two have
                      different histories, so that each may have writes that the other lacks
+  --stream           print the size of the snapshot in one line, and then the snapshot;
+                     only for data of musterd, and without FILE
 `
 
 func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -33,6 +37,7 @@ func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&options.Etcd, "etcd", "", "")
 	flags.StringVar(&options.Compare, "compare", "", "")
+	stream := flags.Bool("stream", false, "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, salvageHelp)
@@ -41,11 +46,18 @@ func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	if err == nil && (flags.NArg() < 1 || flags.NArg() > 2) {
 		err = errors.New("salvage needs a data directory and at most one file")
 	}
+	if err == nil && *stream && flags.NArg()+flags.NFlag() > 2 {
+		err = errors.New("--stream takes no file and no other flag")
+	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd salvage --help")}
 	}
 	options.Dir, options.File = flags.Arg(0), flags.Arg(1)
 	options.Logger = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if *stream {
+		signal.Ignore(syscall.SIGPIPE) // the copy of the data must be removed after the reader has left
+		return salvage.Stream(ctx, options, stdout)
+	}
 	state, err := salvage.Run(ctx, options)
 	if err != nil {
 		return fmt.Errorf("salvage: %w", err)

@@ -5,6 +5,7 @@ package salvage
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -62,18 +63,44 @@ func Run(ctx context.Context, o Options) (*State, error) {
 	return state, nil
 }
 
-func (o Options) musterd(ctx context.Context) (_ *State, err error) {
+func (o Options) musterd(ctx context.Context) (*State, error) {
 	var other lineage.Lineage
 	if o.Compare != "" {
 		if err := other.UnmarshalText([]byte(o.Compare)); err != nil {
 			return nil, hint.Add(fmt.Errorf("--compare: %w", err), "pass the lineage that salvage has printed for another member")
 		}
 	}
-	work := o.workDir()
 	if o.File == "" {
 		return o.inspect(other)
 	}
-	stopped, err := replica.OpenStopped(o.Dir, work, o.Logger)
+	extent, err := o.withImage(ctx, func(image *machine.Image, size int64) error {
+		if err := checkRoom(size, filepath.Dir(o.File)); err != nil {
+			return err
+		}
+		return save(o.File, func(w io.Writer) error { return etcdsnap.Write(ctx, image, w) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return stateOf(*extent, other), nil
+}
+
+// Stream writes a line with the size of the snapshot of musterd's data, and then the snapshot. It uses only Dir and Logger.
+func Stream(ctx context.Context, o Options, to io.Writer) error {
+	o.Dir = filepath.Clean(o.Dir)
+	defer o.lock()()
+	_, err := o.withImage(ctx, func(image *machine.Image, size int64) error {
+		if _, err := fmt.Fprintln(to, size); err != nil {
+			return err
+		}
+		return etcdsnap.Write(ctx, image, to)
+	})
+	return err
+}
+
+// withImage calls use with the state after the whole log, and the size of its snapshot.
+func (o Options) withImage(ctx context.Context, use func(image *machine.Image, size int64) error) (_ *replica.Extent, err error) {
+	stopped, err := replica.OpenStopped(o.Dir, o.workDir(), o.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -87,24 +114,21 @@ func (o Options) musterd(ctx context.Context) (_ *State, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, image.Close()) }()
-	if err := checkRoom(ctx, image, filepath.Dir(o.File)); err != nil {
+	stream, err := etcdsnap.NewStream(ctx, image)
+	if err != nil {
 		return nil, err
 	}
-	return stateOf(stopped.Extent, other), save(o.File, func(w io.Writer) error { return etcdsnap.Write(ctx, image, w) })
+	return &stopped.Extent, use(image, stream.Size()+sha256.Size)
 }
 
 // checkRoom leaves space for a member that runs on the same disk.
-func checkRoom(ctx context.Context, image *machine.Image, dir string) error {
+func checkRoom(size int64, dir string) error {
 	const keptFree = 128 << 20
-	stream, err := etcdsnap.NewStream(ctx, image)
-	if err != nil {
-		return err
-	}
 	usage, err := vfs.Default.GetDiskUsage(dir)
 	if err != nil {
 		return fmt.Errorf("read the free disk space of %s: %w", dir, err)
 	}
-	if need := uint64(stream.Size()) + keptFree; usage.AvailBytes < need {
+	if need := uint64(size) + keptFree; usage.AvailBytes < need {
 		return hint.Add(fmt.Errorf("%w: %d MiB are free in %s, %d MiB are needed", etcdsnap.ErrNoRoom, usage.AvailBytes>>20, dir, need>>20), "free disk space, or save the snapshot from another member")
 	}
 	return nil

@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -114,6 +115,13 @@ func TestMusterd(t *testing.T) {
 	check(t, err)
 	if inspected.Index != state.Index || inspected.Term != state.Term {
 		t.Errorf("inspected %+v, saved %+v", inspected, state)
+	}
+	var streamed bytes.Buffer
+	check(t, Stream(t.Context(), options, &streamed))
+	saved, err := os.ReadFile(file)
+	check(t, err)
+	if want := append(fmt.Appendln(nil, len(saved)), saved...); !bytes.Equal(streamed.Bytes(), want) {
+		t.Errorf("the stream has %d bytes, and differs from the file of %d bytes", streamed.Len(), len(saved))
 	}
 	if after := sumOf(t, dir); after != before {
 		t.Error("the data directory has changed")

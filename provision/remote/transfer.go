@@ -117,10 +117,18 @@ func (h *Host) receive(ctx context.Context, target string, p *Payload, from Orig
 }
 
 // Download reads a large file as root, compressed on a slow link. The caller compares the checksum.
-func (h *Host) Download(ctx context.Context, file string, to io.Writer) (err error) {
-	c := Command{Label: "read " + file, Script: `exec cat "$1"`, Args: []string{file}}
+func (h *Host) Download(ctx context.Context, file string, to io.Writer) error {
+	return h.ReadOutput(ctx, "read "+file, []string{"cat", file}, func(content io.Reader) error {
+		_, err := io.Copy(to, content)
+		return err
+	})
+}
+
+// ReadOutput is Download for what a program prints. If the program fails, the output is incomplete and no error says so.
+func (h *Host) ReadOutput(ctx context.Context, label string, command []string, read func(io.Reader) error) error {
+	c := Command{Label: label, Script: `exec "$@"`, Args: command}
 	if h.Slow() {
-		c.Script = `gzip -c <"$1"`
+		c.Script = `"$@" | gzip -c`
 	}
 	process, err := h.Start(c)
 	if err != nil {
@@ -141,7 +149,7 @@ func (h *Host) Download(ctx context.Context, file string, to io.Writer) (err err
 		content, err = gzip.NewReader(content)
 	}
 	if err == nil {
-		_, err = io.Copy(to, content)
+		err = read(content)
 	}
 	if err != nil {
 		return h.commandError(ctx, c, err, "", "")

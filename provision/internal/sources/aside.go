@@ -1,9 +1,11 @@
 package sources
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -11,6 +13,8 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/meter"
+	"muster/provision/internal/space"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
@@ -104,13 +108,36 @@ func (c formerData) hasAllOf(copies []formerData) bool {
 }
 
 func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData, begun observed.Restoring, place snapshot.Place) (*snapshot.Saved, error) {
-	_, file := Temporary(c.Host)
-	if _, err := r.salvage(ctx, c.Host, c.Path, file); err != nil {
-		return nil, err
-	}
 	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member}
 	if err := makeBackupDir(place.Dir); err != nil {
 		return nil, err
 	}
+	saved, err := place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return r.stream(ctx, c.Held, place.Dir, w) })
+	if err == nil || ctx.Err() != nil {
+		return saved, err
+	}
+	// A file on the host also works with an older musterd and after a long replay of the log, and a failure names its cause.
+	s.Log.Debug("cannot stream the replaced state", "error", err)
+	_, file := Temporary(c.Host)
+	if _, err := r.salvage(ctx, c.Host, c.Path, file); err != nil {
+		return nil, err
+	}
 	return place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return Held{c.Host, file}.download(ctx, place.Dir, w) })
+}
+
+// stream copies the snapshot of a data directory while the host produces it. The writer writes into dir.
+func (r *Reader) stream(ctx context.Context, data Held, dir string, to io.Writer) error {
+	command := []string{r.program(data.Host), "salvage", "--stream", data.Path}
+	return data.Host.Remote.ReadOutput(ctx, "read the data of the member", command, func(output io.Reader) error {
+		var size int64
+		content := bufio.NewReader(output)
+		if _, err := fmt.Fscanln(content, &size); err != nil {
+			return fmt.Errorf("read the size of the snapshot: %w", err)
+		}
+		if err := space.Check(dir, size); err != nil {
+			return err
+		}
+		_, err := io.Copy(io.MultiWriter(to, &meter.Counter{Total: size, Tell: data.Host.Progress("snapshot")}), content)
+		return err
+	})
 }
