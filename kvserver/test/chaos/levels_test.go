@@ -44,6 +44,9 @@ var levels = [quantities]struct {
 type sample [quantities]int
 
 func (l *life) measure(ctx context.Context, hour int) error {
+	for _, m := range l.cluster.Members() {
+		m.Disk.WriteBack()
+	}
 	runtime.GC()
 	runtime.GC() // empties the pools
 	var memory runtime.MemStats

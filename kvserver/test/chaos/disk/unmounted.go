@@ -69,3 +69,16 @@ func (w *Writer) Sync() error { return w.content.sync() }
 
 // Release must be called once, at the end.
 func (w *Writer) Release() { w.content.release() }
+
+// WriteBack makes all writes last, as a kernel does after some time. The disk then needs no memory to undo them.
+func (d *Disk) WriteBack() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.contents {
+		c.mu.Lock()
+		c.synced += len(c.undo)
+		c.undo, c.asked = nil, c.synced
+		c.mu.Unlock()
+		c.forget()
+	}
+}
