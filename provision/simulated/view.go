@@ -153,7 +153,12 @@ func (v *view) mkdirAll(name string, mode fs.FileMode) (bool, error) {
 	if _, err := v.mkdirAll(path.Dir(name), 0o777&^v.umask); err != nil {
 		return false, err
 	}
-	return true, v.mkdir(name, mode)
+	if err = v.mkdir(name, mode); errors.Is(err, fs.ErrExist) {
+		if info, statErr := v.stat(name, true); statErr == nil && info.IsDir() { // another command was faster
+			return false, nil
+		}
+	}
+	return true, err
 }
 
 // remove removes a file, a link or, with all, a whole directory.
