@@ -165,6 +165,13 @@ func TestNoCommandTakesTheLastMemberOfAnAPIServer(t *testing.T) {
 	port.Store(int64(third.Ports().Client))
 	a.mustApply()
 
+	a.await("the exit of the removed member", func() bool { // until then, its address could be that of a load balancer
+		conn, err := net.Dial("tcp", strings.TrimPrefix(url(second), "https://"))
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err != nil
+	})
 	a.uses(url(third), url(second))
 	a.mustFail("apply is incomplete", "its kube-apiserver has other members than the cluster")
 
