@@ -132,7 +132,7 @@ func (s *kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.C
 	if err != nil || !r.GetPhysical() {
 		return response, err
 	}
-	if err := removeCompacted(ctx, s.store.Space()); err != nil {
+	if err := removeCompacted(mvcc.WithPauses(ctx, beat.PartTime(ctx)), s.store.Space()); err != nil {
 		return nil, wireError(err)
 	}
 	return response, nil
@@ -140,7 +140,6 @@ func (s *kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.C
 
 // removeCompacted removes, on this member, what compactions have made unreadable.
 func removeCompacted(ctx context.Context, space machine.Space) error {
-	ctx = mvcc.WithPauses(ctx, beat.HalfTime(ctx))
 	for done := false; !done; {
 		err := ctx.Err()
 		if err == nil {

@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"context"
 	"errors"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
@@ -19,7 +21,7 @@ import (
 
 // chunkBytes is about how many bytes of keys and values one message of a stream
 // has; a single larger one still fits.
-const chunkBytes = 1 << 20
+const chunkBytes = 512 << 10
 
 var errStreamSorted = status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")
 
@@ -88,7 +90,9 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 	header := &pb.ResponseHeader{}
 	count, last := int64(0), false
 	for !last {
+		began := time.Now()
 		chunk, encoded, err := s.readChunk(ctx, rest)
+		reading := time.Since(began)
 		if err != nil {
 			return err
 		}
@@ -120,6 +124,11 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 		}
 		if err := sendChunk(stream, encoded, response); err != nil {
 			return err
+		}
+		// One processor reads while another one sends, so that two would leave none for the writes of clients.
+		clientsWrite := chunk.Revision > header.GetRevision()
+		if !last && clientsWrite && beat.FewProcessors() {
+			beat.Rest(ctx, reading)
 		}
 	}
 	return nil

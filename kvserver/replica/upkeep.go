@@ -88,10 +88,10 @@ func trailing(most, entries, grown uint64) uint64 {
 	return max(minTrailing, min(most, trailingBytes*entries/grown))
 }
 
-// removeHistory deletes compacted revisions. It pauses half of the time.
+// removeHistory deletes compacted revisions, with pauses.
 func (u *upkeep) removeHistory(ctx context.Context) {
 	for range beat.Every(ctx.Done(), u.interval()) {
-		pause := beat.HalfTime(ctx)
+		pause := beat.PartTime(ctx)
 		for done := false; !done && ctx.Err() == nil; pause() {
 			var err error
 			done, err = u.machine.Space().ScrubStep(mvcc.WithPauses(ctx, pause), removalBatch)

@@ -1,0 +1,42 @@
+package beat
+
+import (
+	"context"
+	"runtime"
+	"time"
+)
+
+const (
+	// shortestPause is how long work continues without a pause at most, except for single slow operations.
+	shortestPause = 2 * time.Millisecond
+	// longestPause keeps a wait for a lock or for the disk from counting as work.
+	longestPause = 100 * time.Millisecond
+)
+
+// FewProcessors reports whether one large task can leave no processor for requests.
+func FewProcessors() bool { return runtime.GOMAXPROCS(0) <= 2 }
+
+// PartTime returns a function with whose pauses its caller works half of the time, or a quarter with FewProcessors.
+func PartTime(ctx context.Context) (pause func()) {
+	restPerWork := 1
+	if FewProcessors() {
+		restPerWork = 3
+	}
+	since := time.Now()
+	return func() {
+		worked := time.Since(since)
+		if worked < shortestPause {
+			return
+		}
+		Rest(ctx, time.Duration(restPerWork)*worked)
+		since = time.Now()
+	}
+}
+
+// Rest pauses for a time, but not longer than longestPause.
+func Rest(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(min(d, longestPause)):
+	case <-ctx.Done():
+	}
+}
