@@ -5,10 +5,11 @@ name=$2 address=$3 pki=/etc/muster/pki
 step=$1
 set -- --name "$name" --initial-cluster "$4" --initial-advertise-peer-urls "https://$address:2380"
 serve() {
-	systemd-run --quiet --collect --unit etcd -p Type=notify -p TimeoutStartSec=0 /var/tmp/etcd "$@" --data-dir /var/lib/etcd --quota-backend-bytes 17179869184 \
+	systemd-run --collect --unit etcd -p Type=notify -p TimeoutStartSec=infinity /var/tmp/etcd "$@" --data-dir /var/lib/etcd --quota-backend-bytes 17179869184 \
 		--listen-peer-urls "https://$address:2380" --listen-client-urls "https://$address:2379" --advertise-client-urls "https://$address:2379" \
 		--trusted-ca-file $pki/ca.crt --cert-file $pki/server.crt --key-file $pki/server.key \
-		--peer-trusted-ca-file $pki/ca.crt --peer-cert-file $pki/peer.crt --peer-key-file $pki/peer.key
+		--peer-trusted-ca-file $pki/ca.crt --peer-cert-file $pki/peer.crt --peer-key-file $pki/peer.key ||
+		{ journalctl --unit etcd --lines 10 --no-pager >&2; exit 1; }
 }
 case $step in
 install) systemctl stop musterd && serve "$@" ;;
