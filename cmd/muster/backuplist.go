@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -119,7 +120,9 @@ func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 	for _, s := range list.Scheduled {
 		scheduled = append(scheduled, snapshotRow(s))
 	}
-	add("TIME\tREVISION\tSIZE\tSNAPSHOT\tKEYS", saved)
+	if len(saved) > 0 {
+		add("TIME\tREVISION\tSIZE\tSNAPSHOT IN "+filepath.Dir(list.Snapshots[0].Path)+"/\tKEYS", saved)
+	}
 	add("FROM\tUNTIL\tKIND\tCLUSTER\tREVISION\tKEYS", continuous)
 	add("TIME\tREVISION\tSIZE\tSAVED BEFORE A CHANGE\tKEYS", automatic)
 	add("TIME\tREVISION\tSIZE\tSCHEDULED\tKEYS", scheduled)

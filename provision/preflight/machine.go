@@ -74,7 +74,7 @@ func Machine(e *Exam) error {
 func Kubelet(e *Exam) error {
 	if e.Unit().IsPod() && !e.Facts.Kubelet {
 		e.coded(diagnosis.KubeletStopped, "the kubelet is not running, and in the stacked topology it runs the member",
-			fmt.Sprintf("start it with staticPodPath: %s (systemctl start kubelet), which works without an API server; for a new node, muster kubeadm init or muster kubeadm join %s prints the commands", path.Dir(e.Unit().Manifest), e.Name))
+			fmt.Sprintf("start it with staticPodPath: %s (systemctl start kubelet), which works without an API server; for a new node, muster kubeadm init or muster kubeadm join %s prints the commands; init needs --restore for a lost control plane", path.Dir(e.Unit().Manifest), e.Name))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -67,6 +68,17 @@ func complete(text []byte, c *inventory.Cluster, address string, edit func(mappi
 		texts = append(texts, string(text))
 	}
 	return strings.Join(texts, "---\n"), nil
+}
+
+// advertisedIn returns the advertiseAddress in a result of complete; empty if kubeadm is to choose it.
+func advertisedIn(config string) string {
+	byKind, _ := documents([]byte(config)) // complete has read them
+	endpoint, _ := byKind["InitConfiguration"]["localAPIEndpoint"].(mapping)
+	address, err := netip.ParseAddr(fmt.Sprint(endpoint["advertiseAddress"]))
+	if err != nil || address.IsUnspecified() {
+		return ""
+	}
+	return address.WithZone("").String()
 }
 
 func documents(text []byte) (map[string]mapping, error) {

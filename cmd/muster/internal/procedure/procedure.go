@@ -47,6 +47,8 @@ type values struct {
 	// SavesKeys is kubernetes.saveKeys. KeyPlaces is the result of placeKeys; empty if no keys are saved.
 	SavesKeys, Restore bool
 	KeyPlaces          string
+	// OwnAddress is an advertiseAddress of the user that is not that of Node.
+	OwnAddress string
 }
 
 type node struct {
@@ -116,6 +118,9 @@ func (p ControlPlane) Init(file string, saved []pki.File, restore bool) (string,
 	if err != nil {
 		return "", usage.Error(fmt.Errorf("read kubeadm's configuration %s: %w", file, err),
 			cmp.Or(hint.Of(err), "pass a file with a ClusterConfiguration; muster kubeadm config prints one to begin with"))
+	}
+	if address := advertisedIn(p.values.Config); address != p.values.Node.Address {
+		p.values.OwnAddress = address
 	}
 	return p.render("init")
 }
