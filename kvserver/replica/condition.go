@@ -23,6 +23,7 @@ func (r *Replica) Condition() report.Condition {
 		latest = speedSamples
 	}
 	c.Sync, c.SyncSamples = r.log.Writes.Median(latest, now.Add(-time.Minute))
+	c.ProcessorWait = wakeUps * r.survey.starvation.Mean()
 	if status.Leader != 0 {
 		c.Leader = metrics.ID(status.Leader)
 	}

@@ -51,6 +51,8 @@ type Condition struct {
 	Undecided bool `json:"undecided,omitempty"`
 	// RelaysTo is the member that answers the clients of this one, because this one is slow.
 	RelaysTo string `json:"relaysTo,omitempty"`
+	// ProcessorWait is about how long a write has lately waited for a processor. Sync includes such waits.
+	ProcessorWait time.Duration `json:"processorWait,omitempty"`
 }
 
 // PeerCondition is the leader's view of another member.

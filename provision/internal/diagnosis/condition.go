@@ -29,18 +29,31 @@ func (d *diagnosis) hangingDisks() {
 	}
 }
 
+// slowSyncOf describes the syncs of a member; empty unless they are slow.
+func (d *diagnosis) slowSyncOf(h host) string {
+	measured := func(h host) bool { return h.Member.Sync > 0 && h.Member.Pending < hangingDisk }
+	if !measured(h) {
+		return ""
+	}
+	fastest := slices.MinFunc(d.only(measured), func(a, b host) int { return cmp.Compare(a.Member.Sync, b.Member.Sync) })
+	text := fmt.Sprintf("a sync takes %v", h.Member.Sync.Round(time.Millisecond))
+	switch {
+	case h.Member.Sync >= max(suspectSync, slowFactor*fastest.Member.Sync):
+		return fmt.Sprintf("%s, and %v on %s", text, fastest.Member.Sync.Round(10*time.Microsecond), fastest.Name)
+	case h.Member.Sync >= slowSync:
+		return text
+	}
+	return ""
+}
+
+func (d *diagnosis) isStarved(h host) bool {
+	waitsExplainSyncs := d.slowSyncOf(h) != "" && h.Member.ProcessorWait >= h.Member.Sync
+	return h.Member.Starved || waitsExplainSyncs
+}
+
 func (d *diagnosis) slowDisks() {
-	measured := d.only(func(h host) bool { return h.Member.Sync > 0 && h.Member.Pending < hangingDisk })
-	for _, h := range measured {
-		fastest := slices.MinFunc(measured, func(a, b host) int { return cmp.Compare(a.Member.Sync, b.Member.Sync) })
-		alone := h.Member.Sync >= max(suspectSync, slowFactor*fastest.Member.Sync)
-		if h.Member.Starved || !alone && h.Member.Sync < slowSync { // the time of a sync includes the wait for a processor
-			continue
-		}
-		what := fmt.Sprintf("the disk of %s is slow: a sync takes %v", h.DataDir, h.Member.Sync.Round(time.Millisecond))
-		if alone {
-			what += fmt.Sprintf(", and %v on %s", fastest.Member.Sync.Round(10*time.Microsecond), fastest.Name)
-		}
+	for _, h := range d.only(func(h host) bool { return d.slowSyncOf(h) != "" && !d.isStarved(h) }) {
+		what := fmt.Sprintf("the disk of %s is slow: %s", h.DataDir, d.slowSyncOf(h))
 		d.add(Finding{
 			Where: h.Name, Code: SlowDisk, Warning: true, Needs: Disk, Next: Command{Verb: Doctor}, What: what,
 			Remedy: "stop other work on that disk, or raise the I/O limit of its volume; muster doctor measures it",
@@ -49,7 +62,7 @@ func (d *diagnosis) slowDisks() {
 }
 
 func (d *diagnosis) starved() {
-	for _, h := range d.only(func(h host) bool { return h.Member.Starved }) {
+	for _, h := range d.only(d.isStarved) {
 		next := onHost(h, "top -b -n 1")
 		d.add(Finding{
 			Where: h.Name, Code: SlowProcessor, Warning: true, Needs: Inspection, Next: next,

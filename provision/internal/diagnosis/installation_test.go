@@ -42,6 +42,8 @@ func TestIncidentsOnHosts(t *testing.T) {
 		"copy of the manifest":         {[]accident{on("c", around(Surroundings{Manifests: []string{"/k/m/etcd.bak"}}))}, "c second-manifest: exec c -- 'mv /k/m/etcd.bak /k/etcd.bak.20261218T140000Z' warning"},
 		"starting":                     {[]accident{on("c", waits), on("c", func(h *Host) { h.Starting = true })}, "c member-starting: status (inspection)"},
 		"starved, with slow syncs":     {[]accident{on("c", func(h *Host) { h.Member.Starved, h.Member.Sync = true, time.Second })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
+		"syncs that only wait":         {[]accident{on("c", func(h *Host) { h.Member.ProcessorWait, h.Member.Sync = time.Second, time.Second })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
+		"waits, with fast syncs":       {[]accident{on("c", func(h *Host) { h.Member.ProcessorWait, h.Member.Sync = time.Second, time.Millisecond })}, ""},
 		"unknown complaint":            {[]accident{on("c", func(h *Host) { h.Member.Complaint = "out of order" })}, "c member-failing: logs c (inspection)"},
 		"full root disk":               {[]accident{on("c", disks(roomy, FileSystem{Free: 1 << 20}))}, "c system-disk-full: status (disk-space) warning"},
 		"no inodes on the root disk":   {[]accident{on("c", disks(roomy, noInodes))}, "c system-disk-full: status (disk-space) warning"},

@@ -256,6 +256,8 @@ type Member struct {
 	Denied bool `json:",omitzero"`
 	// Starved reports that it is slow because it waits for a processor.
 	Starved bool `json:",omitzero"`
+	// ProcessorWait is how much of Sync such waits can explain.
+	ProcessorWait time.Duration `json:",omitzero"`
 	Condition
 	ID, ClusterID string
 	Revision      int64

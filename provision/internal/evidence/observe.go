@@ -137,7 +137,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	m.Damage, m.Verified = own.Damage, own.Verified
 	m.Copied, m.Undecided = own.Copied || h.Condition.State == Failed, own.Undecided
 	if m.Pending = own.DiskPending; own.SyncSamples >= enoughSyncs {
-		m.Sync = own.Sync
+		m.Sync, m.ProcessorWait = own.Sync, own.ProcessorWait
 	}
 	for _, at := range own.LeaderChanges {
 		if own.Now.Sub(at) < diagnosis.ElectionWindow {

@@ -74,6 +74,17 @@ func (o *Operations) Median(latest int, since time.Time) (median time.Duration, 
 	return durations[(len(durations)-1)/2], len(durations)
 }
 
+// Mean returns the mean duration of the remembered operations; 0 without any.
+func (o *Operations) Mean() (mean time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	kept := o.finished[:min(o.count, Kept)]
+	for _, s := range kept {
+		mean += s.ended.Sub(s.began) / time.Duration(len(kept))
+	}
+	return mean
+}
+
 // Dominate reports whether operations of at least the given length fill half of the time since began.
 func (o *Operations) Dominate(length time.Duration, began, now time.Time) bool {
 	var filled time.Duration
