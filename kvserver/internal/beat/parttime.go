@@ -16,7 +16,7 @@ const (
 // FewProcessors reports whether one large task can leave no processor for requests.
 func FewProcessors() bool { return runtime.GOMAXPROCS(0) <= 2 }
 
-// PartTime returns a function with whose pauses its caller works half of the time, or a quarter with FewProcessors.
+// PartTime returns a function that pauses its caller for half of the time, or three quarters with FewProcessors.
 func PartTime(ctx context.Context) (pause func()) {
 	restPerWork := 1
 	if FewProcessors() {
