@@ -17,15 +17,18 @@ const (
 func FewProcessors() bool { return runtime.GOMAXPROCS(0) <= 2 }
 
 // PartTime returns a function that pauses its caller for half of the time, or three quarters with FewProcessors.
+// With a deadline, the pauses end after a fifth of the time, so that the rest is left for the work.
 func PartTime(ctx context.Context) (pause func()) {
 	restPerWork := 1
 	if FewProcessors() {
 		restPerWork = 3
 	}
 	since := time.Now()
+	deadline, limited := ctx.Deadline()
+	hurryAt := since.Add(deadline.Sub(since) / 5)
 	return func() {
 		worked := time.Since(since)
-		if worked < shortestPause {
+		if hurries := limited && time.Now().After(hurryAt); hurries || worked < shortestPause {
 			return
 		}
 		Rest(ctx, time.Duration(restPerWork)*worked)
