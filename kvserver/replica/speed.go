@@ -37,13 +37,16 @@ type bottleneck struct {
 // delays are what a write waits for on this member.
 type delays struct{ sync, apply, processor, behind time.Duration }
 
+// starved reports whether the waits for a processor explain the times of sync and apply, which include them.
+func (d delays) starved() bool {
+	return d.processor >= slowStep && max(d.sync, d.apply) < muchSlower*d.processor
+}
+
 func (d delays) bottleneck() bottleneck {
 	work := max(d.sync, d.apply)
 	own := bottleneck{slowDisk, max(work, d.processor, d.behind)}
-	// The times of sync and apply include the waits for a processor.
-	waitsExplainWork := d.processor >= slowStep && work < muchSlower*d.processor
 	switch {
-	case waitsExplainWork:
+	case d.starved():
 		own.reason = slowProcessor
 	case d.behind > muchSlower*max(work, d.processor): // otherwise it is only the consequence
 		own.reason = slowBehind

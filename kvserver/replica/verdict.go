@@ -71,6 +71,5 @@ func (r *Replica) Starved() bool {
 }
 
 func starved(waits, syncs *timing.Operations, now time.Time) bool {
-	delay := wakeUps * sustained(waits, now)
-	return delay >= slowStep && sustained(syncs, now) < muchSlower*delay
+	return delays{sync: sustained(syncs, now), processor: wakeUps * sustained(waits, now)}.starved()
 }
