@@ -122,7 +122,7 @@ func (d *diagnosis) unreachable() {
 		case h.works():
 			remedy = cmp.Or(h.UnreachableHint, "repair the SSH access") + "; the member on this host works"
 		case d.Stacked && anyReached: // a new node needs kubeadm, and so a cluster that serves
-			remedy = cmp.Or(h.UnreachableHint, "start the machine") + "; if the machine is lost, delete it from the inventory and run muster status again"
+			remedy = cmp.Or(h.UnreachableHint, "start the machine, or enter its new address") + "; if the machine is lost, delete it from the inventory and run muster status again"
 		case h.UnreachableHint != "":
 			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory and run muster status again"
 		}

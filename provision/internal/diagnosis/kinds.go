@@ -298,7 +298,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).starved, kinds: []Kind{
 			{Code: SlowProcessor, Effects: Degrades, Alerts: []string{"MusterSlowWrites"},
-				Cause: "The member is [much slower than the others](slow-members.md), because it waits for a processor. This is a warning.",
+				Cause: "The member is [much slower than the others](slow-members.md) or has slow syncs, because it waits for a processor. This is a warning.",
 				Fix:   "Stop or limit other programs."},
 		}},
 		{find: (*diagnosis).slowDisks, kinds: []Kind{

@@ -60,7 +60,7 @@ func (d *diagnosis) majority() {
 		})
 	case mayReturn:
 		edit, verb := "enter new ones in the inventory", Restore
-		if d.Stacked {
+		if d.Stacked && len(away) < len(d.hosts) {
 			edit = "delete them from the inventory"
 		}
 		if len(decision.Copies) > 0 {
