@@ -2,16 +2,18 @@ package kvserver
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"muster/kvserver/hint"
 	"muster/kvserver/replica"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
-	"muster/kvserver/token"
 )
 
 // CheckStart returns the errors with which a start would fail. It changes nothing, reads no values, and
@@ -21,25 +23,26 @@ func CheckStart(config Config) error {
 		return err
 	}
 	config.PeerTLS.Auto, config.ClientTLS.Auto = false, false // they would write certificates
+	inputs := &startInputs{config: &config, connections: &tlsfiles.Connections{}, dry: true}
+	defer inputs.close()
 	var errs []error
-	if config.PeerTLS.Enabled() {
-		if _, err := config.credentials(config.PeerTLS, "peer", config.ListenPeerURLs); err != nil {
-			errs = append(errs, fmt.Errorf("peer certificates: %w", err))
+	// The last two stand in for the ports and the data, which the member may have open.
+	for _, step := range append(inputs.steps(context.Background()), config.checkAddresses, config.checkData) {
+		err := step()
+		if err != nil && !slices.ContainsFunc(errs, func(told error) bool { return told.Error() == err.Error() }) {
+			errs = append(errs, err)
 		}
 	}
-	if _, _, err := config.clientTLS(&tlsfiles.Connections{}); err != nil {
-		errs = append(errs, err)
-	}
-	if _, err := token.New(config.AuthToken, token.Config{TTL: config.AuthTokenTTL}); err != nil {
-		errs = append(errs, fmt.Errorf("--auth-token: %w", err))
-	}
-	return errors.Join(append(errs, config.checkAddresses(), config.checkData())...)
+	return errors.Join(errs...)
 }
 
 // checkAddresses asks the kernel for any free port on each address.
 func (c *Config) checkAddresses() error {
 	for _, raw := range slices.Concat(c.ListenPeerURLs, c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenMetricsURLs) {
 		network, address := sockets.Split(sockets.Address(raw))
+		if _, err := os.Stat(filepath.Dir(address)); network == "unix" && err != nil {
+			return fmt.Errorf("listen at %s: %w", raw, err)
+		}
 		host, _, err := net.SplitHostPort(address)
 		if network != "tcp" || err != nil {
 			continue
@@ -56,17 +59,7 @@ func (c *Config) checkAddresses() error {
 }
 
 func (c *Config) checkData() error {
-	if _, _, err := c.member(); err != nil {
-		return err
-	}
-	known, err := replica.LoadIdentity(c.DataDir)
-	if err == nil && known != nil {
-		err = c.refuseWrongData(true)
-	}
-	if err != nil {
-		return err
-	}
-	config := replica.Config{Dir: c.DataDir, ForceNewCluster: c.ForceNewCluster}
+	config := replica.Config{Dir: c.DataDir, LogDir: c.WALDir, ForceNewCluster: c.ForceNewCluster}
 	config.Self.Name, config.Cluster.Token = c.Name, cmp.Or(c.Discovery.Service.Token, c.InitialClusterToken)
 	return replica.CheckFiles(config)
 }

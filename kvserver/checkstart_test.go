@@ -59,10 +59,17 @@ func TestCheckStartAgreesWithAStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	changes := map[string]func(*kvserver.Config){
-		"another name":    func(c *kvserver.Config) { c.Name, c.InitialCluster = "other", "" },
-		"another token":   func(c *kvserver.Config) { c.InitialClusterToken = "other" },
-		"foreign address": func(c *kvserver.Config) { c.ListenMetricsURLs = []string{"http://192.0.2.1:2381"} },
-		"no certificate":  func(c *kvserver.Config) { c.ClientTLS.Cert, c.ClientTLS.Key = "/no/a.crt", "/no/a.key" },
+		"another name":          func(c *kvserver.Config) { c.Name, c.InitialCluster = "other", "" },
+		"another token":         func(c *kvserver.Config) { c.InitialClusterToken = "other" },
+		"foreign address":       func(c *kvserver.Config) { c.ListenMetricsURLs = []string{"http://192.0.2.1:2381"} },
+		"other wal-dir":         func(c *kvserver.Config) { c.WALDir = t.TempDir() },
+		"no snapshot":           func(c *kvserver.Config) { c.RestoreSnapshot = "/no/s.db" },
+		"no place for a socket": func(c *kvserver.Config) { c.ListenMetricsURLs = []string{"unix:///no/socket"} },
+		"no keys of the backup": func(c *kvserver.Config) {
+			c.Archive.Place.URL, c.Archive.Place.Endpoint, c.Archive.Place.Credentials = "s3://bucket", "http://127.0.0.1:1", "/no/keys"
+			c.Archive.Every, c.Archive.Keep = time.Second, time.Hour
+		},
+		"no certificate": func(c *kvserver.Config) { c.ClientTLS.Cert, c.ClientTLS.Key = "/no/a.crt", "/no/a.key" },
 	}
 	for name := range filesBelow(t, config.DataDir) {
 		if name != "." {

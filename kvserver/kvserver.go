@@ -85,38 +85,23 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := config.check(); err != nil {
 		return nil, err
 	}
-	origin, err := config.origin(start)
-	if err != nil {
-		return nil, err
+	loaded := &startInputs{config: &config, connections: &tlsfiles.Connections{Platform: config.Platform}}
+	defer loaded.close()
+	var err error
+	for _, step := range loaded.steps(start) {
+		if err = step(); err != nil {
+			return nil, err
+		}
 	}
-	defer origin.close()
-	if err := config.discover(start); err != nil {
-		return nil, err
-	}
-	connections := &tlsfiles.Connections{Platform: config.Platform}
-	replicaConfig, err := config.replica(connections)
-	if err != nil {
-		return nil, err
-	}
+	origin, known, replicaConfig := loaded.origin, loaded.known, loaded.replica
 	origin.apply(&replicaConfig)
-	clientTLS, trackClient, err := config.clientTLS(connections)
-	if err != nil {
-		return nil, err
-	}
-	known, err := replica.LoadIdentity(config.DataDir)
-	if err != nil {
-		return nil, err
-	}
-	if err := config.refuseWrongData(known != nil); err != nil {
-		return nil, err
-	}
 	if config.InitialClusterState == stateExisting {
 		if replicaConfig, err = replica.Discover(start, replicaConfig); err != nil {
 			return nil, err
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Server{config: config, started: time.Now(), failed: make(chan error, 1), stop: stop, trackClient: trackClient}
+	s := &Server{config: config, started: time.Now(), failed: make(chan error, 1), stop: stop, trackClient: loaded.trackClient}
 	s.sockets = sockets.New(sockets.Options{ReusePort: config.SocketReusePort, Inherited: config.Inherited})
 	replicaConfig.Sockets = s.sockets.Listen
 	replicaConfig.Relays = func() bool { return s.relay.Load().Route().Relays() }
@@ -150,9 +135,9 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := s.archive(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	s.serve("review of connections", func() error { connections.Run(ctx); return nil })
+	s.serve("review of connections", func() error { loaded.connections.Run(ctx); return nil })
 	s.serve("v2 key expiry", func() error { s.expireV2(ctx); return nil })
-	if err := s.listen(ctx, clientTLS); err != nil {
+	if err := s.listen(ctx, loaded.clientTLS); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil

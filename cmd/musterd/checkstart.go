@@ -12,6 +12,9 @@ import (
 func checkStart(args, environment []string, stdout io.Writer) error {
 	fmt.Fprintln(stdout, report.CheckStartBanner)
 	options, err := parse(args, environment)
+	if err == nil {
+		err = options.log.try()
+	}
 	if err != nil {
 		return usageError{err}
 	}

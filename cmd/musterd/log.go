@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/journal"
+	"golang.org/x/sys/unix"
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"muster/kvserver/hint"
@@ -48,13 +50,10 @@ var levels = map[string]slog.Level{
 
 // open returns the logger, and what closes its files.
 func (o logOptions) open(stdout, stderr io.Writer) (*slog.Logger, func(), error) {
-	if err := o.check(); err != nil {
+	if err := o.try(); err != nil {
 		return nil, nil, err
 	}
 	if slices.Contains(o.outputs, journalOutput) {
-		if !journal.Enabled() {
-			return nil, nil, hint.Add(errors.New("--log-outputs=systemd/journal: this host has no journal"), "use stderr or a file path")
-		}
 		var queue logQueue
 		send := func(message string, priority journal.Priority, fields map[string]string) error {
 			queue.add(func() { _ = journal.Send(message, priority, fields) })
@@ -95,6 +94,36 @@ func (o logOptions) open(stdout, stderr io.Writer) (*slog.Logger, func(), error)
 		}
 	}
 	return slog.New(o.handler(io.MultiWriter(writers...))), closeAll, nil
+}
+
+// try returns why the log cannot be opened, and creates no file.
+func (o logOptions) try() error {
+	if err := o.check(); err != nil {
+		return err
+	}
+	for _, output := range o.outputs {
+		switch output {
+		case defaultOutput, "stderr", "stdout":
+		case journalOutput:
+			if !journal.Enabled() {
+				return hint.Add(errors.New("--log-outputs=systemd/journal: this host has no journal"), "use stderr or a file path")
+			}
+		default:
+			if err := tryFile(output); err != nil && !o.rotate { // a rotated file is created with its directory, at the first line
+				return fmt.Errorf("--log-outputs: %w", &fs.PathError{Op: "open", Path: output, Err: err})
+			}
+		}
+	}
+	return nil
+}
+
+func tryFile(name string) error {
+	if info, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		name = path.Dir(name)
+	} else if err == nil && info.IsDir() {
+		return unix.EISDIR
+	}
+	return unix.Faccessat(unix.AT_FDCWD, name, unix.W_OK, unix.AT_EACCESS)
 }
 
 // onStderr reports whether the log goes to standard error.

@@ -37,6 +37,8 @@ func openError(dir string, err error) error {
 	case pebble.IsCorruptionError(err), errors.Is(err, fs.ErrNotExist):
 		// A file that is missing is one that a damaged manifest names.
 		return disk.Damaged(dir, err)
+	case strings.Contains(err.Error(), "object size mismatch"): // Pebble does not mark it as corruption
+		return disk.Damaged(dir, err)
 	case strings.Contains(err.Error(), "unknown format major version"): // Pebble has no error of its own for it
 		return hint.Add(fmt.Errorf("%w: %w", ErrFormat, err), "run the version that wrote it")
 	default:

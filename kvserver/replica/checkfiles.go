@@ -48,6 +48,9 @@ func checkFiles(config Config) error {
 	if err := checkAccess(dir); err != nil {
 		return hint.Add(err, "make the data directory and its files writable for the user of musterd")
 	}
+	if err := raftlog.CheckDir(dir, config.LogDir); err != nil {
+		return err
+	}
 	known, err := LoadIdentity(dir)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,36 +19,20 @@ import (
 // the data directory. A log that is elsewhere is linked from there: the data
 // directory itself knows where its log is, whatever a later start says.
 func OpenDir(dataDir, elsewhere string, logger *slog.Logger) (string, error) {
+	if err := CheckDir(dataDir, elsewhere); err != nil {
+		return "", err
+	}
 	inside := filepath.Join(dataDir, "log")
-	if elsewhere == "" {
-		if target, err := os.Readlink(inside); err == nil {
-			if _, err := os.Stat(inside); err != nil {
-				return "", hint.Add(fmt.Errorf("the raft log is in %s: %w", target, err), "restore that directory, for example by mounting its disk")
-			}
-		} else if err := makeDir(inside); err != nil {
-			return "", err
-		}
+	if err := makeDir(cmp.Or(elsewhere, inside)); err != nil {
+		return "", err
+	}
+	if _, err := os.Lstat(inside); err == nil {
 		warnUnlessPrivate(inside, logger)
 		return inside, nil
 	}
 	elsewhere, err := filepath.Abs(elsewhere)
 	if err != nil {
 		return "", err
-	}
-	if err := makeDir(elsewhere); err != nil {
-		return "", err
-	}
-	switch target, err := os.Readlink(inside); {
-	case err == nil && target == elsewhere:
-		warnUnlessPrivate(inside, logger)
-		return inside, nil
-	case err == nil:
-		return "", hint.Add(fmt.Errorf("the raft log is in %s, not in --wal-dir %s", target, elsewhere), "pass --wal-dir %s, or do not pass the flag", target)
-	case !errors.Is(err, fs.ErrNotExist):
-		return "", hint.Add(fmt.Errorf("the raft log is in %s, not in --wal-dir %s", inside, elsewhere), "do not pass --wal-dir, or move the directory there and replace it with a symbolic link")
-	}
-	if entries, err := os.ReadDir(elsewhere); err != nil || len(entries) > 0 {
-		return "", errors.Join(err, hint.Add(fmt.Errorf("--wal-dir %s is not empty", elsewhere), "pass an empty directory for the raft log of the new member"))
 	}
 	if err := makePrivate(elsewhere); err != nil {
 		return "", err
@@ -56,6 +41,31 @@ func OpenDir(dataDir, elsewhere string, logger *slog.Logger) (string, error) {
 		return "", fmt.Errorf("create the symbolic link to the raft log: %w", err)
 	}
 	return inside, disk.SyncDir(vfs.Default, dataDir)
+}
+
+// CheckDir returns the error with which OpenDir refuses its arguments. It only reads.
+func CheckDir(dataDir, elsewhere string) error {
+	inside := filepath.Join(dataDir, "log")
+	target, noLink := os.Readlink(inside)
+	if elsewhere == "" {
+		if _, err := os.Stat(inside); err != nil && noLink == nil {
+			return hint.Add(fmt.Errorf("the raft log is in %s: %w", target, err), "restore that directory, for example by mounting its disk")
+		}
+		return nil
+	}
+	elsewhere, err := filepath.Abs(elsewhere)
+	switch {
+	case err != nil || target == elsewhere:
+		return err
+	case noLink == nil:
+		return hint.Add(fmt.Errorf("the raft log is in %s, not in --wal-dir %s", target, elsewhere), "pass --wal-dir %s, or do not pass the flag", target)
+	case !errors.Is(noLink, fs.ErrNotExist) || elsewhere == inside:
+		return hint.Add(fmt.Errorf("the raft log is in %s, not in --wal-dir %s", inside, elsewhere), "do not pass --wal-dir, or move the directory there and replace it with a symbolic link")
+	}
+	if entries, err := os.ReadDir(elsewhere); len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
+		return errors.Join(err, hint.Add(fmt.Errorf("--wal-dir %s is not empty", elsewhere), "pass an empty directory for the raft log of the new member"))
+	}
+	return nil
 }
 
 func makeDir(dir string) error {
