@@ -68,12 +68,12 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 		engine.Together("isolate", s.Isolate),
 		engine.Together("prune members", s.Prune),
 		engine.EachHost("make room", converge.MakeRoom),
-		engine.Together("roll", func(ctx context.Context) error {
-			if err := deliverBeforeRestarts(ctx, s); err != nil {
-				return err
-			}
-			return s.Roll(ctx)
-		}),
+	)
+	if len(kube.Machines(s.Run)) > 0 {
+		steps = append(steps, engine.Together("deliver", func(ctx context.Context) error { return deliverBeforeRestarts(ctx, s) }))
+	}
+	steps = append(steps,
+		engine.Together("roll", s.Roll),
 		engine.Together("ready", s.Members.AwaitReady),
 		engine.EachHost("backups", install.Backup),
 		engine.Together("members", s.ChangeMembers),
@@ -133,6 +133,9 @@ func deliverBeforeRestarts(ctx context.Context, s *converge.State) error {
 		exists = exists || h.Facts.Record.ClusterID != ""
 		changesCA = changesCA || slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return path.Base(c.Name) == "ca.crt" })
 	}
+	if err := s.On(s.Hosts, func(h *engine.Host) error { return deliverToNode(ctx, h, changesCA) }); err != nil {
+		return err
+	}
 	due := false
 	for _, a := range s.APIServers {
 		due = due || len(a.Planned) > 0
@@ -142,6 +145,19 @@ func deliverBeforeRestarts(ctx context.Context, s *converge.State) error {
 		return nil
 	}
 	return apiserver.Deliver(s.Run, s.PKI)(ctx)
+}
+
+// deliverToNode writes the files of a stacked kube-apiserver, which would otherwise wait for the restart of its member.
+func deliverToNode(ctx context.Context, h *engine.Host, changesCA bool) error {
+	isMissing := func(c plan.Change) bool { return kube.IsDelivery(c) && c.Action == plan.Create }
+	if changesCA && !slices.ContainsFunc(h.Planned, isMissing) {
+		return nil
+	}
+	later := slices.DeleteFunc(slices.Clone(h.Planned), kube.IsDelivery)
+	h.Planned = slices.DeleteFunc(slices.Clone(h.Planned), func(c plan.Change) bool { return !kube.IsDelivery(c) })
+	err := install.Files(ctx, h)
+	h.Planned = append(h.Planned, later...)
+	return err
 }
 
 // controlPlaneSteps has no step if the inventory knows no control plane.
@@ -249,6 +265,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	}
 	warnOfClearSnapshots(s)
 	if err := incomplete(ctx, s); err != nil {
+		observe.KeepPictures(ctx, s)
 		return nil, s.Changes(), err
 	}
 	report = &Report{Status: verified(ctx, s), OutdatedLists: s.OutdatedLists}

@@ -23,6 +23,8 @@ type Finding struct {
 	// What is the cause, and Remedy the fix in words.
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
+	// Quote is the end of What, if that is a line of a log.
+	Quote string `json:"quote,omitempty"`
 	// Code names the kind of finding, Next is the command to run, and Needs is what a person must
 	// provide before it. docs/runbook.md lists the values.
 	Code  string `json:"code,omitempty"`
@@ -37,7 +39,10 @@ type Finding struct {
 func findingsOf(all diagnosis.Findings) []Finding {
 	found := []Finding{}
 	for _, f := range all {
-		found = append(found, Finding{Where: f.Where, What: f.What, Remedy: f.Remedy, Code: string(f.Code), Next: f.Next.String(), Command: string(f.Next.Verb), Needs: string(f.Needs), Warning: f.Warning})
+		found = append(found, Finding{
+			Where: f.Where, What: f.What, Quote: f.Quote, Remedy: f.Remedy, Code: string(f.Code),
+			Next: f.Next.String(), Command: string(f.Next.Verb), Needs: string(f.Needs), Warning: f.Warning,
+		})
 	}
 	return found
 }

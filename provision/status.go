@@ -177,6 +177,7 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 		m.fill(views[i])
 		m.CertificateExpires, m.History, m.ServerRelease = read.Member.Value.Expires, h.Member.History, read.Metrics.Value.Release
 		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
+		m.DBInUse, m.Quota = h.Member.Counted(), h.Member.Quota
 		m.ValuesVerified, m.RelaysTo = h.Member.Verified, read.Condition.Value.RelaysTo
 		m.Problem = diagnosis.TroubleOf(h, found.Findings)
 		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))

@@ -94,12 +94,13 @@ groups:
           description: The 99th percentile is {{ $value | humanizeDuration }}. Run muster doctor.
           runbook_url: docs/runbook.md#musterslowwrites
       - alert: MusterDatabaseAlmostFull
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes{job=~"muster-.+"} / etcd_server_quota_backend_bytes{job=~"muster-.+"} > 0.8
+        # etcd compares the size of its file with the quota, and musterd the bytes in use.
+        expr: ((etcd_mvcc_db_total_size_in_bytes{job=~"muster-.+"} unless on (job, instance) muster_build_info{job=~"muster-.+"}) or etcd_mvcc_db_total_size_in_use_in_bytes{job=~"muster-.+"}) / etcd_server_quota_backend_bytes{job=~"muster-.+"} > 0.8
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: The database of cluster {{ $labels.cluster }} is {{ $value | humanizePercentage }} full
-          description: At 100% the cluster refuses writes (NOSPACE). Compact it, or set a larger quota-backend-bytes.
+          description: At 100% the cluster refuses writes (NOSPACE). Run muster status.
           runbook_url: docs/runbook.md#musterdatabasealmostfull
       - alert: MusterGrowthLimited
         expr: max by (cluster, resource, cause) (muster_growth_limited{job=~"muster-.+"}) > 0

@@ -23,6 +23,8 @@ type EtcdPod struct {
 	Guard string
 	// HostRoots mounts the root certificates of the host.
 	HostRoots bool
+	// NoReadyz gives the probes the route of an etcd before 3.4.29 or 3.5.11.
+	NoReadyz bool
 }
 
 // Render returns the text of the manifest.

@@ -32,17 +32,21 @@ func printFindings(w io.Writer, format string, found []provision.Finding, kind f
 	type cause struct {
 		provision.Finding
 		places, hosts []string
+		quotes        string
 	}
 	var causes []*cause
 	known := map[[3]string]*cause{}
 	for _, f := range found {
 		host, _, _ := strings.Cut(f.Where, " -> ")
 		name := regexp.MustCompile(`(^|\s)` + regexp.QuoteMeta(host) + `($|[\s,;])`)
-		f.What = name.ReplaceAllString(f.What, "${1}\x00${2}")
+		f.What = name.ReplaceAllString(strings.TrimSuffix(f.What, "; "+f.Quote), "${1}\x00${2}")
 		key := [3]string{kind(f), f.What, name.ReplaceAllString(f.Remedy, "${1}\x00${2}")}
 		if known[key] == nil {
 			known[key] = &cause{Finding: f}
 			causes = append(causes, known[key])
+		}
+		if f.Quote != "" {
+			known[key].quotes += "\n  " + host + ": " + f.Quote
 		}
 		known[key].places, known[key].hosts = append(known[key].places, f.Where), append(known[key].hosts, host)
 	}
@@ -51,7 +55,7 @@ func printFindings(w io.Writer, format string, found []provision.Finding, kind f
 		if c.Command != "recover" && c.Command != "restore" { // their doubts decide about lost writes
 			text = shortened(text)
 		}
-		fmt.Fprintf(w, format, text, orDash(c.Remedy))
+		fmt.Fprintf(w, format, text+c.quotes, orDash(c.Remedy))
 	}
 }
 

@@ -125,13 +125,14 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 		}
 		fmt.Fprintln(w, line)
 	}
-	printEmergencyPage(w, s.Verdict)
+	printEmergencyPage(w, s)
 }
 
-// printEmergencyPage names the page of the manual unless writes and Kubernetes are known to work.
+// printEmergencyPage names the page of the manual unless the cluster is healthy, or writes and Kubernetes are known to work.
 // Unknown counts, because machines that are lost cannot be asked.
-func printEmergencyPage(w io.Writer, v *provision.Verdict) {
-	if v == nil {
+func printEmergencyPage(w io.Writer, s provision.Status) {
+	v := s.Verdict
+	if v == nil || s.Healthy {
 		return
 	}
 	if v.Writes != "yes" || cmp.Or(v.Kubernetes, "yes") != "yes" {
@@ -246,7 +247,7 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 			fmt.Fprintf(w, "cluster %s (%s) at %s\n\n", s.Cluster, orDash(s.ClusterID), now.Format(time.TimeOnly))
 			printMemberTable(w, *s, a.output == outputWide)
 			printProblems(w, *s)
-			printEmergencyPage(w, s.Verdict)
+			printEmergencyPage(w, *s)
 			fmt.Fprintln(w)
 		})
 	})

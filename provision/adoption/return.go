@@ -94,6 +94,9 @@ func (a transfer) returning(ctx context.Context) error {
 		}
 		return a.moves(ctx, path, contents)
 	}
+	if err := a.On(a.Hosts, func(h *engine.Host) error { return tryOld(ctx, h) }); err != nil {
+		return err
+	}
 	return a.Seal(ctx)
 }
 

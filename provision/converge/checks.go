@@ -181,7 +181,7 @@ func (s *State) ExaminePrograms(ctx context.Context, hosts []*engine.Host) (*pre
 	return found, nil
 }
 
-// FindPrograms loads every program that a host may need, and refuses hosts that cannot run them.
+// FindPrograms loads every program that a host may need, and refuses hosts that cannot run them with their flags.
 func (s *State) FindPrograms(ctx context.Context) error {
 	found, err := s.ExaminePrograms(ctx, s.Hosts)
 	if err != nil {
@@ -201,8 +201,8 @@ func (s *State) FindPrograms(ctx context.Context) error {
 		}
 		s.images[h.Name] = name
 	}
-	if len(s.images) == 0 {
-		return nil
+	if err := s.surveyor().tryServers(ctx); err != nil || len(s.images) == 0 {
+		return err
 	}
 	return s.UpdateWant()
 }

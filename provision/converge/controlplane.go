@@ -59,8 +59,8 @@ func (s *State) BeforeRemoval(ctx context.Context, plane kube.Plane, r kube.Remo
 	return plane.BeforeRemoval(ctx, r)
 }
 
-func (s roller) readStoreUse(ctx context.Context) evidence.Reading[diagnosis.StoreUse] {
-	return evidence.ReadStoreUse(func(key string, options ...clientv3.OpOption) (got *clientv3.GetResponse, err error) {
+func (s roller) readStoreUse(ctx context.Context, query evidence.LeaseQuery) evidence.Reading[diagnosis.StoreUse] {
+	return query.Read(ctx, func(key string, options ...clientv3.OpOption) (got *clientv3.GetResponse, err error) {
 		c, err := s.Members.Converse()
 		if err != nil {
 			return nil, err

@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"muster/provision/apiserver"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -189,7 +191,8 @@ func (s planner) postponeRestart(h *engine.Host) {
 	}
 	if err := members.MayStop(s.Roster.ID(h), "the restart for its changes"); err != nil {
 		s.postpone(h.Name, err)
-		h.Planned, h.Role = nil, engine.Stays
+		h.Role = engine.Stays
+		h.Planned = slices.DeleteFunc(h.Planned, func(c plan.Change) bool { return !kube.IsDelivery(c) || c.Name == desired.KubernetesCA })
 		h.MarkRestartDue(false)
 	}
 }

@@ -9,12 +9,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coreos/go-semver/semver"
+
 	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/etcdprogram"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
 	"muster/provision/membership"
@@ -53,6 +56,8 @@ type State struct {
 	interims   map[string]interim  // by host
 	bootstraps map[string]desired.Bootstrap
 	images     map[string]string // names of the container images, by host
+	// etcds are the versions of the servers of the inventory, by host; nil for musterd.
+	etcds map[string]*semver.Version
 	// leftOut are the hosts that the run goes on without, and postponed those that its plan cannot bring up to date.
 	leftOut, postponed engine.Errors
 	unfit              *preflight.Error // the problems for which hosts were left out
@@ -99,8 +104,12 @@ func (s *State) UpdateWant() error {
 // updateWant reads the facts of no other hosts, which may be changing.
 func (s surveyor) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
 	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
+	known.NoReadyz = map[string]bool{}
 	for _, h := range hosts {
 		known.Systems[h.Name] = h.Facts.System
+		if version := s.etcds[h.Name]; version != nil {
+			known.NoReadyz[h.Name] = !etcdprogram.HasReadyz(*version)
+		}
 	}
 	want, err := desired.ForMembers(s.effective(hosts), s.Bundle, known)
 	if err != nil {

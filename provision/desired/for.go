@@ -77,6 +77,8 @@ type Known struct {
 	// Images are the names of the container images of a stacked cluster's hosts,
 	// by name: they follow from the programs for the host's architecture.
 	Images map[string]string
+	// NoReadyz has the hosts whose image has an etcd without /readyz and /livez.
+	NoReadyz map[string]bool
 	// Unguarded are the hosts, by name, whose unit does not get the start guard yet.
 	Unguarded map[string]bool
 	// Systems are those of the hosts, by name.
@@ -121,7 +123,7 @@ func ForMembers(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]H
 		var want Host
 		var err error
 		if cluster.Topology == inventory.Stacked {
-			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, known.Images[h.Name], guard, known.Systems[h.Name])
+			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, guard, known)
 		} else {
 			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard, known.Systems[h.Name])
 		}

@@ -30,13 +30,15 @@ const (
 	foundingState   = "new"
 )
 
-func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, image, guard string, system System) (Host, error) {
+func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known) (Host, error) {
+	image, system := known.Images[h.Name], known.Systems[h.Name]
 	manifest, err := templates.EtcdPod{
 		AdvertiseClientURLs: h.ClientURL(),
 		Image:               image,
 		MetricsPort:         h.Server.MetricsPort,
 		DataDir:             h.Server.DataDir,
 		CertificatesDir:     stackedPKI,
+		NoReadyz:            known.NoReadyz[h.Name],
 		Guard:               guard,
 		HostRoots:           cluster.Backup != nil && cluster.Backup.To != "",
 		Args:                podArguments(cluster, h, bootstrap),

@@ -38,6 +38,9 @@ func Of(program []byte) *semver.Version {
 // only that: removed members return, and voters become learners.
 var safe35 = semver.Version{Major: 3, Minor: 5, Patch: 26}
 
+// safe36 is the first etcd 3.6 from which etcd's guide allows a rolling upgrade to 3.7.
+var safe36 = semver.Version{Major: 3, Minor: 6, Patch: 11}
+
 // CheckUpgrade returns why members with data of one version must not start with a newer
 // one, or nil. Both versions are of etcd.
 func CheckUpgrade(from, to semver.Version) error {
@@ -49,6 +52,9 @@ func CheckUpgrade(from, to semver.Version) error {
 	case from.Minor == safe35.Minor && to.Minor > safe35.Minor && from.LessThan(safe35):
 		return hint.Add(fmt.Errorf("after an upgrade from etcd %s to %s removed members can return, and voters can become learners", from, to),
 			fmt.Sprintf("upgrade in two steps: set server.binary to an etcd 3.5 from %s on and run muster apply, then do the same with etcd %s", safe35, to))
+	case from.Minor == safe36.Minor && to.Minor > safe36.Minor && from.LessThan(safe36):
+		return hint.Add(fmt.Errorf("etcd does not support an upgrade from %s to %s", from, to),
+			fmt.Sprintf("upgrade in two steps: set server.binary to an etcd 3.6 from %s on and run muster apply, then do the same with etcd %s", safe36, to))
 	}
 	return nil
 }

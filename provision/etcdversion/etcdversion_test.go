@@ -18,7 +18,8 @@ func TestCheckUpgrade(t *testing.T) {
 		{"3.4.30", "3.5.1", ""},
 		{"3.4.30", "3.6.7", "upgrade one minor version at a time: install an etcd 3.5 first"},
 		{"3.5.26", "3.7.0", "upgrade one minor version at a time: install an etcd 3.6 first"},
-		{"3.6.1", "3.7.0", ""},
+		{"3.6.11", "3.7.0", ""},
+		{"3.6.8", "3.7.0", "upgrade in two steps: set server.binary to an etcd 3.6 from 3.6.11 on and run muster apply, then do the same with etcd 3.7.0"},
 		{"3.6.1", "3.5.26", ""}, // etcd itself decides about downgrades
 	} {
 		err := CheckUpgrade(*semver.New(c.from), *semver.New(c.to))

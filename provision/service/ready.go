@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/etcdprogram"
 	"muster/provision/internal/memberconn"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -98,10 +99,20 @@ func httpClient(h *engine.Host) *http.Client {
 
 // ask asks a member once whether it is ready.
 func (r Readiness) ask(ctx context.Context, client *http.Client, h *engine.Host) error {
-	path := readyPath
+	path, older := readyPath, etcdprogram.HealthPath
 	if r.Blocked {
-		path = blockedPath
+		path, older = blockedPath, older+"&exclude=CORRUPT"
 	}
+	err := get(ctx, client, h, path)
+	if errors.Is(err, errNoRoute) {
+		return get(ctx, client, h, older)
+	}
+	return err
+}
+
+var errNoRoute = errors.New("404 Not Found")
+
+func get(ctx context.Context, client *http.Client, h *engine.Host, path string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, h.Serving.MetricsURL+path, nil)
 	if err != nil {
 		return err
@@ -115,8 +126,11 @@ func (r Readiness) ask(ctx context.Context, client *http.Client, h *engine.Host)
 	if err != nil {
 		return err
 	}
+	if response.StatusCode == http.StatusNotFound {
+		return fmt.Errorf("%s returned %w", request.URL.Path, errNoRoute)
+	}
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("/readyz returned %s: %s", response.Status, strings.Join(strings.Fields(string(body)), " "))
+		return fmt.Errorf("%s returned %s: %s", request.URL.Path, response.Status, strings.Join(strings.Fields(string(body)), " "))
 	}
 	return nil
 }
@@ -128,11 +142,12 @@ func checkUnit(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	restarts := unit.Restarts - h.Facts.Unit.Restarts
+	fix := "the member would end in the same way again: muster logs " + h.Name + " has its error, and muster status names the repair"
 	switch {
 	case unit.Active == "failed" || unit.Active == "inactive":
-		return fmt.Errorf("%s: %s is %s%s", h.Name, h.Unit().Title(), unit.Active, result(h, unit))
+		return hint.Add(fmt.Errorf("%s: %s is %s%s", h.Name, h.Unit().Title(), unit.Active, result(h, unit)), fix)
 	case restarts >= crashLimit:
-		return fmt.Errorf("%s: %s exited and was restarted %d times%s", h.Name, h.Unit().Title(), restarts, result(h, unit))
+		return hint.Add(fmt.Errorf("%s: %s exited and was restarted %d times%s", h.Name, h.Unit().Title(), restarts, result(h, unit)), fix)
 	}
 	return nil
 }

@@ -88,6 +88,32 @@ tests:
               summary: The disk of a:2379 in cluster prod is slow
               description: The 99th percentile of a sync is 1.019s. Every write waits for it.
               runbook_url: docs/runbook.md#musterslowdisk
+  - name: free pages count only for etcd
+    interval: 1m
+    input_series:
+      - series: etcd_mvcc_db_total_size_in_bytes{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 90x20
+      - series: etcd_mvcc_db_total_size_in_use_in_bytes{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 10x20
+      - series: etcd_server_quota_backend_bytes{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 100x20
+      - series: etcd_mvcc_db_total_size_in_bytes{job="muster-prod", cluster="prod", instance="b:2379"}
+        values: 90x20
+      - series: etcd_mvcc_db_total_size_in_use_in_bytes{job="muster-prod", cluster="prod", instance="b:2379"}
+        values: 10x20
+      - series: etcd_server_quota_backend_bytes{job="muster-prod", cluster="prod", instance="b:2379"}
+        values: 100x20
+      - series: muster_build_info{job="muster-prod", cluster="prod", instance="b:2379"}
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: MusterDatabaseAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "a:2379"}
+            exp_annotations:
+              summary: The database of cluster prod is 90% full
+              description: At 100% the cluster refuses writes (NOSPACE). Run muster status.
+              runbook_url: docs/runbook.md#musterdatabasealmostfull
   - name: an almost full database
     interval: 1m
     input_series:
@@ -102,7 +128,7 @@ tests:
           - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "a:2379"}
             exp_annotations:
               summary: The database of cluster prod is 90% full
-              description: At 100% the cluster refuses writes (NOSPACE). Compact it, or set a larger quota-backend-bytes.
+              description: At 100% the cluster refuses writes (NOSPACE). Run muster status.
               runbook_url: docs/runbook.md#musterdatabasealmostfull
   - interval: 1m
     input_series:

@@ -91,12 +91,15 @@ func (d *diagnosis) noSpace() {
 		return
 	}
 	f := Finding{Where: d.hostOf(ids[0]), Code: NoSpace, Next: disarm, What: "alarm NOSPACE: writes are refused"}
-	// One request can be 1.5 MiB, and the alarm is raised for the request that does not fit.
-	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.InUse > m.Quota-max(m.Quota/20, 2<<20) })
+	full := d.only(func(h host) bool { return h.Member.isFullWith(h.Member.Counted()) })
 	switch {
+	case len(full) > 0 && d.defragHelps(full[0].Member):
+		m := full[0].Member
+		f.What += fmt.Sprintf(", because etcd's file has %s of its quota of %s, and keeps the space of deleted data", size(m.FileSize), size(m.Quota))
+		f.Next, f.Remedy = defrag, defragment+"; then "+disarm.run()
 	case len(full) > 0:
 		m := full[0].Member
-		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.InUse), size(m.Quota)) + d.consumer()
+		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.Counted()), size(m.Quota)) + d.consumer()
 		f.Needs = Quota
 		f.Remedy = d.freeQuota(m) + "; if the alarm remains, run " + disarm.String()
 	case d.has(DiskFull):
@@ -106,6 +109,26 @@ func (d *diagnosis) noSpace() {
 	}
 	d.add(f)
 }
+
+// Counted returns the bytes that the server compares with its quota.
+func (m Member) Counted() int64 { return max(m.InUse, m.FileSize) }
+
+// isFullWith allows for a request of 1.5 MiB: the alarm is raised for the one that does not fit.
+func (m Member) isFullWith(bytes int64) bool {
+	return m.Quota > 0 && bytes > m.Quota-max(m.Quota/20, min(2<<20, m.Quota/2))
+}
+
+// defragHelps reports that an etcd has enough room without the free pages of its file.
+func (d *diagnosis) defragHelps(m Member) bool {
+	needed := m.InUse
+	if d.Largest != nil { // etcd counts the pages that a compaction has freed only after further writes
+		const overhead = 4
+		needed = min(needed, overhead*d.Largest.StoreBytes)
+	}
+	return m.FileSize > 0 && needed*100 < m.Quota*quotaWarning && !m.isFullWith(needed)
+}
+
+var defragment = defrag.run() + ", which pauses one member at a time"
 
 // consumer continues the description of a full quota.
 func (d *diagnosis) consumer() string {
@@ -122,13 +145,13 @@ const quotaWarning = 80
 
 // quotaAlmostFull warns once, because all members have the same data.
 func (d *diagnosis) quotaAlmostFull() {
-	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.InUse*100/m.Quota >= quotaWarning })
+	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.Counted()*100/m.Quota >= quotaWarning })
 	if len(full) == 0 {
 		return
 	}
 	m := full[0].Member
 	d.add(Finding{
 		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: d.freeQuota(m),
-		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.InUse*100/m.Quota, size(m.InUse), size(m.Quota)) + d.consumer(),
+		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.Counted()*100/m.Quota, size(m.Counted()), size(m.Quota)) + d.consumer(),
 	})
 }

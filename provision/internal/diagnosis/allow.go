@@ -61,6 +61,7 @@ type Operation struct {
 // with what is unknown: it is the last resort, and Rebuild names each gap before its confirmation.
 func Allow(op Operation, o Observation) error {
 	d := newDiagnosis(o)
+	o.Dependents = o.Dependents.settled()
 	switch op.Action {
 	case Restart, Reconfigure:
 		return d.mayInterrupt(op)
@@ -188,5 +189,5 @@ func (d *diagnosis) maySalvage() error {
 func (all Findings) Before(operation Verb, replaces bool) (Finding, bool) {
 	f, found := all.first(func(f Finding) bool { return !f.Warning && (f.Code != HostUnreachable || replaces) })
 	running := f.Next.Verb == operation || f.Next.Verb == Apply && !replaces
-	return f, found && !running && f.Needs != Inspection
+	return f, found && !running && f.Needs != Inspection && f.Needs != EarlierFix
 }

@@ -75,6 +75,9 @@ func (k Dependents) mayInterrupt(op Operation) error {
 	// A kube-apiserver that muster cannot find shows only by its lease.
 	mayHideOne := slices.ContainsFunc(k.Machines, func(m KubeMachine) bool { return m.Name == op.Machine && len(m.Servers.Value) == 0 })
 	atStake := oneMayWork || (mayHideOne && k.mayHaveLeases())
+	if k.Store.Value.silent() && k.Store.Value.HasIdentities { // Kubernetes is down already, and the step may be its repair
+		atStake = false
+	}
 	isOnlyMachine := len(k.Machines) == 1 && k.Machines[0].Name == op.Machine
 	if survives || !atStake || isOnlyMachine || op.StorePauses {
 		return nil

@@ -49,8 +49,14 @@ type APIServer struct {
 	// Stopped says why it has no process. Idle reports that it may never have been started.
 	Stopped string `json:",omitzero"`
 	Idle    bool   `json:",omitzero"`
-	// Quote is its last error, with the name of the log.
-	Quote                            string       `json:",omitzero"`
+	// Lease is the address in the name of its lease, if its flags tell. NoReconciler reports that it has no such lease.
+	Lease        string `json:",omitzero"`
+	NoReconciler bool   `json:",omitzero"`
+	// Prefix is its --etcd-prefix.
+	Prefix string `json:",omitzero"`
+	// Restart is the shell command that restarts it, if it has let its health check time out.
+	Restart                          string       `json:",omitzero"`
+	Run                              Run          `json:",omitzero"`
 	ClientFile, KeyFile, ServingFile string       `json:",omitzero"`
 	Connections                      []Connection `json:",omitzero"`
 	// Obstacles keep it from starting. Untried are the flags and files that have changed since its start, and that only a start reads.
@@ -84,11 +90,11 @@ func (d *diagnosis) apiServers() {
 			rules = append(rules, d.apiServerNotFound)
 		case a.NoStore && a.Delivered && d.has(AuthDenied): // that finding names it
 		case explained:
-			rules = append(rules, d.noConnection, apiServerHealth, nextStart)
+			rules = append(rules, d.noConnection, d.apiServerHealth, nextStart)
 		case a.down() && !a.NoStore:
-			rules = append(rules, d.noConnection, apiServerHealth)
+			rules = append(rules, d.noConnection, d.apiServerHealth)
 		default:
-			rules = append(rules, d.noConnection, d.apiServerEndpoints, apiServerHealth, d.someConnections, nextStart)
+			rules = append(rules, d.noConnection, d.apiServerEndpoints, d.apiServerHealth, d.someConnections, nextStart)
 		}
 		for _, rule := range rules {
 			if f, found := rule(a); found {
@@ -104,7 +110,10 @@ func (d *diagnosis) weighed(a APIServer, f Finding, explained bool) Finding {
 	if a.NoStore && !explained {
 		f.Code, f.Warning = APIServerLockedOut, false
 	}
-	if d.isExpected(a) && d.kubernetes() == WritesFail {
+	oneIsSteady := slices.ContainsFunc(d.APIServers, func(other APIServer) bool {
+		return d.isExpected(other) && d.Stores(other) != WritesFail && !other.Run.keepsCrashing()
+	})
+	if d.kubernetes() == WritesFail || (a.Run.keepsCrashing() && !oneIsSteady && !d.Partial) {
 		f.Warning = false
 	}
 	return f
@@ -176,7 +185,7 @@ func (d *diagnosis) apiServerEndpoints(a APIServer) (Finding, bool) {
 	return f, a.Instruction != ""
 }
 
-func apiServerHealth(a APIServer) (Finding, bool) {
+func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 	f := Finding{Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status, Remedy: "read its log on that machine"}
 	switch {
 	case a.NoStore:
@@ -196,6 +205,18 @@ func apiServerHealth(a APIServer) (Finding, bool) {
 	case a.Fails:
 		f.What = "the kube-apiserver is not ready: " + a.NotReady
 		f.Remedy = "if it has just started, wait a minute; otherwise " + f.Remedy
+	case a.NotReady != "" && d.Stores(a) == WritesFail:
+		f.What = "the kube-apiserver runs, but " + noLease + ", and its health check fails: " + a.NotReady
+		if a.Restart != "" {
+			f.Needs, f.Next = "", Command{Exec, a.Machine + " -- " + a.Restart}
+			f.Remedy = f.Next.run() + " to restart it; if it hangs again, " + f.Remedy
+		}
+	case d.Stores(a) == WritesFail:
+		f.What = "the kube-apiserver runs, but " + noLease + ", and muster does not know why"
+	case a.Run.keepsCrashing():
+		f.What = "the kube-apiserver " + a.Run.crashText()
+	case a.NotReady != "" && d.Stores(a) == WritesWork:
+		f.What = "the kube-apiserver stores, but its health check fails: " + a.NotReady
 	case a.NotReady != "":
 		f.What = "it is not known whether the kube-apiserver can use the members: " + a.NotReady
 	}
@@ -205,14 +226,15 @@ func apiServerHealth(a APIServer) (Finding, bool) {
 	case len(a.Obstacles) > 0 && a.Stopped != "":
 		f.What += ", and " + strings.Join(a.Obstacles, ", and ")
 		f.Remedy = "put that file back, or correct the flag that names it"
-	case a.Quote != "" && a.Stopped != "":
+	case a.Run.wasKilled() && a.Run.Quote.Line == "" && !a.Idle:
+		f.Remedy = findKiller
+	case a.Run.Quote.Line != "" && a.Stopped != "":
 		f.Remedy = "correct what the log names, and start it again"
-	case undecryptable.MatchString(a.Quote):
+	case undecryptable.MatchString(a.Run.Quote.Line):
 		f.Remedy = "stored values need a key that its EncryptionConfiguration lacks: add the former keys again, and restart it"
 	}
-	if a.Quote != "" {
-		f.What += ", and " + a.Quote
-	}
+	f.What += a.Run.endText()
+	f.quote(a.Run.Quote)
 	return f, true
 }
 

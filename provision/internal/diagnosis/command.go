@@ -16,6 +16,8 @@ const (
 	Ctl          Verb = "ctl"
 	Doctor       Verb = "doctor"
 	Exec         Verb = "exec"
+	KubeadmInit  Verb = "kubeadm init"
+	KubeadmJoin  Verb = "kubeadm join"
 	Logs         Verb = "logs"
 	Plan         Verb = "plan"
 	Recover      Verb = "recover"
@@ -57,6 +59,8 @@ func onHost(h host, script string) Command { return Command{Exec, h.Name + " -- 
 var (
 	status = Command{Verb: Status}
 	apply  = Command{Verb: Apply}
+	// The client takes one endpoint after the other, but goes on to the next one when its timeout ends.
+	defrag = Command{Ctl, "-- defrag --command-timeout=30m"}
 	disarm = Command{Ctl, "-- alarm disarm"}
 )
 

@@ -96,13 +96,39 @@ func (d *diagnosis) lagging() {
 }
 
 func (d *diagnosis) crashes() {
-	for _, h := range d.only(func(h host) bool { return h.Crash != "" && h.Member.Serves }) {
+	for _, h := range d.only(func(h host) bool { return (h.Crash != "" || h.Run.keepsCrashing()) && h.Member.Serves }) {
 		next := Command{Logs, h.Name}
-		d.add(Finding{
+		f := Finding{
 			Where: h.Name, Code: MemberRestarted, Warning: true, Needs: Inspection, Next: next, Remedy: next.run(),
 			What: fmt.Sprintf("%s was restarted within the last hour (%d in all): %s", h.Unit, h.Restarts, h.Crash),
-		})
+		}
+		if h.Run.keepsCrashing() {
+			f.Warning, f.What = false, "the member "+h.Run.crashText()+h.Run.endText()
+			f.quote(h.Run.Quote)
+		}
+		if h.Run.wasKilled() {
+			f.Remedy += ", and " + findKiller
+		}
+		d.add(f)
 	}
+}
+
+// SlowQuorum is the wait for a majority from which writes count as slow.
+const SlowQuorum = 400 * time.Millisecond
+
+// slowWrites judges by the result, so it needs no cause.
+func (d *diagnosis) slowWrites() {
+	slow := d.only(func(h host) bool { return h.Member.QuorumTime >= SlowQuorum })
+	if len(slow) == 0 {
+		return
+	}
+	best := slices.MinFunc(slow, func(a, b host) int { return cmp.Compare(a.Member.QuorumTime, b.Member.QuorumTime) })
+	d.add(Finding{
+		Where: Cluster, Code: SlowNetwork, Warning: true, Needs: Network, Next: Command{Verb: Doctor},
+		What: fmt.Sprintf("writes through %s are slow: the answer of a majority takes %v or more",
+			names(slow, ", "), best.Member.QuorumTime.Round(10*time.Millisecond)),
+		Remedy: "check the load and the network of the hosts; muster doctor measures the round trips between them",
+	})
 }
 
 func (d *diagnosis) elections() {

@@ -70,7 +70,7 @@ func dataOf(h Host) data {
 		return data{state: damaged, cause: "member.json in " + h.DataDir + " cannot be read"}
 	}
 	// The log says whether the checksum of the file is right, so it comes before the content.
-	if line := exitLine(h); report.ReasonIn(line) == report.Damaged {
+	if line := exitLine(h); showsDamage(line) {
 		return data{state: damaged, cause: line}
 	}
 	switch {
@@ -97,6 +97,15 @@ func dataOf(h Host) data {
 	return data{state: intact}
 }
 
+// uncodedDamage has the words for data that is of no use to its member: those of etcd, and of musterd before 0.8.0.
+var uncodedDamage = regexp.MustCompile(`object size mismatch|invalid database|checksum error|crc mismatch|\bwal: |failed to (open|read) WAL|` +
+	`failed to recover v3 backend|failed to find database snapshot|raft log corrupted|has already been bootstrapped|` +
+	`database file \(.*\) of the backend is missing|permanently removed from the cluster`)
+
+func showsDamage(line string) bool {
+	return report.ReasonIn(line) == report.Damaged || (uncodedDamage.MatchString(line) && !ofMachine.MatchString(line))
+}
+
 // exitText is the line with which a member ends, on standard error or in its log.
 var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b|Failed at step |killed by the OOM killer`)
 
@@ -104,6 +113,9 @@ var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b|Failed at ste
 func exitLine(h Host) string {
 	if h.UnitState == "inactive" || h.Member.Serves {
 		return ""
+	}
+	if h.Run.End != "" && h.Run.Quote.Line != "" {
+		return h.Run.Quote.Line
 	}
 	for _, line := range slices.Backward(h.Log) {
 		if strings.Contains(line, "ready to serve client requests") || h.Running && strings.Contains(line, "waiting for a quorum") {

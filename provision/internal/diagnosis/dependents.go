@@ -24,11 +24,14 @@ type Remembered struct{ Listed, Unlisted int }
 
 // StoreUse is what the keys of a cluster show of Kubernetes.
 type StoreUse struct {
-	// Leases are the addresses of the kube-apiservers that have written in the last seconds, with the default prefix.
+	// Leases are the addresses of the kube-apiservers that have written in the last seconds.
 	Leases []string
+	// HasIdentities reports the other leases of kube-apiservers, which stay after their end, and need no endpoint reconciler.
+	// Renewed reports that one of them has changed. Both are read only if Leases is empty.
+	HasIdentities, Renewed bool `json:",omitzero"`
 	// HasObjects is false if no key can be one of Kubernetes.
 	HasObjects bool
-	// HasNamespaces reports the namespace kube-system, with the default prefix.
+	// HasNamespaces reports the namespace kube-system, below the same prefix as the leases.
 	HasNamespaces bool
 }
 
@@ -45,6 +48,8 @@ type KubeMachine struct {
 // KubeServer is a kube-apiserver that runs, or a static pod without a process.
 type KubeServer struct {
 	Runs bool
+	// Lease is as in APIServer.
+	Lease string
 	// Health is absent if it is known not to work. Its value is false if it runs and keeps its health private.
 	Health Reading[bool]
 	// Obstacle keeps it from opening a new connection to a member.
@@ -130,10 +135,11 @@ func (k Dependents) unread() []KubeMachine {
 }
 
 // mayHaveLeases reports whether a kube-apiserver may be writing to the store.
-func (k Dependents) mayHaveLeases() bool { return !k.Store.known() || len(k.Store.Value.Leases) > 0 }
+func (k Dependents) mayHaveLeases() bool { return !k.Store.known() || k.Store.Value.written() }
 
 // Cautions are the warnings for an operation that Allow permits: what is unknown, and what the layout makes unavoidable.
 func (k Dependents) Cautions(op Operation) (all Findings) {
+	k = k.settled()
 	warn := func(where, text string) { all = append(all, Finding{Where: where, What: text, Warning: true}) }
 	for _, m := range k.Machines {
 		changesCA := op.Action == SwitchCA || op.Action == DropCA

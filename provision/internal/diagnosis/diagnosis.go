@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // Of returns the findings in the order in which to act on them. A cluster is healthy if all of
@@ -26,6 +25,7 @@ func Of(o Observation) Findings {
 	d.unexplained()
 	d.access()
 	d.obstructions()
+	d.checkAdvice()
 	d.quoteWitnesses()
 	d.blameWorkstation()
 	return d.found
@@ -227,8 +227,10 @@ func (d *diagnosis) stopped() {
 
 // quorumFirst puts the start of members before an unreachable host, if that alone ends an outage.
 func (d *diagnosis) quorumFirst() {
-	if starts := d.found.With(KubeletStopped, CannotStart, MemberStopped); len(d.serving()) == 0 && len(starts)+len(d.found.With(HostUnreachable)) == len(d.found) {
-		d.found = append(starts, d.found.With(HostUnreachable)...)
+	starts := d.found.With(KubeletStopped, CannotStart, MemberStopped, MemberFailing)
+	starts = slices.DeleteFunc(starts, func(f Finding) bool { return f.Code == MemberFailing && f.Needs != "" })
+	if away := d.found.With(HostUnreachable); len(d.serving()) == 0 && len(starts)+len(away) == len(d.found) {
+		d.found = append(starts, away...)
 	}
 }
 
@@ -242,47 +244,6 @@ func (d *diagnosis) uninstalled() {
 	next := d.installer()
 	for _, h := range d.only(func(h host) bool { return h.data.state == intact && !h.Installed && !h.Started && !d.explained(h) }) {
 		d.add(Finding{Where: h.Name, Code: MemberStopped, What: "the data is there, but " + h.Unit + " is " + h.UnitState, Next: next, Remedy: next.run()})
-	}
-}
-
-// failing reports the members that do not serve for no known cause.
-func (d *diagnosis) failing() {
-	_, cause := d.found.First()
-	for _, h := range d.only(func(h host) bool {
-		return h.Member.Problem != "" && (!h.Member.Denied || !h.Member.Serves) && h.data.state != bare && !d.explained(h)
-	}) {
-		exited := exitLine(h.Host)
-		if exited == "" && cause && len(d.serving()) == 0 {
-			continue // it waits for a majority
-		}
-		if exited == "" && h.Starting {
-			d.add(Finding{
-				Where: h.Name, Code: MemberStarting, Needs: Inspection, Next: status,
-				What: "the member has just started, and does not serve yet", Remedy: "wait half a minute, and " + status.run() + " again",
-			})
-			continue
-		}
-		if exited == "" && h.lags() && !h.Member.Unknown { // its linearizable reads wait for what it lacks
-			d.add(lagOf(h))
-			continue
-		}
-		code, what := MemberFailing, "the member is not healthy: "+h.Member.Problem
-		switch m := h.Member; {
-		case exited != "":
-			what = "the member exits with " + exited
-		case h.unknown():
-			code, what = NotRead, "it is not known whether the member serves: "+m.Problem
-		case h.works():
-			what = "the member votes, but cannot be asked at its client port: " + m.Problem
-		case m.Silent > 0:
-			what += fmt.Sprintf("; the leader has had no contact with it for at least %v", m.Silent.Round(time.Second))
-		}
-		next := Command{Logs, h.Name}
-		fix := next.run()
-		if m := h.Member; exited == "" && m.Unknown && m.Silent > 0 && h.Start != "" && h.data.state == intact {
-			fix += "; if the process hangs, " + onHost(h, "systemctl restart "+h.Unit).run()
-		}
-		d.add(Finding{Where: h.Name, Code: code, What: what, Remedy: fix, Needs: Inspection, Next: next})
 	}
 }
 

@@ -9,6 +9,8 @@ type Finding struct {
 	// What is the cause, and Remedy the fix in words.
 	What, Remedy string
 	Code         Code
+	// Quote is the end of What, if that is a line of a log.
+	Quote string `json:",omitzero"`
 	// Next is the command to run; Needs is what a person must provide before it.
 	Next  Command
 	Needs Need
@@ -44,6 +46,8 @@ const (
 	Choice      Need = "choice"
 	Inspection  Need = "inspection"
 	Password    Need = "password"
+	// EarlierFix marks a command that is refused until the findings before it are solved.
+	EarlierFix Need = "earlier-fix"
 )
 
 // Findings are in the order in which to act on them.

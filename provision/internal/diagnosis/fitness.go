@@ -50,16 +50,39 @@ func (d *diagnosis) fullSystemDisks() {
 	}
 }
 
-// unfit reports why apply would refuse a host. The rules on the kubelet have better advice for an installed one.
+// unfit reports why apply would refuse a host. The rules on the kubelet have better advice for a member with its data.
 func (d *diagnosis) unfit() {
 	for _, h := range d.hosts {
 		for _, f := range h.Unfit {
-			if f.Code != KubeletStopped || !h.Installation.KubeletStopped {
-				f.Warning, f.Refuses, f.Needs, f.Next = true, true, Inspection, status
-				d.add(f)
+			f.Warning, f.Refuses, f.Needs, f.Next = true, true, Inspection, status
+			switch {
+			case f.Code != KubeletStopped:
+			case !h.HasData && h.MissingMount == "":
+				f.Next, f.Remedy = d.newNode(h)
+			case h.Installation.KubeletStopped && h.data.state == intact && len(d.only(d.needsReplacement)) == 0:
+				continue
+			case h.Installation.KubeletStopped:
+				f = kubeletStopped(h)
+				f.Refuses = true
 			}
+			d.add(f)
 		}
 	}
+}
+
+// newNode is the fix for a stacked node without data and without a kubelet. Only kubeadm configures a kubelet.
+func (d *diagnosis) newNode(h host) (Command, string) {
+	const condition = "if the node is new, or kubeadm reset has run there, "
+	otherwise := "; otherwise " + kubeletStopped(h).Next.run()
+	if len(d.serving()) > 0 {
+		join := Command{KubeadmJoin, h.Name}
+		return join, condition + "run the script that " + join.String() + " prints" + otherwise
+	}
+	if slices.ContainsFunc(d.hosts, func(other host) bool { return other.HasData }) {
+		return status, condition + "delete it from the inventory until the cluster serves again" + otherwise
+	}
+	create := Command{KubeadmInit, "FILE --restore"}
+	return create, condition + "keep only one node in the inventory, and run the script that " + create.String() + " prints" + otherwise
 }
 
 // obstructions turns a warning into a problem if a command that another finding names would refuse because of it.

@@ -112,7 +112,9 @@ func (d *diagnosis) told(g Gap) bool {
 		return about(AddressChanged)
 	}
 	switch g.Topic {
-	case HostState, KubeAPIServer:
+	case KubeAPIServer:
+		return about(HostUnreachable, APIServerNotReady)
+	case HostState:
 		return about(HostUnreachable)
 	case OwnRoute:
 		return about(NotRead)
@@ -144,6 +146,9 @@ func (d *diagnosis) gaps() {
 		}
 		// No other reading would show the problem that one of these can hide.
 		warning := !slices.Contains([]Topic{Ledger, FormerMember, SnapshotTimer}, g.Topic)
+		if g.Topic == KubernetesObjects && d.kubernetes() == WritesUnknown {
+			warning = false
+		}
 		at := slices.IndexFunc(added, func(f Finding) bool { return f.Where == g.Where && f.Warning == warning })
 		if at >= 0 {
 			added[at].What += "; " + g.cause()

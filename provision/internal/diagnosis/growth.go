@@ -38,6 +38,16 @@ const usualOldPercent, mostlyOldPercent = 10, 50
 
 // freeQuota is the remedy for a quota that is full or almost full.
 func (d *diagnosis) freeQuota(m Member) string {
+	switch {
+	case d.defragHelps(m):
+		return defragment
+	case m.FileSize > 0:
+		return d.freeKeys(m) + "; after a compaction, " + defragment
+	}
+	return d.freeKeys(m)
+}
+
+func (d *diagnosis) freeKeys(m Member) string {
 	const shrink = "delete the keys that are not needed (their space is free after the next compaction), or raise quota (or quota-backend-bytes under server.flags) in the inventory and run muster apply"
 	compact := fmt.Sprintf("run muster ctl -- compact %d", m.Revision)
 	switch {

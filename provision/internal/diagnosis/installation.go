@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"muster/kvserver/report"
 	"muster/provision/shellword"
 )
 
@@ -57,7 +56,7 @@ func (h host) obstacles() []string {
 // damageAtStart returns the error of a check of the start that has found files of the data missing or damaged.
 func (h Host) damageAtStart() string {
 	for _, fault := range h.Trial.Value {
-		if report.ReasonIn(fault) == report.Damaged {
+		if showsDamage(fault) {
 			return fault
 		}
 	}
@@ -65,7 +64,7 @@ func (h Host) damageAtStart() string {
 }
 
 // repair returns a finding with the fix for the obstacles of a member. apply cannot repair what it has not installed.
-func (h host) repair(installer Command, purpose string) Finding {
+func (d *diagnosis) repair(h host, installer Command, purpose string) Finding {
 	f := Finding{Where: h.Name, Next: installer, Remedy: installer.run() + purpose}
 	faults := strings.Join(h.Trial.Value, "; ")
 	switch inData := strings.Contains(faults, h.DataDir+"/"); {
@@ -78,6 +77,12 @@ func (h host) repair(installer Command, purpose string) Finding {
 		f.Needs, f.Next, f.Remedy = Disk, status, "look for errors of the disk in dmesg, and mount it writable again"
 	case h.Settings.DropIn != "":
 		f.Needs, f.Remedy = Inspection, "correct or delete "+h.Settings.DropIn+", and "+f.Remedy
+	case h.applyChanges(faults):
+	case h.failsOnData(faults):
+		f = d.generalRepair(h, f, faults)
+	default:
+		f.Needs, f.Next = Inspection, status
+		f.Remedy = "correct that on the host, or change the flag in the inventory and " + apply.run()
 	}
 	return f
 }
@@ -96,6 +101,14 @@ func (d *diagnosis) installer() Command {
 	return apply
 }
 
+// repairer is the installer for a member that is down. Without a quorum only apply works.
+func (d *diagnosis) repairer() Command {
+	if len(d.serving()) == 0 {
+		return apply
+	}
+	return d.installer()
+}
+
 // cannotStart reports the members that are down for a cause on their own host.
 func (d *diagnosis) cannotStart() {
 	for _, h := range d.only(func(h host) bool { return h.data.state == intact && h.Installed && h.ends() && !d.explained(h) }) {
@@ -110,10 +123,7 @@ func (d *diagnosis) cannotStart() {
 		case h.LostAddress != "": // the rule on addresses has the fix
 			continue
 		case len(obstacles) > 0:
-			if len(d.serving()) > 0 { // without a quorum only apply works
-				f.Next = d.installer()
-			}
-			f = h.repair(f.Next, " to repair that")
+			f = d.repair(h, d.repairer(), " to repair that")
 			f.Code, f.What = CannotStart, "the member cannot start: "+strings.Join(obstacles, "; ")
 		case strings.Contains(exited, h.DataDir+"/") && strings.Contains(exited, "permission denied") && h.Start != "" && h.Installation.Owner != "":
 			f.Next = onHost(h, shellword.Join("chown", "-R", h.Installation.Owner, h.DataDir))
@@ -141,11 +151,11 @@ func (d *diagnosis) wouldNotStart() {
 		if h.Installation.Disabled {
 			obstacles = append(obstacles, h.Unit+" does not start at boot")
 		}
-		if h.Installation.KubeletStopped {
+		if _, told := d.found.With(KubeletStopped).About(h.Name); h.Installation.KubeletStopped && !told {
 			d.add(kubeletStopped(h))
 		}
 		if len(obstacles) > 0 {
-			f := h.repair(apply, " before you restart a member or a host")
+			f := d.repair(h, apply, " before you restart a member or a host")
 			f.Code, f.Warning, f.What = WouldNotStart, true, "the member runs, but would not start again: "+strings.Join(obstacles, "; ")
 			d.add(f)
 		}

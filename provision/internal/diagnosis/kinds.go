@@ -242,7 +242,7 @@ func table() []rule {
 		{find: (*diagnosis).noSpace, repair: true, kinds: []Kind{
 			{Code: NoSpace, Alerts: []string{"MusterNoSpaceAlarm"},
 				Cause: "The alarm NOSPACE is raised.",
-				Fix:   "Make room. If the alarm remains, `ctl -- alarm disarm`."},
+				Fix:   "Make room; with etcd also `ctl -- defrag`. If the alarm remains, `ctl -- alarm disarm`."},
 		}},
 		{find: (*diagnosis).memberLists, repair: true, hiddenBy: []Code{MemberEmptied, MemberDamaged, MemberForeign, AddressChanged, MembersDiffer}, kinds: []Kind{
 			{Code: MembersDiffer, Effects: WrongHosts,
@@ -255,7 +255,7 @@ func table() []rule {
 				Fix:   "`status`, a moment later"},
 			{Code: MemberFailing, Effects: Unexplained, Alerts: []string{"MusterMemberDown", "MusterNoLeader"},
 				Cause: "The member does not serve, for none of these causes.",
-				Fix:   "`logs`; `apply` if systemd has not reloaded the unit"},
+				Fix:   "`apply` if that changes something; a restart if it hangs; `replace` if it fails on its data; otherwise `logs`"},
 		}},
 		{find: (*diagnosis).unreadHistory, repair: true},
 		{find: (*diagnosis).missingKey, repair: true, hiddenBy: []Code{CertificatesExpired}},
@@ -268,7 +268,7 @@ func table() []rule {
 				Cause: "A kube-apiserver started before its CA file changed, its `--etcd-servers` differs from the members, or its next start lacks a file or has other flags. This is a warning.",
 				Fix:   "`apply`; for a systemd unit, set the printed flag"},
 			{Code: APIServerNotReady, Effects: ShowsChanges,
-				Cause: "A kube-apiserver has no process, cannot reach a member or the cluster for its events, or is not ready. This is a warning unless no kube-apiserver can store.",
+				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its events, or is not ready. This is a warning unless no kube-apiserver can store.",
 				Fix:   "Correct what the quoted error names."},
 		}},
 		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
@@ -311,9 +311,14 @@ func table() []rule {
 				Cause: "The member is 5 s or more behind the leader. This is a warning while it serves.",
 				Fix:   "`doctor`"},
 		}},
+		{find: (*diagnosis).slowWrites, hiddenBy: []Code{DiskHangs, SlowProcessor, SlowDisk, MemberLags}, kinds: []Kind{
+			{Code: SlowNetwork, Alerts: []string{"MusterSlowWrites"},
+				Cause: "A member waits 400 ms for a majority, or `doctor` finds a round trip too slow for the timeouts. This is a warning.",
+				Fix:   "`doctor`"},
+		}},
 		{find: (*diagnosis).crashes, kinds: []Kind{
 			{Code: MemberRestarted, Effects: Degrades,
-				Cause: "The member has crashed within the last hour. This is a warning, with the reason from its log.",
+				Cause: "The member has crashed within the last hour. This is a warning below three crashes in ten minutes.",
 				Fix:   "`logs`"},
 		}},
 		{find: (*diagnosis).elections, kinds: []Kind{
@@ -396,9 +401,6 @@ func table() []rule {
 			{Code: PacketsLost, Only: Doctor,
 				Cause: "The network loses large packets.",
 				Fix:   "Correct the MTU."},
-			{Code: SlowNetwork, Only: Doctor,
-				Cause: "A round trip between two hosts is too slow for the timeouts.",
-				Fix:   "as the finding says"},
 			{Code: ShortTimeouts, Only: Doctor,
 				Cause: "The timeouts are too short for the disks or the network.",
 				Fix:   "Set the proposed timeouts."},

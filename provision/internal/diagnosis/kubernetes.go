@@ -22,12 +22,12 @@ func (o Observation) Stores(a APIServer) Writes {
 	switch {
 	case !o.isExpected(a):
 		return ""
-	case a.down() || refusedByClients:
+	case a.down() || refusedByClients || o.leasesEnded():
 		return WritesFail
 	case a.Ready || a.NoOverride:
 		return WritesWork
 	}
-	return WritesUnknown
+	return o.Use.Value.of(a.Lease)
 }
 
 // kubernetes says whether any kube-apiserver can store. It is empty if muster knows none.
@@ -35,9 +35,15 @@ func (d *diagnosis) kubernetes() Writes {
 	seen := map[Writes]bool{WritesUnknown: slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Topic == KubeAPIServer })}
 	for _, a := range d.APIServers {
 		seen[d.Stores(a)] = true
-		if a.NotFound && a.Listed && len(d.Use.Value.Leases) > 0 { // it may be the one that writes
+		if a.NotFound && a.Listed && d.Use.Value.written() { // it may be the one that writes
 			seen[WritesUnknown] = true
 		}
+	}
+	switch {
+	case d.leasesEnded():
+		seen = map[Writes]bool{WritesFail: true}
+	case seen[WritesUnknown] && d.Use.Value.written():
+		seen[WritesWork] = true
 	}
 	for _, answer := range []Writes{WritesWork, WritesUnknown, WritesFail} {
 		if seen[answer] && !d.Partial {
@@ -47,10 +53,28 @@ func (d *diagnosis) kubernetes() Writes {
 	return ""
 }
 
-// kubernetesDown keeps other findings from hiding the reason why no kube-apiserver can store.
+// kubernetesDown makes sure that a problem says why no kube-apiserver can store.
 func (d *diagnosis) kubernetesDown() {
-	if !d.askedAPIServers && d.kubernetes() == WritesFail && !d.has(CertificatesExpired) {
+	if d.kubernetes() != WritesFail || d.has(CertificatesExpired) {
+		return
+	}
+	if !d.askedAPIServers {
 		d.apiServers()
+	}
+	for _, g := range d.Gaps {
+		if g.Topic == KubeAPIServer && !d.told(g) {
+			d.add(Finding{
+				Where: g.Where, Code: APIServerNotReady, Needs: Machine, Next: status,
+				What:   "no kube-apiserver renews its lease in the store, and " + g.cause(),
+				Remedy: "start the machine, or repair the access to it; if it is lost, follow docs/cluster-down.md#a-lost-control-plane",
+			})
+		}
+	}
+	if _, found := d.found.First(); !found {
+		d.add(Finding{
+			Where: Cluster, Code: APIServerNotReady, Needs: Inspection, Next: status,
+			What: "no kube-apiserver renews its lease in the store, and muster does not know why", Remedy: "read the logs of the kube-apiservers",
+		})
 	}
 }
 
@@ -58,9 +82,9 @@ func (d *diagnosis) kubernetesDown() {
 func (d *diagnosis) apiServerNotFound(a APIServer) (Finding, bool) {
 	listed := len(slices.DeleteFunc(slices.Clone(d.APIServers), func(a APIServer) bool { return !a.Listed && !a.Ready }))
 	use := d.Use.Value
-	missing, remedy := a.Listed && len(use.Leases) < listed, "install or start its control plane, or delete the machine from kubernetes.apiservers"
+	missing, remedy := a.Listed && len(use.Leases) < listed && !use.Renewed, "install or start its control plane, or delete the machine from kubernetes.apiservers"
 	if a.Stacked && !a.Listed {
-		missing = len(use.Leases) == 0 && !slices.ContainsFunc(d.APIServers, func(other APIServer) bool { return !other.NotFound })
+		missing = !use.written() && !slices.ContainsFunc(d.APIServers, func(other APIServer) bool { return !other.NotFound })
 		remedy = "put its manifest back into /etc/kubernetes/manifests, or create the control plane"
 	}
 	return Finding{

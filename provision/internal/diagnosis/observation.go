@@ -16,7 +16,7 @@ type Observation struct {
 	Workstation    Workstation
 	APIServers     []APIServer
 	KubernetesKeys []KubernetesKeys
-	// Use is read if a machine has no kube-apiserver that runs. Partial reports that Kubernetes works without this cluster.
+	// Use is read with the kube-apiservers. Partial reports that Kubernetes works without this cluster.
 	Use     Reading[StoreUse]
 	Partial bool
 	// Stacked reports members on the nodes of the control plane.
@@ -75,6 +75,8 @@ type Consumer struct {
 	LiveBytes, OldBytes int64
 	// StoreOldPercent is the share of old versions in the bytes of all consumers.
 	StoreOldPercent int64
+	// StoreBytes is the sum of all consumers.
+	StoreBytes int64 `json:",omitzero"`
 }
 
 // Voter is an entry of the member list. Only Name is certain to be known.
@@ -202,11 +204,14 @@ type Host struct {
 	Crash    string
 	// Starting reports a process that has just begun.
 	Starting bool `json:",omitzero"`
+	Run      Run  `json:",omitzero"`
+	// Restart is the shell command that restarts a member which hangs.
+	Restart  string `json:",omitzero"`
 	Settings Settings
 	// Trial has the errors of musterd's check of its start. It is absent for a server without that check.
 	Trial Reading[[]string] `json:",omitzero"`
 	// Witness is the last error of a unit that the member depends on.
-	Witness string `json:",omitzero"`
+	Witness Quote `json:",omitzero"`
 	// LostAddress is that of the member, if no interface has it.
 	LostAddress string `json:",omitzero"`
 
@@ -224,6 +229,8 @@ type Settings struct {
 	// DropIn is the file of systemd that causes them. Defeats reports that apply cannot take effect with it.
 	DropIn  string
 	Defeats bool
+	// Edited reports that apply would write other flags, also those that Differences leaves out.
+	Edited bool `json:",omitzero"`
 	// DataDir is another directory with data, which DataDirFile gives to the member.
 	DataDir, DataDirFile string `json:",omitzero"`
 }
@@ -250,6 +257,12 @@ type Member struct {
 	Complaint string
 	// Unknown reports that no reading shows whether it serves. Leaderless reports that it runs without a leader.
 	Unknown, Leaderless bool
+	// Mute reports that its ports accept connections from its own host, and that none of them answers in time.
+	Mute bool `json:",omitzero"`
+	// QuorumTime is how long it waits for a majority. It is measured only if it seems to reach SlowQuorum.
+	QuorumTime time.Duration `json:",omitzero"`
+	// FileSize is set for etcd, whose quota also counts the free pages of its file.
+	FileSize int64 `json:",omitzero"`
 	// Untrusted reports that a certificate keeps muster from asking it.
 	Untrusted bool
 	// Denied reports that authentication is on, and refuses muster's user.

@@ -11,10 +11,10 @@ func (d *diagnosis) quoteWitnesses() {
 	for i, f := range d.found {
 		explains := slices.Contains([]Code{DiskUnmounted, KubeletStopped, MemberStopped, CannotStart, MemberFailing}, f.Code)
 		witness := d.named(f.Where).Witness
-		if witness == "" || !explains || (f.Code == MemberFailing && exitLine(d.named(f.Where).Host) != "") {
+		if witness.Line == "" || !explains || (f.Code == MemberFailing && exitLine(d.named(f.Where).Host) != "") {
 			continue
 		}
-		d.found[i].What += ", and " + witness
+		d.found[i].quote(witness)
 		if f.Code == MemberStopped && d.named(f.Where).Start != "" {
 			d.found[i].Needs, d.found[i].Remedy = Inspection, "repair that unit, and "+f.Remedy
 		}

@@ -83,6 +83,16 @@ func otherHosts(k *diagnosis.Dependents)  { k.Ledger.Value = diagnosis.Remembere
 func noLedger(k *diagnosis.Dependents)    { k.Ledger = readingOf(diagnosis.Remembered{}, absent("none")) }
 func unused(k *diagnosis.Dependents)      { k.Store.Value = diagnosis.StoreUse{} }
 
+func leased(address string) fact {
+	return func(k *diagnosis.Dependents) {
+		last(k).Servers.Value[0].Lease, k.Store.Value.HasNamespaces = address, true
+	}
+}
+
+func noRenewals(k *diagnosis.Dependents) {
+	k.Store.Value = diagnosis.StoreUse{HasObjects: true, HasNamespaces: true, HasIdentities: true}
+}
+
 func given(facts ...fact) Evidence {
 	k := diagnosis.Dependents{
 		Ledger: readingOf(diagnosis.Remembered{Listed: 3}, nil), Store: readingOf(diagnosis.StoreUse{Leases: []string{"192.0.2.7"}, HasObjects: true}, nil),
@@ -113,6 +123,9 @@ func interruptions() []decision {
 		{"before kubeadm init", reboot, given(stacked, unused, bare("a"), bare("b")), ""},
 		{"one of two", reboot, given(own, other), ""},
 		{"beside a private health check", reboot, given(own, other, answers(ErrPrivate)), ""},
+		{"beside a private one without its lease", reboot, given(own, other, answers(ErrPrivate), leased("192.0.2.8")), diagnosis.LastAPIServer},
+		{"beside a silent one that renews its lease", reboot, given(own, other, silent, leased("192.0.2.7")), ""},
+		{"none renews a lease", reboot, given(own, silent, other, silent, noRenewals), ""},
 		{"the only kube-apiserver", reboot, given(own), ""},
 		{"the only member", single, given(uses("b", going)), ""},
 		{"the stopped one", reboot, given(bare("a"), other), ""},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"muster/pki"
 	"muster/provision/desired"
@@ -13,6 +14,7 @@ import (
 	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/inventory"
 	"muster/provision/remote"
+	"muster/provision/shellword"
 )
 
 // Caller is a machine on which the inventory expects a kube-apiserver.
@@ -138,36 +140,33 @@ func (c Caller) examine(ctx context.Context, host *remote.Host, owner ControlPla
 	if err == nil {
 		err = c.compareStores(ctx, host, owner, p, a)
 	}
-	if err != nil || !p.Supervised() || (a.Stopped == "" && a.NotReady == "" && !a.NoStore) {
+	if err != nil || !p.Supervised() {
 		return err
 	}
-	a.Quote = p.lastError(ctx, host)
+	if p.PID != "" && !a.Fails && timeout.MatchString(a.NotReady) {
+		a.Restart = restartCommand(p.Unit, p.PID)
+	}
+	works := a.Stopped == "" && a.NotReady == "" && !a.NoStore
+	if !works || time.Since(p.Started) < diagnosis.CrashWindow {
+		a.Run, _ = p.lastRun(ctx, host, works) // the state of the kube-apiserver is known without its log
+	}
 	return nil
 }
 
-// lastError quotes the log of a kube-apiserver, or that of the kubelet which is to start it.
-func (p Component) lastError(ctx context.Context, host *remote.Host) (quote string) {
-	sources := []string{"unit:" + p.Unit}
+// lastRun reads the log of a kube-apiserver, and that of the kubelet which is to start it.
+func (p Component) lastRun(ctx context.Context, host *remote.Host, works bool) (diagnosis.Run, error) {
 	if p.Pod {
-		sources = []string{"pod:" + APIServer}
+		return readRun(ctx, host, "pod:"+APIServer, works)
 	}
-	if p.Pod && p.PID == "" {
-		sources = append(sources, "unit:kubelet")
+	return readRun(ctx, host, "unit:"+p.Unit, works)
+}
+
+// restartCommand is for a process that hangs. The kubelet starts one again that has no unit.
+func restartCommand(unit, pid string) string {
+	if unit == "" {
+		return "kill -KILL " + pid
 	}
-	logs, err := readLogs(ctx, host, sources...)
-	if err != nil {
-		return "its log cannot be read: " + err.Error()
-	}
-	for _, log := range logs {
-		about, speaker := "", "its log"
-		if log.name == "kubelet" {
-			about, speaker = `kube-apiserver\.yaml|kube-system/kube-apiserver|"command failed"`, "the kubelet"
-		}
-		if line := lastError(log.text, about); line != "" && quote == "" {
-			quote = speaker + " says: " + line
-		}
-	}
-	return quote
+	return shellword.Join("systemctl", "restart", unit)
 }
 
 func noteHealth(a *diagnosis.APIServer, answer error, isMainStore bool) {
@@ -189,6 +188,7 @@ func (c Caller) describe(owner ControlPlane, p Component) diagnosis.APIServer {
 		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(), Missing: p.Missing,
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
 		Members: named.Members, Others: named.Others, Unit: p.Unit, Pod: p.Pod,
+		Lease: p.lease(), NoReconciler: !p.hasReconciler(), Prefix: p.Flag("etcd-prefix"),
 		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path, ServesUntil: Expiry([]byte(p.Serving.Text)),
 	}
 	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {

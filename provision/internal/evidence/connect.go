@@ -36,7 +36,7 @@ func (o ControlPlane) tryConnections(ctx context.Context, host *remote.Host, p C
 	}
 	limited, cancel := within(ctx, host.Limit(scriptTimeout))
 	defer cancel()
-	parts, err := readParts(limited, host, remote.Command{Label: "connect as the kube-apiserver", Functions: startFilesFunctions, Script: p.startFilesScript() + connectScript, Args: args})
+	parts, err := readParts(limited, host, remote.Command{Label: "connect as the kube-apiserver", Functions: startFilesFunctions, Script: p.startFilesScript(o.pictureOf(a.Machine)) + connectScript, Args: args})
 	if err != nil {
 		return err
 	}

@@ -40,5 +40,6 @@ func (c *reader) findLargestConsumer(ctx context.Context, found diagnosis.Findin
 	largest := all.LargestConsumer
 	c.Largest = readingOf(diagnosis.Consumer{
 		Name: largest.Name, LiveBytes: largest.LiveBytes, OldBytes: largest.OldBytes, StoreOldPercent: 100 * all.OldBytes / max(1, all.Bytes()),
+		StoreBytes: all.Bytes(),
 	}, nil)
 }

@@ -3,9 +3,12 @@ package evidence
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"muster/pki"
 	"muster/provision/desired"
+	"muster/provision/internal/picture"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -30,6 +33,9 @@ func (o ControlPlane) Read(ctx context.Context, host *remote.Host, name string) 
 	}
 	m.InEngine = slices.DeleteFunc(m.InEngine, func(p Component) bool { return len(p.Endpoints(o.Cluster, name).Members) == 0 })
 	for i, p := range m.Processes {
+		if p.Stale() && o.pictureOf(name).Had(p.CA.Path, p.CA.Text, p.Started) {
+			m.Processes[i].CA.Changed = p.Started
+		}
 		// This phase only changes the order of the CAs in the file, and the last one restarts the process.
 		if p.Stale() && o.PKI.Exposure(desired.Certificates(o.Cluster)).Phase == pki.Issuing && p.Ask(ctx, host) == nil {
 			m.Processes[i].CA.Changed = p.Started
@@ -63,4 +69,14 @@ func (o ControlPlane) own(machine string, all []Component) (own []Component, err
 		return own, nil
 	}
 	return append(own, controllers...), nil
+}
+
+// pictureOf returns the latest picture that this workstation has of a machine.
+func (o ControlPlane) pictureOf(machine string) (latest picture.Picture) {
+	for key, p := range workstation.ReadPictures(o.Cluster) {
+		if strings.HasPrefix(key, machine+" ") && p.Taken.After(latest.Taken) {
+			latest = p
+		}
+	}
+	return latest
 }

@@ -2,13 +2,8 @@ package evidence
 
 import (
 	"context"
-	"path"
-	"regexp"
 	"slices"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/pki"
 	"muster/provision/desired"
@@ -64,7 +59,7 @@ func (s Step) ReadMachine(ctx context.Context, c Caller) (diagnosis.KubeMachine,
 			continue
 		}
 		var stores Stores
-		server := diagnosis.KubeServer{Runs: p.PID != "", Obstacle: p.obstacle()}
+		server := diagnosis.KubeServer{Runs: p.PID != "", Lease: p.lease(), Obstacle: p.obstacle()}
 		if s.NewCA != nil {
 			server.Distrust, server.Untrusted = s.trustOf(p)
 		} else {
@@ -125,29 +120,3 @@ func (s Step) trustOf(p Component) (distrust, untrusted diagnosis.Mismatch) {
 	}
 	return distrust, untrusted
 }
-
-// ReadStoreUse takes the function that reads the keys, because an operation has its own connections to the members.
-func ReadStoreUse(get func(key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error)) Reading[diagnosis.StoreUse] {
-	var use diagnosis.StoreUse
-	leases, err := get("/registry/masterleases/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil {
-		return readingOf(use, err)
-	}
-	for _, lease := range leases.Kvs {
-		use.Leases = append(use.Leases, path.Base(string(lease.Key)))
-	}
-	system, err := get("/registry/namespaces/kube-system", clientv3.WithKeysOnly())
-	if err != nil || len(system.Kvs) > 0 {
-		use.HasObjects, use.HasNamespaces = true, true
-		return readingOf(use, err)
-	}
-	first, err := get("/", clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithLimit(1000))
-	if err != nil {
-		return readingOf(use, err)
-	}
-	use.HasObjects = first.More || slices.ContainsFunc(first.Kvs, func(kv *mvccpb.KeyValue) bool { return kubernetesKey.Match(kv.Key) })
-	return readingOf(use, nil)
-}
-
-// kubernetesKey matches a key that each store of Kubernetes has, whatever --etcd-prefix is.
-var kubernetesKey = regexp.MustCompile(`^/registry/|/namespaces/kube-system$|/(events|leases)/[^/]+/`)

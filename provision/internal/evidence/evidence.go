@@ -27,7 +27,7 @@ type Evidence struct {
 	Outsiders    []Outsider                  `json:",omitzero"`
 	Former       []Former                    `json:",omitzero"`
 	Original     Reading[diagnosis.Original] `json:",omitzero"`
-	// Use is read if a machine has no kube-apiserver that runs.
+	// Use is read with the Callers.
 	Use Reading[diagnosis.StoreUse] `json:",omitzero"`
 	// Dependents are read only before a harmful step.
 	Dependents diagnosis.Dependents `json:",omitzero"`
@@ -73,8 +73,8 @@ type OfHost struct {
 	Log       Reading[Log]              `json:",omitzero"`
 	Settings  Reading[Settings]         `json:",omitzero"`
 	// Trial has the errors of a check of its start, and Witness the last error of what the member depends on.
-	Trial   Reading[[]string] `json:",omitzero"`
-	Witness Reading[string]   `json:",omitzero"`
+	Trial   Reading[[]string]        `json:",omitzero"`
+	Witness Reading[diagnosis.Quote] `json:",omitzero"`
 	// Closed are the hosts whose peer port listens but cannot be reached from this one.
 	Closed Reading[[]string] `json:",omitzero"`
 	// Paths say why.

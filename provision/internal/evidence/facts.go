@@ -57,6 +57,11 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	if !unit.IsPod() {
 		to.Start, to.NeedsReload = "systemctl start --no-block "+unit.Name, f.Unit.NeedsReload
 	}
+	if to.Running && unit.IsPod() {
+		to.Restart = restartCommand("", h.mainPID())
+	} else if to.Running {
+		to.Restart = restartCommand(unit.Name, "")
+	}
 	if text := f.Files[unit.Path].Text; text != "" {
 		to.InstalledPeerURL = plan.Addresses(text, h.Want.Member).PeerURL
 		to.LostAddress = lostAddress(f.Network, to.InstalledPeerURL)

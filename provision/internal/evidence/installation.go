@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io/fs"
+	"net"
 	"path"
 	"slices"
 	"strings"
@@ -64,6 +65,7 @@ func installationOf(h *Host) (to diagnosis.Installation) {
 			to.Obstacles = append(to.Obstacles, name+" is not from a CA in "+ca)
 		}
 	}
+	to.Obstacles = append(to.Obstacles, certificatesOfOthers(h)...)
 	switch {
 	case f.Unit.NeedsReload && unit.IsPod():
 		to.Differences = append(to.Differences, "the kubelet does not run the manifest that muster installed: "+unit.Manifest+" was changed")
@@ -77,6 +79,24 @@ func installationOf(h *Host) (to diagnosis.Installation) {
 		to.Differences = append(to.Differences, "the backup timer does not match the inventory, or is not running")
 	}
 	return to
+}
+
+// certificatesOfOthers describes the certificates that lack the address of a member which has not moved.
+func certificatesOfOthers(h *Host) (texts []string) {
+	want := h.Want.Member
+	installed := plan.Addresses(h.Facts.Files[h.unit().Path].Text, want)
+	if installed.PeerURL != want.PeerURL || installed.ClientURL != want.ClientURL {
+		return nil
+	}
+	urls := map[string]string{"server.crt": want.ClientURL, "peer.crt": want.PeerURL}
+	for _, file := range h.Want.Files {
+		name, _, err := net.SplitHostPort(path.Base(urls[path.Base(file.Path)]))
+		cert := pemfile.Leaf([]byte(h.Facts.Files[file.Path].Text))
+		if err == nil && cert != nil && cert.VerifyHostname(name) != nil {
+			texts = append(texts, fmt.Sprintf("%s is the certificate of %s, and not valid for %s", file.Path, oneLine(cert.Subject.CommonName), name))
+		}
+	}
+	return texts
 }
 
 // mayUse reports whether an account can read a file, enter a directory, or write to its data directory.

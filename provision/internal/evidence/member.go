@@ -14,6 +14,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/memberconn"
 	"muster/provision/internal/workstation"
 	"muster/provision/member"
@@ -28,6 +29,8 @@ type Answer struct {
 	Stuck string `json:",omitzero"`
 	// OwnRoute reports that it was asked through its own host, as the steps of an operation do.
 	OwnRoute bool `json:",omitzero"`
+	// QuorumTime is as in diagnosis.Member.
+	QuorumTime time.Duration `json:",omitzero"`
 	// Denied reports that authentication is on, and that muster's user may not read.
 	Denied bool `json:",omitzero"`
 }
@@ -77,7 +80,11 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *OfHost) {
 	case c.client == nil || facts.Distrusts || facts.CA != "" && !slices.Contains(c.Certificates.Value.CAs, facts.CA):
 		to.Member, to.Untrusted = Reading[Answer]{Error: "the certificates of the workstation cannot be used to ask it"}, true
 	default:
+		begun := time.Now()
 		answer, err := c.look(ctx, through(h), at)
+		if c.o.Thorough && answer.Led() && time.Since(begun) >= diagnosis.SlowQuorum {
+			answer.QuorumTime = c.quorumTime(ctx, through(h), at)
+		}
 		answer.OwnRoute = true
 		to.Member, to.Untrusted = readingOf(answer, err), errors.As(err, new(rejection))
 	}
@@ -165,6 +172,30 @@ func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
 		answer.Stuck = "it knows a leader, but a linearizable read fails: " + err.Error()
 	}
 	return answer, nil
+}
+
+// quorumTime returns how much longer a read takes that needs a majority, as each write does. So the way
+// from the workstation does not count. It is the least of some attempts, or 0 if one fails.
+func (c *reader) quorumTime(ctx context.Context, r route, at string) time.Duration {
+	const attempts = 3
+	read := func(options ...clientv3.OpOption) (time.Duration, error) {
+		return ask(ctx, r, c.client, at, func(ctx context.Context, client *memberconn.Client) (time.Duration, error) {
+			begun := time.Now()
+			_, err := client.Get(ctx, "health", append(options, clientv3.WithCountOnly())...)
+			return time.Since(begun), err
+		})
+	}
+	var waits []time.Duration
+	for range attempts {
+		var agreed, local time.Duration
+		var failed, unread error
+		together(func() { agreed, failed = read() }, func() { local, unread = read(clientv3.WithSerializable()) })
+		if failed != nil || unread != nil || agreed-local < diagnosis.SlowQuorum {
+			return 0
+		}
+		waits = append(waits, agreed-local)
+	}
+	return slices.Min(waits)
 }
 
 // Contents is what a member has. It needs no quorum to tell that.

@@ -13,6 +13,7 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/etcdprogram"
 )
 
 // Metrics are those of a member that a finding can depend on.
@@ -21,14 +22,19 @@ type Metrics struct {
 	// Release is that of musterd; empty for etcd.
 	Release      string   `json:",omitzero"`
 	GrowthLimits []string `json:",omitzero"`
+	// ClusterVersion is the MAJOR.MINOR on which the members of an etcd have agreed.
+	ClusterVersion string `json:",omitzero"`
 	// Starved reports that the member is slow because it waits for a processor.
 	Starved bool `json:",omitzero"`
 }
 
 const hasLeader, isLeader = "etcd_server_has_leader", "etcd_server_is_leader"
 
+// quotaBytes is for etcd before 3.6, whose status lacks the quota.
+const quotaBytes = "etcd_server_quota_backend_bytes"
+
 var usedMetrics = []string{
-	hasLeader, isLeader, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
+	hasLeader, isLeader, quotaBytes, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
 	report.BackupSnapshotFailed, report.BackupPruneFailed, report.BackupDamaged, report.BackupFailures, report.BackupMissing, report.StoreVerified,
 }
 
@@ -52,6 +58,11 @@ func metricsOf(body []byte, err error) Reading[Metrics] {
 	}
 	for _, series := range report.Series(body, "muster_slow_member") {
 		m.Starved = m.Starved || series.Value == 1 && series.Metric["reason"] == "processor"
+	}
+	for _, series := range report.Series(body, "etcd_cluster_version") {
+		if series.Value == 1 {
+			m.ClusterVersion = string(series.Metric["cluster_version"])
+		}
 	}
 	for _, limit := range report.GrowthLimits(body) {
 		m.GrowthLimits = append(m.GrowthLimits, limit.String())
@@ -87,6 +98,9 @@ func readReady(ctx context.Context, h *Host, to *OfHost) {
 		return
 	}
 	_, err := h.get(ctx, "/readyz?exclude=data_corruption")
+	if errors.As(err, new(absence)) {
+		_, err = h.get(ctx, etcdprogram.HealthPath+"&exclude=CORRUPT")
+	}
 	if to.Ready = readingOf(true, err); errors.Is(err, errUnavailable) {
 		to.Ready = readingOf(false, nil)
 	}

@@ -10,16 +10,15 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/internal/memberconn"
 )
 
-// readObjects asks a member what the kube-apiservers leave open: whether Kubernetes uses the cluster at all, and
+// readObjects asks a member what the kube-apiservers leave open: whether any of them stores, and
 // whether a changed EncryptionConfiguration still opens the Secrets.
 func (c *reader) readObjects(ctx context.Context) {
 	at := slices.IndexFunc(c.Hosts, func(h OfHost) bool { return h.Member.Value.Led() && h.Member.Value.OwnRoute && !h.Member.Value.Denied })
-	if at < 0 || c.Setup.Partial {
+	if at < 0 || c.Setup.Partial || len(c.Callers) == 0 {
 		return
 	}
 	h := c.hosts[at]
@@ -28,11 +27,9 @@ func (c *reader) readObjects(ctx context.Context) {
 			return client.Get(ctx, key, append(options, clientv3.WithSerializable())...)
 		})
 	}
+	c.Use = c.leaseQuery().Read(ctx, get)
 	for i := range c.Callers {
 		caller := &c.Callers[i]
-		if c.Use.State == NotAsked && slices.ContainsFunc(caller.APIServers.Value, func(a diagnosis.APIServer) bool { return a.NotFound || a.Idle }) {
-			c.Use = ReadStoreUse(get)
-		}
 		for j, keys := range caller.Keys.Value {
 			if keys.First || !slices.Contains(keys.Changed, kubekeys.Encryption) {
 				continue
@@ -49,7 +46,7 @@ func (c *reader) readObjects(ctx context.Context) {
 }
 
 // closedSecrets returns the names of the keys that a configuration lacks, from the first page of Secrets that needs any.
-func closedSecrets(get func(string, ...clientv3.OpOption) (*clientv3.GetResponse, error), prefix string, config []byte) (names []string, err error) {
+func closedSecrets(get Get, prefix string, config []byte) (names []string, err error) {
 	const page, limit = 100, 30 * time.Second
 	lacking, err := kubekeys.Lacking(config)
 	if err != nil {

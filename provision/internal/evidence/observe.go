@@ -96,7 +96,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	}
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
 	h.Log, h.Crash, h.Starting = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Starting
-	h.Trial, h.Witness = of.Trial, of.Witness.Value
+	h.Trial, h.Witness, h.Run = of.Trial, of.Witness.Value, of.Log.Value.Run
 	h.Surroundings, h.Paths = of.Settings.Value.Surroundings, of.Paths
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
@@ -127,8 +127,13 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	if v := answer.View; v.MemberID != 0 {
 		m.ID, m.ClusterID = hexID(v.MemberID), hexID(v.ClusterID)
 		m.InUse, m.Quota, m.Alarms = v.DBInUse, v.Quota, alarmsIn(v.Errors)
+		if h.Metrics.State == Present && metrics.Release == "" && h.Facts.Value.MemberFile == "" { // etcd
+			m.FileSize, m.Quota = v.DBSize, cmp.Or(v.Quota, int64(metrics.Values[quotaBytes]))
+		}
+		m.QuorumTime = answer.QuorumTime
 		m.Complaint = diagnosis.Complaint(v.Errors, v.Leader != 0)
 	}
+	m.Mute = h.OwnRoute.State != Failed && timeout.MatchString(h.Member.Error) && timeout.MatchString(h.Metrics.Error)
 	led, measured := metrics.Values[hasLeader]
 	m.Leaderless = !m.Serves && (measured && led == 0 || m.ID != "" && answer.View.Leader == 0)
 	m.Unknown = !m.Leaderless && h.Ready.State != Present && (h.Member.State == Failed || h.Member.State == NotAsked || h.Ready.State == Failed)
@@ -146,6 +151,8 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	}
 	return m
 }
+
+var timeout = regexp.MustCompile(`no answer within|deadline exceeded|Timeout exceeded|handshake timeout`)
 
 // enoughSyncs keeps a single slow sync of an idle member from being a finding.
 const enoughSyncs = 5

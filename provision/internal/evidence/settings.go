@@ -77,7 +77,7 @@ func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Setti
 		}
 		*trial = retryStart(ctx, h, next, s.variables)
 	}
-	s.command, s.variables = nil, nil
+	s.command, s.variables, s.Edited = nil, nil, isEdited(next, wanted)
 	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, h)
 	return s, s.findOtherData(ctx, h)
 }
@@ -146,6 +146,16 @@ var (
 	// placement matches the flags that count only at the first start, or have findings of their own.
 	placement = regexp.MustCompile(`^--(initial-.*|.*-urls|data-dir)$`)
 )
+
+// isEdited leaves out the flags that apply takes from the installed unit.
+func isEdited(have, want []string) bool {
+	is, should := flagsOf(have), flagsOf(want)
+	for _, kept := range []string{"--initial-cluster", "--initial-cluster-state"} {
+		delete(is, kept)
+		delete(should, kept)
+	}
+	return !maps.Equal(is, should)
+}
 
 func differences(have, want []string, all bool) (texts []string) {
 	is, should := flagsOf(have), flagsOf(want)

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"muster/provision/internal/picture"
 )
 
 //go:embed scripts/startfiles.sh
@@ -21,7 +23,7 @@ var (
 )
 
 // startFilesScript returns the calls of startfiles.sh for a kube-apiserver.
-func (p Component) startFilesScript() string {
+func (p Component) startFilesScript(earlier picture.Picture) string {
 	script := "root=/proc/" + cmp.Or(p.PID, "none") + "/root\n"
 	call := func(words ...string) { script += scriptLine(words...) + " || true\n" }
 	const precision = 2 // of the start of a process, in seconds
@@ -34,7 +36,7 @@ func (p Component) startFilesScript() string {
 		case reloadedFlag.MatchString(name):
 			call("needs", file)
 		case readOnceFlag.MatchString(name):
-			call("read_once", file, started)
+			call("read_once", file, started, earlier.SumAt(file, p.Started))
 		}
 	}
 	if cert, key := flags["--tls-cert-file"], flags["--tls-private-key-file"]; path.IsAbs(cert) && path.IsAbs(key) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/remote"
 	"muster/provision/runner"
 )
@@ -23,7 +24,8 @@ type Log struct {
 	// Crash is the reason for a recent restart of a member that serves.
 	Crash string `json:",omitzero"`
 	// Starting reports a process that has just begun, and has not crashed before.
-	Starting bool `json:",omitzero"`
+	Starting bool          `json:",omitzero"`
+	Run      diagnosis.Run `json:",omitzero"`
 }
 
 // logScript prints the program $1 if it is missing, the age of the process $3 in seconds if it is
@@ -72,6 +74,9 @@ func readLog(ctx context.Context, h *Host, to *OfHost) {
 		if log.Crash == "" && !h.unit().IsPod() { // the kubelet also counts reboots, and restarts by muster
 			log.Crash = "the end of the log has no reason"
 		}
+	}
+	if err == nil && (!serves || facts.Restarts >= diagnosis.ManyCrashes) {
+		log.Run, err = readRun(ctx, h.Remote, h.logSource(), serves)
 	}
 	to.Log = readingOf(log, err)
 }

@@ -1,13 +1,14 @@
 package evidence
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
-	"fmt"
+	"math/bits"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"muster/provision/internal/diagnosis"
 	"muster/provision/remote"
@@ -16,62 +17,130 @@ import (
 //go:embed scripts/witness.sh
 var witnessScript string
 
-// readLogs returns a part for each log. The sources are as in witness.sh.
-func readLogs(ctx context.Context, host *remote.Host, sources ...string) ([]part, error) {
+// readRun takes a source of witness.sh. Of a program that works it tells only repeated crashes.
+func readRun(ctx context.Context, host *remote.Host, source string, works bool) (diagnosis.Run, error) {
 	ctx, cancel := within(ctx, host.Limit(scriptTimeout))
 	defer cancel()
-	return readParts(ctx, host, remote.Command{Label: "read the last errors", Script: witnessScript, Args: sources})
+	least := 0
+	if works {
+		least = diagnosis.ManyCrashes
+	}
+	parts, err := readParts(ctx, host, remote.Command{
+		Label: "read the last errors", Script: witnessScript, Args: []string{source, strconv.Itoa(least), phaseLines},
+	})
+	return parseRuns(parts).last(works), err
+}
+
+func (h *Host) logSource() string {
+	if h.unit().IsPod() {
+		return "pod:etcd"
+	}
+	return "unit:" + h.unit().Name
 }
 
 // readHostWitness is not asked while the member runs and has what it needs.
-func readHostWitness(ctx context.Context, h *Host, facts diagnosis.Host) Reading[string] {
-	source, about := "needs:"+h.unit().Name, ""
+func readHostWitness(ctx context.Context, h *Host, facts diagnosis.Host) Reading[diagnosis.Quote] {
+	source := "needs:" + h.unit().Name
 	switch {
 	case facts.MissingMount != "":
 		source = "mount:" + facts.MissingMount
 	case facts.Installation.KubeletStopped:
 		source = "unit:kubelet"
 	case facts.Running:
-		return Reading[string]{}
+		return Reading[diagnosis.Quote]{}
 	case h.unit().IsPod():
-		source, about = "unit:kubelet", `etcd\.yaml|kube-system/etcd-`
+		source = h.logSource()
 	}
-	logs, err := readLogs(ctx, h.Remote, source)
-	for _, log := range logs {
-		if line := lastError(log.text, about); line != "" {
-			return readingOf(log.name+" says: "+line, nil)
-		}
+	run, err := readRun(ctx, h.Remote, source, false)
+	if err == nil && run.Quote.Line == "" {
+		err = absent("no log has an error")
 	}
-	return readingOf("", cmp.Or(err, absent("no log has an error")))
+	return readingOf(run.Quote, err)
 }
 
-var (
-	// errorLines are in the order of their weight: what has ended a program, and what it complains of.
-	errorLines = []*regexp.Regexp{
-		regexp.MustCompile(`^(Error|error|panic|fatal error|mount(\[\d+\])?): |^F\d{4} |"command failed"|Failed at step|Failed to (locate|load|parse)|OOM killer|oom-kill|(Could not|Unable to) process`),
-		regexp.MustCompile(`^E\d{4} |Dependency failed|Timed out waiting`),
-		regexp.MustCompile(`^W\d{4} .*(Err: |failed to)`),
-	}
-	// sideEffect matches what Kubernetes logs about every failure, whatever its cause.
-	sideEffect = regexp.MustCompile(`CrashLoopBackOff|mirror pod|Unable to write event|get status for pod|operation was canceled|context canceled|Handler timeout`)
-	// goodStart ends the search: earlier errors have been overcome.
-	goodStart = regexp.MustCompile(`Serving securely on|Started kubelet"|^Mounted `)
-	logHeader = regexp.MustCompile(`^[IWEF]\d{4} [^\]]*\] `)
-)
+// runs is the output of witness.sh.
+type runs struct {
+	name     string
+	now      time.Time
+	restarts int
+	// recent have their last lines. phases reach further back, for a unit.
+	recent, phases []run
+	// kubelet has what the present kubelet says about a pod.
+	kubelet run
+}
 
-// lastError returns the line of a log that best explains a failure, among those that match a pattern.
-func lastError(log, about string) string {
-	const width = 400
-	lines, concerns := strings.Split(log, "\n"), regexp.MustCompile(about)
-	for _, pattern := range errorLines {
-		for _, line := range slices.Backward(lines) {
-			if about == "" && (goodStart.MatchString(line) || strings.HasPrefix(line, "Stopping ")) {
-				break
-			}
-			if pattern.MatchString(line) && concerns.MatchString(line) && !sideEffect.MatchString(line) {
-				return fmt.Sprintf("%.*s", width, oneLine(logHeader.ReplaceAllString(line, "")))
-			}
+func parseRuns(parts []part) (r runs) {
+	for _, p := range parts {
+		number, _ := strconv.Atoi(strings.TrimSpace(p.text))
+		switch p.name {
+		case "now":
+			r.now = time.Unix(int64(number), 0)
+		case "name":
+			r.name = p.text
+		case "restarts":
+			r.restarts = number
+		case "phases":
+			r.phases = runsOfUnit(p.text)
+		case "journal":
+			r.recent = runsOfUnit(p.text)
+		case "container":
+			r.recent = append(r.recent, runOfContainer(p.text))
+		case "ending":
+			r.recent[len(r.recent)-1].end = endOfContainer(p.text)
+		case "kubelet":
+			all := runsOfUnit(p.text)
+			r.kubelet = all[len(all)-1]
 		}
 	}
-	return ""
+	return r
+}
+
+func (r runs) last(works bool) diagnosis.Run {
+	result := diagnosis.Run{Restarts: r.restarts, Crashes: min(r.crashes(), r.restarts+1)}
+	if works && result.Crashes < diagnosis.ManyCrashes {
+		return diagnosis.Run{}
+	}
+	padded := append([]run{{}, {}}, r.recent...)
+	before, last := padded[len(padded)-2], padded[len(padded)-1]
+	// The next attempt of a program that fails at each start has not come to its error yet.
+	attempts := !last.served && !last.stopped && last.quote(r.now).text == "" && r.now.Sub(before.lastTime()) < startGrace
+	if last.end == "" && (works || (attempts && before.failed() && !before.served)) {
+		last = before
+	}
+	if last.failed() {
+		result.End = last.end
+	}
+	source, quoted := r.name, last.quote(r.now)
+	if told := r.kubelet.complaintAfter(last.lastTime()); quoted.text == "" && !works {
+		source, quoted = "the kubelet", told
+	}
+	if quoted.text != "" {
+		result.Quote = diagnosis.Quote{Source: source, Time: quoted.time, Line: quoted.message()}
+	}
+	return result
+}
+
+var backOff = regexp.MustCompile(`back-off (\w+) restarting failed container`)
+
+// crashes leaves out failed starts, which end with their cause, and all before a stop on request.
+func (r runs) crashes() (count int) {
+	crashed := func(one run) bool {
+		return one.served && one.failed() && r.now.Sub(one.lastTime()) < diagnosis.CrashWindow
+	}
+	for _, one := range r.phases {
+		if one.stopped {
+			count = 0
+		} else if crashed(one) {
+			count++
+		}
+	}
+	// The kubelet keeps only the last container that has ended. It waits 10 s after the second end in a row, and then twice as long each time.
+	for _, l := range r.kubelet.lines {
+		match := backOff.FindStringSubmatch(l.text)
+		if match != nil && r.now.Sub(l.time) < diagnosis.CrashWindow && slices.ContainsFunc(r.recent, crashed) {
+			wait, _ := time.ParseDuration(match[1])
+			count = 1 + bits.Len(uint(wait/(10*time.Second)))
+		}
+	}
+	return count
 }

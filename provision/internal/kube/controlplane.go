@@ -31,7 +31,7 @@ type Plane struct {
 	// LeftOut are the machines with a kube-apiserver that the run has dropped, with the reasons.
 	LeftOut engine.Errors
 	// ReadStore asks the members what their keys show of Kubernetes.
-	ReadStore func(context.Context) evidence.Reading[diagnosis.StoreUse]
+	ReadStore func(context.Context, evidence.LeaseQuery) evidence.Reading[diagnosis.StoreUse]
 }
 
 // Machines returns those on which the inventory expects a control plane. muster restarts nothing elsewhere.

@@ -90,13 +90,29 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 func (p Plane) judge(ctx context.Context, h harm) (survey, error) {
 	s := p.survey(ctx, h)
 	refusal := diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
-	if refusal != nil { // the keys may show that no kube-apiserver uses the cluster
-		s.Store = p.ReadStore(ctx)
+	if query, undecided := s.leaseQuery(); refusal != nil || undecided { // the keys show which kube-apiservers use the cluster
+		s.Store = p.ReadStore(ctx, query)
 		refusal = diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
 	}
 	p.Run.Log.Debug("read the kube-apiservers", "operation", h.Operation, "dependents", s.Dependents, "refusal", refusal)
 	p.addHostKey(refusal)
 	return s, cmp.Or(ctx.Err(), refusal)
+}
+
+// leaseQuery also reports whether the health check of a kube-apiserver has left open if it works.
+func (s survey) leaseQuery() (q evidence.LeaseQuery, undecided bool) {
+	for _, c := range s.callers {
+		q.Prefix = cmp.Or(q.Prefix, c.Flag("etcd-prefix"))
+	}
+	for _, m := range s.Machines {
+		for _, server := range m.Servers.Value {
+			undecided = undecided || server.Undecided()
+			if server.Health.State == evidence.Failed {
+				q.Doubted = append(q.Doubted, server.Lease)
+			}
+		}
+	}
+	return q, undecided
 }
 
 // addHostKey keeps a refused host key as the cause of a refusal, so that the command line can name muster trust.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"slices"
 
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
+	"muster/provision/plan"
 )
 
 // Working are the kube-apiservers that worked before the outage of a machine.
@@ -106,4 +108,10 @@ func (w Working) Await(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// IsDelivery reports a change of a stacked node that its kube-apiserver needs, and that cannot disturb its member.
+// They share the file of the CA.
+func IsDelivery(c plan.Change) bool {
+	return c.Name == desired.KubernetesCert || c.Name == desired.KubernetesKey || (c.Name == desired.KubernetesCA && c.Action == plan.Create)
 }

@@ -18,7 +18,6 @@ import (
 // Pictures are the machines of a run as they are now, and as they were when they last worked.
 type Pictures struct {
 	s        *converge.State
-	keep     bool
 	saved    map[string]picture.Picture
 	taking   sync.WaitGroup
 	machines []*machinePictures
@@ -32,11 +31,11 @@ type machinePictures struct {
 // StartPictures begins to take the pictures of the connected machines, beside other readings.
 func StartPictures(ctx context.Context, s *converge.State) *Pictures {
 	p := &Pictures{s: s, saved: workstation.ReadPictures(s.Cluster)}
-	p.take(ctx, s.Hosts)
+	p.take(ctx, s.Hosts, picture.Read)
 	return p
 }
 
-func (p *Pictures) take(ctx context.Context, hosts []*engine.Host) {
+func (p *Pictures) take(ctx context.Context, hosts []*engine.Host, mode picture.Mode) {
 	for _, h := range hosts {
 		begun := slices.ContainsFunc(p.machines, func(m *machinePictures) bool { return m.name == h.Name })
 		if begun || h.Remote == nil || h.Remote.Privilege().Problem != "" {
@@ -50,11 +49,14 @@ func (p *Pictures) take(ctx context.Context, hosts []*engine.Host) {
 		p.machines = append(p.machines, m)
 		p.taking.Go(func() {
 			var err error
-			if m.now, m.worked, err = picture.Take(ctx, host, p.s.Cluster.Name, owners, p.keep); err != nil {
+			if m.now, m.worked, err = picture.Take(ctx, host, p.s.Cluster.Name, owners, mode); err != nil {
 				p.s.Log.Debug("take a picture", "host", m.name, "error", err)
 			}
-			if own := p.saved[m.key]; !p.keep && own.Taken.After(m.worked.Taken) {
-				m.worked = own
+			switch saved := p.saved[m.key]; {
+			case mode == picture.Read && saved.Taken.After(m.worked.Taken):
+				m.worked = saved
+			case mode == picture.KeepOwn && err == nil:
+				m.now = saved.WithOwn(m.now, owners)
 			}
 		})
 	}
@@ -64,7 +66,7 @@ func (p *Pictures) save(machines []*machinePictures) {
 	changed := false
 	for _, m := range machines {
 		if !m.now.Taken.IsZero() {
-			p.saved[m.key], changed = m.now.Following(m.worked), true
+			p.saved[m.key], changed = m.now.Following(m.worked).Dated(p.saved[m.key]), true
 		}
 	}
 	if !changed {
@@ -76,14 +78,14 @@ func (p *Pictures) save(machines []*machinePictures) {
 }
 
 // KeepPictures follows an operation that has verified the cluster. A machine whose kube-apiserver does not work
-// keeps its earlier picture.
+// keeps its earlier picture, apart from what muster installs.
 func KeepPictures(ctx context.Context, s *converge.State) {
-	p := &Pictures{s: s, keep: true, saved: workstation.ReadPictures(s.Cluster)}
+	p := &Pictures{s: s, saved: workstation.ReadPictures(s.Cluster)}
 	callers := kube.Machines(s.Run)
 	if s.Copy.Is { // they are those of the original
 		callers = nil
 	}
-	p.take(ctx, s.Only(func(h *engine.Host) bool { return !slices.Contains(callers, h) }))
+	p.take(ctx, s.Only(func(h *engine.Host) bool { return !slices.Contains(callers, h) }), picture.Keep)
 	works := make([]bool, len(callers))
 	var asking sync.WaitGroup
 	for i, h := range callers {
@@ -92,7 +94,9 @@ func KeepPictures(ctx context.Context, s *converge.State) {
 	asking.Wait()
 	for i := range callers {
 		if works[i] {
-			p.take(ctx, callers[i:i+1])
+			p.take(ctx, callers[i:i+1], picture.Keep)
+		} else {
+			p.take(ctx, callers[i:i+1], picture.KeepOwn)
 		}
 	}
 	p.taking.Wait()
@@ -109,7 +113,7 @@ type Change struct {
 // Explain returns the changes on the machines that the findings concern, the most likely cause first. Without
 // a problem, it remembers the other machines as they are.
 func (p *Pictures) Explain(ctx context.Context, found diagnosis.Findings) (all []Change) {
-	p.take(ctx, kube.Machines(p.s.Run))
+	p.take(ctx, kube.Machines(p.s.Run), picture.Read)
 	p.taking.Wait()
 	_, unhealthy := found.First()
 	var sound []*machinePictures

@@ -54,6 +54,7 @@ func (p Picture) Since(earlier Picture, symptoms string) (all []Change) {
 		case at < 0 && p.isNews(now, earlier):
 			add(now, "new "+now.title()+now.detail())
 		case at < 0 || earlier.Items[at].Value == now.Value:
+		case now.Kind == "mount" && earlier.Items[at].Value == strings.Split(now.Value, ",")[0]: // release 0.7.0 kept only the first option
 		case now.Kind == "boot":
 			add(now, "the machine has rebooted")
 		case now.Kind == "content":

@@ -45,18 +45,24 @@ var script string
 // HostFile is where a machine keeps its picture of the last verified operation, for other workstations.
 func HostFile(cluster string) string { return "/var/cache/muster-" + cluster + ".picture1" }
 
-// Take returns the present picture of a machine, and the one that the machine keeps. With keep, the machine keeps the
-// present one from now on. The owners are the unit or the manifest of its member, if it has one.
-func Take(ctx context.Context, host *remote.Host, cluster string, owners []string, keep bool) (now, kept Picture, err error) {
+// Mode says how much of the present picture a machine keeps from now on.
+type Mode string
+
+// KeepOwn is for the items of WithOwn.
+const (
+	Read    Mode = "read"
+	Keep    Mode = "keep"
+	KeepOwn Mode = "own"
+)
+
+// Take returns the present picture of a machine, and with Read the one that the machine keeps.
+// The owners are the unit or the manifest of its member, if it has one.
+func Take(ctx context.Context, host *remote.Host, cluster string, owners []string, mode Mode) (now, kept Picture, err error) {
 	const limit = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, host.Limit(limit))
 	defer cancel()
-	mode := "read"
-	if keep {
-		mode = "keep"
-	}
 	result, err := host.Run(ctx, remote.Command{
-		Label: "take a picture of the machine", Functions: hostdata.APIServerUnitsFunction, Script: script, Args: append([]string{mode, HostFile(cluster)}, owners...),
+		Label: "take a picture of the machine", Functions: hostdata.APIServerUnitsFunction, Script: script, Args: append([]string{string(mode), HostFile(cluster)}, owners...),
 	})
 	if err != nil {
 		return now, kept, err

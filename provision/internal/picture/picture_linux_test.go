@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestScriptShowsChangesAndNoSecret(t *testing.T) {
@@ -75,6 +76,26 @@ func TestADeletedUnitIsOneChange(t *testing.T) {
 	const disk = "mount\t\t/data\tsdb\n"
 	before := parse(disk + "mount\t\t/home\tsdc\nfile\tu\t/u.service\nprogram\tu\t/bin/u\nflag\tu\t--dir\t/data/u\nfile\tu\t/data/u\n")
 	if changes := parse(disk).Since(before, ""); len(changes) != 1 || changes[0].Text != "file /u.service is gone" {
+		t.Errorf("got %v", changes)
+	}
+}
+
+func TestTheSameContentIsNoChange(t *testing.T) {
+	of := func(process, sum, written string) Picture {
+		return parse("time\t\t\t40\nrun\tu\t\t" + process + "\nfile\tu\t/f\troot\t" + written + "\ncontent\tu\t/f\t" + sum + "\n")
+	}
+	before, started := of("1", "aa", "10"), time.Unix(20, 0)
+	for _, c := range []struct{ process, sum, want string }{{"1", "aa", "aa"}, {"1", "bb", ""}, {"2", "aa", ""}} {
+		if got := of(c.process, c.sum, "30").Dated(before).SumAt("/f", started); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestOwnChangesAreLeftOut(t *testing.T) {
+	before := parse("flag\tmember\t--quota\t1\nflag\tapi\t--port\t1\nmount\t\t/\tsda ext4 rw\n")
+	now := parse("flag\tmember\t--quota\t2\nflag\tapi\t--port\t2\nmount\t\t/\tsda ext4 rw,relatime\n")
+	if changes := now.Since(before.WithOwn(now, []string{"member"}), ""); len(changes) != 1 || !strings.Contains(changes[0].Text, "--port") {
 		t.Errorf("got %v", changes)
 	}
 }

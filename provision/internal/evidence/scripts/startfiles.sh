@@ -20,8 +20,9 @@ needs_unit() {
 	not-found | bad-setting | error | masked) fault "$1 is missing, masked or invalid" ;;
 	esac
 }
-# read_once FILE TIME is for a file that only a start can try.
+# read_once FILE TIME SUM is for a file that only a start can try. SUM begins its checksum at that time, if that is known.
 read_once() {
 	needs "$1" || return 0
+	[ -z "$3" ] || case $(sha256sum <"$(seen "$1")") in "$3"*) return 0 ;; esac
 	if [ "$2" -gt 0 ] && [ "$(stat -L -c %Y "$(seen "$1")")" -gt "$2" ]; then part untried && printf %s "$1"; fi
 }

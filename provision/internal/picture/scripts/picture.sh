@@ -1,6 +1,7 @@
 # Prints a picture of this machine, one item in a line: KIND, OWNER, NAME, VALUE and perhaps a time, with tabs between them.
-# With $1 = keep it replaces the picture in the file $2, and otherwise it also prints that one. The other arguments are the
-# units and manifests of the members. The owner of an item is the unit or manifest that reads it at its start.
+# With $1 = keep it replaces the picture in the file $2, with own only what muster installs, and otherwise it also prints
+# that one. The other arguments are the units and manifests of the members.
+# The owner of an item is the unit or manifest that reads it at its start.
 mode=$1 kept=$2
 shift 2
 [ -r /proc/sys/kernel/random/boot_id ] || exit 0
@@ -82,13 +83,19 @@ picture() {
 	grep -E '^[0-9a-f:]' /etc/hosts | cut -d '#' -f 1 | head -n 500 | tr '\t' ' ' | each hosts
 	for owner in "$@" kubelet.service /etc/kubernetes/manifests/kube-apiserver.yaml $(apiserver_units); do describe "$owner"; done
 	grep -Ev '^[^ ]+ /(run|proc|sys|dev|snap|var/lib/(kubelet|docker|containerd|containers))[/ ]' /proc/1/mounts | head -n 200 |
-		while read -r device point type options _; do item mount '' "$point" "$device $type ${options%%,*}"; done
+		while read -r device point type options _; do item mount '' "$point" "$device $type $options"; done
 } 2>/dev/null
 
 now=$(picture "$@")
 item time '' '' "$(date +%s)"
 printf '%s\n' "$now"
-if [ "$mode" != keep ]; then
+if [ "$mode" = own ]; then
+	[ -s "$kept" ] || exit 0
+	umask 077
+	own="$tab(${1:-none}|/etc/kubernetes/pki/(etcd/ca.crt|apiserver-etcd-client.(crt|key)))$tab"
+	{ grep -Ev "$own" "$kept"; printf '%s\n' "$now" | grep -E "$own"; } >"$kept.new"
+	touch -r "$kept" "$kept.new" && mv -f "$kept.new" "$kept"
+elif [ "$mode" != keep ]; then
 	[ ! -s "$kept" ] || { echo kept && item time '' '' "$(stat -c %Y "$kept")" && cat "$kept"; }
 elif [ "$now" != "$(cat "$kept" 2>/dev/null)" ]; then
 	umask 077

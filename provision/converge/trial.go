@@ -1,0 +1,84 @@
+package converge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/coreos/go-semver/semver"
+
+	"muster/kvserver/report"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/etcdprogram"
+	"muster/provision/remote"
+	"muster/templates"
+)
+
+// tryServers asks each program that the inventory names for its version, and tries it with the flags of its member.
+// Hosts with the same program and the same settings share one trial.
+func (s surveyor) tryServers(ctx context.Context) error {
+	s.etcds = map[string]*semver.Version{}
+	tried := map[string]*semver.Version{}
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Server.Binary != "" }) {
+		key := fmt.Sprint(h.Server.Binary, h.Facts.Architecture(), h.Server.Flags)
+		if _, known := tried[key]; !known {
+			version, err := s.tryServer(ctx, h)
+			if errors.As(err, new(etcdprogram.Refusal)) {
+				err = hint.Add(fmt.Errorf("%s: %s would not start: %w", h.Name, h.Server.Binary, err),
+					"no member was changed; correct server.flags or server.binary in the inventory")
+			}
+			if err != nil {
+				return engine.Local(err)
+			}
+			tried[key] = version
+		}
+		s.etcds[h.Name] = tried[key]
+	}
+	return nil
+}
+
+// tryServer returns nil for musterd, whose flags the inventory has checked.
+func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Version, error) {
+	content, err := s.Programs.Find(ctx, ServerProgram, h.Server.Binary, h.Facts.Architecture())
+	if err != nil || report.ReleaseOfProgram(content.Content()) != "" {
+		return nil, err
+	}
+	parse := templates.ReadUnit
+	if h.Unit().IsPod() {
+		parse = templates.ReadPod
+	}
+	command, _, err := parse(string(unitContent(h)))
+	if err != nil {
+		return nil, err
+	}
+	program := etcdprogram.Program{Host: h.Remote, Path: ProgramPath(h, ServerProgram)}
+	if s.hasServer(h, content) {
+		if !h.Unit().IsPod() {
+			return program.Try(ctx, command[1:])
+		}
+		if pids := h.Facts.Unit.MainPIDs; len(pids) > 0 { // its process may end at any moment
+			program.Path = fmt.Sprintf("/proc/%d/exe", pids[0])
+			if version, err := program.Try(ctx, command[1:]); err == nil {
+				return version, nil
+			}
+		}
+	}
+	program, err = etcdprogram.Upload(ctx, h.Remote, h.Want.Programs.Dir, content)
+	if err != nil {
+		return nil, err
+	}
+	version, err := program.Try(ctx, command[1:])
+	return version, cmp.Or(err, program.Remove(ctx))
+}
+
+// hasServer reports whether a host has the server of the inventory, and can run it.
+func (s surveyor) hasServer(h *engine.Host, content *remote.Payload) bool {
+	if h.Unit().IsPod() {
+		return strings.Contains(h.Facts.Files[h.Unit().Path].Text, s.images[h.Name]) && !h.Facts.RestartPending
+	}
+	installed := h.Facts.Files[ProgramPath(h, ServerProgram)]
+	return installed.SHA256 == content.SHA256() && installed.Mode&0o100 != 0
+}
