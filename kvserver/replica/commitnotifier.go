@@ -10,11 +10,8 @@ import (
 	"muster/kvserver/replica/internal/raftconfig"
 )
 
-// commitNotifier tells followers that an index is committed. A follower whose
-// client waits for that index is notified at once, the others after notifyDelay
-// if raft has not told them by then. raft itself tells them only with the next
-// entry or after CommitTimeout, so that a client that watches a follower would
-// see a single write that late.
+// commitNotifier tells followers that an index is committed. raft itself tells them only with the next
+// entry or after CommitTimeout, so that a client that watches a follower would see a single write that late.
 //
 // It notifies only of entries of a term in which this member was the leader; see
 // commitMessage.
@@ -35,10 +32,7 @@ type commitNotifier struct {
 }
 
 const (
-	notifyTries    = 6
-	notifyInterval = 2 * time.Millisecond
-	// notifyDelay is how long raft's next message may take. Notifying at once, as
-	// etcd does, costs one more message per write and follower.
+	// notifyDelay is how long an expected entry may take. It saves one message for each follower.
 	notifyDelay = longestGather + time.Millisecond
 	// A removed member may be a little behind.
 	removalTries    = 50
@@ -68,8 +62,13 @@ func (n *commitNotifier) markKnown(follower, index uint64) {
 	n.known[follower] = max(n.known[follower], index)
 }
 
-// notifyAll tells all followers that index is committed, after notifyDelay.
-func (n *commitNotifier) notifyAll(index uint64) {
+// notifyAll tells all followers that index is committed. If more entries are about to follow, it leaves
+// that to them for notifyDelay.
+func (n *commitNotifier) notifyAll(index uint64, more bool) {
+	if !more {
+		n.notifyBehind(index)
+		return
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.newest = max(n.newest, index)
@@ -81,7 +80,7 @@ func (n *commitNotifier) scheduleLocked() {
 		return
 	}
 	due := n.newest
-	n.timer = time.AfterFunc(notifyDelay, func() { n.notifyBehind(due) })
+	n.timer = time.AfterFunc(notifyDelay, func() { n.notifyLate(due) })
 }
 
 // notifyBehind notifies the followers that were not told of index yet.
@@ -94,6 +93,10 @@ func (n *commitNotifier) notifyBehind(index uint64) {
 			n.notify(follower, index)
 		}
 	}
+}
+
+func (n *commitNotifier) notifyLate(index uint64) {
+	n.notifyBehind(index)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.timer = nil
@@ -118,7 +121,7 @@ func (n *commitNotifier) send(follower uint64) {
 		index := n.pending[follower]
 		n.mu.Unlock()
 		if at, err := n.locate(follower); err == nil {
-			n.deliver(follower, at, index, notifyTries, notifyInterval)
+			n.deliver(follower, at, index) // a follower that lacks the entry keeps the commit; see commitReceiver
 		}
 		n.mu.Lock()
 		if n.pending[follower] == index {
@@ -141,33 +144,27 @@ func (n *commitNotifier) notifyRemoved(member uint64, at raftconfig.Address, ind
 	n.running.Add(1)
 	go func() {
 		defer n.running.Done()
-		n.deliver(member, at, index, removalTries, removalInterval)
+		for range removalTries {
+			if early := n.deliver(member, at, index); !early || !tick(n.ctx, removalInterval) {
+				return
+			}
+		}
 	}()
 }
 
-// deliver gives up after a few tries: the follower may not have the entry yet,
-// and raft's next message carries the same commit index.
-func (n *commitNotifier) deliver(follower uint64, at raftconfig.Address, index uint64, tries int, interval time.Duration) {
+// deliver reports whether the follower does not have the entry yet.
+func (n *commitNotifier) deliver(follower uint64, at raftconfig.Address, index uint64) (early bool) {
 	term := n.leadership.led()
 	if term == 0 {
-		return
+		return false
 	}
 	request := commitMessage(commit{leader: n.self, term: term, index: index})
-	for range tries {
-		var response raft.AppendEntriesResponse
-		err := n.transport.AppendEntries(raftconfig.ServerID(follower), at.Encode(), request, &response)
-		if err == nil && response.Success {
-			n.markKnown(follower, index)
-		}
-		if err != nil || response.Success || response.Term > term {
-			return
-		}
-		timer := time.NewTimer(interval)
-		select {
-		case <-timer.C:
-		case <-n.ctx.Done():
-			timer.Stop()
-			return
-		}
+	var response raft.AppendEntriesResponse
+	if n.transport.AppendEntries(raftconfig.ServerID(follower), at.Encode(), request, &response) != nil {
+		return false
 	}
+	if response.Success {
+		n.markKnown(follower, index)
+	}
+	return !response.Success && response.Term <= term
 }

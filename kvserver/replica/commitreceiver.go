@@ -32,27 +32,48 @@ func commitMessage(c commit) *raft.AppendEntriesRequest {
 	}
 }
 
-// commitReceiver passes the commit index in the leader's answer to a forwarded
-// batch to this member's own raft. The leader then needs no extra message for it.
+// commitOf is the reverse of commitMessage. It returns false for any other message.
+func commitOf(request *raft.AppendEntriesRequest) (commit, bool) {
+	if len(request.Entries) > 0 || request.PrevLogEntry != request.LeaderCommitIndex || request.PrevLogTerm != request.Term {
+		return commit{}, false
+	}
+	leader, err := raftconfig.MemberID(raft.ServerID(request.ID))
+	return commit{leader: leader, term: request.Term, index: request.PrevLogEntry}, err == nil
+}
+
+// commitReceiver keeps the newest commit that this member has heard of, until its own raft can take it. That is
+// the commit in the answer to a forwarded batch, or in a message that came before its entry or during a long apply.
 type commitReceiver struct {
 	committed func() uint64 // the commit index that raft already knows
+	awaitRoom func(context.Context)
 	incoming  chan<- raft.RPC
 
 	mu     sync.Mutex
 	newest commit
+	open   bool // raft has not taken newest yet
 	wake   chan struct{}
 }
 
-func newCommitReceiver(committed func() uint64, incoming chan<- raft.RPC) *commitReceiver {
-	return &commitReceiver{committed: committed, incoming: incoming, wake: make(chan struct{}, 1)}
+func newCommitReceiver(committed func() uint64, awaitRoom func(context.Context), incoming chan<- raft.RPC) *commitReceiver {
+	return &commitReceiver{committed: committed, awaitRoom: awaitRoom, incoming: incoming, wake: make(chan struct{}, 1)}
 }
 
 func (r *commitReceiver) receive(c commit) {
 	r.mu.Lock()
 	if c.newerThan(r.newest) {
-		r.newest = c
+		r.newest, r.open = c, true
 	}
 	r.mu.Unlock()
+	r.retry()
+}
+
+// retry is called after each write to the log, which may have brought the committed entry.
+func (r *commitReceiver) retry() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.open {
+		return
+	}
 	select {
 	case r.wake <- struct{}{}:
 	default:
@@ -67,21 +88,20 @@ func (r *commitReceiver) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// The entry itself may not have arrived yet.
-		for try := 0; try < notifyTries && !r.pass(ctx); try++ {
-			if !tick(ctx, notifyInterval) {
-				return
-			}
+		r.awaitRoom(ctx)
+		r.mu.Lock()
+		c, open := r.newest, r.open
+		r.mu.Unlock()
+		if open && r.pass(ctx, c) {
+			r.mu.Lock()
+			r.open = r.newest != c
+			r.mu.Unlock()
 		}
 	}
 }
 
-// pass passes the newest commit to raft. It returns true when there is nothing
-// left to pass.
-func (r *commitReceiver) pass(ctx context.Context) bool {
-	r.mu.Lock()
-	c := r.newest
-	r.mu.Unlock()
+// pass passes a commit to raft. It returns false if raft lacks the entry.
+func (r *commitReceiver) pass(ctx context.Context, c commit) bool {
 	if r.committed() >= c.index {
 		return true
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -75,6 +76,26 @@ func TestFollowersAreNotifiedOfCommits(t *testing.T) {
 	})
 }
 
+func TestNotificationWaitsOnlyForAnExpectedEntry(t *testing.T) {
+	for more, want := range map[bool]time.Duration{false: 0, true: notifyDelay} {
+		synctest.Test(t, func(t *testing.T) {
+			began, sent := time.Now(), make(chan time.Duration)
+			n := &commitNotifier{
+				ctx: t.Context(), pending: map[uint64]uint64{}, known: map[uint64]uint64{3: 7},
+				others: func() []uint64 { return []uint64{2, 3} },
+				locate: func(uint64) (raftconfig.Address, error) {
+					sent <- time.Since(began)
+					return raftconfig.Address{}, errUnknownMember
+				},
+			}
+			n.notifyAll(7, more)
+			if got := <-sent; got != want {
+				t.Errorf("more entries are expected: %t; the follower is told after %v, want %v", more, got, want)
+			}
+		})
+	}
+}
+
 // A commit waits until its entry has arrived, and is passed to raft once.
 func TestCommitIsPassedToRaft(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -87,33 +108,31 @@ func TestCommitIsPassedToRaft(t *testing.T) {
 		"another term has begun": {answers: []raft.RPCResponse{{Response: &raft.AppendEntriesResponse{Term: 4}}}},
 		"raft refuses":           {answers: []raft.RPCResponse{{Error: errors.New("no")}}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(context.Background())
-			incoming := make(chan raft.RPC)
-			l := newCommitReceiver(func() uint64 { return test.committed }, incoming)
+		synctest.Test(t, func(t *testing.T) {
+			incoming, room := make(chan raft.RPC, 1), make(chan struct{})
+			l := newCommitReceiver(func() uint64 { return test.committed }, func(context.Context) { <-room }, incoming)
 			l.receive(commit{leader: 1, term: 3, index: 5})
 			l.receive(commit{leader: 1, term: 3, index: 7})
 			l.receive(commit{leader: 2, term: 2, index: 9})
-			ended := wait.Background(func() { l.run(ctx) })
+			go l.run(t.Context())
+			if synctest.Wait(); len(incoming) > 0 {
+				t.Errorf("%s: raft gets a commit during a long apply", name)
+			}
+			close(room)
 			for i, answer := range test.answers {
-				select {
-				case rpc := <-incoming:
-					request, ok := rpc.Command.(*raft.AppendEntriesRequest)
-					if !ok || request.Term != 3 || request.PrevLogEntry != 7 || request.PrevLogTerm != 3 || request.LeaderCommitIndex != 7 || len(request.Entries) != 0 || string(request.ID) != string(raftconfig.ServerID(1)) {
-						t.Errorf("message %d is %+v", i, rpc.Command)
-					}
-					rpc.Respond(answer.Response, answer.Error)
-				case <-time.After(patience):
-					t.Fatalf("message %d does not come", i)
+				if synctest.Wait(); len(incoming) == 0 {
+					t.Fatalf("%s: message %d does not come at once", name, i)
 				}
+				rpc := <-incoming
+				if c, ok := commitOf(rpc.Command.(*raft.AppendEntriesRequest)); !ok || c != (commit{leader: 1, term: 3, index: 7}) {
+					t.Errorf("%s: message %d is %+v", name, i, rpc.Command)
+				}
+				rpc.Respond(answer.Response, answer.Error)
+				l.retry()
 			}
-			select {
-			case rpc := <-incoming:
-				t.Errorf("one message too many: %+v", rpc.Command)
-			case <-time.After(10 * notifyInterval):
+			if synctest.Wait(); len(incoming) > 0 {
+				t.Errorf("%s: one message too many: %+v", name, (<-incoming).Command)
 			}
-			cancel()
-			<-ended
 		})
 	}
 }

@@ -36,8 +36,7 @@ func (r *Replica) Confirm(ctx context.Context) error {
 	})
 }
 
-// holdsCommits reports whether raft must not learn of more commits now. The leader repeats its
-// commit index in later messages.
+// holdsCommits reports whether raft must not learn of more commits now.
 func (e *engine) holdsCommits() bool {
 	instance := e.currentRaft()
 	applied, _ := e.machine.Applied()
@@ -45,22 +44,35 @@ func (e *engine) holdsCommits() bool {
 }
 
 // adapt changes a message of another member before raft sees it.
-func (e *engine) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
+func (r *Replica) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		if e.holdsCommits() {
-			request.LeaderCommitIndex = min(request.LeaderCommitIndex, e.committed())
+		held := r.holdsCommits()
+		if c, ok := commitOf(request); ok && (held || r.lacksEntry(c.index)) {
+			r.commitReceiver.receive(c)
+		}
+		if held {
+			request.LeaderCommitIndex = min(request.LeaderCommitIndex, r.committed())
 		}
 	case *raft.RequestPreVoteRequest:
-		e.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
+		r.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
 	case *raft.RequestVoteRequest:
-		e.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
+		r.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
 	}
-	return redundant{e.log, e.snapshots}.adapt(rpc, closed)
+	return redundant{r.log, r.snapshots}.adapt(rpc, closed)
 }
 
-func (r *Replica) receiveCommit(c commit) {
-	if !r.holdsCommits() {
-		r.commitReceiver.receive(c)
+func (e *engine) lacksEntry(index uint64) bool {
+	instance := e.currentRaft()
+	return instance != nil && instance.LastIndex() < index
+}
+
+// awaitRoom waits while holdsCommits.
+func (e *engine) awaitRoom(ctx context.Context) {
+	for {
+		applied, _ := e.machine.Applied()
+		if !e.holdsCommits() || e.progress.wait(ctx, applied+1) != nil {
+			return
+		}
 	}
 }

@@ -22,11 +22,16 @@ const (
 	// distantRoundTrip, and the commit less than slowRoundTrips of them.
 	distantRoundTrip = 10 * time.Millisecond
 	slowRoundTrips   = 4
+	// A commit earns one credit if its clients are back at once, or if busyRequests are open. Any other
+	// costs neededCredit, because independent clients look like returning ones up to half of the time.
+	neededCredit, mostCredit = 4, 12
+	busyRequests             = 16
 )
 
 // pacer decides when the leader appends the next batch. A batch costs every member a sync and
-// several messages, however many requests it has. The leader therefore appends one batch at a time,
-// and waits a moment for the clients of the last one. A single client never waits.
+// several messages, however many requests it has. The leader therefore appends one batch at a time.
+// It waits a moment for the clients of the last one, but only while those of recent batches have come back.
+// A single client never waits.
 type pacer struct {
 	roundTrip atomic.Int64  // the longest one to another member
 	turn      chan struct{} // holds one element while a sender waits in begin
@@ -40,6 +45,10 @@ type pacer struct {
 	// The next batch waits until it has the expected number of requests, or until the time.
 	expected int
 	until    time.Time
+	// The clients of the last batch are back if so many more requests arrive by the time.
+	away   int
+	backBy time.Time
+	credit int
 }
 
 func newPacer() *pacer { return &pacer{turn: make(chan struct{}, 1), changed: make(chan struct{}, 1)} }
@@ -48,7 +57,11 @@ func newPacer() *pacer { return &pacer{turn: make(chan struct{}, 1), changed: ma
 func (p *pacer) queued(requests, bytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.requests, p.bytes = requests, bytes; p.completeLocked() {
+	if p.away > 0 && requests > p.requests && !time.Now().After(p.backBy) {
+		p.away -= requests - p.requests
+	}
+	p.requests, p.bytes = requests, bytes
+	if p.completeLocked() {
 		p.signal()
 	}
 }
@@ -105,8 +118,8 @@ func (p *pacer) end() {
 	p.signal()
 }
 
-// committed records the size of a batch, and how long its commit took.
-func (p *pacer) committed(requests int, took time.Duration) {
+// committed records the size of a batch, and how long its commit took. It reports whether another batch is about to follow.
+func (p *pacer) committed(requests int, took time.Duration) (more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	roundTrip := time.Duration(p.roundTrip.Load())
@@ -116,5 +129,21 @@ func (p *pacer) committed(requests int, took time.Duration) {
 	if p.slow {
 		gather = min(took/slowGatherShare, longestSlowGather)
 	}
-	p.expected, p.until = requests+p.requests, time.Now().Add(gather)
+	now, open := time.Now(), requests+p.requests
+	switch rested := now.Sub(p.until) > 2*took+longestGather; {
+	case rested:
+		p.credit = 0
+	case p.away <= 0 || open >= busyRequests:
+		p.credit = min(p.credit+1, mostCredit)
+	default:
+		p.credit = max(p.credit-neededCredit, 0)
+	}
+	// A client that takes longer than a commit would not have waited for the next batch anyway.
+	p.away, p.backBy = requests, now.Add(min(took, gather))
+	if p.credit < neededCredit {
+		p.expected, p.until = 0, now
+		return p.requests > 0
+	}
+	p.expected, p.until = open, now.Add(gather)
+	return true
 }

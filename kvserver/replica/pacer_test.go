@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,6 +57,7 @@ func TestWhenABatchBegins(t *testing.T) {
 			if test.uncommitted {
 				p.begin(ctx, nothing)
 			}
+			p.credit, p.until = mostCredit, time.Now()
 			p.committed(test.clients, test.commit)
 			p.queued(test.requests, test.bytes)
 			began := time.Now()
@@ -76,4 +78,46 @@ func TestWaitingBatchBeginsWhenTheLastOneEnds(t *testing.T) {
 			t.Errorf("the batch begins after %v", time.Since(began))
 		}
 	})
+}
+
+func TestPacerWaitsOnlyForClientsThatReturn(t *testing.T) {
+	const ms, commit, batches = time.Millisecond, 5 * time.Millisecond, 1000
+	random := rand.New(rand.NewPCG(1, 2))
+	for name, test := range map[string]struct {
+		clients     int
+		think       func() time.Duration
+		least, most int // batches that wait
+	}{
+		"clients that write again at once": {4, func() time.Duration { return ms/2 + time.Duration(random.Int64N(int64(ms))) }, 950, batches},
+		"a pair now and then":              {2, func() time.Duration { return 50 * ms }, 0, 0},
+		"50 writes a second":               {50, func() time.Duration { return time.Duration(random.ExpFloat64() * 1e9) }, 0, 5},
+		"500 writes a second":              {500, func() time.Duration { return time.Duration(random.ExpFloat64() * 1e9) }, 0, 100},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, waits := newProposer(&proposer{}), 0
+			write := func() { _ = p.add(proposal{}) }
+			for i := range test.clients {
+				time.AfterFunc(test.think()+time.Duration(i%2)*ms, write)
+			}
+			for range batches {
+				for p.empty() {
+					<-p.wake
+				}
+				began := time.Now()
+				batch := p.pacer.begin(t.Context(), p.take)
+				if time.Since(began) > 0 {
+					waits++
+				}
+				<-time.After(commit)
+				p.pacer.committed(len(batch), commit)
+				p.pacer.end()
+				for range batch {
+					time.AfterFunc(test.think(), write)
+				}
+			}
+			if waits < test.least || waits > test.most {
+				t.Errorf("%s: %d of %d batches have waited, want %d to %d", name, waits, batches, test.least, test.most)
+			}
+		})
+	}
 }

@@ -70,7 +70,7 @@ type proposer struct {
 	raft        func() *raft.Raft
 	leadership  *leadership
 	forwarder   *forwarder
-	onCommit    func(index uint64) // called for each commit of this member as the leader
+	onCommit    func(index uint64, more bool) // called for each commit of this member as the leader
 	metrics     *metrics.Replica
 	pacer       *pacer
 	compress    bool
@@ -250,11 +250,11 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	p.revocations.end(revoking, index)
 	switch {
 	case err == nil:
-		p.pacer.committed(len(batch), time.Since(began))
+		more := p.pacer.committed(len(batch), time.Since(began))
 		for _, item := range batch {
 			item.settle(index, nil)
 		}
-		p.onCommit(index)
+		p.onCommit(index, more)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, errOtherTerm):
 		p.notAppended(ctx, batch)
 	default:

@@ -220,6 +220,9 @@ func (r *Replica) openLog() error {
 	r.log.OnWrite = func(bytes int, took time.Duration) {
 		r.config.Metrics.FsyncSeconds.Observe(took.Seconds())
 		r.config.Metrics.LogBytes.Add(float64(bytes))
+		if r.commitReceiver != nil { // the start can write before it exists
+			r.commitReceiver.retry()
+		}
 	}
 	return nil
 }
@@ -241,10 +244,10 @@ func (r *Replica) wire() {
 		ctx: r.ctx, pending: map[uint64]uint64{}, known: map[uint64]uint64{},
 	}
 	r.transport.OnCommitSent = r.commitNotifier.markKnown
-	r.commitReceiver = newCommitReceiver(r.committed, r.transport.Inbox())
+	r.commitReceiver = newCommitReceiver(r.committed, r.awaitRoom, r.transport.Inbox())
 	proposer := newProposer(&proposer{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
-		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.receiveCommit},
+		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.commitReceiver.receive},
 		onCommit:  r.commitNotifier.notifyAll, metrics: r.config.Metrics, compress: r.config.CompressLog,
 		revocations: &revocations{progress: r.progress},
 	})

@@ -46,6 +46,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 //   - This member can send messages to its own raft; see Inbox.
 //   - A snapshot or entries that arrive late or twice do no harm; see Config.Adapt.
 //   - A snapshot that holds raft up is interrupted; see arrival.
+//   - A commit does not wait for the sync of the entries that come with it; see commitAhead.
 //   - A leader cannot overwrite applied entries; see Config.Screen.
 //   - A leader's heartbeat is answered here when raft cannot answer it because it
 //     waits for the disk. The leader only wants to know whether this member runs and
@@ -160,6 +161,10 @@ func (t *Transport) receive() {
 			rpc = t.trackSnapshots(rpc, term)
 			body := rpc.Reader
 			rpc = t.Adapt(rpc, t.closed)
+			if commit := t.commitAhead(rpc.Command, term); commit != nil {
+				go t.deliverAfter(commit, rpc)
+				continue
+			}
 			select {
 			case t.incoming <- rpc:
 			default: // raft is busy
