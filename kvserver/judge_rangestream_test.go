@@ -11,6 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
+
+	"muster/kvserver/test/support/etcd37"
 )
 
 // streamOf joins the messages of a stream. The last one contains everything except keys;
@@ -28,6 +30,7 @@ func streamOf(name string, r *pb.RangeRequest) call {
 				if whole.GetHeader() == nil {
 					return nil, errors.New("the last message has no header")
 				}
+				etcd37.DropLeases(r, whole)
 				return whole, nil
 			}
 			if err != nil {

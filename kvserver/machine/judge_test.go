@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/test/support/etcd37"
 	"muster/kvserver/test/support/randomtest"
 )
 
@@ -180,6 +181,7 @@ func TestLikeEtcd(t *testing.T) {
 		for i, r := range requests {
 			want, wantErr := j.apply(r)
 			got := outcomes[i]
+			etcd37.DropLeases(r.Txn, got.Response)
 			if got.ID != r.Header.ID || !sameError(got.Err, wantErr) || wantErr == nil && !proto.Equal(got.Response, want) {
 				t.Fatalf("request %v:\n     %v\nerror %v\netcd %v\nerror %v", r, got.Response, got.Err, want, wantErr)
 			}
@@ -222,6 +224,7 @@ func sameReads(t *testing.T, g *generator, j *judge, m *Machine) {
 	r := g.rangeRequest()
 	want, _, wantErr := txn.Range(ctx, zap.NewNop(), j.kv, r, true)
 	got, err := m.Range(ctx, r)
+	etcd37.DropLeases(r, got)
 	if !sameError(err, wantErr) || err == nil && !proto.Equal(got, want) {
 		t.Fatalf("range %v:\n     %v\nerror %v\netcd %v\nerror %v", r, got, err, want, wantErr)
 	}
@@ -229,6 +232,7 @@ func sameReads(t *testing.T, g *generator, j *judge, m *Machine) {
 	read := g.txn(0, &touched{}, true)
 	wantTxn, _, wantErr := txn.Txn(ctx, zap.NewNop(), read, false, j.kv, j.lessor, false)
 	gotTxn, err := m.ReadTxn(ctx, read)
+	etcd37.DropLeases(read, gotTxn)
 	if !sameError(err, wantErr) || err == nil && !proto.Equal(gotTxn, wantTxn) {
 		t.Fatalf("read-only transaction %v:\n     %v\nerror %v\netcd %v\nerror %v", read, gotTxn, err, wantTxn, wantErr)
 	}

@@ -64,7 +64,7 @@ func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, field
 			return false, nil
 		}
 		if r.KeysOnly {
-			record.Value, record.Lease = nil, 0 // as in Range
+			record.Value = nil
 		}
 		size += len(record.Key) + len(record.Value)
 		if fields == nil || r.KeysOnly {

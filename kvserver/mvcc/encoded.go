@@ -18,10 +18,27 @@ type Fields interface {
 }
 
 // EncodedRange is Range for a response that is only sent. The keys are in the fields, and the response
-// has none. Keys that have to be sorted, filtered or changed are in the response.
+// has none. Keys that have to be sorted or filtered are in the response.
 func (s *Store) EncodedRange(ctx context.Context, r *pb.RangeRequest, fields Fields) (*pb.RangeResponse, error) {
 	return s.rangeInto(ctx, r, fields)
 }
 
-// canEncode reports whether the response has the keys as they are stored, in their order.
-func canEncode(r *pb.RangeRequest) bool { return isKeyOrder(r) && !hasFilters(r) && !r.KeysOnly }
+// canEncode reports whether the response has all keys, in their order.
+func canEncode(r *pb.RangeRequest) bool { return isKeyOrder(r) && !hasFilters(r) }
+
+// sentForm turns stored records into those of a response.
+type sentForm struct {
+	keysOnly bool
+	buffer   []byte
+}
+
+// of returns bytes that are valid until the next call.
+func (f *sentForm) of(raw []byte) ([]byte, error) {
+	if !f.keysOnly {
+		return raw, nil
+	}
+	record, err := decodeRecord(raw)
+	record.Value = nil
+	f.buffer = record.append(f.buffer[:0])
+	return f.buffer, err
+}

@@ -174,7 +174,7 @@ func TestLikeEtcd(t *testing.T) {
 			}
 		case op < 92:
 			r := g.rangeRequest(store.Head())
-			want, _, wantErr := txn.Range(ctx, zap.NewNop(), judge, r, true)
+			want, wantErr := etcdRange(ctx, judge, r)
 			got, err := store.Range(ctx, r)
 			if err := sameAnswer(want, wantErr, got, err); err != nil {
 				t.Fatalf("operation %d: range %v: %v", i, r, err)
@@ -216,6 +216,19 @@ func TestLikeEtcd(t *testing.T) {
 	if must := randomtest.Lacks(counts, musts); must != "" {
 		t.Errorf("%q never happened, the comparison is worth little", must)
 	}
+}
+
+// etcdRange answers a read of keys only as etcd did up to 3.6. etcd 3.7 leaves out the leases.
+func etcdRange(ctx context.Context, judge etcdmvcc.KV, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	whole := proto.CloneOf(r)
+	whole.KeysOnly = false
+	response, _, err := txn.Range(ctx, zap.NewNop(), judge, whole, true)
+	if r.KeysOnly {
+		for _, kv := range response.GetKvs() {
+			kv.Value = nil
+		}
+	}
+	return response, err
 }
 
 // sameChanges makes the same one to three transactions in both stores, ours in

@@ -54,7 +54,7 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 	if encode {
 		encoded.Reset()
 	}
-	meter := meterOf(ctx)
+	meter, sent := meterOf(ctx), sentForm{keysOnly: r.KeysOnly}
 	take, taken := takeLimit(r), int64(0)
 	err = v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
 		count.count++
@@ -75,12 +75,16 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 			return false, err
 		}
 		if encode {
-			if taken++; r.Limit <= 0 || taken <= r.Limit {
-				if err := meter.Collect(len(raw)); err != nil {
-					return false, err
-				}
-				encoded.Add(fieldKvs, raw)
+			if taken++; r.Limit > 0 && taken > r.Limit {
+				return true, nil
 			}
+			if raw, err = sent.of(raw); err != nil {
+				return false, err
+			}
+			if err := meter.Collect(len(raw)); err != nil {
+				return false, err
+			}
+			encoded.Add(fieldKvs, raw)
 			return true, nil
 		}
 		record, err := decodeRecord(raw)
@@ -91,9 +95,7 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 			return true, nil
 		}
 		if r.KeysOnly && r.SortTarget != pb.RangeRequest_VALUE {
-			// etcd 3.7 answers these from its key index, which knows neither
-			// value nor lease.
-			record.Value, record.Lease = nil, 0
+			record.Value = nil
 		}
 		if err := meter.Collect(decodedSize(record)); err != nil {
 			return false, err

@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"muster/kvserver/test/support/etcd37"
 )
 
 // This file is the whole list of what may differ.
@@ -43,6 +45,12 @@ var adjusted = []struct {
 		if granted, also := response.(*pb.LeaseGrantResponse); ok && also && asked.GetID() == 0 && granted.GetID() > 0 {
 			granted.ID = 1
 		}
+	}},
+	{"etcd 3.7 has lost the leases in a read of keys only", func(_ *pair, request, response proto.Message) {
+		if stream, ok := request.(*streamRequest); ok {
+			request = stream.RangeRequest
+		}
+		etcd37.DropLeases(request, response)
 	}},
 	{"the time left depends on when the request is served, and a new leader adds an election timeout", func(_ *pair, _, response proto.Message) {
 		r, ok := response.(*pb.LeaseTimeToLiveResponse)
