@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -61,6 +62,7 @@ type purger struct {
 	pause       func() // is called after every few keys
 
 	versions *pebble.Iterator
+	found    []sizedVersion // of one key
 	batch    *pebble.Batch
 	removed  []Revision
 	bytes    int64
@@ -94,36 +96,60 @@ func (p *purger) purge(changes []historyRecord) (err error) {
 	return p.commit(p.next)
 }
 
-// purgeKey removes, for each change of a key, the version that it replaced, and the change itself if
-// it is a tombstone that no read can see. The newest change comes first.
+// sizedVersion has the size 0 for a tombstone.
+type sizedVersion struct {
+	rev  Revision
+	size int
+}
+
+// purgeKey removes the versions that the changes of a key have replaced, and the tombstones that no read can see.
+// The newest change comes first. The seek costs most, so it also does that for the changes of later steps:
+// the further the removal is behind, the less each version costs.
 func (p *purger) purgeKey(changes []historyRecord) error {
-	key := changes[0].key
-	valid := p.versions.SeekPrefixGE(p.versionKey(key, changes[0].rev))
-	for _, change := range changes {
-		if change.kind == kindTombstone && change.rev.Main < p.state.target {
-			if err := p.remove(key, change.rev, 0); err != nil {
-				return err
-			}
+	key, newest, oldest := changes[0].key, changes[0], changes[len(changes)-1]
+	onlyCreated := len(changes) == 1 && newest.kind == kindCreate
+	if onlyCreated || len(key) == 0 { // see replaced.bump for the empty key
+		return nil
+	}
+	// The versions of a key go in one commit: without a later one, an earlier one would count as current.
+	complete, err := p.findVersions(oldest, newestAt(p.state.target), len(changes)+purgeCommit)
+	if err == nil && !complete {
+		_, err = p.findVersions(oldest, newest.rev, math.MaxInt)
+	}
+	if err != nil {
+		return err
+	}
+	for i, v := range p.found {
+		unreadable := i > 0
+		if v.size == 0 {
+			unreadable = v.rev.Main < p.state.target
 		}
-		if !valid || !bytes.Equal(p.versions.Key(), p.versionKey(key, change.rev)) {
+		if !unreadable {
 			continue
 		}
-		valid = p.versions.Next()
-		// Versions older than the previous one were removed when that one was processed.
-		if !valid || change.rev.Main <= p.state.done || change.kind == kindCreate {
-			continue
-		}
-		k := p.versions.Key()
-		previous, err := decodeSuffix(k[split(k):])
-		if err != nil {
-			return err
-		}
-		value := p.versions.LazyValue()
-		if err := p.remove(key, previous, value.Len()); err != nil {
+		if err := p.remove(key, v.rev, v.size); err != nil {
 			return err
 		}
 	}
-	return p.versions.Error()
+	return nil
+}
+
+// findVersions sets found to the versions from a revision back to the one that a change has replaced, unless
+// they are too many. Earlier steps have removed the older ones.
+func (p *purger) findVersions(oldest historyRecord, from Revision, most int) (complete bool, _ error) {
+	p.found = p.found[:0]
+	for valid := p.versions.SeekPrefixGE(p.versionKey(oldest.key, from)); valid; valid = p.versions.Next() {
+		k := p.versions.Key()
+		rev, err := decodeSuffix(k[split(k):])
+		if err != nil || len(p.found) == most {
+			return false, err
+		}
+		p.found = append(p.found, sizedVersion{rev, version{it: p.versions}.size()})
+		if order := compareRevisions(rev, oldest.rev); order < 0 || order == 0 && oldest.kind == kindCreate {
+			break
+		}
+	}
+	return true, p.versions.Error()
 }
 
 func (p *purger) versionKey(key []byte, rev Revision) []byte {

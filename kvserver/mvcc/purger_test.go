@@ -68,6 +68,27 @@ func TestPurgeContinuesAfterACrash(t *testing.T) {
 	}
 }
 
+func TestStepRemovesLaterVersionsOfItsKeys(t *testing.T) {
+	for versions, want := range map[int]int{50: 0, purgeCommit + 50: purgeCommit + 42} {
+		s := openStore(t, vfs.NewMem())
+		for range versions {
+			change(t, s, "put a 1")
+		}
+		change(t, s, "del a", "put b 1")
+		change(t, s, fmt.Sprint("compact ", s.Head().Current))
+		_, err := s.ScrubStep(t.Context(), 10)
+		must(t, err)
+		if left := len(remaining(t, s))/2 - 1; left != want {
+			t.Errorf("a step leaves %d of %d versions, want %d", left, versions, want)
+		}
+		purge(t, s, 10)
+		if left := remaining(t, s); len(left) != 2 {
+			t.Errorf("the last step leaves %q", left)
+		}
+		closeStore(t, s)
+	}
+}
+
 func finishPurge(ctx context.Context, t *testing.T, s *Store) {
 	t.Helper()
 	for done := false; !done; {
@@ -92,4 +113,42 @@ func remaining(t *testing.T, s *Store) (records []string) {
 		}
 	}
 	return records
+}
+
+func BenchmarkPurge(b *testing.B) {
+	const keys, rounds = 100_000, 2
+	s, err := Open(b.TempDir(), Options{})
+	must(b, err)
+	defer closeStore(b, s)
+	putScattered(b, s, keys, 256)
+	for b.Loop() {
+		b.StopTimer()
+		for range rounds {
+			putScattered(b, s, keys, 256)
+		}
+		w := s.NewWriter()
+		must(b, w.Compact(s.Head().Current))
+		must(b, s.Commit(w))
+		b.StartTimer()
+		for done := false; !done; {
+			done, err = s.ScrubStep(b.Context(), 20_000)
+			must(b, err)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/keys/rounds, "ns/version")
+}
+
+// putScattered writes keys whose names are not in the order of their revisions, a hundred at a time.
+func putScattered(t testing.TB, s *Store, keys, size int) {
+	t.Helper()
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, size)
+	for first := 0; first < keys; first += 100 {
+		w := s.NewWriter()
+		for i := first; i < min(first+100, keys); i++ {
+			_, _ = random.Read(value[:size/3])
+			must(t, w.Put(fmt.Appendf(nil, "/registry/pods/%016x", uint64(i)*0x9e3779b97f4a7c15), value, 0))
+		}
+		w.EndTxn()
+		must(t, s.Commit(w))
+	}
 }

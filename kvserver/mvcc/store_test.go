@@ -195,7 +195,7 @@ func TestPurgeResumesAfterRestart(t *testing.T) {
 		s = openStore(t, fs)
 	}
 	defer closeStore(t, s)
-	if want := 50 * 3; steps != want {
+	if want := 50*2 + 3; steps != want { // the second record of a removes all but the last one
 		t.Errorf("%d steps for %d records", steps, want)
 	}
 	if got, want := strings.Join(stored(t, s), " "), "a@100.0 b49@101.0 deleted"; got != want {
