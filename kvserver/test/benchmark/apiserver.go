@@ -15,6 +15,9 @@ import (
 // steadyRate is a number of requests in a second that both servers can take with time to spare.
 const steadyRate = 600
 
+// quietRate is that of a small cluster.
+const quietRate = 50
+
 // measureKubernetes puts the load of one kube-apiserver on each member, in turn with the other server.
 func (o options) measureKubernetes(ctx context.Context, c *cluster, client *clientv3.Client, results table, pass func() error) error {
 	load, clients, err := c.createObjects(ctx, kubeload.Create, o.pods)
@@ -24,6 +27,10 @@ func (o options) measureKubernetes(ctx context.Context, c *cluster, client *clie
 	}
 	before, err := client.Get(ctx, "none")
 	if err != nil {
+		return err
+	}
+	quiet := func() (kubeload.Result, error) { return load.Random(ctx, quietRate, o.phase) }
+	if _, err := c.measurePhase(ctx, fmt.Sprintf("Kubernetes, %d requests/s: ", quietRate), results, pass, quiet); err != nil {
 		return err
 	}
 	steady := func() (kubeload.Result, error) { return load.Steady(ctx, steadyRate, o.phase) }
@@ -127,6 +134,13 @@ func (c *cluster) measurePhase(ctx context.Context, name string, results table, 
 	if err != nil {
 		return 0, err
 	}
+	leader, err := c.leader(ctx)
+	if err != nil {
+		return 0, err
+	}
+	leads := slices.Index(c.members, leader)
+	atLeader := result.EventsAt[leads]
+	atFollowers := slices.Concat(slices.Delete(result.EventsAt, leads, leads+1)...)
 	after, err := c.written()
 	requests := float64(len(result.Requests))
 	add := func(quantity, unit string, value float64) {
@@ -134,6 +148,10 @@ func (c *cluster) measurePhase(ctx context.Context, name string, results table, 
 	}
 	add("p50", "ms", quantile(result.Requests, 50))
 	add("p99", "ms", quantile(result.Requests, 99))
+	add("put, p50", "ms", quantile(result.Puts, 50))
+	add("get, p50", "ms", quantile(result.Gets, 50))
+	add("watch event at the leader, p50", "ms", quantile(atLeader, 50))
+	add("watch event at a follower, p50", "ms", quantile(atFollowers, 50))
 	add("watch event, p99", "ms", quantile(result.Events, 99))
 	add("watch event of a Lease, p99", "ms", quantile(result.LeaseEvents, 99))
 	add("server CPU per request", "us", float64(cpu.Microseconds())/requests)

@@ -43,7 +43,7 @@ type options struct {
 	phase, syncDelay     time.Duration
 	roundTrip            time.Duration
 	musterdFlags         string
-	against              string
+	against, released    string
 	gib, noisyKeys       int
 }
 
@@ -52,7 +52,7 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also idle, lists, size, recovery, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also idle, lists, bulk, size, recovery, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -65,11 +65,12 @@ func main() {
 	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader")
 	flag.StringVar(&o.sick, "sick", "", "measure only the faults of the part sick that have this text in their name")
 	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
-	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its two phases")
+	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its three phases")
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
 	flag.DurationVar(&o.roundTrip, "round-trip", 0, "make a round trip between two members take this much longer")
 	flag.StringVar(&o.musterdFlags, "musterd-flags", "", "more flags for musterd, separated by spaces")
 	flag.StringVar(&o.against, "against", "", "compare musterd with a variant of itself in place of etcd: the flags of that variant, separated by spaces")
+	flag.StringVar(&o.released, "released", "", "compare musterd with this binary of another release in place of etcd")
 	flag.IntVar(&o.gib, "gib", 1, "size of the store in the parts size and recovery, in GiB")
 	flag.IntVar(&o.noisyKeys, "noisy-keys", 300_000, "number of keys of the noisy clients in the part neighbours; at least 10000")
 	flag.Parse()
@@ -108,6 +109,10 @@ func run(ctx context.Context, o options) error {
 		tools.reference = tools.muster
 		tools.reference.name, tools.reference.flags = "variant", slices.Concat(tools.muster.flags, strings.Fields(o.against))
 	}
+	if o.released != "" {
+		tools.reference = tools.muster
+		tools.reference.name, tools.reference.binary = "released", o.released
+	}
 	sizes, err := numbers("members", o.members, mostMembers)
 	if err != nil {
 		return err
@@ -140,6 +145,7 @@ func run(ctx context.Context, o options) error {
 		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
 		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
 		"neighbours":     {{"noisy neighbours", with(3, o.measureNeighbours)}},
+		"bulk":           {{"bulk writes", with(1, o.measureBulk)}},
 		"idle":           {{"idle members", with(3, o.measureIdle)}},
 		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
 		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},

@@ -83,7 +83,7 @@ func (l *Load) sendDespiteErrors(ctx context.Context, perSecond int, from, end t
 		requests.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
-			err := l.request(ctx)
+			_, err := l.request(ctx)
 			if due.Before(from) {
 				return
 			}

@@ -140,21 +140,21 @@ func (l *Load) Writes() int { return int(l.writes.Load()) }
 
 func (l *Load) client() *clientv3.Client { return l.clients[rand.N(len(l.clients))] }
 
-func (l *Load) request(ctx context.Context) error {
+func (l *Load) request(ctx context.Context) (read bool, _ error) {
 	n := rand.N(100)
 	for _, r := range l.resources {
 		if n -= r.updates; n < 0 {
-			return l.update(ctx, r, rand.N(r.count))
+			return false, l.update(ctx, r, rand.N(r.count))
 		}
 		if n -= r.gets; n < 0 {
 			got, err := l.client().Get(ctx, r.key(rand.N(r.count)))
 			if err == nil && len(got.Kvs) == 0 {
 				err = fmt.Errorf("one of the %s is missing", r.name)
 			}
-			return err
+			return true, err
 		}
 	}
-	return l.createEvent(ctx)
+	return false, l.createEvent(ctx)
 }
 
 func (l *Load) update(ctx context.Context, r *resource, i int) (err error) {
