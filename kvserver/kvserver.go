@@ -20,6 +20,7 @@ import (
 	"muster/kvserver/etcdapi"
 	"muster/kvserver/gateway"
 	"muster/kvserver/httpapi"
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/budget"
 	"muster/kvserver/internal/comparison"
 	"muster/kvserver/internal/relay"
@@ -60,6 +61,7 @@ type Server struct {
 	peerTLS *tls.Config // nil without TLS
 	sockets *sockets.Sockets
 	started time.Time
+	load    *beat.Load
 	slow    *slowperiod.Recorder
 	checker *comparison.Checker
 	// backupProbe and backupFailure are nil without a continuous backup.
@@ -107,6 +109,8 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	replicaConfig.Relays = func() bool { return s.relay.Load().Route().Relays() }
 	s.metrics, s.peerTLS = newMetrics(config), replicaConfig.ServerTLS
 	replicaConfig.Metrics = s.metrics.replica
+	s.load = &beat.Load{Requests: s.requests, Quota: config.quota()}
+	replicaConfig.Load = s.load
 	var leases *lease.Service
 	var hashes *corruption.Service
 	var comparisons *comparison.Service
@@ -170,7 +174,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	s.watches = watch.Start(store, watch.Options{Source: s.relayWhenSlow(ctx, responses)})
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
-		Replica: s.replica, Store: store, Chunks: store, Leases: s.keeper, Watches: s.watches,
+		Replica: s.replica, Store: store, Chunks: store, Leases: s.keeper, Watches: s.watches, Load: s.load,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
 		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.relay.Load(), Members: slowMembers{s, responses},
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),

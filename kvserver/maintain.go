@@ -154,3 +154,9 @@ func (s *Server) propose(ctx context.Context, request *pb.InternalRaftRequest) e
 	}
 	return err
 }
+
+// requests counts the operations on keys that this member has served or applied.
+func (s *Server) requests() int64 {
+	counts := s.metrics.replica.Operations
+	return counts.Puts.Load() + counts.Deletes.Load() + counts.Ranges.Load() + counts.Txns.Load()
+}

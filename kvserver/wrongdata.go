@@ -24,7 +24,7 @@ func (s *Server) findWrongData(ctx context.Context, service *comparison.Service)
 	s.checker = comparison.New(comparison.Config{
 		Self: s.replica.Member(), Store: store.History(), Members: store.Members, Conn: s.replica.MemberConn,
 		Interval: s.config.CompactHashCheckTime, Patience: 2 * s.config.ElectionTimeout,
-		OnDamage: s.alarmOfDamage, Logger: s.config.Logger,
+		OnDamage: s.alarmOfDamage, Logger: s.config.Logger, Load: s.load,
 	})
 	service.Answer(s.checker)
 	s.serve("verification of the store", func() error { s.checker.Verify(ctx); return nil })

@@ -6,10 +6,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/internal/beat"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
-	"muster/kvserver/mvcc"
 	"muster/kvserver/rpcserver"
 )
 
@@ -132,18 +130,19 @@ func (s *kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.C
 	if err != nil || !r.GetPhysical() {
 		return response, err
 	}
-	if err := removeCompacted(mvcc.WithPauses(ctx, beat.PartTime(ctx)), s.store.Space()); err != nil {
+	if err := s.removeCompacted(ctx); err != nil {
 		return nil, wireError(err)
 	}
 	return response, nil
 }
 
 // removeCompacted removes, on this member, what compactions have made unreadable.
-func removeCompacted(ctx context.Context, space machine.Space) error {
+func (a *api) removeCompacted(ctx context.Context) error {
+	defer a.load.Hurry()()
 	for done := false; !done; {
 		err := ctx.Err()
 		if err == nil {
-			done, err = space.ScrubStep(ctx, removalBatch)
+			done, err = a.store.Space().ScrubStep(ctx, removalBatch)
 		}
 		if err != nil {
 			return err
@@ -153,7 +152,7 @@ func removeCompacted(ctx context.Context, space machine.Space) error {
 }
 
 // removalBatch is how much history one step removes.
-const removalBatch = 20_000
+const removalBatch = 50_000
 
 // headed is a response with a header.
 type headed interface {

@@ -105,7 +105,7 @@ func (s *maintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (_ *pb
 // what compactions have made unreadable and gives the disk space back. Requests
 // are served meanwhile.
 func (s *maintenanceService) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	err := removeCompacted(ctx, s.store.Space())
+	err := s.removeCompacted(ctx)
 	if err == nil {
 		err = s.store.Space().Reclaim(ctx)
 	}

@@ -81,7 +81,7 @@ func (a *api) settleSpace(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.limits.RequestTimeout)
 	defer cancel()
-	return timedOut(ctx, removeCompacted(ctx, a.store.Space()))
+	return timedOut(ctx, a.removeCompacted(ctx))
 }
 
 func (a *api) raised(alarm *pb.AlarmRequest) bool {

@@ -3,7 +3,6 @@ package etcdapi
 import (
 	"context"
 	"errors"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -11,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
@@ -90,9 +88,7 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 	header := &pb.ResponseHeader{}
 	count, last := int64(0), false
 	for !last {
-		began := time.Now()
 		chunk, encoded, err := s.readChunk(ctx, rest)
-		reading := time.Since(began)
 		if err != nil {
 			return err
 		}
@@ -124,11 +120,6 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 		}
 		if err := sendChunk(stream, encoded, response); err != nil {
 			return err
-		}
-		// One processor reads while another one sends, so that two would leave none for the writes of clients.
-		clientsWrite := chunk.Revision > header.GetRevision()
-		if !last && clientsWrite && beat.FewProcessors() {
-			beat.Rest(ctx, reading)
 		}
 	}
 	return nil

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/budget"
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/internal/runaway"
@@ -112,6 +113,7 @@ type api struct {
 	compactor   NoSpaceProposer // may be nil
 	growth      *runaway.Guard  // may be nil
 	relay       *relay.Relay    // may be nil
+	load        *beat.Load      // may be nil
 	forMembers  bool            // see newMemberServer
 }
 
@@ -147,6 +149,8 @@ type Config struct {
 	Redirector *relay.Relay
 	// Chunks replaces Store.Chunk where the keys can be sent as they are stored.
 	Chunks chunkEncoder
+	// Load decides when background work pauses.
+	Load *beat.Load
 	// Members serves the requests that other members pass on. No client may reach that server.
 	Members interface{ Serve(*grpc.Server) }
 }
@@ -168,7 +172,7 @@ type Frequent struct {
 // wait for a lock or an election wait no longer than until ctx ends, which is
 // when the member stops.
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
-	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger}, c.Limits
+	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger, load: c.Load}, c.Limits
 	a.largeWrites, a.compactor, a.growth, a.relay = newLargeWrites(), c.Compactor, c.Growth, c.Redirector
 	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
 	if limits.KeepAliveMinTime > 0 {

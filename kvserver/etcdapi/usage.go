@@ -26,17 +26,14 @@ import (
 // and a length of 0 at the end. muster top reads it: another format needs another type.
 const usageType = "application/vnd.muster.usage.v1"
 
-const (
-	// usageWork is how long the scan works, and then pauses, in turn.
-	usageWork = time.Millisecond
-	// usageStall is how long a client may read nothing. The scan keeps deleted data on the disk.
-	usageStall = 30 * time.Second
-)
+// usageStall is how long a client may read nothing. The scan keeps deleted data on the disk.
+const usageStall = 30 * time.Second
 
 // NewUsageHandler serves the names and sizes of all keys, without values, to a client that may read
 // all keys. It needs neither a leader nor free space. One request is served at a time.
 func NewUsageHandler(c Config) http.Handler {
-	return &usageHandler{api: &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger}, turn: make(chan struct{}, 1)}
+	a := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger, load: c.Load}
+	return &usageHandler{api: a, turn: make(chan struct{}, 1)}
 }
 
 type usageHandler struct {
@@ -73,13 +70,7 @@ func (h *usageHandler) scan(ctx context.Context, out *bufio.Writer) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	since := time.Now()
-	ctx = mvcc.WithPauses(ctx, func() {
-		if time.Since(since) >= usageWork {
-			<-time.After(usageWork)
-			since = time.Now()
-		}
-	})
+	ctx = mvcc.WithPauses(ctx, h.load.PartTime(func() bool { return h.load.NearQuota(h.store.Space().InUse()) }))
 	var before, entry []byte
 	add := func(numbers ...int64) {
 		for _, n := range numbers {

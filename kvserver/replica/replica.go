@@ -19,6 +19,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/internal/platform"
 	"muster/kvserver/machine"
@@ -119,6 +120,8 @@ type Config struct {
 	TrailingEntries uint64
 	// BacklogBytes is how large the log may grow to keep the entries after Replica.Archived.
 	BacklogBytes uint64
+	// Load decides when background work pauses; with nil it never does.
+	Load *beat.Load
 	// PeerServices are registered on the peer port, beside the members' own
 	// protocol.
 	PeerServices []func(grpc.ServiceRegistrar)

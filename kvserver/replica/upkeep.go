@@ -26,7 +26,7 @@ const (
 	// catchUpBytes bounds the growth of the log while a member gets a snapshot.
 	catchUpBytes   = 2 << 30
 	upkeepInterval = 100 * time.Millisecond
-	removalBatch   = 20_000
+	removalBatch   = 50_000
 )
 
 // upkeep is the periodic maintenance of a member.
@@ -88,10 +88,14 @@ func trailing(most, entries, grown uint64) uint64 {
 	return max(minTrailing, min(most, trailingBytes*entries/grown))
 }
 
-// removeHistory deletes compacted revisions, with pauses.
+// removeHistory deletes compacted revisions. It is behind if the next compaction comes before it has ended.
 func (u *upkeep) removeHistory(ctx context.Context) {
 	for range beat.Every(ctx.Done(), u.interval()) {
-		pause := beat.PartTime(ctx)
+		compacted := u.machine.CompactedRevision()
+		pause := u.config.Load.PartTime(func() bool {
+			behind := u.machine.CompactedRevision() > compacted
+			return behind || u.config.Load.NearQuota(u.machine.Space().InUse())
+		})
 		for done := false; !done && ctx.Err() == nil; pause() {
 			var err error
 			done, err = u.machine.Space().ScrubStep(mvcc.WithPauses(ctx, pause), removalBatch)

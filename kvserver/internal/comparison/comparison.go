@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/comparison/comparisonpb"
 	"muster/kvserver/machine"
 	"muster/kvserver/mvcc"
@@ -42,6 +43,7 @@ type Config struct {
 	// OnDamage is called in each Interval in which Verify finds damage.
 	OnDamage func(context.Context)
 	Logger   *slog.Logger
+	Load     *beat.Load
 }
 
 // Checker examines the data of one member.
@@ -127,7 +129,7 @@ func (c *Checker) otherVoters() (others []machine.Member, voters int) {
 // hash also returns the number of an unconfirmed copy, even of one that was installed meanwhile.
 func (c *Checker) hash(ctx context.Context, rev int64) (_ mvcc.KVHash, copied uint64, _ error) {
 	copied = c.config.Store.UnconfirmedCopy()
-	hash, err := c.config.Store.HashAt(inBackground(ctx), rev)
+	hash, err := c.config.Store.HashAt(c.inBackground(ctx), rev)
 	return hash, max(copied, c.config.Store.UnconfirmedCopy()), err
 }
 
@@ -273,16 +275,8 @@ func (c *Checker) Equal() time.Time {
 	return time.Time{}
 }
 
-// inBackground returns a context in which a hash pauses half of the time.
-func inBackground(ctx context.Context) context.Context {
-	const work = 2 * time.Millisecond
-	since := time.Now()
-	return mvcc.WithPauses(ctx, func() {
-		if time.Since(since) >= work {
-			wait(ctx, work)
-			since = time.Now()
-		}
-	})
+func (c *Checker) inBackground(ctx context.Context) context.Context {
+	return mvcc.WithPauses(ctx, c.config.Load.PartTime(nil))
 }
 
 // wait reports whether ctx has lasted for d.

@@ -29,7 +29,7 @@ func (c *Checker) confirmCopy(ctx context.Context) bool {
 		return true
 	}
 	if others, voters := c.otherVoters(); len(others) > 0 {
-		own, err := c.config.Store.HashAt(inBackground(ctx), 0)
+		own, err := c.config.Store.HashAt(c.inBackground(ctx), 0)
 		if err != nil {
 			return false
 		}
