@@ -45,14 +45,14 @@ type keptChange struct {
 	summed bool
 }
 
-// eachSized is eachKept for the changes that remain after the compaction. It reads no value.
+// eachSized is eachKept with the sizes. It reads no value.
 func (v *PinnedView) eachSized(ctx context.Context, fn func(keptChange) error) (err error) {
 	sums, err := v.openSums(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = sums.close(err) }()
-	return v.eachKept(ctx, v.head.Current, v.head.Compacted, replacedPortion, func(record historyRecord) (err error) {
+	return v.eachKept(ctx, func(record historyRecord) (err error) {
 		c := keptChange{historyRecord: record}
 		if c.kind == kindTombstone {
 			return fn(c)

@@ -22,7 +22,7 @@ type KVHash struct {
 }
 
 // HashKV hashes the store as it was at revision rev, 0 for the current one.
-// It reads the history and the sums, in bounded memory. Errors are those of
+// It reads the whole history and the sums, in bounded memory. Errors are those of
 // Range; other than there, a negative revision is not the current one but one
 // before anything happened, as it is for etcd.
 //
@@ -38,17 +38,25 @@ func (s *Store) HashKV(ctx context.Context, rev int64) (KVHash, error) {
 		h.Current = s.Head().Current
 		return h, nil
 	}
-	return s.HashAt(ctx, rev)
+	return s.hashAt(ctx, rev, true)
 }
 
 // HashAt is HashKV without what is remembered of compactions: it depends on
-// nothing but the history up to rev and the compacted revision.
-func (s *Store) HashAt(ctx context.Context, rev int64) (_ KVHash, err error) {
+// nothing but the history up to rev and the compacted revision. It reads little more
+// than what has changed since the last hash.
+func (s *Store) HashAt(ctx context.Context, rev int64) (KVHash, error) {
+	return s.hashAt(ctx, rev, false)
+}
+
+func (s *Store) hashAt(ctx context.Context, rev int64, whole bool) (_ KVHash, err error) {
 	defer s.cache.beginScan()()
 	if err := s.completeSums(ctx); err != nil {
 		return KVHash{}, fmt.Errorf("compute missing sums: %w", err)
 	}
 	view := s.Pin()
+	if whole {
+		view.hashed = nil
+	}
 	defer func() {
 		if closeErr := view.Close(); err == nil {
 			err = closeErr

@@ -30,6 +30,7 @@ func TestHashLikeEtcd(t *testing.T) {
 	counts := map[string]int{}
 	musts := []string{"hash", "emptied", "compact", "scrub", "restart", ErrCompacted.Error(), ErrFutureRev.Error()}
 	for i := 0; i < *judgeOps || i < randomtest.Patience && randomtest.Lacks(counts, musts) != ""; i++ {
+		store.spanLimits = spanLimits{records: 1 << (i / 200 % 5), refreshed: i / 1000 % 2}
 		switch op := g.IntN(100); {
 		case op < 75:
 			if err := sameChanges(ctx, g, judge, store); err != nil {
@@ -79,7 +80,12 @@ func TestHashLikeEtcd(t *testing.T) {
 		default:
 			rev := g.revision(store.Head())
 			want, current, wantErr := judge.HashStorage().HashByRev(rev)
-			got, err := store.HashKV(ctx, rev)
+			hash := store.HashAt
+			remembered := slices.ContainsFunc(judge.HashStorage().Hashes(), func(h etcdmvcc.KeyValueHash) bool { return h.Revision == rev })
+			if remembered || g.IntN(10) == 0 {
+				hash = store.HashKV
+			}
+			got, err := hash(ctx, rev)
 			if !sameError(err, wantErr) {
 				t.Fatalf("operation %d: hash at %d: %v, etcd has %v", i, rev, err, wantErr)
 			}
@@ -115,6 +121,8 @@ func TestHashLikeEtcd(t *testing.T) {
 // sameInPortions compares the hash of a history with that of its portions.
 func sameInPortions(ctx context.Context, store *Store, rev int64, portion int) error {
 	view := store.Pin()
+	defer store.hashed.Store(view.hashed) // rev can be one that no hash accepts
+	view.hashed = nil
 	whole, parts := newHasher(view), newHasher(view)
 	parts.portion = portion
 	err := errors.Join(whole.addHistory(ctx, max(rev, 1), rev), parts.addHistory(ctx, max(rev, 1), rev), view.Close())

@@ -16,6 +16,11 @@ type hasher struct {
 	view    *PinnedView
 	portion int // see findReplaced
 	sum     uint32
+
+	history  *historyReader
+	sums     *sumReader
+	replaced *replaced
+	spans    *spans
 }
 
 func newHasher(v *PinnedView) *hasher {
@@ -26,25 +31,96 @@ func newHasher(v *PinnedView) *hasher {
 // compacted revision and up to rev, and of the older ones those that still give
 // a key its value at keptAt.
 func (h *hasher) addHistory(ctx context.Context, rev, keptAt int64) (err error) {
-	sums, err := h.view.openSums(ctx)
-	if err != nil {
+	if h.replaced, err = h.view.findReplaced(ctx, keptAt, h.portion); err != nil {
 		return err
 	}
-	defer func() { err = sums.close(err) }()
-	joiner := castagnoliJoiner()
-	var deletion []byte
-	return h.view.eachKept(ctx, rev, keptAt, h.portion, func(c historyRecord) error {
-		if c.kind != kindTombstone {
-			put, err := sums.of(c)
-			h.sum = joiner.join(h.sum, put.sum, hashedRevisionLen+put.size)
+	if h.sums, err = h.view.openSums(ctx); err != nil {
+		return err
+	}
+	defer func() { err = h.sums.close(err) }()
+	if h.history, err = h.view.openHistory(ctx, 1, rev); err != nil {
+		return err
+	}
+	defer func() { err = closeIter(h.history.it, err) }()
+	h.spans = &spans{compacted: h.view.head.Compacted, keptAt: keptAt}
+	// Marks count places from the beginning of the history.
+	if h.view.hashed != nil && len(h.replaced.marks) == 0 {
+		if err := h.reuse(ctx, h.view.hashed, rev); err != nil {
 			return err
 		}
-		if c.rev.Main > h.view.head.Compacted {
-			deletion = appendBytes(append(appendHashedRevision(deletion[:0], c.rev), 't'), fieldKey, c.key)
-			h.sum = crc32.Update(h.sum, castagnoli, deletion)
+	}
+	if err := h.scanTo(newestAt(rev)); err != nil {
+		return err
+	}
+	for _, s := range h.spans.all {
+		h.sum = castagnoliJoiner().join(h.sum, s.sum, s.size)
+	}
+	h.view.store.hashed.Store(h.spans)
+	return nil
+}
+
+// reuse takes the spans of an earlier hash that are still right, and computes those between them.
+func (h *hasher) reuse(ctx context.Context, earlier *spans, rev int64) error {
+	stale, err := earlier.stale(ctx, h.view, rev, h.spans.keptAt)
+	if err != nil || len(stale) == 0 {
+		return err
+	}
+	limits := h.view.store.spanLimits
+	h.spans.all, h.spans.refreshFrom = make([]span, 0, len(stale)+1), earlier.refreshFrom
+	for range limits.refreshed + len(stale)/refreshRounds {
+		h.spans.refreshFrom = (h.spans.refreshFrom + 1) % len(stale)
+		stale[h.spans.refreshFrom] = true
+	}
+	for i := range stale {
+		if stale[i] {
+			continue
 		}
+		if i > 0 && stale[i-1] {
+			if err := h.scanTo(earlier.all[i-1].last); err != nil {
+				return err
+			}
+		}
+		h.spans.add(earlier.all[i], limits.records)
+	}
+	return nil
+}
+
+// scanTo computes the spans from the last one up to a revision.
+func (h *hasher) scanTo(last Revision) error {
+	var after Revision
+	if n := len(h.spans.all); n > 0 {
+		after = h.spans.all[n-1].last
+	}
+	if compareRevisions(after, last) >= 0 {
 		return nil
+	}
+	h.history.between(after.next(), last)
+	joiner, most, place := castagnoliJoiner(), h.view.store.spanLimits.records, -1
+	var open span
+	var deletion []byte
+	err := h.history.each(func(c historyRecord) error {
+		place++
+		if c.rev.Main <= h.spans.compacted && (c.kind == kindTombstone || h.replaced.has(place, c)) {
+			return nil
+		}
+		if open.records >= most || open.size >= spanBytes {
+			h.spans.add(open, most)
+			open = span{}
+		}
+		open.last, open.records = c.rev, open.records+1
+		if c.kind == kindTombstone {
+			deletion = appendBytes(append(appendHashedRevision(deletion[:0], c.rev), 't'), fieldKey, c.key)
+			open.sum, open.size = crc32.Update(open.sum, castagnoli, deletion), open.size+uint32(len(deletion))
+			return nil
+		}
+		put, err := h.sums.of(c)
+		size := hashedRevisionLen + put.size
+		open.sum, open.size = joiner.join(open.sum, put.sum, size), open.size+size
+		return err
 	})
+	open.last = last
+	h.spans.add(open, most)
+	return err
 }
 
 const hashedRevisionLen = 8 + 1 + 8

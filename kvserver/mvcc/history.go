@@ -15,6 +15,13 @@ type historyRecord struct {
 	key  []byte
 }
 
+func (r Revision) next() Revision {
+	if r == newestAt(r.Main) {
+		return Revision{Main: r.Main + 1}
+	}
+	return Revision{Main: r.Main, Sub: r.Sub + 1}
+}
+
 // historyReader reads history records in order.
 type historyReader struct {
 	ctx     context.Context
@@ -46,15 +53,25 @@ func (v View) eachChange(ctx context.Context, first, last int64, fn func(history
 		return err
 	}
 	defer func() { err = closeIter(history.it, err) }()
-	for pause := pausesOf(ctx); ; {
-		c, ok, err := history.next()
+	return history.each(fn)
+}
+
+// between makes the reader begin again, with the records from one revision up to another.
+func (r *historyReader) between(first, last Revision) {
+	r.it.SetBounds(appendHistoryKey(nil, first), appendHistoryKey(nil, last.next()))
+	r.started = false
+}
+
+func (r *historyReader) each(fn func(historyRecord) error) error {
+	for pause := pausesOf(r.ctx); ; {
+		c, ok, err := r.next()
 		if err != nil || !ok {
 			return err
 		}
 		if err := fn(c); err != nil {
 			return err
 		}
-		if history.steps%ctxCheckInterval == 0 {
+		if r.steps%ctxCheckInterval == 0 {
 			pause()
 		}
 	}
@@ -139,18 +156,24 @@ func (r *versionReader) find(c historyRecord) error {
 // newest returns the newest version of key at or before revision main, empty
 // for a deletion, and where it was made; zero when there is none.
 func (r *versionReader) newest(key []byte, main int64) (Revision, []byte, error) {
-	r.seek = appendSuffix(appendPrefix(r.seek[:0], key), newestAt(main))
-	if !r.it.SeekPrefixGE(r.seek) {
-		if err := r.it.Error(); err != nil {
-			return Revision{}, nil, fmt.Errorf("read a version: %w", err)
-		}
-		return Revision{}, nil, nil
-	}
-	k := r.it.Key()
-	rev, err := decodeSuffix(k[split(k):])
-	if err != nil {
+	rev, found, err := r.seekNewest(key, main)
+	if !found {
 		return Revision{}, nil, err
 	}
 	raw, err := r.raw()
 	return rev, raw, err
+}
+
+// seekNewest is newest without the value.
+func (r *versionReader) seekNewest(key []byte, main int64) (_ Revision, found bool, _ error) {
+	r.seek = appendSuffix(appendPrefix(r.seek[:0], key), newestAt(main))
+	if !r.it.SeekPrefixGE(r.seek) {
+		if err := r.it.Error(); err != nil {
+			return Revision{}, false, fmt.Errorf("read a version: %w", err)
+		}
+		return Revision{}, false, nil
+	}
+	k := r.it.Key()
+	rev, err := decodeSuffix(k[split(k):])
+	return rev, err == nil, err
 }

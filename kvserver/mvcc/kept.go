@@ -5,16 +5,16 @@ import (
 	"hash/maphash"
 )
 
-// eachKept calls fn with the changes after the compacted revision and up to rev, and before them with
-// the older ones that no change up to keptAt has replaced. Of the older deletions, only those at the
+// eachKept calls fn with the changes after the compacted revision, and before them with
+// the older ones that no change up to it has replaced. Of the older deletions, only those at the
 // compacted revision itself remain. It reads only the history, and the purge has no influence on it.
-func (v *PinnedView) eachKept(ctx context.Context, rev, keptAt int64, portion int, fn func(historyRecord) error) error {
-	replaced, err := v.findReplaced(ctx, keptAt, portion)
+func (v *PinnedView) eachKept(ctx context.Context, fn func(historyRecord) error) error {
+	replaced, err := v.findReplaced(ctx, v.head.Compacted, replacedPortion)
 	if err != nil {
 		return err
 	}
 	compacted, place := v.head.Compacted, -1
-	return v.eachChange(ctx, 1, rev, func(c historyRecord) error {
+	return v.eachChange(ctx, 1, v.head.Current, func(c historyRecord) error {
 		place++
 		if c.rev.Main <= compacted && (c.kind == kindTombstone && c.rev.Main < compacted || replaced.has(place, c)) {
 			return nil
@@ -28,8 +28,8 @@ const replacedPortion = 1 << 18
 
 // replaced knows the compacted changes whose keys have changed again.
 type replaced struct {
-	seeds [2]maphash.Seed
-	// last has the last change of each key of a portion, by 128 bits of hashes of the key.
+	names keyNames
+	// last has the last change of each key of a portion.
 	last map[[2]uint64]Revision
 	// marks has the result of the earlier portions: one bit for each place in the history.
 	marks []uint64
@@ -38,8 +38,11 @@ type replaced struct {
 	bump Revision
 }
 
-func (r *replaced) name(key []byte) [2]uint64 {
-	return [2]uint64{maphash.Bytes(r.seeds[0], key), maphash.Bytes(r.seeds[1], key)}
+// keyNames stands for a key with 128 bits of its hashes.
+type keyNames [2]maphash.Seed
+
+func (n keyNames) of(key []byte) [2]uint64 {
+	return [2]uint64{maphash.Bytes(n[0], key), maphash.Bytes(n[1], key)}
 }
 
 func (r *replaced) has(place int, c historyRecord) bool {
@@ -49,12 +52,12 @@ func (r *replaced) has(place int, c historyRecord) bool {
 	if place/64 < len(r.marks) && r.marks[place/64]&(1<<(place%64)) != 0 {
 		return true
 	}
-	return len(r.last) > 0 && compareRevisions(r.last[r.name(c.key)], c.rev) > 0
+	return len(r.last) > 0 && compareRevisions(r.last[r.names.of(c.key)], c.rev) > 0
 }
 
 // findReplaced reads the changes up to keptAt whose previous versions may not be purged yet.
 func (v *PinnedView) findReplaced(ctx context.Context, keptAt int64, portion int) (*replaced, error) {
-	r := &replaced{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, last: map[[2]uint64]Revision{}}
+	r := &replaced{names: keyNames{maphash.MakeSeed(), maphash.MakeSeed()}, last: map[[2]uint64]Revision{}}
 	compacted := v.head.Compacted
 	if compacted <= 0 {
 		return r, nil
@@ -75,7 +78,7 @@ func (v *PinnedView) findReplaced(ctx context.Context, keptAt int64, portion int
 		if c.kind == kindCreate && c.rev.Main != compacted { // it can replace only a deletion
 			return nil
 		}
-		if r.last[r.name(c.key)] = c.rev; len(r.last) < portion {
+		if r.last[r.names.of(c.key)] = c.rev; len(r.last) < portion {
 			return nil
 		}
 		return v.markReplaced(ctx, r)

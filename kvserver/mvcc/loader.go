@@ -99,6 +99,7 @@ func (l *Loader) Finish(compacted int64) error {
 		return err
 	}
 	l.store.head.Store(&head)
+	l.store.hashed.Store(nil)
 	return errors.Join(l.Discard(), l.store.tally.recount(head, false))
 }
 

@@ -52,5 +52,5 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 		return false, nil
 	}
 	defer s.cache.beginScan()()
-	return true, s.tidySums(ctx)
+	return true, s.tidyPurged(ctx)
 }

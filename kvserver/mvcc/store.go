@@ -76,6 +76,8 @@ type Store struct {
 	points points
 
 	compactions      compactions
+	hashed           atomic.Pointer[spans] // of the last hash
+	spanLimits       spanLimits
 	sums             newSums
 	sumUpkeep        sumUpkeep
 	verified         atomic.Int64 // verifyState.ended
@@ -124,6 +126,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		slack:  reclaimSlack,
 
 		sumUpkeep:  sumUpkeep{turn: make(chan struct{}, 1)},
+		spanLimits: spanLimits{spanRecords, refreshedSpans},
 		readOnly:   opts.ReadOnly,
 		stepBytes:  cmp.Or(opts.StepBytes, maxStepBytes),
 		aheadAfter: aheadAfter,
@@ -276,8 +279,9 @@ func (s *Store) Pin() *PinnedView {
 
 func (s *Store) pin(head Head) *PinnedView {
 	unstored := s.sums.current() // first: if it is stored meanwhile, the snapshot has it
+	hashed := s.hashed.Load()    // first, too: the snapshot must have its revisions
 	snapshot := s.reads.NewSnapshot()
-	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, store: s}
+	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, hashed: hashed, store: s}
 }
 
 // Commit makes everything that w has written visible in one step, and releases w.

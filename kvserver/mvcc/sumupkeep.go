@@ -17,19 +17,46 @@ type sumUpkeep struct {
 	// opened is the current revision at the time of Open. Every later put has a sum.
 	opened   int64
 	complete atomic.Bool // so have the earlier ones
+	// purged has the revisions whose pages tidyPurged has to look at. It belongs to ScrubStep.
+	purged []int64
 }
 
-// completeSums is tidySums, if that has not ended since the store was opened.
+// mostPurged is the number of revisions from which all pages are looked at.
+const mostPurged = 1 << 19
+
+func (u *sumUpkeep) notePurged(main int64) {
+	if n := len(u.purged); n == 0 || n < mostPurged && u.purged[n-1] != main {
+		u.purged = append(u.purged, main)
+	}
+}
+
+// completeSums walks all pages once after the store was opened.
 func (s *Store) completeSums(ctx context.Context) error {
 	if s.readOnly || s.sumUpkeep.complete.Load() {
 		return nil
 	}
-	return s.tidySums(ctx)
+	return s.tidySums(ctx, (*sumTidier).all)
+}
+
+// tidyPurged walks the pages that have lost versions.
+func (s *Store) tidyPurged(ctx context.Context) error {
+	purged := s.sumUpkeep.purged
+	slices.Sort(purged)
+	err := s.tidySums(ctx, func(t *sumTidier) error {
+		if len(purged) == mostPurged {
+			return t.all()
+		}
+		return t.pagesOf(purged)
+	})
+	if err == nil {
+		s.sumUpkeep.purged = nil
+	}
+	return err
 }
 
 // tidySums computes the sums that a stop has lost or an earlier release has not written, and removes
 // those of purged versions. It keeps its progress if ctx ends.
-func (s *Store) tidySums(ctx context.Context) (err error) {
+func (s *Store) tidySums(ctx context.Context, walk func(*sumTidier) error) (err error) {
 	select {
 	case s.sumUpkeep.turn <- struct{}{}:
 		defer func() { <-s.sumUpkeep.turn }()
@@ -43,12 +70,44 @@ func (s *Store) tidySums(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = sums.close(err) }()
-	t := &sumTidier{db: s.db, sums: sums, opened: s.sumUpkeep.opened}
-	if err := t.load(sums.pages.First()); err != nil {
+	// The snapshot can have pages beyond the head of the view.
+	history, err := view.openHistory(ctx, 1, math.MaxInt64-1)
+	if err != nil {
 		return err
 	}
-	// The snapshot can have pages beyond the head of the view.
-	if err := view.eachChange(ctx, 1, math.MaxInt64-1, t.add); err != nil {
+	defer func() { err = closeIter(history.it, err) }()
+	return walk(&sumTidier{db: s.db, sums: sums, history: history, upkeep: &s.sumUpkeep})
+}
+
+// pagesOf walks the pages of ascending revisions.
+func (t *sumTidier) pagesOf(revisions []int64) error {
+	for i, main := range revisions {
+		if i == 0 || t.page[len(t.page)-1].rev.Main < main {
+			if err := t.load(t.sums.pages.SeekGE(sumPageKey(Revision{Main: main}))); err != nil {
+				return err
+			}
+		}
+		for len(t.page) > 0 && t.page[0].rev.Main <= main {
+			t.history.between(t.page[0].rev, t.page[len(t.page)-1].rev)
+			if err := t.history.each(t.add); err != nil {
+				return err
+			}
+			if err := t.endPage(); err != nil {
+				return err
+			}
+		}
+		if len(t.page) == 0 {
+			break
+		}
+	}
+	return nil
+}
+
+func (t *sumTidier) all() error {
+	if err := t.load(t.sums.pages.First()); err != nil {
+		return err
+	}
+	if err := t.history.each(t.add); err != nil {
 		return err
 	}
 	for len(t.page) > 0 {
@@ -56,18 +115,19 @@ func (s *Store) tidySums(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := t.missing.flush(s.db); err != nil {
+	if err := t.missing.flush(t.db); err != nil {
 		return err
 	}
-	s.sumUpkeep.complete.Store(true)
+	t.upkeep.complete.Store(true)
 	return nil
 }
 
 // sumTidier walks the history beside the pages. The revisions of two pages never overlap.
 type sumTidier struct {
-	db     *pebble.DB
-	sums   *sumReader
-	opened int64
+	db      *pebble.DB
+	sums    *sumReader
+	history *historyReader
+	upkeep  *sumUpkeep
 	// page is the stored page at the iterator, empty after the last one. live are those of its sums whose versions exist.
 	page, live []versionSum
 	missing    sumPage
@@ -98,7 +158,7 @@ func (t *sumTidier) add(c historyRecord) error {
 	if found {
 		t.live = append(t.live, t.page[at])
 	}
-	if found || at > 0 || c.rev.Main > t.opened {
+	if found || at > 0 || c.rev.Main > t.upkeep.opened {
 		return nil
 	}
 	sum, err := t.sums.compute(c)

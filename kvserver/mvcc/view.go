@@ -28,6 +28,7 @@ type PinnedView struct {
 	View
 	snapshot     *pebble.Snapshot
 	unstoredSums []byte // see newSums
+	hashed       *spans // nil if a hash reads the whole history
 	store        *Store
 }
 

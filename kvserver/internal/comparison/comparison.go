@@ -25,6 +25,7 @@ const RecordFile = "wrong-data"
 
 // Store has the keys; see machine.History.
 type Store interface {
+	HashKV(ctx context.Context, rev int64) (mvcc.KVHash, error)
 	HashAt(ctx context.Context, rev int64) (mvcc.KVHash, error)
 	VerifyStep(ctx context.Context, now time.Time) (done bool, err error)
 	Verified() time.Time
@@ -80,7 +81,11 @@ func (c *Checker) CompareOnce(ctx context.Context) error {
 	if c.round(ctx) == nil {
 		return nil
 	}
-	err := c.round(ctx) // a second round excludes a fault in the computation of a hash
+	// A second round excludes a fault in the computation of a hash. HashKV renews the parts that HashAt keeps in memory.
+	if _, err := c.config.Store.HashKV(ctx, 0); err != nil && ctx.Err() == nil {
+		c.config.Logger.Warn("cannot hash the whole history", "error", err)
+	}
+	err := c.round(ctx)
 	if err != nil {
 		c.announce(ctx)
 	}

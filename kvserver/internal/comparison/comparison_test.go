@@ -27,6 +27,13 @@ type store struct {
 
 func (s *store) is(word string) bool { return slices.Contains(strings.Fields(s.words), word) }
 
+func (s *store) HashKV(ctx context.Context, rev int64) (mvcc.KVHash, error) {
+	if s.is("misremembered") {
+		s.words = "A"
+	}
+	return s.HashAt(ctx, rev)
+}
+
 func (s *store) HashAt(_ context.Context, rev int64) (mvcc.KVHash, error) {
 	h := mvcc.KVHash{Hash: uint32(s.words[0]), Revision: 10, Compacted: 5}
 	switch {
@@ -194,5 +201,11 @@ func TestWhenACopyBecomesAWitness(t *testing.T) {
 		if got := c.confirmCopy(t.Context()); got != want || (c.config.Store.UnconfirmedCopy() == 0) != want {
 			t.Errorf("%s: %v", members, got)
 		}
+	}
+}
+
+func TestWrongHashInMemoryStopsNoMember(t *testing.T) {
+	if err := cluster(t, "B misremembered, A, A")[0].CompareOnce(t.Context()); err != nil {
+		t.Error(err)
 	}
 }
