@@ -72,6 +72,8 @@ type faultyStore struct {
 	acknowledged sync.Map // the names of objects
 	bill         bill
 	disconnect   func()
+	// onRead, unless nil, is called before an object is sent.
+	onRead atomic.Pointer[func(name string)]
 	// onDelete, unless nil, receives each deleted object whose upload has succeeded, with the time of that.
 	onDelete func(name string, stored time.Time)
 }
@@ -102,6 +104,9 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	completes := r.Method == http.MethodPost && query.Has("uploadId") || r.Method == http.MethodPut && !query.Has("uploadId")
 	deletes := r.Method == http.MethodDelete && !query.Has("uploadId")
 	keysEnd, _ := time.Parse(time.RFC3339, r.Header.Get("X-Amz-Security-Token"))
+	if onRead := s.onRead.Load(); onRead != nil && r.Method == http.MethodGet {
+		(*onRead)(name)
+	}
 	switch f := s.fault.Load(); {
 	case r.Header.Get("Authorization") == "":
 		refuse(http.StatusForbidden, "AccessDenied")

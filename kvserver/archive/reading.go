@@ -15,6 +15,7 @@ import (
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/objectstore"
 	"muster/kvserver/internal/progress"
+	"muster/kvserver/machine"
 )
 
 // unreadableError is returned for an object that is missing, or whose content is damaged. A failed
@@ -36,6 +37,9 @@ type reading struct {
 	sound map[string]bool
 	// damage is the error of the last unreadable object.
 	damage error
+	// passing, unless nil, is called when a restore has the state at the index pass.
+	passing func(*machine.Machine) error
+	pass    uint64
 }
 
 func newReading(store Store, all []*series, point Point, identities []age.Identity) *reading {

@@ -70,6 +70,9 @@ func (r *reading) restore(ctx context.Context, dir string, use func(*machine.Mac
 		state := &State{Cluster: span.Cluster, History: span.History, Time: snapshot.time, Index: snapshot.last}
 		err = withSnapshot(ctx, r.store, snapshot, dir, r.identities, func(m *machine.Machine) error {
 			r.sound[snapshot.name] = true
+			if err := r.reach(state, m); err != nil {
+				return err
+			}
 			err := r.replay(ctx, span, at, state, m)
 			for ; r.exclude(err); err = r.replay(ctx, span, at, state, m) {
 				if span, at, err = r.resolve(ctx); err != nil {
@@ -116,11 +119,31 @@ func (r *reading) replay(ctx context.Context, s Span, at time.Time, state *State
 		if partly {
 			wanted = entriesUntil(logs, anchor.time, at)
 		}
-		if err := state.apply(m, logs[:wanted]); err != nil || wanted < len(logs) {
+		if err := r.apply(state, m, logs[:wanted]); err != nil || wanted < len(logs) {
 			return err
 		}
 	}
 	return nil
+}
+
+func (r *reading) apply(state *State, m *machine.Machine, logs []*raft.Log) error {
+	if at := slices.IndexFunc(logs, func(l *raft.Log) bool { return l.Index == r.pass }); at >= 0 {
+		if err := state.apply(m, logs[:at+1]); err != nil {
+			return err
+		}
+		if err := r.reach(state, m); err != nil {
+			return err
+		}
+		logs = logs[at+1:]
+	}
+	return state.apply(m, logs)
+}
+
+func (r *reading) reach(state *State, m *machine.Machine) error {
+	if r.passing == nil || state.Index != r.pass {
+		return nil
+	}
+	return r.passing(m)
 }
 
 func replayMeter(ctx context.Context, logs []object) *progress.Meter {

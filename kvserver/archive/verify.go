@@ -31,6 +31,14 @@ var errDiffers = errors.New("the restored state differs from the cluster")
 type verifier struct {
 	Config
 	store Store
+	// own is taken before a restore, because a compaction during it changes the hash. It is kept until the backup has its entry.
+	own *ownState
+}
+
+// ownState is the hash of this member's keys at an entry.
+type ownState struct {
+	index uint64
+	hash  mvcc.KVHash
 }
 
 func (v *verifier) run(ctx context.Context) {
@@ -53,6 +61,7 @@ func (v *verifier) run(ctx context.Context) {
 			continue
 		}
 		wait = time.Duration(urgentPace.pause(len(names))) * v.Every
+		awaited := v.own
 		at, err := v.verifyIfDue(ctx, names, all)
 		switch {
 		case ctx.Err() != nil, errors.Is(err, objectstore.ErrUnavailable):
@@ -62,6 +71,8 @@ func (v *verifier) run(ctx context.Context) {
 			wait = retry
 			v.Metrics.failedVerification.Store(true)
 			v.Logger.Error("the continuous backup cannot be restored", "from", v.Place.URL, "error", err)
+		case v.own != nil && v.own != awaited:
+			wait = 2 * v.Every // before the next snapshot passes that entry
 		case !at.IsZero():
 			retry = v.Every
 			wait = max(v.Every, min(time.Duration(routinePace.pause(len(names)))*v.Every, v.Clock.Until(at.Add(verifyEvery))))
@@ -112,13 +123,57 @@ func (v *verifier) verifyIfDue(ctx context.Context, names []string, all []*serie
 
 // verifyState also fails for a damaged object that the restore can do without, unless a failed upload has left it.
 func (v *verifier) verifyState(ctx context.Context, names []string, s *series, chain []object) (bool, error) {
+	if v.own == nil || v.own.index < chain[0].last {
+		var err error
+		if v.own, err = v.hashOwn(ctx); err != nil {
+			v.postpone(ctx, err)
+			return false, nil
+		}
+	}
+	own := *v.own
+	if !slices.ContainsFunc(chain, func(o object) bool { return o.last >= own.index }) {
+		return false, nil
+	}
+	v.own = nil
+	if own.index < chain[0].last {
+		v.postpone(ctx, errors.New("this member is behind its newest snapshot"))
+		return false, nil
+	}
 	r := newReading(v.store, []*series{s}, Point{}, nil)
-	equal, err := v.compareState(ctx, r)
+	equal, err := v.compareState(ctx, r, own)
 	if err != nil || r.damage != nil {
 		_, cause := v.compareChecksums(ctx, names, s, chain) // it marks the object for the leader
 		err = cmp.Or(cause, err)
 	}
 	return equal && err == nil, err
+}
+
+func (v *verifier) hashOwn(ctx context.Context) (*ownState, error) {
+	for m := v.Source.Machine(); ctx.Err() == nil; {
+		image, err := m.Image()
+		if err != nil {
+			return nil, err
+		}
+		index, head := image.Position().Index, image.Head()
+		if err := image.Close(); err != nil {
+			return nil, err
+		}
+		hash, err := m.History().HashAt(ctx, head.Current)
+		switch {
+		case errors.Is(err, mvcc.ErrCompacted), errors.Is(err, mvcc.ErrFutureRev): // a commit came in between
+		case err != nil:
+			return nil, err
+		case hash.Compacted == head.Compacted:
+			return &ownState{index, hash}, nil
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func (v *verifier) postpone(ctx context.Context, reason error) {
+	if ctx.Err() == nil {
+		v.Logger.Warn("the continuous backup is not verified", "reason", reason)
+	}
 }
 
 // compareChecksums is false without an error if the snapshot has no checksum yet.
@@ -142,25 +197,26 @@ func (v *verifier) compareChecksums(ctx context.Context, names []string, s *seri
 }
 
 // compareState is false without an error if a later attempt has to compare again.
-func (v *verifier) compareState(ctx context.Context, r *reading) (bool, error) {
+func (v *verifier) compareState(ctx context.Context, r *reading, own ownState) (bool, error) {
 	if err := v.checkRoom(); err != nil {
-		v.Logger.Warn("the continuous backup is not verified", "reason", err)
+		v.postpone(ctx, err)
 		return false, nil
 	}
 	var restored mvcc.KVHash
-	_, err := r.restore(ctx, v.Dir, func(m *machine.Machine) (err error) {
-		restored, err = m.History().HashKV(ctx, m.Revision())
+	r.pass = own.index
+	r.passing = func(m *machine.Machine) (err error) {
+		restored, err = m.History().HashAt(ctx, 0)
 		return err
-	})
-	if err != nil {
+	}
+	_, err := r.restore(ctx, v.Dir, func(*machine.Machine) error { return nil })
+	switch {
+	case err != nil:
 		return false, err
-	}
-	own, err := v.Source.Machine().History().HashKV(ctx, restored.Revision)
-	if err != nil || own.Compacted != restored.Compacted {
-		return false, nil //nolint:nilerr // the history was compacted meanwhile
-	}
-	if own.Hash != restored.Hash {
-		return false, fmt.Errorf("%w at revision %d", errDiffers, restored.Revision)
+	case restored.Revision == 0:
+		v.postpone(ctx, fmt.Errorf("no readable object has entry %d", own.index))
+		return false, nil
+	case restored.Hash != own.hash.Hash || restored.Revision != own.hash.Revision:
+		return false, fmt.Errorf("%w at revision %d", errDiffers, own.hash.Revision)
 	}
 	return true, nil
 }

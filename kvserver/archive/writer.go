@@ -125,7 +125,7 @@ func Run(ctx context.Context, c Config) error {
 func (w *Writer) Run(ctx context.Context) {
 	var others sync.WaitGroup
 	defer others.Wait()
-	others.Go(func() { (&verifier{w.config, w.store}).run(ctx) })
+	others.Go(func() { (&verifier{Config: w.config, store: w.store}).run(ctx) })
 	others.Go(func() { (&follower{Config: w.config, store: w.store}).run(ctx) })
 	u := w.uploader()
 	defer u.resign()
