@@ -11,7 +11,8 @@ import (
 // the shorter message itself, and raft checks it like any other.
 func (t *Transport) commitAhead(command any, term uint64) *raft.AppendEntriesRequest {
 	request, ok := command.(*raft.AppendEntriesRequest)
-	if !ok || len(request.Entries) == 0 || request.Term != term {
+	running := term != 0
+	if !ok || !running || len(request.Entries) == 0 || request.Term != term {
 		return nil
 	}
 	index := min(request.LeaderCommitIndex, request.PrevLogEntry)

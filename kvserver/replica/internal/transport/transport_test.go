@@ -20,12 +20,13 @@ func newTransport(port *peerport.Port, member uint64) *Transport {
 	return New(Config{
 		Port: port, Self: member, Metrics: metrics.NewReplica(nil), Logger: hclog.NewNullLogger(),
 		Detector: NewFailureDetector(), Patience: time.Second, Events: slog.New(slog.DiscardHandler),
-		Stalled: func() bool { return false },
-		Durable: func(uint64) error { return nil },
-		Current: func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
-		View:    func() (uint64, uint64) { return 0, 0 },
-		Screen:  func(any) error { return nil },
-		Adapt:   func(rpc raft.RPC, _ <-chan struct{}) raft.RPC { return rpc },
+		Stalled:   func() bool { return false },
+		Durable:   func(uint64) error { return nil },
+		Current:   func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
+		View:      func() (uint64, uint64) { return 0, 0 },
+		Committed: func() uint64 { return 0 },
+		Screen:    func(any) error { return nil },
+		Adapt:     func(rpc raft.RPC, _ <-chan struct{}) raft.RPC { return rpc },
 	})
 }
 
