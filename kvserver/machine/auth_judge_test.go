@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/machine/auth"
+	"muster/kvserver/test/support/etcd37"
 	"muster/kvserver/test/support/randomtest"
 )
 
@@ -256,6 +257,7 @@ func TestAuthLikeEtcd(t *testing.T) {
 			t.Fatalf("request %v: %v, %v", r, outcomes, err)
 		}
 		got := outcomes[0]
+		etcd37.DropLeases(r.Txn, got.Response)
 		want, wantErr := j.apply(index, r)
 		if !sameAuthError(got.Err, wantErr) || wantErr == nil && !proto.Equal(got.Response, want) {
 			t.Fatalf("request %d %v:\n     %v\nerror %v\netcd %v\nerror %v", index, r, got.Response, got.Err, want, wantErr)
