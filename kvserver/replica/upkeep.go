@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,7 +24,7 @@ const (
 	// entry of the state machine, which may be a few of raft's own entries
 	// below the snapshot, and raft continues behind it.
 	minTrailing = 64
-	// catchUpBytes bounds the growth of the log while a member gets a snapshot.
+	// catchUpBytes bounds the growth of the log while a member gets a snapshot, unless logAllowance is more.
 	catchUpBytes   = 2 << 30
 	upkeepInterval = 100 * time.Millisecond
 	removalBatch   = 50_000
@@ -40,25 +41,49 @@ func (u *upkeep) interval() time.Duration {
 
 // keepSnapshots takes a snapshot whenever the log has grown enough since the
 // last one.
-func (u *upkeep) keepSnapshots(ctx context.Context) {
+func (u *upkeep) keepSnapshots(ctx context.Context, speeds func() peerSpeeds) {
 	var bytesAt uint64
+	var absent absentees
 	for range beat.Every(ctx.Done(), u.interval()) {
 		recorded := u.snapshots.Index()
 		last := u.currentRaft().LastIndex()
 		entries := last - min(last, recorded)
-		grown := u.log.BytesWritten() - bytesAt
+		end := logMark{last, u.log.BytesWritten()}
+		absent.observe(speeds().peers, end)
+		grown := end.bytes - bytesAt
 		if entries < u.config.SnapshotEntries && grown < u.config.SnapshotBytes {
 			continue
 		}
+		allowance := u.allowance()
 		// Without the entries after its snapshot a member would need another one, and so on.
-		if u.transport.MemberCatchesUp() && grown < catchUpBytes {
+		if u.transport.MemberCatchesUp() && grown < max(catchUpBytes, allowance) {
 			continue
 		}
 		bytesAt += grown
+		u.keepFrom(absent.firstNeeded(end, allowance))
 		if err := u.takeSnapshot(entries, grown); err != nil && ctx.Err() == nil {
 			u.logger.Warn("cannot take a snapshot; the raft log keeps growing", "error", err)
 		}
 	}
+}
+
+// allowance is 0 if the free disk space is unknown.
+func (u *upkeep) allowance() uint64 {
+	usage, err := u.disk.GetDiskUsage(filepath.Join(u.config.Dir, "log"))
+	if err != nil {
+		return 0
+	}
+	return logAllowance(uint64(u.machine.Space().Size()), usage.AvailBytes)
+}
+
+// keepFrom keeps some entries more, because the last ones of a deposed leader can be replaced.
+func (u *upkeep) keepFrom(index uint64) {
+	first, err := u.log.FirstIndex()
+	if err != nil || index < first { // nobody needs entries, or they are gone
+		u.log.Needed.Store(0)
+		return
+	}
+	u.log.Needed.Store(max(first, index-min(index, minTrailing)))
 }
 
 func (u *upkeep) takeSnapshot(entries, grown uint64) error {

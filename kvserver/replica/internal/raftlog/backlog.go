@@ -24,11 +24,14 @@ type Backlog struct {
 // deletable returns up to which entry a range is deleted. A range with the newest entry has
 // entries of a deposed leader, or precedes a received snapshot, and is always deleted.
 func (l *Log) deletable(first, last uint64) uint64 {
-	from := l.Backlog.From.Load()
-	if l.Backlog.Limit == 0 || from > last {
+	if newest, err := l.LastIndex(); err != nil || last >= newest {
 		return last
 	}
-	if newest, err := l.LastIndex(); err != nil || last >= newest || !l.Backlog.fits() {
+	if needed := l.Needed.Load(); needed > 0 {
+		last = min(last, needed-1)
+	}
+	from := l.Backlog.From.Load()
+	if l.Backlog.Limit == 0 || from > last || !l.Backlog.fits() {
 		return last
 	}
 	return max(from, first) - 1

@@ -50,6 +50,8 @@ type Log struct {
 	written atomic.Uint64
 	late    lateSync
 	Backlog Backlog
+	// Needed, unless 0, is the first entry that is kept for other members.
+	Needed atomic.Uint64
 }
 
 // entries is what Log needs of raft-wal.

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/kvserver/replica/peerpb"
+	"muster/kvserver/test/support/wait"
+)
+
+func TestWhatIsKeptForAnAbsentVoter(t *testing.T) {
+	const mib, gib = 1 << 20, 1 << 30
+	for name, test := range map[string]struct {
+		store, free, missed, want uint64
+		removed                   bool
+	}{
+		"a reboot":               {store: gib, free: 3 * gib, missed: 500, want: 10},
+		"over half of the store": {store: gib, free: 3 * gib, missed: 520},
+		"a full disk":            {store: gib, free: gib, missed: 1},
+		"a small store":          {store: 10 * mib, free: 3 * gib, missed: 1},
+		"a removed member":       {store: gib, free: 3 * gib, missed: 1, removed: true},
+	} {
+		var a absentees
+		end := logMark{10, 10 * mib}
+		a.observe([]peerSpeed{{member: 2, TermResponse: &peerpb.TermResponse{Logged: 10}}}, end)
+		for range test.missed {
+			end = logMark{end.index + 1, end.bytes + mib}
+			a.observe([]peerSpeed{{member: 2}}, end)
+		}
+		if test.removed {
+			a.observe(nil, end)
+		}
+		if got := a.firstNeeded(end, logAllowance(test.store, test.free)); got != test.want {
+			t.Errorf("%s: the log is kept from %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestLogIsKeptUntilAVoterReturns(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, func(config *Config) { config.SnapshotEntries, config.TrailingEntries = 20, minTrailing })
+	at, away := c.leader(), c.follower()
+	leader := c.members[at]
+	c.fill(at, 20, strings.Repeat("v", 1<<20))
+	had := leader.committed()
+	write := func() {
+		before := leader.snapshots.Index()
+		wait.Eventually(t, "a snapshot", func() bool {
+			for range 20 {
+				c.put(at, "small", "v")
+			}
+			return leader.snapshots.Index() > before
+		})
+	}
+	wait.Eventually(t, "the voters to report their logs", func() bool {
+		peers := leader.survey.speeds().peers
+		return len(peers) > 0 && !slices.ContainsFunc(peers, func(p peerSpeed) bool { return p.GetLogged() < had })
+	})
+	write()
+	c.stop(away)
+	for had = leader.committed(); leader.snapshots.Index() < had+2*minTrailing; {
+		write()
+	}
+	c.start(away)
+	c.awaitReady(away)
+	if first, err := c.members[away].log.FirstIndex(); err != nil || c.members[away].machine.History().UnconfirmedCopy() != 0 {
+		t.Errorf("the member has got a copy of the store, and its log begins at %d: %v", first, err)
+	}
+	wait.Eventually(t, "the log to be cut", func() bool {
+		write()
+		first, err := leader.log.FirstIndex()
+		return err == nil && first > had
+	})
+}
