@@ -62,8 +62,9 @@ func TestLoad(t *testing.T) {
 	tier.Slow(t)
 	g := newGenerator(t)
 	judge := newEtcd(t)
-	store := openStore(t, vfs.NewMem())
+	store := openStore(t, &sortingFS{FS: vfs.NewMem(), free: 2 << 30})
 	defer closeStore(t, store)
+	store.bucketBytes = 64 << g.IntN(5)
 	ctx := context.Background()
 	counts := map[string]int{}
 	for i := range *judgeOps {

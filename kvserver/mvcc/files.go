@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"runtime"
 	"time"
@@ -25,6 +26,24 @@ func newFiles(dir string, opts Options) *files {
 	f.blobs.loading = opts.Loading
 	f.check.fs, f.check.damage, f.check.stuck = cmp.Or(opts.FS, vfs.Default), &f.damage, make(chan struct{})
 	return f
+}
+
+// createUnnamed returns a file that is gone when it is closed, if the disk has so many bytes free. It bypasses
+// the owner's file system, which stops the member after a failed write.
+func (f *files) createUnnamed(free uint64) (vfs.File, error) {
+	fs := vfs.Root(f.check.fs)
+	if usage, err := fs.GetDiskUsage(f.damage.dir); err != nil || usage.AvailBytes < free {
+		return nil, errors.Join(errors.New("too little disk space is known to be free"), err)
+	}
+	path := fs.PathJoin(f.damage.dir, "unnamed")
+	file, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	if err := fs.Remove(path); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
 // close closes Pebble, unless that would never end.

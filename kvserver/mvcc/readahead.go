@@ -15,8 +15,8 @@ const (
 // part is a sequence of changes whose records are read together.
 type part struct {
 	changes []keptChange
-	records [][]byte
-	buffer  []byte // has the keys and the records
+	records [][]byte // nil until they are read
+	buffer  []byte   // has the keys and the records
 	bytes   int
 	read    chan error
 }
@@ -41,14 +41,19 @@ func newReadAhead(v *PinnedView, readers int) *readAhead {
 func (r *readAhead) list(ctx context.Context) error {
 	defer close(r.ordered)
 	defer close(r.unread)
+	sorted := r.view.newSorter(ctx)
+	defer sorted.close()
+	sorted.step()
 	p := <-r.free
 	err := r.view.eachSized(ctx, func(c keptChange) error {
 		c.key = p.keep(c.key)
+		p.records = append(p.records, p.keep(sorted.record(c.rev)))
 		p.changes, p.bytes = append(p.changes, c), p.bytes+len(c.key)+int(c.sum.size)
 		if len(p.changes) < partChanges && p.bytes < partBytes {
 			return nil
 		}
 		r.pass(p)
+		sorted.step()
 		select {
 		case p = <-r.free:
 			*p = part{changes: p.changes[:0], records: p.records[:0], buffer: p.buffer[:0], read: p.read}
@@ -94,7 +99,10 @@ func (r *readAhead) fill(p *part, versions *versionReader) error {
 	r.reading.RLock()
 	defer r.reading.RUnlock()
 	var scratch [hashedRevisionLen]byte
-	for _, c := range p.changes {
+	for i, c := range p.changes {
+		if sorted := p.records[i]; sorted != nil && c.summed && sumOf(&scratch, c.rev, sorted) == c.sum {
+			continue
+		}
 		raw, err := versions.at(c.historyRecord)
 		if err == nil && c.summed && !r.view.store.readOnly {
 			err = c.sum.check(&scratch, c.key, raw)
@@ -102,7 +110,7 @@ func (r *readAhead) fill(p *part, versions *versionReader) error {
 		if err != nil {
 			return err
 		}
-		p.records = append(p.records, p.keep(raw))
+		p.records[i] = p.keep(raw)
 	}
 	return nil
 }

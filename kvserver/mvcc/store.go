@@ -87,9 +87,10 @@ type Store struct {
 	uncharged atomic.Int64 // bytes of the files beyond InUse after the last Reclaim
 	slack     int64        // reclaimSlack, except in tests
 
-	readOnly   bool
-	stepBytes  int
-	aheadAfter int64 // the constant, except in tests
+	readOnly    bool
+	stepBytes   int
+	bucketBytes int   // the constant, except in tests
+	aheadAfter  int64 // the constant, except in tests
 }
 
 // source is what reads need of Pebble.
@@ -125,11 +126,12 @@ func Open(dir string, opts Options) (*Store, error) {
 		tally:  tally{db: db, split: tallySplit, merge: tallyMerge},
 		slack:  reclaimSlack,
 
-		sumUpkeep:  sumUpkeep{turn: make(chan struct{}, 1)},
-		spanLimits: spanLimits{spanRecords, refreshedSpans},
-		readOnly:   opts.ReadOnly,
-		stepBytes:  cmp.Or(opts.StepBytes, maxStepBytes),
-		aheadAfter: aheadAfter,
+		sumUpkeep:   sumUpkeep{turn: make(chan struct{}, 1)},
+		spanLimits:  spanLimits{spanRecords, refreshedSpans},
+		readOnly:    opts.ReadOnly,
+		stepBytes:   cmp.Or(opts.StepBytes, maxStepBytes),
+		bucketBytes: bucketBytes,
+		aheadAfter:  aheadAfter,
 	}
 	if err := s.load(opts); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the store in %s: %w", dir, err), files.close(db))
