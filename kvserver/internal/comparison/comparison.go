@@ -3,6 +3,7 @@ package comparison
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -52,6 +53,8 @@ type Checker struct {
 	config Config
 	damage atomic.Pointer[error]
 	equal  atomic.Int64 // the last time at which another member had the same hash, in nanoseconds
+
+	passBegan time.Time // in this process; belongs to Verify
 
 	comparing sync.Mutex
 	turn      int // the next member to ask alone
@@ -211,6 +214,9 @@ func (c *Checker) ask(ctx context.Context, m machine.Member, own mvcc.KVHash) an
 		ctx, cancel := context.WithTimeout(ctx, c.config.Patience+hashTimeout)
 		defer cancel()
 		response, err = client.Hash(ctx, &comparisonpb.HashRequest{Revision: own.Revision})
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			c.config.Logger.Warn("the data of a member is not compared: its hash has not arrived", "member", m.Name, "within", hashTimeout)
+		}
 	}
 	if err != nil {
 		c.config.Logger.Debug("cannot compare the data of a member", "member", m.Name, "error", err)

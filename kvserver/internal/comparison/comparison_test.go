@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -208,4 +209,26 @@ func TestWrongHashInMemoryStopsNoMember(t *testing.T) {
 	if err := cluster(t, "B misremembered, A, A")[0].CompareOnce(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+// largeStore takes the steps of ten million keys.
+type largeStore struct{ store }
+
+func (s *largeStore) VerifyStep(_ context.Context, now time.Time) (bool, error) {
+	<-time.After(20 * time.Millisecond)
+	if s.steps++; s.steps == 2*10_000_000/256 {
+		s.verified = now
+	}
+	return !s.verified.IsZero(), nil
+}
+
+func TestPassOverALargeStoreEndsInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour-passRest)
+		defer cancel()
+		own := &largeStore{}
+		if New(Config{Store: own, Interval: time.Minute}).Verify(ctx); own.verified.IsZero() {
+			t.Errorf("the pass has not ended after %d steps", own.steps)
+		}
+	})
 }

@@ -13,6 +13,8 @@ const (
 	passRest = 12 * time.Hour
 	// restFactor times the duration of a step is the pause after it. longestRest keeps a slow disk from stretching the pass.
 	restFactor, longestRest = 99, time.Second
+	// A pass that has run for latePass is behind, and pauses only for as long as it works.
+	latePass = passRest / 2
 )
 
 // Verify reads all values in the background, until ctx ends.
@@ -26,12 +28,19 @@ func (c *Checker) Verify(ctx context.Context) {
 func (c *Checker) verifyStep(ctx context.Context, now time.Time) time.Duration {
 	if now.Sub(c.config.Store.Verified()).Abs() < passRest {
 		c.damage.Store(nil) // a snapshot has replaced the store
+		c.passBegan = time.Time{}
 		return c.config.Interval
+	}
+	if c.passBegan.IsZero() {
+		c.passBegan = now
 	}
 	_, err := c.config.Store.VerifyStep(ctx, now)
 	switch {
 	case err == nil:
 		c.damage.Store(nil)
+		if now.Sub(c.passBegan) > latePass {
+			return min(time.Since(now), longestRest)
+		}
 		return min(restFactor*time.Since(now), longestRest)
 	case errors.Is(err, mvcc.ErrDamaged):
 		if c.damage.Swap(&err) == nil {
