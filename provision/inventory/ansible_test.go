@@ -29,3 +29,33 @@ func TestInventoryOfAnsibleIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestHintForAnsibleIsAnInventory(t *testing.T) {
+	const (
+		host = "[etcd_cluster]\nNode_1 ansible_host=fd00::2 ip=10.0.0.1 ansible_user=u\n"
+		args = "[all:vars]\nansible_ssh_common_args="
+	)
+	for _, bastion := range []string{
+		"[bastion]\ngate ansible_host=b.example ansible_user=j ansible_port=2222\n",
+		args + "-o ProxyJump=j@b.example:2222\n",
+		args + "'-J first.example,j@b.example:2222'\n",
+		args + `'-o ProxyCommand="ssh -W %h:%p -q -p 2222 j@b.example"'`,
+	} {
+		var problems Problems
+		if _, _, err := Load("hosts", strings.NewReader(host+bastion)); !errors.As(err, &problems) {
+			t.Fatal(err)
+		}
+		_, list, _ := strings.Cut(problems[0].Hint, "controllers:")
+		c, _, err := Load("muster.yaml", strings.NewReader("cluster: prod\ncontrollers:"+list))
+		if err != nil {
+			t.Fatalf("%s: %v", problems[0].Hint, err)
+		}
+		h := c.Hosts[0]
+		if h.Name != "node-1" || h.Address != "fd00::2" || h.InternalAddress != "10.0.0.1" || h.SSH.User != "u" {
+			t.Errorf("%s: wrong host in %s", bastion, list)
+		}
+		if b := h.SSH.Bastion; b == nil || b.Address != "b.example" || b.User != "j" || b.Port != 2222 {
+			t.Errorf("%s: wrong bastion in %s", bastion, list)
+		}
+	}
+}

@@ -10,7 +10,6 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"muster/provision/internal/ansible"
-	"muster/provision/shellword"
 )
 
 // MaxSize is the largest inventory accepted, in bytes. A hundred hosts with
@@ -121,17 +120,6 @@ func LoadAll(name string, r io.Reader, opts ...Option) ([]*Cluster, []Warning, e
 		}
 	}
 	return clusters, warnings, nil
-}
-
-func ansibleProblem(file string, other *ansible.Inventory) Problem {
-	command := "muster init with the addresses of the etcd hosts"
-	if logins := other.EtcdLogins(); logins != nil {
-		command = "muster init " + shellword.Join(logins...)
-	}
-	return Problem{
-		File: file, Line: 1, Column: 1, Text: "this is an inventory of Ansible or Kubespray, not of muster",
-		Hint: "docs/adopt.md has the steps if etcd runs there already; for a new cluster, add names and private addresses (internalAddress) to the file from " + command,
-	}
 }
 
 // cluster decodes, completes and checks the cluster of one document.

@@ -38,7 +38,7 @@ func Read(text string) *Inventory {
 	} else if !in.addINI(text) {
 		return nil
 	}
-	if len(in.hosts) == 0 && in.groups["etcd"] == nil {
+	if len(in.hosts) == 0 && in.groups["etcd"] == nil && in.groups["etcd_cluster"] == nil {
 		return nil
 	}
 	return in
@@ -101,7 +101,10 @@ func (in *Inventory) addINI(text string) (valid bool) {
 		case len(words) == 0:
 		case header != nil:
 			g, kind, valid = in.group(header[1]), header[2], true
-		case kind == "vars":
+		case kind == "vars": // the value is the rest of the line
+			name, value, _ := strings.Cut(line, "=")
+			vars[strings.TrimSpace(name)] = strings.Trim(value, ` "'`)
+			continue
 		case strings.HasSuffix(words[0], ":") || strings.Contains(words[0], "=") || slices.Contains(words, "="): // YAML or TOML
 			return false
 		case kind == "children":
@@ -131,9 +134,19 @@ func (in *Inventory) members(name string, visited map[string]bool) (hosts []stri
 	return hosts
 }
 
-// setting returns ansible_NAME or ansible_ssh_NAME of a host, or else of one of its groups.
+// setting returns ansible_NAME or ansible_ssh_NAME of a host.
 func (in *Inventory) setting(host, name string) string {
-	of := func(v variables) string { return cmp.Or(v["ansible_"+name], v["ansible_ssh_"+name]) }
+	return in.variable(host, "ansible_"+name, "ansible_ssh_"+name)
+}
+
+// variable returns the first of some variables that a host has, or else one of its groups.
+func (in *Inventory) variable(host string, names ...string) string {
+	of := func(v variables) (value string) {
+		for _, name := range names {
+			value = cmp.Or(value, v[name])
+		}
+		return value
+	}
 	value := of(in.hosts[host])
 	for _, g := range slices.Sorted(maps.Keys(in.groups)) {
 		if value == "" && g != "all" && slices.Contains(in.members(g, map[string]bool{}), host) {
@@ -146,22 +159,100 @@ func (in *Inventory) setting(host, name string) string {
 // literal matches a value without templates and ranges.
 var literal = regexp.MustCompile(`^([\w:][\w.:-]*)?$`)
 
-// EtcdLogins returns the hosts of the group etcd as [user@]address[:port], or nil if only Ansible can tell.
-func (in *Inventory) EtcdLogins() (logins []string) {
-	for _, host := range in.members("etcd", map[string]bool{}) {
-		login, user, port := cmp.Or(in.setting(host, "host"), host), in.setting(host, "user"), in.setting(host, "port")
-		if !literal.MatchString(login) || !literal.MatchString(user) || !literal.MatchString(port) {
+// Login is how Ansible reaches a machine. Only Address is never empty.
+type Login struct{ Address, User, Port string }
+
+// Host is one etcd host.
+type Host struct {
+	Login
+	Name, InternalAddress, IdentityFile string
+	// Bastions begins with the one next to the workstation.
+	Bastions []Login
+}
+
+// EtcdHosts returns the hosts of the group etcd or etcd_cluster, or nil if only Ansible can tell.
+func (in *Inventory) EtcdHosts() (hosts []Host) {
+	names := in.members("etcd", map[string]bool{})
+	if len(names) == 0 {
+		names = in.members("etcd_cluster", map[string]bool{})
+	}
+	for i, name := range names {
+		if slices.Index(names, name) < i {
+			continue
+		}
+		h := Host{
+			Login: in.login(name), Name: cmp.Or(in.variable(name, "etcd_member_name"), name), Bastions: in.bastions(name),
+			InternalAddress: in.variable(name, "etcd_address", "ip", "bind_address"), IdentityFile: in.setting(name, "private_key_file"),
+		}
+		values := []string{h.Name, h.InternalAddress}
+		for _, l := range append([]Login{h.Login}, h.Bastions...) {
+			values = append(values, l.Address, l.User, l.Port)
+		}
+		if slices.ContainsFunc(values, func(v string) bool { return !literal.MatchString(v) }) || strings.Contains(h.IdentityFile, "{{") {
 			return nil
 		}
-		if port != "" {
-			login = net.JoinHostPort(login, port)
+		hosts = append(hosts, h)
+	}
+	return hosts
+}
+
+func (in *Inventory) login(host string) Login {
+	return Login{cmp.Or(in.setting(host, "host"), host), in.setting(host, "user"), in.setting(host, "port")}
+}
+
+var (
+	proxyJump    = regexp.MustCompile(`(?:(?:^|\s)-J\s*|(?i:ProxyJump)[= ])["']?([^\s"']+)`)
+	proxyCommand = regexp.MustCompile(`(?i:ProxyCommand)[= ]["']?ssh\s([^"']+)`)
+)
+
+// bastions reads the arguments for ssh, or else Kubespray's host or group bastion.
+func (in *Inventory) bastions(host string) (route []Login) {
+	arguments := in.setting(host, "common_args") + " " + in.setting(host, "extra_args") + " " + in.setting(host, "args")
+	if match := proxyJump.FindStringSubmatch(arguments); match != nil {
+		for jump := range strings.SplitSeq(match[1], ",") {
+			route = append(route, parseLogin(jump))
 		}
-		if user != "" {
-			login = user + "@" + login
-		}
-		if !slices.Contains(logins, login) {
-			logins = append(logins, login)
+		return route
+	}
+	if match := proxyCommand.FindStringSubmatch(arguments); match != nil {
+		return loginOfSSH(strings.Fields(match[1]))
+	}
+	names := in.members("bastion", map[string]bool{})
+	if in.hosts["bastion"] != nil {
+		names = []string{"bastion"}
+	}
+	if len(names) == 0 || names[0] == host {
+		return nil
+	}
+	return []Login{in.login(names[0])}
+}
+
+func parseLogin(text string) Login {
+	l := Login{Address: text}
+	if user, address, found := strings.Cut(text, "@"); found {
+		l.User, l.Address = user, address
+	}
+	if address, port, err := net.SplitHostPort(l.Address); err == nil {
+		l.Address, l.Port = address, port
+	}
+	return l
+}
+
+// loginOfSSH finds the destination among the arguments of ssh.
+func loginOfSSH(words []string) []Login {
+	flags, destination := map[string]string{}, ""
+	for i := 0; i < len(words); i++ {
+		switch word := words[i]; {
+		case slices.Contains([]string{"-W", "-p", "-l", "-i", "-o", "-F", "-qW"}, word) && i+1 < len(words):
+			i++
+			flags[word] = words[i]
+		case !strings.HasPrefix(word, "-"):
+			destination = cmp.Or(destination, word)
 		}
 	}
-	return logins
+	if destination == "" {
+		return nil
+	}
+	l := parseLogin(destination)
+	return []Login{{l.Address, cmp.Or(l.User, flags["-l"]), cmp.Or(l.Port, flags["-p"])}}
 }
