@@ -176,7 +176,7 @@ const dnsNameTag = 2
 func (ca authority) issue(want leaf, algorithm Algorithm, now time.Time, lifetime time.Duration) (Pair, error) {
 	quietly()
 	request, key, err := csr.ParseRequest(&csr.CertificateRequest{
-		CN: want.commonName, Names: want.subject(), Hosts: want.sans, KeyRequest: algorithm.request(),
+		CN: want.commonName, Names: want.subject(), Hosts: want.namesUnder(ca.chain()...), KeyRequest: algorithm.request(),
 	})
 	if err != nil {
 		return Pair{}, err
@@ -249,7 +249,8 @@ func (ca authority) misfitCert(cert *x509.Certificate, _ []byte, want leaf, algo
 		return "its key is not " + string(algorithm)
 	case cert.Subject.CommonName != want.commonName:
 		return fmt.Sprintf("made for %q", cert.Subject.CommonName)
-	case !slices.Equal(sansOf(cert), want.sans):
+	// Members stop at the first CA that they trust, so a certificate that only a higher one forbids can stay.
+	case !slices.Equal(sansOf(cert), want.namesUnder(ca.chain()...)) && !slices.Equal(sansOf(cert), want.namesUnder(ca.cert)):
 		return "its names have changed"
 	case !slices.Equal(cert.ExtKeyUsage, want.usages):
 		return "its usages have changed"

@@ -6,7 +6,6 @@ package pki
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,8 +49,10 @@ type Host struct {
 	// Name is the common name and the directory below hosts/.
 	Name string
 	// SANs are IPs and DNS names in addition to the ones every host gets:
-	// its name, localhost, 127.0.0.1 and ::1.
+	// its name, localhost, 127.0.0.1 and ::1. Those are left out if the CA may not sign them.
 	SANs []string
+	// Optional are those of SANs that may be left out, too.
+	Optional []string
 }
 
 // Pair is a certificate and its private key, both in PEM.
@@ -111,18 +112,6 @@ func (s Spec) check() error {
 		seen[h.Name] = true
 	}
 	return nil
-}
-
-// sans returns every name of the host in canonical spelling, sorted.
-func (h Host) sans() []string {
-	names := append([]string{h.Name, "localhost", "127.0.0.1", "::1"}, h.SANs...)
-	for i, n := range names {
-		if ip := net.ParseIP(n); ip != nil {
-			names[i] = ip.String()
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // tidy reports whether a file name is one that muster puts, or leaves behind,

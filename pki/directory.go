@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/provision/durable"
+	"muster/provision/shellword"
 )
 
 const (
@@ -29,20 +30,49 @@ type directory struct {
 
 func (d directory) path(name string) string { return filepath.Join(d.root, name) }
 
-// open creates the directory, or checks that an existing one is ours to use.
-// A directory full of other things is refused: its mode would change.
-func (d directory) open() error {
+// checkContent refuses a directory that is full of other things, because its mode would change.
+func (d directory) checkContent() (hasCA bool, err error) {
 	entries, err := os.ReadDir(d.root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("open the certificate directory: %w", err)
+		return false, fmt.Errorf("open the certificate directory: %w", err)
 	}
-	hasCA := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == caCert || slices.Contains(forms(caKey), e.Name()) })
+	hasRequests := d.has(healthcheckClient + ".csr") // they need no CA
+	if !d.has(caCert) && d.has(cfsslCert) && !hasRequests {
+		return false, &Error{fmt.Errorf("use the CA in %s: it has %s, but no %s", d.root, cfsslCert, caCert), d.renameHint()}
+	}
+	hasCA = slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == caCert || slices.Contains(forms(caKey), e.Name()) })
 	foreign := slices.IndexFunc(entries, func(e os.DirEntry) bool { return !tidy(e) })
-	if !hasCA && foreign >= 0 && !d.has(healthcheckClient+".csr") { // requests need no CA
-		return &Error{
+	if !hasCA && foreign >= 0 && !hasRequests {
+		return false, &Error{
 			err:  fmt.Errorf("store certificates in %s: it contains %s, but no CA", d.root, entries[foreign].Name()),
-			hint: "set pki.dir to a directory that is used for nothing else",
+			hint: "set pki.dir to a directory that is used for nothing else, or name the files of your CA ca.crt and ca.key",
 		}
+	}
+	return hasCA, nil
+}
+
+// The names that cfssl gives to the files of a CA.
+const cfsslCert, cfsslKey = "ca.pem", "ca-key.pem"
+
+// renameHint is empty unless a file of the CA has only the name of cfssl.
+func (d directory) renameHint() string {
+	var commands []string
+	for _, names := range [][2]string{{cfsslCert, caCert}, {cfsslKey, caKey}} {
+		if d.has(names[0]) && !d.has(names[1]) {
+			commands = append(commands, shellword.Join("mv", d.path(names[0]), d.path(names[1])))
+		}
+	}
+	if len(commands) == 0 {
+		return ""
+	}
+	return "give the CA the names that muster reads: " + strings.Join(commands, " && ")
+}
+
+// open creates the directory, or checks that an existing one is ours to use.
+func (d directory) open() error {
+	hasCA, err := d.checkContent()
+	if err != nil {
+		return err
 	}
 	if err := os.MkdirAll(d.root, dirMode); err != nil {
 		return fmt.Errorf("create the certificate directory: %w", err)

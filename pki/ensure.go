@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -240,6 +241,9 @@ func (r *issuing) leaf(want leaf) (Pair, error) {
 	if err != nil {
 		return Pair{}, fmt.Errorf("create the certificate %s: %w", want.certPath(), err)
 	}
+	if err := r.unusable(want, r.ca.try(pair, want, r.now)); err != nil {
+		return Pair{}, err
+	}
 	return pair, r.keep(want, pair, reason)
 }
 
@@ -257,8 +261,9 @@ func (r *issuing) unlock() error {
 	}
 	if r.ca.sealed == nil {
 		return &Error{
-			err:  fmt.Errorf("%w: %s does not exist", ErrKeyMissing, r.dir.path(caKey)),
-			hint: "put the key back for this run; if it is lost, run muster certs rotate-ca to create a new CA without downtime",
+			err: fmt.Errorf("%w: %s does not exist", ErrKeyMissing, r.dir.path(caKey)),
+			hint: cmp.Or(r.dir.renameHint(),
+				"put the key back for this run; if it is lost, run muster certs rotate-ca to create a new CA without downtime"),
 		}
 	}
 	key, err := r.vault.open(caKey, r.ca.sealed)
@@ -305,6 +310,9 @@ func (r *issuing) existing(want leaf) (pair Pair, reason string, err error) {
 	reason = judge(pair, want, r.spec.Algorithm, r.now)
 	if r.spec.PostponeRenewal && strings.HasPrefix(reason, reasonDue) {
 		reason = ""
+	}
+	if reason == "" {
+		reason = r.ca.try(pair, want, r.now)
 	}
 	if reason == "" && r.due != nil {
 		cert, err := parseLeaf(pair)

@@ -20,6 +20,9 @@ func (s *Store) Examine(spec Spec) (Bundle, []Change, error) {
 	}
 	run := &issuing{spec: spec, dir: s.look(), now: s.now()}
 	bundle := Bundle{Hosts: map[string]HostPairs{}, Clients: map[string]Pair{}}
+	if _, err := run.dir.checkContent(); err != nil {
+		return Bundle{}, nil, err
+	}
 	cert, err := run.dir.read(caCert)
 	noCA := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !noCA {
@@ -50,6 +53,11 @@ func (s *Store) Examine(spec Spec) (Bundle, []Change, error) {
 		}
 		if err != nil {
 			return Bundle{}, nil, fmt.Errorf("read the certificate %s: %w", run.dir.path(want.certPath()), err)
+		}
+		if reason != "" && !noCA && !spec.External {
+			if err := run.rehearse(want); err != nil {
+				return Bundle{}, nil, err
+			}
 		}
 		if reason != "" {
 			pair = Pair{}

@@ -34,21 +34,20 @@ func (ca authority) externalMisfit(pair Pair, want leaf, algorithm Algorithm, no
 func (ca authority) externalMisfitCert(cert *x509.Certificate, rest []byte, want leaf, _ Algorithm, now time.Time) string {
 	var wrong []string
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
-	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
-	for _, c := range ca.trusted {
-		roots.AddCert(c)
-	}
+	intermediates := x509.NewCertPool()
 	intermediates.AppendCertsFromPEM(rest)
 	_, err := cert.Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: intermediates, CurrentTime: middle(cert), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots: ca.roots(), Intermediates: intermediates, CurrentTime: middle(cert), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
-	if err != nil {
-		say("it was signed by %q, which does not lead to a CA in %s", cert.Issuer.String(), caCert)
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		say("it was signed by %q, which does not lead to a CA in %s (intermediate CAs belong after it in its file)", cert.Issuer.String(), caCert)
+	} else if err != nil {
+		say("its chain is not valid: %s", strings.TrimPrefix(err.Error(), "x509: "))
 	}
 	if cert.Subject.CommonName != want.commonName {
 		say("its common name is %q, not %q", cert.Subject.CommonName, want.commonName)
 	}
-	if missing := missingFrom(sansOf(cert), want.sans); len(missing) > 0 {
+	if missing := missingFrom(sansOf(cert), want.needed); len(missing) > 0 {
 		say("it lacks the names %s", strings.Join(missing, ", "))
 	}
 	for _, usage := range want.usages {
@@ -148,7 +147,7 @@ func (r *issuing) request(want leaf) error {
 		return err
 	}
 	text, err := csr.Generate(signer, &csr.CertificateRequest{
-		CN: want.commonName, Names: want.subject(), Hosts: want.sans, Extensions: []pkix.Extension{usages},
+		CN: want.commonName, Names: want.subject(), Hosts: r.requestedNames(want), Extensions: []pkix.Extension{usages},
 	})
 	if err != nil {
 		return err

@@ -165,6 +165,10 @@ func (in *Inspection) judge(want leaf, pair Pair) Certificate {
 	if c.Serial != "" && pair.Key != nil {
 		if _, err := parseLeaf(pair); err != nil {
 			c.Problems = []string{err.Error()}
+		} else if len(c.Problems) == 0 && in.ca.cert != nil {
+			if reason := in.ca.try(pair, want, in.now); reason != "" {
+				c.Problems = []string{reason}
+			}
 		}
 	}
 	return c

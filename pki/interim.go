@@ -61,7 +61,7 @@ func (r *issuing) widen(want leaf, names []string) ([]byte, error) {
 		return nil, err
 	}
 	quietly()
-	request, err := csr.Generate(key, &csr.CertificateRequest{CN: want.commonName, Hosts: slices.Concat(want.sans, names)})
+	request, err := csr.Generate(key, &csr.CertificateRequest{CN: want.commonName, Hosts: slices.Concat(sansOf(cert), names)})
 	if err != nil {
 		return nil, err
 	}

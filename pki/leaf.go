@@ -47,6 +47,7 @@ type leaf struct {
 	host       string // empty for a client
 	commonName string
 	sans       []string // canonical, sorted, without repetition
+	needed     []string // those of sans that it cannot do without
 	usages     []x509.ExtKeyUsage
 	store      func(*Bundle, Pair)
 }
@@ -81,26 +82,26 @@ func (s Spec) leaves() []leaf {
 		dir := filepath.Join(hostsDir, h.Name)
 		sans := h.sans()
 		all = append(all,
-			leaf{filepath.Join(dir, serverName), Server, h.Name, h.Name, sans, both, func(b *Bundle, p Pair) {
+			leaf{filepath.Join(dir, serverName), Server, h.Name, h.Name, sans, h.needed(), both, func(b *Bundle, p Pair) {
 				pairs := b.Hosts[h.Name]
 				pairs.Server = p
 				b.Hosts[h.Name] = pairs
 			}},
-			leaf{filepath.Join(dir, peerName), Peer, h.Name, h.Name, sans, both, func(b *Bundle, p Pair) {
+			leaf{filepath.Join(dir, peerName), Peer, h.Name, h.Name, sans, h.needed(), both, func(b *Bundle, p Pair) {
 				pairs := b.Hosts[h.Name]
 				pairs.Peer = p
 				b.Hosts[h.Name] = pairs
 			}})
 	}
 	return append(all,
-		leaf{healthcheckClient, Client, "", HealthcheckUser, nil, client, func(b *Bundle, p Pair) { b.HealthcheckClient = p }},
-		leaf{apiserverEtcdClient, Client, "", "kube-apiserver-etcd-client", nil, client, func(b *Bundle, p Pair) { b.APIServerEtcdClient = p }})
+		leaf{healthcheckClient, Client, "", HealthcheckUser, nil, nil, client, func(b *Bundle, p Pair) { b.HealthcheckClient = p }},
+		leaf{apiserverEtcdClient, Client, "", "kube-apiserver-etcd-client", nil, nil, client, func(b *Bundle, p Pair) { b.APIServerEtcdClient = p }})
 }
 
 // client is the certificate of one more client, kept below clients/.
 func client(name string) leaf {
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	return leaf{filepath.Join(clientsDir, name), Client, "", name, nil, usages, func(b *Bundle, p Pair) { b.Clients[name] = p }}
+	return leaf{filepath.Join(clientsDir, name), Client, "", name, nil, nil, usages, func(b *Bundle, p Pair) { b.Clients[name] = p }}
 }
 
 // namelessDir is apart, because older releases would issue a file in clients/ again with a common name.

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"path/filepath"
+	"slices"
 	"time"
 
 	"muster/provision/pemfile"
@@ -26,7 +27,12 @@ func (b Bundle) Succeeds(spec Spec, host, name string, theirs []byte, now time.T
 			continue
 		}
 		ours, err := parseLeaf(want.load(b))
-		return err == nil && cert.NotAfter.After(ours.NotAfter) && signing.externalMisfitCert(cert, rest, want, spec.Algorithm, now) == ""
+		if err != nil {
+			return false
+		}
+		leftOut := missingFrom(sansOf(ours), want.sans)
+		want.needed = slices.Concat(want.needed, missingFrom(leftOut, want.sans))
+		return cert.NotAfter.After(ours.NotAfter) && signing.externalMisfitCert(cert, rest, want, spec.Algorithm, now) == ""
 	}
 	return false
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"io/fs"
 	"math/big"
 	"os"
@@ -168,4 +169,47 @@ func TestExternalCA(t *testing.T) {
 		t.Errorf("the member was restarted: %q, then %q", processes, now)
 	}
 	l.mustChangeNothing()
+}
+
+func TestCertificateKeepsTheNameThatAKubeAPIServerUses(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.load(fmt.Sprintf("pki: {external: true}\nkubernetes:\n  apiservers: [{address: 127.0.0.1, ssh: {port: %d}}]\n", l.hosts[0].Ports().SSH))
+	dir, ca, host := l.cluster.PKI.Dir, newCorporate(t), l.cluster.Hosts[0]
+	write := func(file, content string) {
+		os.MkdirAll(filepath.Dir(file), 0o700)
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sign := func(names ...string) {
+		os.Remove(filepath.Join(dir, "hosts", host.Name, "server.crt"))
+		spec := desired.Certificates(l.cluster)
+		spec.Hosts[0].SANs = append(spec.Hosts[0].SANs, names...)
+		if _, err := pki.Open(dir, pki.Keys{}).Requests(t.Context(), spec, nil); err != nil {
+			t.Fatal(err)
+		}
+		ca.answer(dir)
+	}
+	write(filepath.Join(dir, "ca.crt"), string(text(ca.root)))
+	sign("localhost")
+	l.mustApply()
+	for file, content := range map[string]string{
+		"stat": "btime 4000000000\n", "7/comm": "kube-apiserver\n", "7/stat": "7 (x)" + strings.Repeat(" 0", 30), "7/status": "Uid:\t0\n",
+		"7/cgroup": "0::/user.slice/session-1.scope\n", "7/root/ca.crt": string(text(ca.root)),
+		"7/cmdline": fmt.Sprint("kube-apiserver\x00--secure-port=0\x00--etcd-cafile=/ca.crt\x00--etcd-servers=https://localhost:", host.Server.ClientPort),
+	} {
+		write(l.hosts[0].Path("/proc/"+file), content)
+	}
+	sign()
+	_, applied := l.apply()
+	_, renewed := RenewCertificates(l.context(), l.cluster, l.opts, Renewal{})
+	for _, err := range []error{applied, renewed} {
+		if !strings.Contains(fmt.Sprint(err), "lacks localhost") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	}
+	if err := l.served(host.ClientURL()).VerifyHostname("localhost"); err != nil {
+		t.Error(err)
+	}
 }

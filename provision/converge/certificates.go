@@ -48,7 +48,13 @@ func (s *State) MakeCertificates(ctx context.Context) error {
 	if err != nil {
 		return engine.Local(err)
 	}
-	return s.Created(bundle, made)
+	if err := s.Created(bundle, made); err != nil {
+		return err
+	}
+	if err := s.ControlPlane().CheckNames(ctx, bundle); err != nil {
+		return engine.Local(err)
+	}
+	return nil
 }
 
 // certificateSpec returns the certificates that the operation needs. A replacement postpones

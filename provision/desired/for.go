@@ -156,7 +156,11 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 	}
 	for _, h := range cluster.Hosts {
 		sans := append([]string{h.InternalAddress, h.Address}, cluster.PKI.ExtraSANs...)
-		spec.Hosts = append(spec.Hosts, pki.Host{Name: h.Name, SANs: sans})
+		host := pki.Host{Name: h.Name, SANs: sans}
+		if h.Address != h.InternalAddress && !slices.Contains(cluster.PKI.ExtraSANs, h.Address) { // only SSH uses it
+			host.Optional = []string{h.Address}
+		}
+		spec.Hosts = append(spec.Hosts, host)
 	}
 	return spec
 }

@@ -184,7 +184,7 @@ controllers:
 		t.Errorf("%s, CA %s, leaf %s", spec.Algorithm, spec.CALifetime, spec.LeafLifetime)
 	}
 	want := []pki.Host{
-		{Name: "alpha", SANs: []string{"10.0.0.1", "203.0.113.1", "etcd.example.com", "192.0.2.1"}},
+		{Name: "alpha", SANs: []string{"10.0.0.1", "203.0.113.1", "etcd.example.com", "192.0.2.1"}, Optional: []string{"203.0.113.1"}},
 		{Name: "controller-1", SANs: []string{"beta.example.com", "beta.example.com", "etcd.example.com", "192.0.2.1"}},
 		{Name: "controller-2", SANs: []string{"2001:db8::3", "2001:db8::3", "etcd.example.com", "192.0.2.1"}},
 	}

@@ -81,7 +81,13 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 		if err != nil {
 			return engine.Local(err)
 		}
-		return r.Created(bundle, made)
+		if err := r.Created(bundle, made); err != nil {
+			return err
+		}
+		if err := r.ControlPlane().CheckNames(ctx, bundle); err != nil {
+			return engine.Local(err)
+		}
+		return nil
 	}
 }
 

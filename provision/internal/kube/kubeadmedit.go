@@ -11,6 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/inventory"
 )
@@ -21,10 +22,11 @@ const savedAnnotation = "muster.local/etcd-before-muster"
 const loopback = "https://127.0.0.1:"
 
 // Endpoints returns the URLs for etcd.external. A stacked kube-apiserver uses the member of its own
-// node, so the list stays valid when members change. That needs the same port on all nodes.
+// node, so the list stays valid when members change. That needs the same port on all nodes, and 127.0.0.1 in their certificates.
 func Endpoints(c *inventory.Cluster) []string {
 	port := c.Hosts[0].Server.ClientPort
-	if c.Topology == inventory.Stacked && !slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return h.Server.ClientPort != port }) {
+	samePort := !slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return h.Server.ClientPort != port })
+	if c.Topology == inventory.Stacked && samePort && pki.ServesLoopback(c.PKI.Dir, desired.Certificates(c)) {
 		return []string{fmt.Sprint(loopback, port)}
 	}
 	return memberURLs(c)
