@@ -17,6 +17,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/desired"
 	"muster/provision/inventory"
 	"muster/provision/member"
 )
@@ -62,7 +63,9 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	defer remove()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	urls, proxy, err := a.wayToMembers(ctx, cluster, store, args)
+	var local tunnel.Local
+	defer local.Close()
+	urls, proxy, err := a.wayToMembers(ctx, cluster, store, args, &local)
 	if err != nil {
 		return err
 	}
@@ -87,7 +90,7 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 
 // wayToMembers returns the endpoints and the proxy variables for the client. A way through SSH lasts
 // until the context ends.
-func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, args []string) (urls, proxy []string, err error) {
+func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, args []string, local *tunnel.Local) (urls, proxy []string, err error) {
 	if urls = clientURLs(cluster); !callsMembers(args, urls) {
 		return urls, nil, nil
 	}
@@ -104,7 +107,8 @@ func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, stor
 		return urls, nil, nil
 	}
 	context.AfterFunc(ctx, end)
-	return tunnel.Open(ctx, members)
+	local.ByName = !pki.ServesLoopback(cluster.PKI.Dir, desired.Certificates(cluster))
+	return local.Open(ctx, members)
 }
 
 // callsMembers reports whether a command of the client may connect to one of the URLs.
@@ -130,13 +134,17 @@ func (e *clientError) Error() string {
 // The client refuses a variable whose flag is given too.
 func clientEnvironment(environment []string, cluster *inventory.Cluster, urls []string, key string, args []string) []string {
 	in := func(file string) string { return filepath.Join(cluster.PKI.Dir, file) }
+	caFlag, certFlag, keyFlag := "cacert", "cert", "key"
+	if slices.Contains(environment, "ETCDCTL_API=2") {
+		caFlag, certFlag, keyFlag = "ca-file", "cert-file", "key-file"
+	}
 	for _, v := range [][2]string{
 		{"endpoints", strings.Join(urls, ",")},
-		{"cacert", in("ca.crt")},
-		{"cert", in("healthcheck-client.crt")},
-		{"key", key},
+		{caFlag, in("ca.crt")},
+		{certFlag, in("healthcheck-client.crt")},
+		{keyFlag, key},
 	} {
-		flag, variable := "--"+v[0], "ETCDCTL_"+strings.ToUpper(v[0])+"="
+		flag, variable := "--"+v[0], "ETCDCTL_"+strings.ToUpper(strings.ReplaceAll(v[0], "-", "_"))+"="
 		environment = slices.DeleteFunc(environment, func(pair string) bool { return strings.HasPrefix(pair, variable) })
 		if !slices.ContainsFunc(args, func(arg string) bool { return arg == flag || strings.HasPrefix(arg, flag+"=") }) {
 			environment = append(environment, variable+v[1])

@@ -15,3 +15,12 @@ func TestClientEnvironment(t *testing.T) {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
 	}
 }
+
+func TestClientEnvironmentOfVersion2(t *testing.T) {
+	got := clientEnvironment([]string{"ETCDCTL_API=2"}, &inventory.Cluster{PKI: inventory.PKI{Dir: "/pki"}}, nil, "/key", []string{"get", "k"})
+	for _, want := range []string{"ETCDCTL_CA_FILE=/pki/ca.crt", "ETCDCTL_CERT_FILE=/pki/healthcheck-client.crt", "ETCDCTL_KEY_FILE=/key"} {
+		if !slices.Contains(got, want) {
+			t.Errorf("%v lacks %s", got, want)
+		}
+	}
+}

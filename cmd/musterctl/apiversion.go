@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ import (
 
 // apiVariable says which version of etcd's API the client speaks.
 const apiVariable = "ETCDCTL_API"
+
+// v2EndpointsVariable is set by muster ctl when its endpoints are sockets that only version 3 can use.
+const v2EndpointsVariable = "MUSTERCTL_V2_ENDPOINTS"
 
 // onlyV2 are the commands that version 3 does not have.
 var onlyV2 = []string{"backup", "cluster-health", "exec-watch", "ls", "mk", "mkdir", "rm", "rmdir", "set", "setdir", "update", "updatedir"}
@@ -106,14 +110,14 @@ var v2Names = map[string]string{
 // newV2 is the client of version 2. A lenient one takes version 3's names of
 // environment variables, too.
 func newV2(lenient bool, streams ctlv2.Streams) ctlv2.App {
-	getenv := os.Getenv
-	if lenient {
-		getenv = func(name string) string {
-			if value := os.Getenv(name); value != "" || v2Names[name] == "" {
-				return value
-			}
-			return os.Getenv(v2Names[name])
+	getenv := func(name string) string {
+		switch {
+		case name == "ETCDCTL_ENDPOINTS":
+			return cmp.Or(os.Getenv(v2EndpointsVariable), os.Getenv(name))
+		case lenient:
+			return cmp.Or(os.Getenv(name), os.Getenv(v2Names[name]))
 		}
+		return os.Getenv(name)
 	}
 	return ctlv2.App{Streams: streams, Name: "etcdctl", Version: version.Version, Getenv: getenv, Environ: os.Environ()}
 }

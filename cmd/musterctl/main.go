@@ -70,6 +70,9 @@ func main() {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(cobrautl.ExitError)
 	}
+	if flags := memberFlags("/", os.Args[1:]); flags != "" {
+		fmt.Fprintln(os.Stderr, "hint: the member on this host needs a client certificate; as root, pass", flags)
+	}
 	os.Args = append(os.Args[:1:1], corrected(os.Args[1:])...)
 	if err := ctlv3.Start(); err != nil { // it has printed the error
 		if fix := hint.Of(suggestion(err)); fix != "" {

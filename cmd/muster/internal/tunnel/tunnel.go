@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ import (
 
 // directPatience is how long a direct connection may take.
 const directPatience = 2 * time.Second
+
+const anyPort = "127.0.0.1:0"
 
 // Needed reports whether no member answers a direct connection. It takes a handshake to know: a
 // private address may be that of another machine here.
@@ -51,22 +54,46 @@ func Direct(urls []string) []string {
 	return []string{"NO_PROXY=" + list, "no_proxy=" + list}
 }
 
+// Local is the end of the tunnels on the workstation.
+type Local struct {
+	// ByName is for certificates without 127.0.0.1. A member then gets a Unix socket that is named after its
+	// address: etcd's client expects that name in the certificate.
+	ByName bool
+	dir    string
+}
+
+// Close removes the sockets.
+func (l *Local) Close() { _ = os.RemoveAll(l.dir) }
+
 // Open returns the endpoints and the environment variables for a client, which work until the
 // context ends. Each member gets a local port: through a proxy, gRPC expects the name of the first
 // endpoint from all of them. The proxy serves commands that call one member at its own address.
-func Open(ctx context.Context, members provision.MemberDialers) (urls, environment []string, err error) {
-	proxy, err := listen(ctx, func(client net.Conn) (net.Conn, error) { return connect(ctx, client, members) })
+func (l *Local) Open(ctx context.Context, members provision.MemberDialers) (urls, environment []string, err error) {
+	proxy, err := listen(ctx, "tcp", anyPort, func(client net.Conn) (net.Conn, error) { return connect(ctx, client, members) })
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, address := range slices.Sorted(maps.Keys(members)) {
-		local, err := listen(ctx, func(net.Conn) (net.Conn, error) { return members[address](ctx) })
+	environment = []string{"HTTPS_PROXY=http://" + proxy, "https_proxy=http://" + proxy, "NO_PROXY=", "no_proxy="}
+	addresses := slices.Sorted(maps.Keys(members))
+	if l.ByName {
+		l.dir, err = os.MkdirTemp("/tmp", "muster") // TMPDIR can be too long for a socket
+		if err != nil {
+			return nil, nil, fmt.Errorf("create the sockets for the client: %w", err)
+		}
+		environment = append(environment, "MUSTERCTL_V2_ENDPOINTS=https://"+strings.Join(addresses, ",https://"))
+	}
+	for _, address := range addresses {
+		scheme, network, at := "https://", "tcp", anyPort
+		if l.ByName {
+			scheme, network, at = "unixs://", "unix", filepath.Join(l.dir, address)
+		}
+		local, err := listen(ctx, network, at, func(net.Conn) (net.Conn, error) { return members[address](ctx) })
 		if err != nil {
 			return nil, nil, err
 		}
-		urls = append(urls, "https://"+local)
+		urls = append(urls, scheme+local)
 	}
-	return urls, []string{"HTTPS_PROXY=http://" + proxy, "https_proxy=http://" + proxy, "NO_PROXY=", "no_proxy="}, nil
+	return urls, environment, nil
 }
 
 // connect answers a CONNECT request, after which a client waits.
@@ -89,8 +116,8 @@ func connect(ctx context.Context, client net.Conn, members provision.MemberDiale
 }
 
 // listen joins each connection to a new local port with the one that open returns.
-func listen(ctx context.Context, open func(client net.Conn) (net.Conn, error)) (address string, err error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+func listen(ctx context.Context, network, at string, open func(client net.Conn) (net.Conn, error)) (address string, err error) {
+	listener, err := net.Listen(network, at)
 	if err != nil {
 		return "", fmt.Errorf("open a local port for the client: %w", err)
 	}

@@ -20,7 +20,7 @@ func TestClientReachesOnlyMembers(t *testing.T) {
 		t.Error("a server of another CA is taken for a member")
 	}
 	dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
-	urls, environment, err := Open(t.Context(), provision.MemberDialers{"member.invalid:2379": dial})
+	urls, environment, err := new(Local).Open(t.Context(), provision.MemberDialers{"member.invalid:2379": dial})
 	if err != nil {
 		t.Fatal(err)
 	}
