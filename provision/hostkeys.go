@@ -27,6 +27,9 @@ func UnknownHostKeys(ctx context.Context, cluster *inventory.Cluster, o Options)
 			targets = append(targets, engine.Target(inventory.Host{Name: a.Name, Address: a.Address, SSH: a.SSH}))
 		}
 	}
+	for i := range targets {
+		targets[i].BastionIdentityFile = cluster.SSH.IdentityFile
+	}
 	unknown, err := dialer.UnknownHostKeys(ctx, targets)
 	return unknown, errors.Join(err, dialer.Close())
 }

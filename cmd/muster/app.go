@@ -46,6 +46,7 @@ const (
 type app struct {
 	sudo     *remote.Sudo
 	sudoOnce sync.Once
+	masters  remote.Masters
 
 	streams
 
@@ -76,11 +77,13 @@ type app struct {
 	started bool // the command line is valid
 	// screen is locked during a prompt and during each write of the live
 	// display.
-	screen  sync.Mutex
-	print   output.Printer // of all results
-	log     *slog.Logger
-	logSink io.Closer
-	events  *events // nil without --events
+	screen sync.Mutex
+	// question is locked during a prompt, and for reading while progress is reported.
+	question sync.RWMutex
+	print    output.Printer // of all results
+	log      *slog.Logger
+	logSink  io.Closer
+	events   *events // nil without --events
 }
 
 // start checks the common flags and opens the log. It runs before every
@@ -123,6 +126,7 @@ func (a *app) start(command string) error {
 }
 
 func (a *app) close() {
+	a.masters.Close()
 	a.pipes.close()
 	if a.logSink != nil {
 		a.logSink.Close()

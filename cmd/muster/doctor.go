@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -83,6 +85,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, h.ClockOffset.Round(time.Millisecond), humanize.IBytes(uint64(max(0, h.Free))), short(h.Sync.Median), short(h.Sync.P99)})
 	}
 	printTable(w, hosts)
+	printWays(w, c.Hosts)
 	var slowest provision.PairCheck
 	reached := 0
 	for _, p := range c.Pairs {
@@ -111,6 +114,22 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 		return
 	}
 	printFindings(w, format, c.Findings, func(provision.Finding) string { return "problem" })
+}
+
+// printWays prints one line for the hosts that are reached in the same way.
+func printWays(w io.Writer, hosts []provision.HostCheck) {
+	names := map[string][]string{}
+	for _, h := range hosts {
+		if h.SSH != "" {
+			names[h.SSH] = append(names[h.SSH], h.Name)
+		}
+	}
+	if len(names) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, way := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(w, "SSH to %s: %s\n", strings.Join(names[way], ", "), way)
+	}
 }
 
 func printEvents(w io.Writer, events []provision.MemberEvent) {

@@ -102,6 +102,8 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	width := longest(names)
 	results := make([]provision.ExecResult, len(names))
 	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, func(r provision.ExecResult) {
+		a.question.RLock() // another host may be asking
+		defer a.question.RUnlock()
 		results[slices.Index(names, r.Host)] = r
 		_ = a.print.Line(nil, func(w io.Writer) {
 			if exec.raw {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 	"github.com/xhit/go-str2duration/v2"
@@ -98,7 +99,7 @@ func (p *readyTimeout) String() string {
 // with the context.
 func (a *app) options(ctx context.Context, f operationFlags, r reporter) provision.Options {
 	o := provision.Options{
-		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx), Kept: f.kept},
+		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx), Kept: f.kept, Masters: &a.masters},
 		CAKeys:         a.caKeys(ctx),
 		BinaryDir:      f.binaryDir,
 		Concurrency:    f.concurrency,
@@ -114,7 +115,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		o.SSH.CacheDir = filepath.Join(dir, "muster")
 	}
 	if o.Reporter != nil {
-		o.Reporter = adviceReporter{a.advice, o.Reporter}
+		o.Reporter = patientReporter{&a.question, adviceReporter{a.advice, o.Reporter}}
 	}
 	if a.canPrompt() {
 		o.SSH.Prompt = func(question string) ([]byte, error) { return a.askSecret(ctx, question) }
@@ -126,8 +127,13 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 // leaves the cursor where it was. When the context ends first, it restores the
 // terminal.
 func (a *app) askSecret(ctx context.Context, question string) ([]byte, error) {
+	a.question.Lock()
+	defer a.question.Unlock()
 	a.screen.Lock()
 	defer a.screen.Unlock()
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open the terminal: %w", err)
@@ -138,13 +144,26 @@ func (a *app) askSecret(ctx context.Context, question string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the terminal state: %w", err)
 	}
-	fmt.Fprintf(tty, "%s: ", question)
+	question = shown(question) + ": " // a server may have written it
+	fmt.Fprint(tty, question)
 	secret, err := answer(ctx, func() ([]byte, error) { return term.ReadPassword(fd) })
 	if ctx.Err() != nil {
 		err = errors.Join(err, term.Restore(fd, before))
 	}
-	fmt.Fprint(tty, "\r\x1b[K")
+	columns, _ := terminalSize(tty)
+	fmt.Fprint(tty, "\r\x1b[K", strings.Repeat("\x1b[A\x1b[K", screenLines(question, columns)-1))
 	return secret, err
+}
+
+// screenLines counts the lines of a text on a terminal, whose width is 0 if it is unknown.
+func screenLines(text string, columns int) (lines int) {
+	for line := range strings.SplitSeq(text, "\n") {
+		lines++
+		if columns > 0 {
+			lines += max(0, utf8.RuneCountInString(line)-1) / columns
+		}
+	}
+	return lines
 }
 
 // askYes asks a question. Every answer other than y or yes is a no.

@@ -42,6 +42,18 @@ func (a *app) lineReporter(w io.Writer) reporter {
 	return &plainReporter{out: w, brief: a.briefProgress && !a.log.Enabled(context.Background(), slog.LevelInfo)}
 }
 
+// patientReporter holds back events while a question is on the terminal.
+type patientReporter struct {
+	question *sync.RWMutex
+	next     engine.Reporter
+}
+
+func (r patientReporter) Report(e engine.Event) {
+	r.question.RLock()
+	defer r.question.RUnlock()
+	r.next.Report(e)
+}
+
 // jsonReporter writes one JSON object per line for every event.
 type jsonReporter struct{ print *output.Printer }
 

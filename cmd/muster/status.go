@@ -233,6 +233,8 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 	}
 	inPlace := isTerminal(a.out)
 	return provision.WatchStatus(ctx, cluster, a.options(ctx, operationFlags{}, nil), interval, func(s *provision.Status) error {
+		a.question.RLock() // a host that is connected again may ask
+		defer a.question.RUnlock()
 		completeFindings(a.advice, s.Findings)
 		now := time.Now()
 		timed := struct {

@@ -29,7 +29,9 @@ func (h *Host) Dial(ctx context.Context) (*remote.Host, error) {
 	if err := h.run.hook(ctx, before+"connect", h); err != nil {
 		return nil, err
 	}
-	conn, err := h.run.Dialer.Dial(ctx, Target(h.Host))
+	target := Target(h.Host)
+	target.BastionIdentityFile = h.run.Cluster.SSH.IdentityFile
+	conn, err := h.run.Dialer.Dial(ctx, target)
 	if err != nil {
 		return nil, err
 	}

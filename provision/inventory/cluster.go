@@ -163,7 +163,7 @@ type SSH struct {
 	Port int `yaml:"port,omitempty" json:"port,omitempty"`
 	// IdentityFile is the path of a private key on the workstation. "~/" is
 	// the home directory; other relative paths start at the directory of the
-	// inventory.
+	// inventory. A bastion without its own is offered this key, too.
 	IdentityFile string `yaml:"identityFile,omitempty" json:"identityFile,omitempty"`
 	// HostKey pins the host key: its fingerprint as ssh-keygen -l prints it,
 	// "SHA256:" and 43 characters of base64. It takes precedence over

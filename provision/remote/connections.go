@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
+	"muster/provision/internal/openssh"
 )
 
 const (
@@ -23,10 +24,13 @@ const (
 	spareTime = 5 * time.Second
 )
 
+// loginAgain returns a further connection, which does not go through one of the used masters.
+type loginAgain func(ctx context.Context, used []*openssh.Master) (*ssh.Client, error)
+
 // connections are the SSH connections to one host. There is one, unless sshd allows fewer sessions
 // on it than muster needs (MaxSessions). They end together, because any of them may hold a lock.
 type connections struct {
-	login func(context.Context) (*ssh.Client, error)
+	login loginAgain
 	// alive ends with the first connection that ends.
 	alive context.Context
 	end   context.CancelFunc
@@ -42,7 +46,7 @@ type connections struct {
 	clients []*ssh.Client
 }
 
-func newConnections(first *ssh.Client, login func(context.Context) (*ssh.Client, error)) *connections {
+func newConnections(first *ssh.Client, login loginAgain) *connections {
 	c := &connections{login: login, growing: make(chan struct{}, 1), spare: make(chan *ssh.Session)}
 	c.alive, c.end = context.WithCancel(context.Background())
 	c.add(first)
@@ -145,17 +149,29 @@ func (c *connections) onExisting() (session *ssh.Session, err error) {
 }
 
 func (c *connections) onNew(ctx context.Context) (*ssh.Session, error) {
-	client, err := c.login(ctx)
-	if err != nil {
-		return nil, err
+	var used []*openssh.Master
+	for _, client := range c.all() {
+		if master := openssh.MasterOf(client); master != nil {
+			used = append(used, master)
+		}
 	}
-	session, err := client.NewSession()
-	if err != nil {
+	for {
+		client, err := c.login(ctx, used)
+		if err != nil {
+			return nil, err
+		}
+		session, err := client.NewSession()
+		if err == nil {
+			c.add(client)
+			return session, nil
+		}
 		_ = client.Close()
-		return nil, err
+		master := openssh.MasterOf(client)
+		if master == nil || !master.Shared() || !isRefusal(err) {
+			return nil, err
+		}
+		used = append(used, master) // another Host has its sessions
 	}
-	c.add(client)
-	return session, nil
 }
 
 func isRefusal(err error) bool {

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -17,12 +17,13 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
+	"muster/provision/internal/openssh"
 )
 
 // Options of a Dialer. With the zero value, it does what ssh does.
 type Options struct {
 	Log *slog.Logger
-	// Prompt asks for a passphrase; nil without a terminal.
+	// Prompt asks for a passphrase, a password or a code; nil without a terminal.
 	Prompt Prompt
 	// Sudo has the password for hosts whose sudo asks for one; nil for none.
 	Sudo *Sudo
@@ -50,6 +51,8 @@ type Options struct {
 	KeepAlive time.Duration
 	// Kept, unless it is nil, keeps uploads for the next Dialer. The caller closes it.
 	Kept *Kept
+	// Masters, unless it is nil, keeps the logins of OpenSSH for other Dialers. The caller closes it.
+	Masters *Masters
 }
 
 // DefaultConnectTimeout is enough if two packets are lost.
@@ -57,9 +60,10 @@ const DefaultConnectTimeout = 5 * time.Second
 
 // Dialer connects to hosts. Hosts behind the same bastion share the connection to it.
 type Dialer struct {
-	opts   Options
-	config clientConfig
-	keys   *keyring
+	opts    Options
+	config  clientConfig
+	keys    *keyring
+	masters *Masters
 
 	knownHosts sync.Mutex // for writing
 
@@ -68,9 +72,10 @@ type Dialer struct {
 }
 
 type bastion struct {
-	once   sync.Once
-	client *ssh.Client
-	err    error
+	once           sync.Once
+	client         *ssh.Client
+	err            error
+	startsNoMaster bool
 }
 
 // DefaultSSHDir returns the default of Options.SSHDir; empty if the user has no home directory.
@@ -108,6 +113,7 @@ func NewDialer(opts Options) (*Dialer, error) {
 		opts:     opts,
 		config:   readClientConfig(opts),
 		keys:     newKeyring(opts),
+		masters:  cmp.Or(opts.Masters, new(Masters)),
 		bastions: map[string]*bastion{},
 	}, nil
 }
@@ -119,27 +125,21 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	key := t.Name
-	for _, h := range route {
-		key += "|" + h.key()
-	}
+	key := t.Name + routeKey(route)
 	if h := d.opts.Kept.take(key); h != nil {
 		return h, nil
 	}
-	via, err := d.approach(ctx, t, route)
-	if err != nil {
-		return nil, err
-	}
 	last := route[len(route)-1]
-	login := func(ctx context.Context) (*ssh.Client, error) {
-		return d.connect(ctx, via, last, d.newHostKeyCheck(ctx, last))
-	}
-	client, err := login(ctx)
+	client, way, err := d.reach(ctx, t, route, nil)
 	if err != nil {
 		return nil, err
+	}
+	login := func(ctx context.Context, used []*openssh.Master) (*ssh.Client, error) {
+		client, _, err := d.reach(ctx, t, route, used)
+		return client, err
 	}
 	h := newHost(t.Name, last.host, client, login, d.opts.Log)
-	h.kept, h.keptAs = d.opts.Kept, key
+	h.kept, h.keptAs, h.way = d.opts.Kept, key, way
 	if err = h.examine(ctx); err == nil && d.opts.Sudo != nil && needsPassword(h.privilege) {
 		err = d.opts.Sudo.try(ctx, h, last.user+"@"+last.address())
 	}
@@ -151,14 +151,15 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 }
 
 // approach connects to the bastions of a route and returns the last one; nil without
-// any.
-func (d *Dialer) approach(ctx context.Context, t Target, route []hop) (via *ssh.Client, err error) {
+// any. Ways has their part of Host.Way.
+func (d *Dialer) approach(ctx context.Context, t Target, route []hop) (via *ssh.Client, ways string, err error) {
 	for i, h := range route[:len(route)-1] {
 		if via, err = d.bastion(ctx, via, route[:i+1]); err != nil {
-			return nil, fmt.Errorf("%s: bastion %s: %w", t.Name, h.address(), err)
+			return nil, "", fmt.Errorf("%s: bastion %s: %w", t.Name, h.address(), err)
 		}
+		ways += "; bastion " + h.name + ": " + wayOf(via)
 	}
-	return via, nil
+	return via, ways, nil
 }
 
 // Close closes the connections to bastions, and with them those to the hosts
@@ -171,6 +172,11 @@ func (d *Dialer) Close() error {
 }
 
 func (d *Dialer) closeBastions() error {
+	if d.opts.Masters == nil {
+		d.masters.Close()
+	} else if d.masters.needs(d) {
+		return nil
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var errs []error
@@ -186,11 +192,7 @@ func (d *Dialer) closeBastions() error {
 // bastion returns the shared connection to the last of route, through via. After a
 // failure, and when the connection is lost, the next call connects again.
 func (d *Dialer) bastion(ctx context.Context, via *ssh.Client, route []hop) (*ssh.Client, error) {
-	var name strings.Builder
-	for _, h := range route {
-		name.WriteString(h.key() + "|")
-	}
-	key := name.String()
+	key, last := routeKey(route), route[len(route)-1]
 	d.mu.Lock()
 	b := d.bastions[key]
 	if b == nil {
@@ -199,9 +201,8 @@ func (d *Dialer) bastion(ctx context.Context, via *ssh.Client, route []hop) (*ss
 	}
 	d.mu.Unlock()
 	b.once.Do(func() {
-		last := route[len(route)-1]
-		last.bastion = true
-		client, err := d.connect(ctx, via, last, d.newHostKeyCheck(ctx, last))
+		b.startsNoMaster = last.startsNoMaster
+		client, err := d.logIn(ctx, via, route, nil)
 		d.mu.Lock() // Close may read client at any time
 		b.client, b.err = client, err
 		d.mu.Unlock()
@@ -214,6 +215,9 @@ func (d *Dialer) bastion(ctx context.Context, via *ssh.Client, route []hop) (*ss
 			d.forget(key, b)
 		}()
 	})
+	if b.startsNoMaster && !last.startsNoMaster && errors.As(b.err, new(*obstacle)) { // the attempt of another host
+		return d.bastion(ctx, via, route)
+	}
 	return b.client, b.err
 }
 
@@ -232,6 +236,9 @@ const retryPause = 200 * time.Millisecond
 // other host keys until the pinned one is presented, and offers the remaining keys
 // in a new connection if the server allows no more attempts.
 func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hostKeyCheck) (*ssh.Client, error) {
+	if h.passesDescriptor() {
+		return nil, &obstacle{error: fmt.Errorf("%s: the built-in client does not support ProxyUseFdpass", h.title()), forSSH: true}
+	}
 	l := &login{hop: h, tried: map[string]bool{}}
 	deadline := time.Now().Add(d.opts.RetryFor)
 	var refused error // the first refusal of a host key is the one to report
@@ -255,8 +262,10 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 			case <-ctx.Done():
 			case <-time.After(retryPause):
 			}
-		default:
+		case ctx.Err() != nil || refused != nil && l.hostKeyType == "":
 			return nil, d.loginError(ctx, l, err)
+		default:
+			return nil, d.asObstacle(l, err, d.loginError(ctx, l, err))
 		}
 	}
 	check.rememberRefusal(refused)
@@ -270,7 +279,7 @@ func worthRetry(err error) bool {
 	if errors.As(err, &channel) { // the bastion's view of the host
 		return channel.Reason == ssh.ConnectionFailed
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, openssh.ErrNotForwarded)
 }
 
 func (d *Dialer) attempt(ctx context.Context, via *ssh.Client, l *login, check *hostKeyCheck, offer []string) (*ssh.Client, error) {
@@ -292,11 +301,14 @@ func (d *Dialer) attempt(ctx context.Context, via *ssh.Client, l *login, check *
 	c, chans, reqs, err := ssh.NewClientConn(watched, l.hop.address(), &ssh.ClientConfig{
 		Config:            l.hop.algorithms,
 		User:              l.hop.user,
-		Auth:              []ssh.AuthMethod{ssh.KeyboardInteractive(answerNothing)},
+		Auth:              []ssh.AuthMethod{ssh.KeyboardInteractive(l.answerNothing)},
 		AuthCallback:      l.next,
 		HostKeyAlgorithms: offer,
 		HostKeyCallback: func(_ string, addr net.Addr, key ssh.PublicKey) error {
 			mistrust = check.verify(addr, key)
+			if mistrust == nil {
+				l.hostKeyType = plainType(key.Type())
+			}
 			return mistrust
 		},
 		ClientVersion: "SSH-2.0-muster",
@@ -343,7 +355,7 @@ func (d *Dialer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 
 func (d *Dialer) dialHop(ctx context.Context, via *ssh.Client, h hop) (net.Conn, error) {
 	if via == nil && h.proxyCommand != "" {
-		return startProxy(h.proxyCommand)
+		return startProxy(h.proxyCommand, d.proxyQuestions(ctx, h))
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.opts.ConnectTimeout)
 	defer cancel()
@@ -368,11 +380,14 @@ func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 	case errors.As(err, &slow) && slow.Timeout():
 		return hint.Add(fmt.Errorf("%s: connect: no answer within %v (%w)", l.hop.title(), d.opts.ConnectTimeout, err),
 			"check the address, the port and that the host is up, or pass a longer --connect-timeout")
-	case !errors.Is(err, errHandshakeTimeout) && (l.signing != nil || errors.Is(err, errQuestion) || tooManyKeys(err) || strings.Contains(err.Error(), "unable to authenticate")):
-		return l.refused(err)
+	case l.isRefusal(err):
+		return l.refused()
 	case errors.As(err, &channel) && channel.Reason == ssh.Prohibited:
 		return hint.Add(fmt.Errorf("%s: connect: the bastion does not forward the connection: %w", l.hop.title(), err),
 			"allow it in the bastion's sshd_config (AllowTcpForwarding, DisableForwarding, PermitOpen), or use a ProxyCommand")
+	case errors.Is(err, openssh.ErrNotForwarded):
+		return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err),
+			"check the address, the port, that sshd is running, and that the bastion allows forwarding")
 	case errors.As(err, &known):
 		return fmt.Errorf("%s: connect: %w", l.hop.title(), err)
 	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):

@@ -160,7 +160,7 @@ func TestUnknownHostKeySaysWhatToWrite(t *testing.T) {
 	}
 	for _, want := range []string{
 		"hostKey: " + ssh.FingerprintSHA256(key.PublicKey()),
-		fmt.Sprintf("ssh-keyscan -p %d 127.0.0.1 >> ~/.ssh/known_hosts", target.Port),
+		"run muster trust",
 		"ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub",
 	} {
 		if !strings.Contains(refused.Hint(), want) {

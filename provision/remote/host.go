@@ -50,10 +50,11 @@ type Host struct {
 	attached   sync.Map
 	closeOnce  sync.Once
 	kept       *Kept
+	way        string
 	keptAs     string
 }
 
-func newHost(name, address string, client *ssh.Client, login func(context.Context) (*ssh.Client, error), log *slog.Logger) *Host {
+func newHost(name, address string, client *ssh.Client, login loginAgain, log *slog.Logger) *Host {
 	return &Host{
 		name:       name,
 		address:    address,

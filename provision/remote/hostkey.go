@@ -123,9 +123,18 @@ func (c *hostKeyCheck) verifyPinned(_ net.Addr, key ssh.PublicKey) error {
 		c.cache(key.Type())
 		return nil
 	}
+	return c.notPinned(present(key))
+}
+
+// presented is a host key in messages.
+type presented struct{ keyType, fingerprint string }
+
+func present(key ssh.PublicKey) presented { return presented{key.Type(), ssh.FingerprintSHA256(key)} }
+
+func (c *hostKeyCheck) notPinned(key presented) error {
 	return c.refuse(key, "host key does not match the fingerprint pinned in the inventory, "+c.hop.trust.fingerprint,
 		"someone may be intercepting the connection, or the host was reinstalled; compare with the output of "+
-			"ssh-keygen -lf "+keyFile(key.Type())+" on the host's console before you change hostKey")
+			"ssh-keygen -lf "+keyFile(key.keyType)+" on the host's console before you change hostKey")
 }
 
 // name is the name of the host in known_hosts.
@@ -209,7 +218,7 @@ func judge(known []knownKey, key ssh.PublicKey) (verdict, []knownKey) {
 		case (k.marker == "@cert-authority") != (cert != nil) || k.marker == "@revoked":
 		case same:
 			result = keyKnown
-		case cert == nil:
+		case cert == nil && k.key.Type() != dsaAlgorithm: // the own client has not asked for that type
 			others = append(others, k)
 		}
 	}
@@ -268,13 +277,13 @@ func (c *hostKeyCheck) verifyKnown(ctx context.Context, addr net.Addr, key ssh.P
 		c.dial.opts.Log.Warn(fmt.Sprintf("%s: host key has changed; muster connects because StrictHostKeyChecking is off", c.hop.title()), "key", ssh.FingerprintSHA256(key))
 		return nil
 	case result == keyRevoked:
-		return c.refuse(key, "host key is revoked by "+stored[0].place, revokedHint)
+		return c.refuse(present(key), "host key is revoked by "+stored[0].place, revokedHint)
 	case result == keyChanged:
-		return c.refuse(key, "host key has changed: known_hosts has "+list(stored), c.changedHint(key))
+		return c.changed(present(key), list(stored))
+	case knownByDSA(c.hop, known):
+		return errKnownByDSA
 	}
-	refused := c.refuse(key, "host key is not known", c.trustHint(key))
-	refused.Unknown = true
-	return refused
+	return c.unknown(present(key))
 }
 
 // directIP is the address of a host without a proxy.
@@ -316,7 +325,7 @@ func (c *hostKeyCheck) checkRevoked(ctx context.Context, key ssh.PublicKey) erro
 		cmd := exec.CommandContext(ctx, "ssh-keygen", "-Q", "-f", file, "/dev/stdin")
 		cmd.Stdin = bytes.NewReader(ssh.MarshalAuthorizedKey(key))
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return c.refuse(key, fmt.Sprintf("host key is revoked by %s: %s", file, lastLines(string(out), 1)), revokedHint)
+			return c.refuse(present(key), fmt.Sprintf("host key is revoked by %s: %s", file, lastLines(string(out), 1)), revokedHint)
 		}
 		return nil
 	}
@@ -324,7 +333,7 @@ func (c *hostKeyCheck) checkRevoked(ctx context.Context, key ssh.PublicKey) erro
 	for line := range bytes.Lines(text) {
 		revoked, _, _, _, err := ssh.ParseAuthorizedKey(line)
 		if err == nil && (sameKey(revoked, key) || cert != nil && (sameKey(revoked, cert.Key) || sameKey(revoked, cert.SignatureKey))) {
-			return c.refuse(key, "host key is revoked by "+file, revokedHint)
+			return c.refuse(present(key), "host key is revoked by "+file, revokedHint)
 		}
 	}
 	return nil
@@ -362,26 +371,24 @@ func (c *hostKeyCheck) remember(key ssh.PublicKey) {
 	}
 }
 
-// trustHint tells how to make the key known.
-func (c *hostKeyCheck) trustHint(key ssh.PublicKey) string {
-	scan := c.hop.host
-	if c.hop.port != defaultPort {
-		scan = fmt.Sprintf("-p %d %s", c.hop.port, c.hop.host)
+func (c *hostKeyCheck) unknown(key presented) error {
+	fix := "run muster trust, which adds it to the inventory as hostKey: " + key.fingerprint
+	if c.hop.fromProxyJump { // the inventory has no place for its key
+		fix = "accept it with: " + c.hop.sshCommand()
 	}
-	return fmt.Sprintf("compare it with ssh-keygen -lf %s on the host's console, then write hostKey: %s under the host's ssh: in the inventory, or run: ssh-keyscan %s >> ~/.ssh/known_hosts",
-		keyFile(key.Type()), ssh.FingerprintSHA256(key), scan)
+	refused := c.refuse(key, "host key is not known", "compare it with ssh-keygen -lf "+keyFile(key.keyType)+" on the host's console, then "+fix)
+	refused.Unknown = true
+	return refused
 }
 
-func (c *hostKeyCheck) changedHint(key ssh.PublicKey) string {
-	return fmt.Sprintf("someone may be intercepting the connection, or the host was reinstalled; compare with ssh-keygen -lf %s on the host's console, and only then run: ssh-keygen -R '%s'",
-		keyFile(key.Type()), c.name())
+func (c *hostKeyCheck) changed(key presented, stored string) error {
+	return c.refuse(key, "host key has changed: known_hosts has "+stored,
+		fmt.Sprintf("someone may be intercepting the connection, or the host was reinstalled; compare with ssh-keygen -lf %s on the host's console, and only then run: ssh-keygen -R '%s'",
+			keyFile(key.keyType), c.name()))
 }
 
-func (c *hostKeyCheck) refuse(key ssh.PublicKey, reason, hint string) *HostKeyError {
-	return &HostKeyError{
-		Name: c.hop.name, Host: c.hop.title(), Reason: reason, hint: hint,
-		KeyType: key.Type(), Fingerprint: ssh.FingerprintSHA256(key),
-	}
+func (c *hostKeyCheck) refuse(key presented, reason, hint string) *HostKeyError {
+	return &HostKeyError{Name: c.hop.name, Host: c.hop.title(), Reason: reason, hint: hint, KeyType: key.keyType, Fingerprint: key.fingerprint}
 }
 
 func list(keys []knownKey) string {
@@ -400,6 +407,8 @@ func keyFile(keyType string) string {
 		name = "ecdsa"
 	case strings.Contains(keyType, "rsa"):
 		name = "rsa"
+	case keyType == dsaAlgorithm:
+		name = "dsa"
 	}
 	return "/etc/ssh/ssh_host_" + name + "_key.pub"
 }

@@ -55,6 +55,8 @@ type identity struct {
 	unlock       func() (ssh.Signer, error)
 	// problem is why the file has no usable private key; nil if it has one.
 	problem error
+	// foreign is set for a type of key that only ssh can use.
+	foreign bool
 }
 
 // identity reads an identity file once.
@@ -95,13 +97,15 @@ func (k *keyring) read(path string) *identity {
 			id.public = signer.PublicKey()
 		}
 		id.unlock = func() (ssh.Signer, error) { return signer, nil }
+	case errors.As(err, &locked) && locked.PublicKey != nil && strings.HasPrefix(locked.PublicKey.Type(), "sk-"):
+		id.public, id.problem, id.foreign = locked.PublicKey, hardwareProblem(path), true
 	case errors.As(err, &locked):
 		if locked.PublicKey != nil {
 			id.public = locked.PublicKey
 		}
 		id.unlock = sync.OnceValues(func() (ssh.Signer, error) { return k.ask(path, text) })
 	default:
-		id.problem = formatProblem(path, text, err)
+		id.problem, id.foreign = formatProblem(path, text, err), isForeignKey(err)
 	}
 	return id
 }
@@ -125,9 +129,13 @@ func formatProblem(path string, text []byte, err error) error {
 		return hint.Add(fmt.Errorf("identity file %s has the format of PuTTY", path),
 			fmt.Sprintf("convert it: puttygen %s -O private-openssh -o %s", quote(path), quote(strings.TrimSuffix(path, ".ppk")+".key")))
 	case bytes.Contains(text, []byte("BEGIN OPENSSH PRIVATE KEY")) && strings.Contains(err.Error(), "unhandled key type"):
-		return hint.Add(fmt.Errorf("identity file %s belongs to a hardware key", path), "run ssh-add "+quote(path))
+		return hardwareProblem(path)
 	}
 	return hint.Add(fmt.Errorf("identity file %s: %w", path, err), "use a private key created by ssh-keygen")
+}
+
+func hardwareProblem(path string) error {
+	return hint.Add(fmt.Errorf("identity file %s belongs to a hardware key", path), "run ssh-add "+quote(path))
 }
 
 func readPublic(path string) ssh.PublicKey {

@@ -39,7 +39,11 @@ func knownKeys(file string, text []byte, host string) []knownKey {
 		if err != nil {
 			continue
 		}
-		if key, err := ssh.ParsePublicKey(blob); err == nil && key.Type() == fields[1] {
+		key, err := ssh.ParsePublicKey(blob)
+		if err != nil {
+			key = publicDSA(fields[1] + " " + fields[2])
+		}
+		if key != nil && key.Type() == fields[1] {
 			keys = append(keys, knownKey{place: fmt.Sprintf("%s:%d", file, number), marker: marker, key: key})
 		}
 	}

@@ -2,10 +2,14 @@ package remote
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/provision/internal/openssh"
 )
 
 const (
@@ -53,7 +57,11 @@ func (h *Host) Limit(onHost time.Duration) time.Duration {
 // Slow reports whether the link to the host limits a large transfer. The first call measures it.
 func (h *Host) Slow() bool {
 	l := &h.conns.link
-	l.probed.Do(func() { l.slow = !l.near.Load() || isSlow(h.probe, compressionTime) })
+	probe := h.probe
+	if openssh.MasterOf(h.client) != nil {
+		probe = h.probeBySession
+	}
+	l.probed.Do(func() { l.slow = !l.near.Load() || isSlow(probe, compressionTime) })
 	return l.slow
 }
 
@@ -83,13 +91,36 @@ func compressionTime() time.Duration {
 
 // probe sends requests that a server must decline (RFC 4254, 4). The start of a process would take longer than the data.
 func (h *Host) probe() time.Duration {
-	begun, answered := time.Now(), make(chan struct{})
-	go func() {
-		defer close(answered)
+	return timeProbe(func(begun time.Time) {
 		filling := make([]byte, probeBytes)
 		for i := 1; i <= probePackets && time.Since(begun) < probeBudget; i++ {
 			_, _, _ = h.client.SendRequest("speed@muster.invalid", i == probePackets, filling) // the transfer reports a lost connection
 		}
+	})
+}
+
+// probeBySession is probe for a master of OpenSSH, which passes no such requests on.
+func (h *Host) probeBySession() time.Duration {
+	script := fmt.Sprintf("echo; head -c %d >/dev/null; echo", probeBytes*probePackets)
+	p, err := h.Start(Command{Label: "measure the link", Script: script, AsLogin: true})
+	if err != nil {
+		return probeBudget
+	}
+	defer p.Close() //nolint:errcheck // the transfer reports a lost connection
+	filling := make([]byte, probeBytes*probePackets)
+	_, _ = rand.Read(filling) // ssh may compress
+	_, _ = io.CopyN(io.Discard, p.Stdout, 1)
+	return timeProbe(func(time.Time) {
+		_, _ = p.Stdin.Write(filling)
+		_, _ = io.CopyN(io.Discard, p.Stdout, 1)
+	})
+}
+
+func timeProbe(send func(begun time.Time)) time.Duration {
+	begun, answered := time.Now(), make(chan struct{})
+	go func() {
+		defer close(answered)
+		send(begun)
 	}()
 	select {
 	case <-answered:

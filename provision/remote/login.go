@@ -23,11 +23,17 @@ type login struct {
 	last     string          // the last of them
 	files    []string        // identity files among them
 	signing  error           // the first failure to sign with an accepted key
+
+	hostKeyType string   // of the verified host key
+	methods     []string // with which the server lets the login go on
+	partial     bool     // the server has accepted one factor
+	question    error    // that the server has asked
 }
 
 // next returns the next key to offer. The server closes the connection after a
 // handful of wrong keys, so each is offered once.
 func (l *login) next(server *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
+	l.methods, l.partial = server.AllowedMethods, len(server.PartialSuccessMethods) > 0
 	for len(l.offers) > 0 && slices.Contains(server.AllowedMethods, "publickey") {
 		o := l.offers[0]
 		l.offers = l.offers[1:]
@@ -83,9 +89,10 @@ var errQuestion = errors.New("the host asks for a password or a code")
 
 // answerNothing is for hosts that require keyboard-interactive authentication and
 // ask nothing, for example because a telephone confirms the login.
-func answerNothing(_, _ string, questions []string, _ []bool) ([]string, error) {
+func (l *login) answerNothing(_, _ string, questions []string, _ []bool) ([]string, error) {
 	if len(questions) > 0 {
-		return nil, errQuestion
+		l.question = fmt.Errorf("%w (%q)", errQuestion, strings.TrimSpace(questions[0]))
+		return nil, l.question
 	}
 	return nil, nil
 }
@@ -112,10 +119,20 @@ func (l *login) closedEarly(err error) bool {
 
 // refused says why no key was accepted. A problem with the identity file of the
 // inventory, or with an accepted key, matters more than the keys that were refused.
-func (l *login) refused(err error) error {
+func (l *login) refused() error {
 	what := fmt.Sprintf("%s: log in as %s", l.hop.title(), l.hop.user)
 	if l.signing != nil {
 		return fmt.Errorf("%s: %w", what, l.signing)
+	}
+	if takesNoKey := len(l.tried) == 0 && !slices.Contains(l.methods, "publickey"); l.partial || takesNoKey {
+		if l.partial {
+			what += ": the first factor is accepted"
+		}
+		if l.asksFor() == nil {
+			return hint.Add(fmt.Errorf("%s: the host requires %s", what, strings.Join(l.methods, " or ")),
+				"muster logs in if this does: "+l.hop.sshCommand())
+		}
+		return hint.Add(fmt.Errorf("%s: %w", what, l.asksFor()), l.hop.questionHint())
 	}
 	if len(l.problems) > 0 && (l.hop.identityGiven || len(l.tried) == 0) {
 		return fmt.Errorf("%s: %w", what, l.problems[0])
@@ -127,8 +144,8 @@ func (l *login) refused(err error) error {
 	case len(l.tried) == 1:
 		cause = fmt.Errorf("%s: the host refuses the offered key", what)
 	}
-	if errors.Is(err, errQuestion) {
-		cause = fmt.Errorf("%w, and %w", cause, errQuestion)
+	if l.asksFor() != nil {
+		cause = fmt.Errorf("%w, and %w", cause, l.asksFor())
 	}
 	if len(l.problems) > 0 {
 		cause = fmt.Errorf("%w; %v", cause, l.problems[0]) //nolint:errorlint // its hint is not the one to show
@@ -137,6 +154,54 @@ func (l *login) refused(err error) error {
 	if len(l.files) > 0 {
 		files = strings.Join(l.files, " or ")
 	}
-	return hint.Add(cause, fmt.Sprintf("add the public key of %s to ~%s/.ssh/authorized_keys on the host, or set another user or identityFile",
-		files, l.hop.user))
+	fix := fmt.Sprintf("add the public key of %s to ~%s/.ssh/authorized_keys on the host, or set another user or identityFile", files, l.hop.user)
+	if l.hop.bastion {
+		fix += " for the bastion"
+	}
+	if l.asksFor() != nil {
+		fix += "; to type the answer, run muster on a terminal"
+	}
+	return hint.Add(cause, fix)
+}
+
+// asksFor is nil if the server takes nothing that a person could type.
+func (l *login) asksFor() error {
+	if l.question == nil && slices.Contains(l.methods, "password") {
+		return errors.New("the host asks for a password")
+	}
+	return l.question
+}
+
+func (l *login) isRefusal(err error) bool {
+	if errors.Is(err, errHandshakeTimeout) {
+		return false
+	}
+	return l.signing != nil || errors.Is(err, errQuestion) || tooManyKeys(err) || strings.Contains(err.Error(), "unable to authenticate")
+}
+
+// asObstacle adds to the explanation of a failure what ssh could do about its cause.
+func (d *Dialer) asObstacle(l *login, cause, explained error) error {
+	o, s := &obstacle{error: explained, seen: seen{HostKeyType: l.hostKeyType}}, l.hop.settings
+	usable := func(method, keyword string) bool {
+		preferred := s.get("preferredauthentications")
+		return slices.Contains(l.methods, method) && !s.is(keyword, "no") && (preferred == "" || strings.Contains(preferred, method))
+	}
+	configured := func(method, keyword string) bool { return usable(method, keyword) && s.is(keyword, "yes") }
+	switch {
+	case l.isRefusal(cause):
+		otherKeys := slices.Contains(l.methods, "publickey") && d.keys.hasForeign(l)
+		o.forSSH = otherKeys || configured("gssapi-with-mic", "gssapiauthentication") || configured("hostbased", "hostbasedauthentication")
+		o.asks = usable("password", "passwordauthentication") || l.question != nil && usable("keyboard-interactive", "kbdinteractiveauthentication")
+		o.seen.keysRefused = len(l.tried) > 0 && !l.partial && !otherKeys && l.signing == nil
+		o.seen.FileAccepted = l.partial && l.hop.identityGiven && len(l.tried) == 1 && len(l.files) == 1 && !otherKeys
+	case errors.As(cause, new(*ssh.AlgorithmNegotiationError)), errors.Is(cause, errKnownByDSA), isForeignKey(cause):
+		o.forSSH = true
+	case errors.Is(cause, io.EOF), errors.Is(cause, syscall.ECONNRESET): // an open master outlasts a penalty
+	default:
+		return explained
+	}
+	if needsSSH := o.forSSH || o.asks && !o.seen.keysRefused; needsSSH && d.config.program == "" {
+		o.error = hint.Add(explained, "install ssh (OpenSSH): muster needs it for passwords, codes, Kerberos, DSA, and hardware keys outside the agent")
+	}
+	return o
 }

@@ -24,13 +24,14 @@ func (c *hostKeyCheck) cacheFile() string {
 	return filepath.Join(c.dial.opts.CacheDir, fmt.Sprintf("host-key-%.16x", sha256.Sum256([]byte(c.hop.address()+" "+c.hop.trust.fingerprint))))
 }
 
-func (c *hostKeyCheck) cache(text string) {
-	file := c.cacheFile()
+func (c *hostKeyCheck) cache(text string) { c.save(c.cacheFile(), []byte(text)) }
+
+func (c *hostKeyCheck) save(file string, text []byte) {
 	if file == "" {
 		return
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
-		c.dial.opts.Log.Debug("remember the search for a host key", "error", err)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, text, 0o600)); err != nil {
+		c.dial.opts.Log.Debug("write to the cache", "error", err)
 	}
 }
 

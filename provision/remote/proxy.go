@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,29 +14,67 @@ import (
 	"time"
 
 	"muster/provision/hint"
+	"muster/provision/internal/openssh"
 )
 
 // proxyConn is a connection through a ProxyCommand: its standard input and output.
 type proxyConn struct {
 	io.Reader
 	io.Writer
-	command string
-	cmd     *exec.Cmd
-	pipes   []io.Closer
-	stderr  output
-	ended   chan struct{}
-	once    sync.Once
+	command   string
+	cmd       *exec.Cmd
+	pipes     []io.Closer
+	stderr    output
+	ended     chan struct{}
+	once      sync.Once
+	questions *openssh.Questions // nil for none
+}
+
+// proxyQuestions keeps the ssh of several ProxyCommands from asking on the terminal at once. With nil they do.
+func (d *Dialer) proxyQuestions(ctx context.Context, h hop) *openssh.Questions {
+	prompt := d.prompter(ctx, h)
+	if prompt == nil || os.Getenv("SSH_ASKPASS_REQUIRE") != "" {
+		return nil
+	}
+	questions, err := openssh.NewQuestions()
+	if err != nil {
+		d.opts.Log.Debug("ProxyCommand asks on the terminal", "reason", err)
+		return nil
+	}
+	go func() {
+		defer questions.Close()
+		for q := range questions.Asked {
+			if q.Notice {
+				d.opts.Log.Warn(h.name + ": " + q.Text)
+				continue
+			}
+			answer, err := prompt(q.Text)
+			if err != nil {
+				return
+			}
+			questions.Answer(answer)
+		}
+	}()
+	return questions
 }
 
 // startProxy runs a command in the user's shell, as ssh does. An interrupt at the
 // terminal does not end it, because muster needs the connection to finish its work.
-func startProxy(command string) (net.Conn, error) {
+func startProxy(command string, questions *openssh.Questions) (_ net.Conn, err error) {
 	shell := os.Getenv("SHELL")
 	if shell == "" {
 		shell = "/bin/sh"
 	}
-	p := &proxyConn{command: command, ended: make(chan struct{}), stderr: output{begun: true}}
+	p := &proxyConn{command: command, questions: questions, ended: make(chan struct{}), stderr: output{begun: true}}
 	p.cmd = exec.Command("/bin/sh", "-c", `trap "" INT; exec "$0" -c "$1"`, shell, "exec "+command)
+	if questions != nil {
+		p.cmd.Env = questions.Environ()
+		defer func() {
+			if err != nil {
+				questions.Close()
+			}
+		}()
+	}
 	p.cmd.Stderr = &p.stderr
 	p.cmd.WaitDelay = time.Second
 	stdin, err := p.cmd.StdinPipe()
@@ -56,6 +95,9 @@ func startProxy(command string) (net.Conn, error) {
 // Close ends the command.
 func (p *proxyConn) Close() error {
 	p.once.Do(func() {
+		if p.questions != nil {
+			p.questions.Close()
+		}
 		for _, pipe := range p.pipes {
 			_ = pipe.Close() // the command may have ended
 		}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
+	"muster/provision/internal/openssh"
 )
 
 // ErrNoForwarding is wrapped when neither sshd nor a session can connect to an address.
@@ -62,9 +63,12 @@ func (h *Host) dialNamed(ctx context.Context, network, address string, limit tim
 
 func (h *Host) dial(ctx context.Context, network, address string, limit time.Duration) (net.Conn, error) {
 	if _, relayed := h.relayed.Load(address); !relayed {
-		ctx, cancel := context.WithTimeout(ctx, limit)
+		limited, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		conn, err := h.client.DialContext(ctx, network, address)
+		conn, err := h.client.DialContext(limited, network, address)
+		if errors.Is(err, openssh.ErrNotForwarded) && h.relay != "" { // the relay connects, or learns the reason
+			return h.dialBySession(ctx, address, limit)
+		}
 		if !deniedToSSHD(err) {
 			return conn, err
 		}

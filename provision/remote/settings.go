@@ -122,9 +122,9 @@ func (c clientConfig) ask(ctx context.Context, t Target, defaultUser string) (se
 	return c.run(ctx, t, "")
 }
 
-// run runs "ssh -G". More is configuration that follows the files.
-func (c clientConfig) run(ctx context.Context, t Target, more string) (settings, error) {
-	args := []string{"-G"}
+// fileArguments make ssh read the files, and more configuration after them.
+func (c clientConfig) fileArguments(more string) (args []string, remove func(), err error) {
+	remove = func() {}
 	var present []string
 	for _, file := range c.files {
 		if _, err := os.Stat(file); err == nil {
@@ -141,11 +141,21 @@ func (c clientConfig) run(ctx context.Context, t Target, more string) (settings,
 	default:
 		file, err := includeAll(present, more)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		defer os.Remove(file) //nolint:errcheck // a small file in the temporary directory
-		args = append(args, "-F", file)
+		args, remove = append(args, "-F", file), func() { _ = os.Remove(file) }
 	}
+	return args, remove, nil
+}
+
+// run runs "ssh -G". More is configuration that follows the files.
+func (c clientConfig) run(ctx context.Context, t Target, more string) (settings, error) {
+	files, remove, err := c.fileArguments(more)
+	if err != nil {
+		return nil, err
+	}
+	defer remove()
+	args := append([]string{"-G"}, files...)
 	if t.Port != 0 {
 		args = append(args, "-p", strconv.Itoa(t.Port))
 	}

@@ -29,7 +29,20 @@ var defaultIdentities = []string{"id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed2551
 
 // route returns the servers to go through, the target last.
 func (d *Dialer) route(ctx context.Context, t Target) ([]hop, error) {
-	return d.routeWithin(ctx, t, defaultUser, maxHops)
+	route, err := d.routeWithin(ctx, t, defaultUser, maxHops)
+	if err != nil {
+		return nil, err
+	}
+	for i := range route[:len(route)-1] {
+		h := &route[i]
+		h.bastion = true
+		for _, file := range []string{t.BastionIdentityFile, t.IdentityFile} {
+			if file != "" && !h.identityGiven && !slices.Contains(h.identityFiles, file) {
+				h.identityFiles, h.identityLent = append(h.identityFiles, file), true
+			}
+		}
+	}
+	return route, nil
 }
 
 func (d *Dialer) routeWithin(ctx context.Context, t Target, defaultUser string, limit int) ([]hop, error) {
@@ -43,15 +56,16 @@ func (d *Dialer) routeWithin(ctx context.Context, t Target, defaultUser string, 
 	}
 	if t.Bastion != nil {
 		before, err := d.routeWithin(ctx, *t.Bastion, defaultUser, limit-1)
-		last.jumped = true
+		var jumps []string
+		for _, h := range before {
+			jumps = append(jumps, h.user+"@"+net.JoinHostPort(h.destination, strconv.Itoa(h.port)))
+		}
+		last.jumped, last.jumps = true, strings.Join(jumps, ",")
 		return append(before, last), err
 	}
 	jump := s.get("proxyjump")
 	if jump == "" || strings.EqualFold(jump, "none") {
 		if command := s.get("proxycommand"); jump == "" && command != "" && !strings.EqualFold(command, "none") {
-			if s.is("proxyusefdpass", "yes") {
-				return nil, hint.Add(fmt.Errorf("%s: the SSH configuration sets ProxyUseFdpass, which muster does not support", t.Name), "use ProxyJump, or a ProxyCommand that passes the data on")
-			}
 			last.proxyCommand = d.config.tokens(s, t.Address).percent(command)
 		}
 		return []hop{last}, nil
@@ -81,6 +95,9 @@ func (d *Dialer) routeWithin(ctx context.Context, t Target, defaultUser string, 
 		}
 		h.jumped = true
 		route = append(route, h)
+	}
+	for i := range route {
+		route[i].fromProxyJump = true
 	}
 	return append(route, last), nil
 }
@@ -127,7 +144,7 @@ func (d *Dialer) hop(ctx context.Context, t Target, defaultUser string) (hop, se
 	}
 	tokens := d.config.tokens(s, t.Address)
 	h := hop{
-		name: t.Name, host: s.get("hostname"), port: port, user: s.get("user"),
+		name: t.Name, host: s.get("hostname"), port: port, user: s.get("user"), destination: t.Address, settings: s,
 		identitiesOnly: s.is("identitiesonly", "yes"),
 		agent:          d.agentSocket(s.get("identityagent"), tokens),
 		network:        map[string]string{"inet": "tcp4", "inet6": "tcp6"}[strings.ToLower(s.get("addressfamily"))],

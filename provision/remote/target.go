@@ -27,6 +27,8 @@ type Target struct {
 	// Bastion is the machine to connect through. Without it, ProxyJump and
 	// ProxyCommand of the SSH configuration decide.
 	Bastion *Target
+	// BastionIdentityFile and IdentityFile are offered last to each bastion without an IdentityFile of its own.
+	BastionIdentityFile string
 }
 
 // hop is one SSH server on the way to a target, with all its settings.
@@ -37,18 +39,26 @@ type hop struct {
 	user  string
 	trust trust
 
+	destination string // what ssh is given
+	settings    settings
+	// jumps has the bastions for ssh -J, if the inventory names them.
+	jumps          string
+	startsNoMaster bool
+
 	identityFiles    []string
 	identityGiven    bool // by the inventory
+	identityLent     bool // the last files are those of the host behind this bastion
 	certificateFiles []string
 	identitiesOnly   bool
 	agent            string // its socket; empty for none
 
-	bastion      bool   // other hops are reached through it
-	jumped       bool   // reached through another hop
-	proxyCommand string // empty for none
-	network      string // "tcp", "tcp4" or "tcp6"
-	bindAddress  string
-	algorithms   ssh.Config
+	bastion       bool   // other hops are reached through it
+	fromProxyJump bool   // a bastion that the inventory does not name
+	jumped        bool   // reached through another hop
+	proxyCommand  string // empty for none
+	network       string // "tcp", "tcp4" or "tcp6"
+	bindAddress   string
+	algorithms    ssh.Config
 }
 
 func (h hop) address() string { return net.JoinHostPort(h.host, strconv.Itoa(h.port)) }
@@ -65,4 +75,19 @@ func (h hop) title() string {
 // key is the same for hops that can share a connection.
 func (h hop) key() string {
 	return strings.Join([]string{h.user + "@" + h.address(), h.trust.fingerprint, h.proxyCommand}, " ")
+}
+
+func routeKey(route []hop) string {
+	var key strings.Builder
+	for _, h := range route {
+		key.WriteString("|" + h.key())
+	}
+	return key.String()
+}
+
+// controlPath is where the user may have a master; empty for nowhere.
+func (h hop) controlPath() string { return h.settings.get("controlpath") }
+
+func (h hop) passesDescriptor() bool {
+	return h.proxyCommand != "" && h.settings.is("proxyusefdpass", "yes")
 }

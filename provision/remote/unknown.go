@@ -44,7 +44,7 @@ func (d *Dialer) checkHostKey(ctx context.Context, t Target) error {
 	if err != nil {
 		return err
 	}
-	via, err := d.approach(ctx, t, route)
+	via, _, err := d.approach(ctx, t, route)
 	if err != nil {
 		return err
 	}
@@ -60,5 +60,15 @@ func (d *Dialer) checkHostKey(ctx context.Context, t Target) error {
 	if _, err = d.connect(ctx, via, last, check); errors.Is(err, errTrusted) {
 		return nil
 	}
-	return err
+	var failed *obstacle
+	if !errors.As(err, &failed) || !failed.forSSH || d.config.program == "" {
+		return err
+	}
+	master, err := d.startMaster(ctx, via, last, failed, "-oPreferredAuthentications=none")
+	if err == nil {
+		master.Close()
+	} else if !errors.As(err, new(*deniedError)) {
+		return err
+	}
+	return nil
 }

@@ -106,6 +106,9 @@ func (d *doctor) findError(code diagnosis.Code, where, what string, err error) {
 func (d *doctor) listHosts() {
 	for i, h := range d.run.Hosts {
 		check := HostCheck{Name: h.Name, Reached: d.status.Hosts[i].Unreachable == ""}
+		if h.Remote != nil {
+			check.SSH = h.Remote.Way()
+		}
 		if check.Reached {
 			f := h.Facts
 			check.Machine, check.Systemd, check.ClockOffset, check.Free = f.Machine, f.Systemd, f.ClockOffset, f.Free["data"]

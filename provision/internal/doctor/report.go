@@ -32,6 +32,8 @@ type HostCheck struct {
 	Reached bool   `json:"reached"`
 	Machine string `json:"machine,omitempty"` // uname -m
 	Systemd int    `json:"systemd,omitempty"` // version
+	// SSH names the client that has logged in to the host and to its bastions.
+	SSH string `json:"ssh,omitempty"`
 	// ClockOffset is the host's clock minus the workstation's.
 	ClockOffset time.Duration `json:"clockOffsetNanoseconds"`
 	// Free is on the disk of the data directory, in bytes.
