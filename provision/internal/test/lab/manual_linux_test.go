@@ -32,6 +32,7 @@ var (
 	waiting = regexp.MustCompile(`(?m)^.* waiting: .*\n`)
 	// varying matches what differs between two runs: numbers with their units, IDs, times and roles.
 	varying     = regexp.MustCompile(`\S*\d\S*( [KMG]?i?B\b)?|not verified yet|last verification unknown|verified|leader|follower|degraded|\bok\b|s\b| +`)
+	openPoint   = regexp.MustCompile(`(?m)^  [a-z]+(-[a-z]+)+:`)
 	pointInTime = regexp.MustCompile(`--at \S+`)
 )
 
@@ -116,6 +117,11 @@ func (r *reader) followBlock(block string) string {
 		}
 		if len(missing) > 0 {
 			r.t.Errorf("%s does not print %q; correct the page, or run make test-manual TESTFLAGS=-lab.update\n%s", command, missing, out)
+		}
+		for _, point := range openPoint.FindAllString(out, -1) {
+			if strings.Contains(out, "still open") && !strings.Contains(shown, point) {
+				r.t.Errorf("the page hides the open point %q of %s", point, command)
+			}
 		}
 		ran += "$ " + command + "\n" + shown
 	}
