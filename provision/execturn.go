@@ -64,7 +64,11 @@ func (t *turn) take(ctx context.Context) (err error) {
 		}
 		t.done()
 	}
-	return t.awaitReturn(ctx)
+	err = t.awaitReturn(ctx)
+	if t.cutOff && ctx.Err() != nil {
+		t.machine.Warn("it is not known whether the command has ended here; if it has, leave this host out of the next run")
+	}
+	return err
 }
 
 // lookAgain waits for a finished machine that has begun to reboot since.

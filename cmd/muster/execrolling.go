@@ -114,16 +114,28 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	if !errors.As(err, &stopped) {
 		return err
 	}
-	fix := finalHint(a.explain(stopped.Err))
-	if len(stopped.Remaining) > 0 {
-		fix = strings.TrimPrefix(fix+"; then run "+remainingCommand(flags, exec, stopped.Remaining), "; then ")
-	}
+	fix := rollingHint(a.explain(stopped.Err), flags, exec, stopped.Remaining)
 	final := stoppedRun{text: errorText(stopped.Err)}
 	var refusal interface{ RefusalCode() string }
 	if errors.As(stopped.Err, &refusal) {
 		final.code = refusal.RefusalCode()
 	}
 	return hint.Add(final, fix)
+}
+
+// rollingHint never offers the same command, which would take the finished hosts again.
+func rollingHint(cause error, flags operationFlags, exec execFlags, remaining []string) string {
+	fix := finalHint(cause)
+	switch {
+	case errors.Is(cause, context.Canceled):
+		fix = "the run was interrupted; check with muster status that the last host is back"
+	case fix == "" || strings.Contains(fix, "the same command"):
+		fix = "correct the cause"
+	}
+	if len(remaining) == 0 {
+		return fix + "; the command has run on all hosts"
+	}
+	return fix + "; then run " + remainingCommand(flags, exec, remaining)
 }
 
 // stoppedRun is the error of a rolling command, whose details are printed already.
