@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"muster/kvserver/archive"
+	"muster/kvserver/disk"
 	"muster/kvserver/hint"
 	"muster/pki/userkey"
 )
@@ -96,7 +97,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	if file := flags.Arg(2); file != "" && *keepFree > 0 {
 		var stop func()
-		ctx, stop = whileFree(ctx, filepath.Dir(file), *keepFree)
+		ctx, stop = disk.WhileFree(ctx, filepath.Dir(file), *keepFree)
 		defer stop()
 	}
 	var result any

@@ -17,7 +17,7 @@ import (
 
 const salvageCommand = "salvage"
 
-const salvageHelp = `usage: musterd salvage [--etcd PROGRAM] [--compare LINEAGE] [--stream] DATA_DIR [FILE]
+const salvageHelp = `usage: musterd salvage [--etcd PROGRAM] [--compare LINEAGE] [--keep-free BYTES] [--stream] DATA_DIR [FILE]
 
 salvage saves the data of a member that does not run, with everything in its log, as a
 snapshot. Use it when the cluster has lost its quorum for good. The data directory does not
@@ -27,6 +27,7 @@ term, and then the highest index, has every acknowledged write that the others h
   --etcd PROGRAM     the etcd that has written the data, if it was not musterd
   --compare LINEAGE  the "lineage" of another member; "differs" is printed if the two have
                      different histories, so that each may have writes that the other lacks
+  --keep-free BYTES  give up when the disk has less free space; use it beside a running member
   --stream           print the size of the snapshot in one line, and then the snapshot;
                      only for data of musterd, and without FILE
 `
@@ -37,6 +38,7 @@ func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&options.Etcd, "etcd", "", "")
 	flags.StringVar(&options.Compare, "compare", "", "")
+	flags.Uint64Var(&options.KeepFree, "keep-free", 0, "")
 	stream := flags.Bool("stream", false, "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
@@ -46,8 +48,8 @@ func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	if err == nil && (flags.NArg() < 1 || flags.NArg() > 2) {
 		err = errors.New("salvage needs a data directory and at most one file")
 	}
-	if err == nil && *stream && flags.NArg()+flags.NFlag() > 2 {
-		err = errors.New("--stream takes no file and no other flag")
+	if err == nil && *stream && flags.Arg(1)+options.Etcd+options.Compare != "" {
+		err = errors.New("--stream takes no file, --etcd or --compare")
 	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd salvage --help")}

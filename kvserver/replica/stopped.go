@@ -1,12 +1,9 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -55,7 +52,7 @@ type Stopped struct {
 // Inspect returns how far the data in a directory goes. It reads a copy of the log, which it
 // creates and deletes. The member may run, but without a quorum: otherwise the log grows.
 func Inspect(dir, copied string, logger *slog.Logger) (*Extent, error) {
-	s, err := openCopy(dir, copied, logger, []string{"log", "snapshots"})
+	s, err := openCopy(context.Background(), dir, copied, logger, []string{"log", "snapshots"})
 	if err != nil {
 		return nil, err
 	}
@@ -65,18 +62,23 @@ func Inspect(dir, copied string, logger *slog.Logger) (*Extent, error) {
 // OpenStopped copies the data directory of a member that does not run to a new directory,
 // and opens the copy. The data itself is not changed.
 func OpenStopped(dir, copied string, logger *slog.Logger) (_ *Stopped, err error) {
+	return OpenStoppedContext(context.Background(), dir, copied, logger)
+}
+
+// OpenStoppedContext is OpenStopped for a copy that ends with a context.
+func OpenStoppedContext(ctx context.Context, dir, copied string, logger *slog.Logger) (*Stopped, error) {
 	lock, err := pebble.LockDirectory(filepath.Join(dir, "kv"), vfs.Default)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("the member is running: %w", err), "stop it first")
 	}
 	defer lock.Close() //nolint:errcheck // it ends with the process
-	return openCopy(dir, copied, logger, []string{"log", "snapshots", "kv"})
+	return openCopy(ctx, dir, copied, logger, []string{"log", "snapshots", "kv"})
 }
 
 // InspectReplayed is Inspect with a copy of the store, too. It also returns the lineage that the
 // data has after Stopped.Replay.
 func InspectReplayed(dir, copied string, logger *slog.Logger) (_ *Extent, replayed lineage.Lineage, err error) {
-	s, err := openCopy(dir, copied, logger, []string{"log", "snapshots", "kv"})
+	s, err := openCopy(context.Background(), dir, copied, logger, []string{"log", "snapshots", "kv"})
 	if err != nil {
 		return nil, replayed, err
 	}
@@ -100,7 +102,7 @@ func (s *Stopped) openStore(original string, logger *slog.Logger) (err error) {
 	return err
 }
 
-func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopped, err error) {
+func openCopy(ctx context.Context, dir, copied string, logger *slog.Logger, parts []string) (_ *Stopped, err error) {
 	identity, err := LoadIdentity(dir)
 	if err != nil {
 		return nil, err
@@ -114,7 +116,7 @@ func openCopy(dir, copied string, logger *slog.Logger, parts []string) (_ *Stopp
 			err = errors.Join(err, s.Close())
 		}
 	}()
-	if err = copyParts(dir, copied, parts); err != nil {
+	if err = copyParts(ctx, dir, copied, parts); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", dir, err)
 	}
 	if s.snapshots, err = snapshotstore.Open(vfs.Default, filepath.Join(copied, "snapshots"), nil, logger); err != nil {
@@ -190,8 +192,11 @@ func (s *Stopped) measure() error {
 
 // Replay applies every entry of the raft log, also those that the member does not know to
 // be committed: an acknowledged write may exist nowhere else.
-func (s *Stopped) Replay() (*machine.Machine, error) {
-	if err := replay(context.Background(), s.log, s.machine, s.snapshots.Index(), s.Index); err != nil {
+func (s *Stopped) Replay() (*machine.Machine, error) { return s.ReplayContext(context.Background()) }
+
+// ReplayContext is Replay that ends with a context.
+func (s *Stopped) ReplayContext(ctx context.Context) (*machine.Machine, error) {
+	if err := replay(ctx, s.log, s.machine, s.snapshots.Index(), s.Index); err != nil {
 		return nil, err
 	}
 	return s.machine, nil
@@ -207,79 +212,4 @@ func (s *Stopped) Close() error {
 		errs = append(errs, s.machine.Close())
 	}
 	return errors.Join(append(errs, os.RemoveAll(s.dir))...)
-}
-
-// unchanging are the suffixes of files that are never written again. The copy links to
-// them, so that it needs little space.
-var unchanging = []string{".sst", ".blob"}
-
-func copyParts(dir, to string, parts []string) error {
-	if err := os.RemoveAll(to); err != nil {
-		return err
-	}
-	for _, part := range parts {
-		from, err := filepath.EvalSymlinks(filepath.Join(dir, part))
-		if err == nil {
-			err = copyTree(from, filepath.Join(to, part))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func copyTree(from, to string) error {
-	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		relative, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		target := filepath.Join(to, relative)
-		switch {
-		case entry.IsDir():
-			return os.MkdirAll(target, 0o700)
-		case !entry.Type().IsRegular():
-			return nil
-		case slices.Contains(unchanging, filepath.Ext(path)) && os.Link(path, target) == nil:
-			return nil
-		}
-		return copyFile(path, target)
-	})
-}
-
-func copyFile(from, to string) error {
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	target, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(copySparse(target, source), target.Close())
-}
-
-// copySparse leaves holes for zeros. The files of the log are allocated in advance, and the disk of a
-// member that needs a rescue is often almost full.
-func copySparse(target *os.File, source io.Reader) error {
-	const blockBytes = 256 << 10
-	block, zeros := make([]byte, blockBytes), make([]byte, blockBytes)
-	for size := int64(0); ; {
-		n, err := source.Read(block)
-		if errors.Is(err, io.EOF) {
-			return target.Truncate(size)
-		}
-		if err == nil && !bytes.Equal(block[:n], zeros[:n]) {
-			_, err = target.WriteAt(block[:n], size)
-		}
-		if err != nil {
-			return err
-		}
-		size += int64(n)
-	}
 }

@@ -42,14 +42,38 @@ type Options struct {
 	Etcd string
 	// Compare is the State.Lineage of another member; it may be empty.
 	Compare string
-	Logger  *slog.Logger
+	// KeepFree is the space in bytes that stays free for a member on the same disk; the work is given up
+	// for that. An inspection then does not replay the log. With 0 a rescue may use all space.
+	KeepFree uint64
+	Logger   *slog.Logger
 }
 
 // Run returns the state of the data, and saves a snapshot with everything that is in it. It
 // works on a copy; the data does not change.
-func Run(ctx context.Context, o Options) (*State, error) {
+func Run(ctx context.Context, o Options) (state *State, err error) {
 	o.Dir = filepath.Clean(o.Dir)
+	err = o.guarded(ctx, func(ctx context.Context) (err error) {
+		state, err = o.run(ctx)
+		return err
+	})
+	return state, err
+}
+
+// guarded runs work with the lock of the data, and while the disk has space.
+func (o Options) guarded(ctx context.Context, work func(context.Context) error) error {
 	defer o.lock()()
+	ctx, stop := disk.WhileFree(ctx, filepath.Dir(o.workDir()), o.KeepFree)
+	defer stop()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := work(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+func (o Options) run(ctx context.Context) (*State, error) {
 	if etcdsnap.IsMember(filepath.Join(o.Dir, "member")) {
 		return o.etcd(ctx)
 	}
@@ -74,7 +98,7 @@ func (o Options) musterd(ctx context.Context) (*State, error) {
 		return o.inspect(other)
 	}
 	extent, err := o.withImage(ctx, func(image *machine.Image, size int64) error {
-		if err := checkRoom(size, filepath.Dir(o.File)); err != nil {
+		if err := o.checkRoom(size, filepath.Dir(o.File)); err != nil {
 			return err
 		}
 		return save(o.File, func(w io.Writer) error { return etcdsnap.Write(ctx, image, w) })
@@ -85,10 +109,13 @@ func (o Options) musterd(ctx context.Context) (*State, error) {
 	return stateOf(*extent, other), nil
 }
 
-// Stream writes a line with the size of the snapshot of musterd's data, and then the snapshot. It uses only Dir and Logger.
+// Stream writes a line with the size of the snapshot of musterd's data, and then the snapshot. It uses only Dir, KeepFree and Logger.
 func Stream(ctx context.Context, o Options, to io.Writer) error {
 	o.Dir = filepath.Clean(o.Dir)
-	defer o.lock()()
+	return o.guarded(ctx, func(ctx context.Context) error { return o.stream(ctx, to) })
+}
+
+func (o Options) stream(ctx context.Context, to io.Writer) error {
 	_, err := o.withImage(ctx, func(image *machine.Image, size int64) error {
 		if _, err := fmt.Fprintln(to, size); err != nil {
 			return err
@@ -100,12 +127,12 @@ func Stream(ctx context.Context, o Options, to io.Writer) error {
 
 // withImage calls use with the state after the whole log, and the size of its snapshot.
 func (o Options) withImage(ctx context.Context, use func(image *machine.Image, size int64) error) (_ *replica.Extent, err error) {
-	stopped, err := replica.OpenStopped(o.Dir, o.workDir(), o.Logger)
+	stopped, err := replica.OpenStoppedContext(ctx, o.Dir, o.workDir(), o.Logger)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, stopped.Close()) }()
-	data, err := stopped.Replay()
+	data, err := stopped.ReplayContext(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -122,13 +149,13 @@ func (o Options) withImage(ctx context.Context, use func(image *machine.Image, s
 }
 
 // checkRoom leaves space for a member that runs on the same disk.
-func checkRoom(size int64, dir string) error {
+func (o Options) checkRoom(size int64, dir string) error {
 	const keptFree = 128 << 20
 	usage, err := vfs.Default.GetDiskUsage(dir)
 	if err != nil {
 		return fmt.Errorf("read the free disk space of %s: %w", dir, err)
 	}
-	if need := uint64(size) + keptFree; usage.AvailBytes < need {
+	if need := uint64(size) + max(keptFree, o.KeepFree); usage.AvailBytes < need {
 		return hint.Add(fmt.Errorf("%w: %d MiB are free in %s, %d MiB are needed", etcdsnap.ErrNoRoom, usage.AvailBytes>>20, dir, need>>20), "free disk space, or save the snapshot from another member")
 	}
 	return nil
@@ -136,7 +163,10 @@ func checkRoom(size int64, dir string) error {
 
 // inspect also replays the log if the disk has space for that.
 func (o Options) inspect(other lineage.Lineage) (*State, error) {
-	const tries = 3 // a running member may replace files of its store during the copy
+	tries := 3 // a running member may replace files of its store during the copy
+	if o.KeepFree > 0 {
+		tries = 0
+	}
 	var problem error
 	for range tries {
 		extent, replayed, err := replica.InspectReplayed(o.Dir, o.workDir(), o.Logger)
