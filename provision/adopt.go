@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"muster/provision/adoption"
@@ -47,7 +48,16 @@ type AdoptReport struct {
 // lookSteps is how an adoption begins: nothing is changed.
 func lookSteps(a *adoption.Adoption) []engine.Step {
 	return []engine.Step{
-		engine.EachHost("connect", engine.Connect),
+		engine.EachHostOr("connect", engine.Connect, func(_ context.Context, failed engine.Errors) error {
+			if !a.Undoes || len(failed) == len(a.Hosts) || errors.Is(failed, engine.ErrLocal) {
+				return failed
+			}
+			for _, e := range failed { // Survey decides whether the undo can do without them
+				h := a.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
+				a.LeaveOut(h, fmt.Sprintf("this host is left out: %v; if it comes back, run muster adopt --undo again", e.Err))
+			}
+			return nil
+		}),
 		engine.Together("lock", a.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.EachHost("look", a.Look),
@@ -76,6 +86,7 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		engine.Together("rehearse", a.Rehearse),
 		engine.Together("build", a.Preload),
 		engine.Together("move", a.Guarded(
+			engine.EachHost("note", a.Note),
 			engine.Together("seal", a.Seal),
 			engine.Together("distribute", a.Distribute),
 			engine.EachHost("snapshot", a.Upload),

@@ -264,6 +264,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 	}
 	warnOfClearSnapshots(s)
+	dropPreparations(ctx, s)
 	if err := incomplete(ctx, s); err != nil {
 		observe.KeepPictures(ctx, s)
 		return nil, s.Changes(), err

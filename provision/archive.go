@@ -166,6 +166,7 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		return nil, err
 	}
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
+		begun := time.Now()
 		spans, err := listArchive(ctx, cluster, r)
 		if err != nil {
 			return err
@@ -174,7 +175,7 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		if err != nil {
 			return err
 		}
-		if saved = holdState(ctx, cluster, o, want, candidates); saved != nil {
+		if saved = holdState(ctx, cluster, o, want, candidates, hostReach+2*time.Since(begun)); saved != nil {
 			saved.Spans = archive.Named(spans, saved.History)
 			return nil
 		}
@@ -203,8 +204,11 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 	return saved, err
 }
 
+// hostReach is the time that a host gets to list the backup, in addition to twice the time of the workstation.
+const hostReach = 5 * time.Second
+
 // holdState returns nil if the workstation has to read the backup. That also explains a fault of the backup.
-func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, candidates []archive.Span) (held *ArchivedState) {
+func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, candidates []archive.Span, limit time.Duration) (held *ArchivedState) {
 	own := want.Place == ArchivePlace(cluster) && cluster.Backup.EncryptTo() == ""
 	// A directory that the workstation has may not be the one of the hosts.
 	near := !filepath.IsAbs(want.Place.URL) || sources.OnHosts(cluster, want.Place)
@@ -221,14 +225,16 @@ func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want 
 		}
 		var tools sources.Reader
 		defer tools.TidyAll(ctx, s.Run)
-		file, state, err := tools.HoldState(ctx, s, candidates[0], want.At)
+		file, state, err := tools.HoldState(ctx, s, candidates[0], want.At, limit)
 		if err == nil {
 			held = &ArchivedState{State: state, File: file.String()}
 		}
 		return err
 	})
-	if err != nil {
-		o.withDefaults().Log.Info("a host cannot read the continuous backup; reading it on the workstation", "error", err)
+	if err != nil && ctx.Err() == nil {
+		cause, _, _ := strings.Cut(err.Error(), "\n")
+		text := "this workstation reads the continuous backup, because a host cannot: " + cause
+		o.withDefaults().Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Note, Step: "snapshot", Text: text})
 	}
 	return held
 }

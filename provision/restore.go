@@ -14,8 +14,11 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/phase"
+	"muster/provision/internal/subject"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -23,7 +26,8 @@ import (
 
 // RestoreOptions say what is restored.
 type RestoreOptions struct {
-	// File is a snapshot of etcd's or musterd's: a path on the workstation, or HOST:PATH.
+	// File is a snapshot of etcd's or musterd's: a path on the workstation, or HOST:PATH. It may be empty
+	// if InterruptedRestore says so.
 	File string
 	// Identity is the age identity file for an encrypted snapshot.
 	Identity string
@@ -51,6 +55,9 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", func(ctx context.Context) error {
+			if how.File == "" {
+				return s.Resume(ctx)
+			}
 			if err := s.Open(ctx, how.Identity); err != nil {
 				return err
 			}
@@ -70,6 +77,9 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.Together("examine", s.FindPresent),
 		engine.Together("preflight", s.CheckCAKey),
 		engine.Together("encryption keys", func(ctx context.Context) error {
+			if s.Readable() == "" {
+				return nil
+			}
 			restarts.Left = s.ControlPlane().MissingKeys(ctx, s.Readable())
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, "encryption keys", "", text)
@@ -181,7 +191,8 @@ func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	defer s.RemoveScratch()
 	ctx = metered(ctx, o)
 	s.Source, s.CAKeyLost = how.Source, how.NewCA
-	if s.Source.File = how.File; !isOnHost(cluster, how.File) {
+	s.Source.File = how.File
+	if how.File != "" && !isOnHost(cluster, how.File) {
 		if err := s.Read(ctx, how.Identity, o.Log); err != nil { // before any host is contacted
 			return nil, err
 		}
@@ -222,4 +233,18 @@ func useClient(s *converge.State) {
 func isOnHost(cluster *inventory.Cluster, name string) bool {
 	_, err := os.Stat(name)
 	return err != nil && slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return strings.HasPrefix(name, h.Name+":/") })
+}
+
+// dropPreparations deletes the working files of a restore that has ended before its switch. The hosts must be locked.
+func dropPreparations(ctx context.Context, s *converge.State) {
+	if len(s.Absent) > 0 || subject.Of(s.Run).Phase().Phase != phase.Preparing {
+		return
+	}
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Facts.WorkingBytes > 0 }) {
+		if _, err := h.Remote.Run(ctx, hostdata.RemoveWorking(h.Want.Member.DataDir)); err != nil {
+			h.Warn(fmt.Sprintf("the working files of an interrupted restore cannot be deleted: %v", err))
+		} else {
+			h.Note("deleted the working files of an interrupted restore")
+		}
+	}
 }

@@ -133,6 +133,7 @@ func TestRestoreFromAHost(t *testing.T) {
 	}
 	l.mustHaveNoWorkingFiles()
 	l.put(0, "k2", "v")
+	l.sh(1, "cat /var/lib/damaged.db >/var/lib/muster.restore.db") // as an earlier run may have left it
 	l.mustRestore("controller-1:/var/lib/whole.db", agree)
 	l.mustHaveKeys("k1")
 	if copies, _ := filepath.Glob(l.dir + "/*-backups/scheduled"); len(copies) > 0 || !exists(t, l.hosts[1].Path("/var/lib/whole.db")) {

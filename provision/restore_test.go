@@ -217,7 +217,7 @@ func TestRestoreOfAClusterThatGrew(t *testing.T) {
 }
 
 // A restore that ends at any of its changes is finished by the next one, which
-// moves no data that came from the snapshot. Apply keeps out in between.
+// moves no data that came from the snapshot. Apply keeps out during the switch.
 func TestRestoreInterrupted(t *testing.T) {
 	t.Parallel()
 	newLab(t, 3).interruptRestores()
@@ -246,7 +246,8 @@ func (l *lab) interruptRestores() {
 		cancel()
 		t.Logf("round %d: %v", round, err)
 		l.opts.Reporter = reporter
-		if err != nil && exists(t, l.hosts[0].Path("/etc/muster/restore.json")) {
+		record, _ := os.ReadFile(l.hosts[0].Path("/etc/muster/restore.json"))
+		if len(record) > 0 && !strings.Contains(string(record), `"moved"`) {
 			if _, err := l.apply(); err == nil || !strings.Contains(err.Error(), "run muster restore again with the same file (SHA-256 "+saved.SHA256[:16]+"...) and --bump-revision 1000000") {
 				t.Errorf("apply beside an interrupted restore: %v", err)
 			}

@@ -18,6 +18,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -44,11 +45,13 @@ type Adoption struct {
 	// Pause is for how long writes were blocked.
 	Pause time.Duration
 
-	mu     sync.Mutex
-	olds   map[string]*Old // by host; none where only the record is left
-	jobs   map[string]evidence.Reading[[]string]
-	access access
-	rights diagnosis.Rights
+	mu   sync.Mutex
+	olds map[string]*Old // by host; none where only the record is left
+	jobs map[string]evidence.Reading[[]string]
+	// earlier is what an interrupted run has left.
+	earlier phase.State
+	access  access
+	rights  diagnosis.Rights
 	// toMove is the snapshot that the new members begin with, sealedAt when
 	// writes were blocked first, as far as this run knows.
 	toMove   *restore.Restore
@@ -125,6 +128,10 @@ func (a *Adoption) Survey(ctx context.Context) error {
 	if err := preflight.Outdated(a.Run, a.PKI); err != nil {
 		return err
 	}
+	a.earlier = subject.Of(a.Run).Phase()
+	if err := a.examination().leaveOutNew(); err != nil {
+		return err
+	}
 	bundle, _, err := a.PKI.Examine(desired.Certificates(a.Cluster))
 	if err != nil {
 		return engine.Local(err)
@@ -145,10 +152,13 @@ func (a *Adoption) Survey(ctx context.Context) error {
 	}
 	bootstraps := map[string]desired.Bootstrap{}
 	for _, h := range a.Hosts {
-		if !a.oldCluster().inPlace(h) {
-			continue // it creates a cluster, whatever a run that was undone has told it
-		}
 		own, known := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		if !a.oldCluster().inPlace(h) {
+			if known && a.proved() { // otherwise it creates a cluster, whatever a run that was undone has told it
+				bootstraps[h.Name] = own
+			}
+			continue
+		}
 		if !known || own.State != "existing" {
 			own = desired.Founding(a.Cluster)
 			own.State = "existing"

@@ -3,6 +3,7 @@ package adoption
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +13,10 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/hint"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/seal"
+	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/preflight"
@@ -35,6 +39,10 @@ func (a *Adoption) Preflight(ctx context.Context) error {
 
 // Examine refuses to begin when the members cannot be taken over. It only reads.
 func (a *Adoption) Examine(ctx context.Context) error {
+	if a.earlier.Is(phase.Adoption, phase.Disrupted) {
+		cause := errors.New("the interrupted adoption cannot be resumed: a host has lost its etcd since, or an undo has begun")
+		return engine.Local(hint.Add(cause, "run muster adopt --undo; the old etcd then serves with all writes"))
+	}
 	for _, h := range a.oldCluster().withOld() {
 		if closed := h.Facts.Restrictions.Data.Closed; closed != "" && !h.Unit().IsPod() && isWithin(a.olds[h.Name].DataDir(), closed) {
 			a.olds[h.Name].closedDir = closed
@@ -69,7 +77,12 @@ func (a examination) checkHost(checks ...preflight.Check) preflight.Check {
 	return func(e *preflight.Exam) error {
 		moved := func(h *engine.Host) bool { return h.Facts.Adoption.Done && !h.Facts.Adoption.InPlace }
 		if e.Facts.Adoption == (observed.Adoption{}) && slices.ContainsFunc(a.Hosts, moved) {
-			e.Problem("the cluster was taken over without this host", "run muster apply, which adds hosts to the cluster")
+			switch {
+			case !a.proved():
+				e.Problem("the cluster was taken over without this host", "run muster apply, which adds hosts to the cluster")
+			case e.Facts.Record.ClusterID == "":
+				e.Problem("the cluster was taken over, and this host has no member", "run muster status, which names the repair")
+			}
 			return nil
 		}
 		if a.olds[e.Name] == nil && e.Facts.Adoption == (observed.Adoption{}) {
@@ -90,9 +103,8 @@ func (a examination) checkOldData(e *preflight.Exam) error {
 		if old == nil || old.DataDir() != dir {
 			_, _ = preflight.Mounted(e), preflight.OwnData(e)
 		}
-		need := restore.Room(a.Roster.Views[e.Name].DBSize)
-		if free, known := e.Facts.Free["data"]; known && free < need {
-			e.Problem(fmt.Sprintf("%d MiB are free for %s, but moving the data needs %d MiB in addition to the old data", free>>20, dir, need>>20), "free disk space")
+		if !e.Facts.Restoring.Moved && !e.Facts.Adoption.Done {
+			sources.CheckRoom(e, "moving the data", restore.Room(a.Roster.Views[e.Name].DBSize))
 		}
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -134,21 +133,4 @@ func writeAdoption(ctx context.Context, h *engine.Host, want observed.Adoption, 
 		h.MarkAdoption(want)
 	}
 	return err
-}
-
-// awaitOld waits until the old members that were started again have a leader.
-func (a transfer) awaitOld(ctx context.Context, c *membership.Conversation) error {
-	return c.Until(ctx, "wait for the old members", func(ctx context.Context) error {
-		now := c.Ask(ctx, a.Hosts)
-		var missing []string
-		for _, h := range a.Hosts {
-			if now.Views[h.Name].Leader == 0 {
-				missing = append(missing, h.Name)
-			}
-		}
-		if len(missing) > 0 {
-			return fmt.Errorf("%s do not answer", strings.Join(missing, ", "))
-		}
-		return nil
-	})
 }

@@ -14,10 +14,10 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/seal"
 	"muster/provision/internal/sources"
 	"muster/provision/membership"
-	"muster/provision/observed"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
@@ -37,18 +37,12 @@ func (a *Adoption) Resume(ctx context.Context) error {
 	}
 	sum := ""
 	for _, h := range a.Hosts {
-		if h.Facts.Adoption.Begun() {
-			sum = h.Facts.Adoption.Snapshot
-		}
-		if h.Facts.Adoption.Done { // the new members take writes
-			sum = h.Facts.Adoption.Snapshot
-			break
-		}
+		sum = cmp.Or(sum, h.Facts.Adoption.Snapshot)
 	}
 	if sum == "" {
 		return nil
 	}
-	if a.transfer().moved() == 0 {
+	if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Moved }) {
 		for _, v := range a.Roster.Views {
 			if !isSealed(v.Errors) {
 				return a.transfer().forget(ctx)
@@ -77,23 +71,16 @@ func (a *Adoption) Resume(ctx context.Context) error {
 
 const undoHint = "put the file back, or run muster adopt --undo to return to the old members"
 
-// moved is how many hosts have begun with the snapshot.
-func (a transfer) moved() int {
-	return len(a.Only(func(h *engine.Host) bool { return h.Facts.Restoring.Moved || h.Facts.Adoption.Done }))
-}
-
-// forget drops the snapshot of an earlier run from the records of the hosts.
+// forget drops the snapshot of a move from the hosts, and moves aside what was built from it. It is
+// outdated as soon as the old members accept writes.
 func (a transfer) forget(ctx context.Context) error {
-	return a.On(a.Hosts, func(h *engine.Host) error {
-		adoption := h.Facts.Adoption
-		adoption.Snapshot, adoption.Revision = "", 0
-		if adoption == (observed.Adoption{}) {
-			return nil
-		}
-		if err := writeAdoption(ctx, h, adoption, "discarded the snapshot of an earlier run, because the old members have accepted writes since then"); err != nil {
+	return a.On(a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Snapshot != "" }), func(h *engine.Host) error {
+		if err := dropNewMember(ctx, h); err != nil {
 			return err
 		}
-		return nil
+		adoption := h.Facts.Adoption
+		adoption.Snapshot, adoption.Revision = "", 0
+		return writeAdoption(ctx, h, adoption, "discarded the snapshot of the move, because the old members go on")
 	})
 }
 
@@ -183,15 +170,14 @@ func (a transfer) saveSealed(ctx context.Context) (snapshot.Manifest, error) {
 	return saved.Manifest, nil
 }
 
-// Note records on the host what its new member begins with, before the old one
-// is stopped.
+// Note records on the host how to start its old member, and the snapshot as soon as there is one.
 func (a *Adoption) Note(ctx context.Context, h *engine.Host) error {
 	adoption := a.oldCluster().adoption(h)
-	if adoption.Done {
-		return nil
+	if a.toMove == nil {
+		return writeAdoption(ctx, h, adoption, "recorded how to start the old etcd in "+h.Want.Paths.Adoption)
 	}
 	adoption.Snapshot, adoption.Revision = a.toMove.Contents.SHA256, a.toMove.Contents.Revision
-	return writeAdoption(ctx, h, adoption, "recorded how to start the old etcd, and the snapshot, in "+h.Want.Paths.Adoption)
+	return writeAdoption(ctx, h, adoption, "recorded the snapshot in "+h.Want.Paths.Adoption)
 }
 
 // Distribute has the hosts copy the snapshot from each other, see Restore.
@@ -221,14 +207,21 @@ func (a *Adoption) PutAside(ctx context.Context, h *engine.Host) error {
 // Tidy removes what only the move needed.
 func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error { return a.toMove.Tidy(ctx, h) }
 
-// proved reports whether an earlier run has verified all new members. The snapshot may be gone then.
-func (a *Adoption) proved() bool {
-	return !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return !h.Facts.Adoption.Done })
+// proved reports whether an earlier run has passed the point of no return. The snapshot may be gone then.
+func (a *Adoption) proved() bool { return a.earlier.Is(phase.Adoption, phase.Switched) || a.written() }
+
+// written reports whether a new member accepts writes before that point was recorded: a person can disarm the alarm.
+func (a *Adoption) written() bool {
+	return a.earlier.Blocks() && slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool {
+		view := a.Roster.Views[h.Name]
+		writable := view.Leader != 0 && !isSealed(view.Errors)
+		return h.Facts.Restoring.Moved && runsNew(h) && (writable || view.Revision > h.Facts.Adoption.Revision)
+	})
 }
 
 // Stop stops the old members, all at once.
 func (a *Adoption) Stop(ctx context.Context) error {
-	old := a.Only(func(h *engine.Host) bool { return !h.Facts.Adoption.Done && !h.Facts.Restoring.Moved })
+	old := a.Only(func(h *engine.Host) bool { return !h.Facts.Restoring.Moved })
 	if len(old) == len(a.Hosts) {
 		if err := a.examination().recheckV2(ctx); err != nil {
 			return err
@@ -242,9 +235,6 @@ func (a *Adoption) Stop(ctx context.Context) error {
 // what the snapshot has: the revision, the number of keys, and one hash of all of
 // it.
 func (a *Adoption) Compare(ctx context.Context) error {
-	if slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Adoption.Done }) {
-		return nil // an earlier run has, and writes are taken since
-	}
 	return a.transfer().compare(ctx, "the new members have the same data as the old ones: revision %d, %d keys")
 }
 
@@ -365,6 +355,9 @@ func (a transfer) anySealed(ctx context.Context) (bool, error) {
 // themselves. There is no way back from here.
 func (a *Adoption) Finish(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
+	if !adoption.Begun() { // or the host has joined since
+		return nil
+	}
 	adoption.Done = true
 	return writeAdoption(ctx, h, adoption, "recorded that the member was taken over")
 }

@@ -1,14 +1,11 @@
 package adoption
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/provision/engine"
@@ -20,7 +17,6 @@ import (
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
-	"muster/provision/snapshot"
 )
 
 // returnAll gives a cluster whose data was moved back to the members it was taken
@@ -36,7 +32,7 @@ func (a transfer) returnAll(ctx context.Context) error {
 		}
 		return engine.OnHost(a.Hosts[i].Name, hint.Add(fmt.Errorf("%s was not taken over, but other hosts were", a.Hosts[i].Name), "run muster adopt again to complete the adoption first"))
 	}
-	if err := a.returning(ctx); err != nil {
+	if err := a.prepareReturn(ctx); err != nil {
 		return err
 	}
 	a.oldCluster().askOld()
@@ -63,7 +59,6 @@ func (a transfer) returnAll(ctx context.Context) error {
 		}
 	}
 	return a.DoWithin(ctx,
-		engine.EachHost("snapshot", awaited(a.toMove.Upload)),
 		engine.EachHost("note", awaited(a.noteReturn)),
 		engine.Together("stop", a.stopAllNew),
 		engine.EachHost("give back", awaited(a.restoreOldData)),
@@ -77,27 +72,6 @@ func (a transfer) returnAll(ctx context.Context) error {
 			return nil
 		}),
 	)
-}
-
-// returning finds the snapshot that goes back: that of an earlier run which has
-// begun to, or a new one, for which writes are refused from here on.
-func (a transfer) returning(ctx context.Context) error {
-	for _, h := range a.Hosts {
-		sum := h.Facts.Adoption.Returning
-		if sum == "" {
-			continue
-		}
-		path := filepath.Join(a.moveDir(), sum+".db")
-		contents, err := snapshot.Check(ctx, path)
-		if err != nil {
-			return engine.Local(hint.Add(fmt.Errorf("cannot resume the return to the old members without its snapshot: %w", err), "put the file back and run the same command again"))
-		}
-		return a.moves(ctx, path, contents)
-	}
-	if err := a.On(a.Hosts, func(h *engine.Host) error { return tryOld(ctx, h) }); err != nil {
-		return err
-	}
-	return a.Seal(ctx)
 }
 
 func (a transfer) noteReturn(ctx context.Context, h *engine.Host) error {
@@ -147,10 +121,6 @@ var replaceDataSource string
 // put aside.
 func (a transfer) restoreOldData(ctx context.Context, h *engine.Host) error {
 	adoption := h.Facts.Adoption
-	var members []string
-	for _, other := range a.Hosts {
-		members = append(members, oldName(other)+"="+cmp.Or(other.Facts.Adoption.PeerURL, other.Want.Member.PeerURL))
-	}
 	dir, owner := adoption.DataDir, adoption.Owner
 	old, err := oldDataDir(ctx, h)
 	if err != nil {
@@ -161,7 +131,7 @@ func (a transfer) restoreOldData(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return fmt.Errorf("%s: read the version of the old member: %w", h.Name, err)
 	}
-	if err := a.toMove.Unpack(ctx, h, unpacked, owner, oldName(h), strings.Join(members, ","), older); err != nil {
+	if err := a.toMove.Unpack(ctx, h, unpacked, owner, oldName(h), adoption.ReturnMembers, older); err != nil {
 		return err
 	}
 	aside := old.Sibling(hostdata.RestoreMark + time.Now().UTC().Format(hostdata.TimeFormat))

@@ -1,22 +1,26 @@
 package adoption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/seal"
+	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
 )
 
-// Guarded takes steps during which writes are refused. When one fails, the old
+// Guarded takes steps during which writes are refused. When one fails or is interrupted, the old
 // members serve again.
 func (a *Adoption) Guarded(steps ...engine.Step) func(context.Context) error {
 	return func(ctx context.Context) error {
@@ -25,13 +29,23 @@ func (a *Adoption) Guarded(steps ...engine.Step) func(context.Context) error {
 			a.oldCluster().askNew()
 			return a.DoWithin(ctx, engine.Together("start", a.StartStopped), engine.Together("ready", a.Members.AwaitReady))
 		}
-		err := a.DoWithin(ctx, steps...)
-		proved := len(a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Done })) > 0
-		if err == nil || ctx.Err() != nil || proved {
-			return err
+		lasting, cancel := clock.Grace(ctx, a.Members.Ready.Timeout)
+		defer cancel()
+		var err error
+		for _, step := range steps {
+			within := lasting // an undo must not run beside the rest of a script
+			if slices.Contains([]string{"seal", "distribute", "snapshot", "build", "ready", "compare"}, step.Name) {
+				within = ctx
+			}
+			if err = cmp.Or(a.DoWithin(within, step), ctx.Err()); err != nil {
+				break
+			}
+		}
+		if err == nil {
+			return nil
 		}
 		a.Report(engine.Note, "undo", "", "starting the old members again")
-		if undone := a.Undo(ctx); undone != nil {
+		if undone := a.Undo(lasting); undone != nil {
 			return hint.Add(errors.Join(err, fmt.Errorf("return to the old members: %w", undone)), "run muster adopt --undo to try again")
 		}
 		var failed engine.Errors
@@ -62,6 +76,12 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	if len(done) > 0 && !a.InPlace() {
 		return a.transfer().returnAll(ctx)
 	}
+	if a.Undoes && a.proved() {
+		if err := a.On(a.Hosts, func(h *engine.Host) error { return a.Finish(ctx, h) }); err != nil {
+			return err
+		}
+		return hint.Add(errors.New("the new members have taken writes, so the adoption must end before it can be undone"), "run muster status")
+	}
 	if a.IsOver() {
 		return hint.Add(errors.New("the members have kept their etcd and its data, and muster cannot undo such an adoption after it has ended"),
 			"keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer")
@@ -80,6 +100,9 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		return err
 	}
 	if !a.InPlace() {
+		if err := a.transfer().forget(ctx); err != nil {
+			return err
+		}
 		if err := seal.Lift(ctx, c, a.Hosts...); err != nil {
 			return fmt.Errorf("allow writes on the old members: %w", err)
 		}
@@ -129,20 +152,34 @@ func asideNow(dir string) string {
 	return dir + hostdata.RestoreMark + time.Now().UTC().Format(hostdata.TimeFormat)
 }
 
-// forgetAdoption removes what says that the host is being taken over, or is a
-// member of a cluster of ours. What the new member had for data is moved aside.
-func forgetAdoption(ctx context.Context, h *engine.Host) error {
-	if dir := h.Want.Member.DataDir; !h.Facts.Adoption.InPlace && h.Facts.Adoption.DataDir != dir {
+// dropNewMember moves the data of a stopped new member aside, and removes what would create it again.
+func dropNewMember(ctx context.Context, h *engine.Host) error {
+	ownDir := !h.Facts.Adoption.InPlace && h.Facts.Adoption.DataDir != h.Want.Member.DataDir
+	wasCreated := h.Facts.Restoring.Adopts || h.Facts.Data == observed.DataFilled
+	if dir := h.Want.Member.DataDir; ownDir && wasCreated {
 		if _, err := h.Remote.Run(ctx, hostdata.Move(dir, asideNow(dir))); err != nil {
 			return err
 		}
+		h.MarkData(observed.DataAbsent)
 	}
-	err := h.ChangeByScript(ctx, "removed "+h.Want.Paths.Adoption, remote.Command{
-		Label: "remove the records of the adoption", Script: `rm -rf -- "$@"`, Args: []string{h.Want.Paths.Guard, h.Want.Paths.Environment, h.Want.Paths.Restoring, h.Want.Paths.Record, restore.Placed(h), h.Want.Paths.Adoption},
+	if err := sources.Remove(ctx, h, h.Want.Paths.Guard, h.Want.Paths.Environment, h.Want.Paths.Restoring); err != nil {
+		return err
+	}
+	h.MarkRestoring(observed.Restoring{})
+	return nil
+}
+
+// forgetAdoption removes what says that the host is being taken over, or is a
+// member of a cluster of ours.
+func forgetAdoption(ctx context.Context, h *engine.Host) error {
+	if err := dropNewMember(ctx, h); err != nil {
+		return err
+	}
+	err := h.Change(ctx, "removed "+h.Want.Paths.Adoption, func(ctx context.Context) error {
+		return sources.Remove(ctx, h, h.Want.Paths.Record, restore.Placed(h), h.Want.Paths.Adoption)
 	})
 	if err == nil {
 		h.MarkAdoption(observed.Adoption{})
-		h.MarkRestoring(observed.Restoring{})
 		h.MarkRecord(observed.Record{})
 	}
 	return err

@@ -12,7 +12,6 @@ import (
 	"muster/provision/internal/takeover"
 	"muster/provision/remote"
 	"muster/provision/removal"
-	"muster/provision/restore"
 	"muster/provision/runner"
 	"muster/provision/shellword"
 )
@@ -25,7 +24,10 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 		return err
 	}
 	program, excerpt := sources.Temporary(h)
-	if err := sources.Remove(ctx, h, program, excerpt, restore.Placed(h), sources.WorkDir(h), sources.BuiltDir(h)); err != nil {
+	if err := sources.Remove(ctx, h, program, excerpt); err != nil {
+		return err
+	}
+	if _, err := h.Remote.Run(ctx, hostdata.RemoveWorking(h.Want.Member.DataDir)); err != nil {
 		return err
 	}
 	var paths []string

@@ -54,7 +54,8 @@ func (s *State) Incomplete() error {
 func (s surveyor) mayLeaveOut(names []string) bool {
 	var seen diagnosis.Observation
 	for _, h := range slices.Concat(s.Hosts, s.Absent) {
-		seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: h.Name, ClusterID: h.Facts.Record.ClusterID})
+		// Until its IDs are recorded, a restored cluster is known by its snapshot.
+		seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: h.Name, ClusterID: cmp.Or(h.Facts.Record.ClusterID, h.Facts.Record.Snapshot)})
 	}
 	names = slices.Concat(names, engine.Names(s.Absent))
 	named := slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.Replaces, name) })

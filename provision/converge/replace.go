@@ -125,6 +125,12 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 			return err
 		}
 	}
+	if h.Facts.Restoring.Snapshot != "" { // the new member joins, and must not start from the snapshot
+		forget := remote.Command{Label: "remove " + h.Want.Paths.Environment, Script: `rm -f -- "$1"`, Args: []string{h.Want.Paths.Environment}}
+		if _, err := h.Remote.Run(ctx, forget); err != nil {
+			return err
+		}
+	}
 	for range h.Take(plan.MoveDataAside) {
 		dir, to := h.Want.Member.DataDir, aside(h)
 		if err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(to)), hostdata.Move(dir, to)); err != nil {

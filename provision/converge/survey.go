@@ -142,6 +142,10 @@ func (s surveyor) founding() (b desired.Bootstrap, begun bool) {
 // founds reports whether a host without data belongs to the founding members, of which some
 // have started. After the cluster was verified, all of them have.
 func (s surveyor) founds(h *engine.Host, founding desired.Bootstrap) bool {
+	if slices.ContainsFunc(s.Hosts, func(other *engine.Host) bool { return other.Facts.Restoring.Snapshot != "" }) {
+		// Without the snapshot, the member would create an empty cluster beside the restored one.
+		return h.Facts.Restoring.Moved && !h.Facts.Restoring.Prepared
+	}
 	if len(s.Roster.Members) > 0 {
 		l, ok := s.Roster.Members.Find(h.Want.Member)
 		return ok && l.Name != "" && len(l.ClientURLs) == 0

@@ -26,6 +26,8 @@ type Adoption struct {
 	// on when it is given back, in hexadecimal; Returned says that it has it.
 	Returning string `json:"returning,omitempty"`
 	Returned  bool   `json:"returned,omitempty"`
+	// ReturnMembers is the initial cluster of the old members. It is recorded before the return blocks writes.
+	ReturnMembers string `json:"returnMembers,omitempty"`
 
 	// Releases up to 0.4.0 record none of the following fields.
 

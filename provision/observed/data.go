@@ -50,7 +50,7 @@ const plannedMountsFunction = `planned_mounts() {
 `
 
 // dataScript tells of the data directory, its disk and the start guard.
-var dataScript = hostdata.LookFunctions + hostdata.GuardFunction + realPathFunction + plannedMountsFunction + strings.NewReplacer(
+var dataScript = hostdata.LookFunctions + hostdata.WorkingFunction + hostdata.GuardFunction + realPathFunction + plannedMountsFunction + strings.NewReplacer(
 	"@syncProbes@", syncProbes,
 	"@CopyMark@", hostdata.CopyMark,
 ).Replace(dataSource)
@@ -73,6 +73,9 @@ func (f *Facts) addData(kind, value string) {
 		size, _, _ := strings.Cut(du, "\t")
 		kib, _ := strconv.ParseInt(size, 10, 64) // 0 if du could not tell
 		f.Aside = append(f.Aside, AsideData{Path: name, Bytes: kib << 10})
+	case "working":
+		kib, _ := strconv.ParseInt(value, 10, 64) // 0 if du could not tell
+		f.WorkingBytes += kib << 10
 	case "etcd data":
 		f.EtcdData = true
 	case "copy of":

@@ -60,6 +60,8 @@ type Facts struct {
 	MissingMount  string
 	// Aside is all data that was moved aside.
 	Aside []AsideData
+	// WorkingBytes is the size of the working files of a restore, a recovery or an adoption.
+	WorkingBytes int64
 	// MemberFile is the content of musterd's member.json, without line breaks and indentation.
 	MemberFile string
 	// EtcdData says that the data directory has a member in etcd's format.

@@ -115,7 +115,7 @@ func Space(e *Exam) error {
 		bytes      int64
 		fulfilled  bool
 	}{
-		{"data", e.Want.Member.DataDir, DataMinimum, e.Facts.Data == observed.DataFilled},
+		{"data", e.Want.Member.DataDir, DataMinimum - e.Facts.WorkingBytes, e.Facts.Data == observed.DataFilled},
 		{"programs", e.Want.Programs.Dir, programsMinimum, hasPrograms(e.Host) || e.Facts.Restrictions.Programs.ReadOnly},
 		{"uploads", "/var/tmp", programsMinimum, hasPrograms(e.Host)},
 	} {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/phase"
+	"muster/provision/internal/subject"
 	"muster/provision/observed"
 )
 
@@ -51,15 +53,19 @@ func Returning(e *Exam) error {
 	return nil
 }
 
-// Interrupted refuses to continue after an adoption or a restore that has not ended.
+// Interrupted refuses to continue while an adoption or a restore is in the middle of its switch.
 func Interrupted(e *Exam) error {
 	r := e.Facts.Restoring
-	switch {
-	case e.Facts.Adoption.Returning != "":
+	if r == (observed.Restoring{}) && e.Facts.Adoption == (observed.Adoption{}) {
+		return nil
+	}
+	switch state := subject.Of(e.run).Phase(); {
+	case !state.Blocks():
+	case state.Operation == phase.Return:
 		return Returning(e)
-	case e.Facts.Adoption.Begun() || r.Adopts:
+	case state.Operation == phase.Adoption:
 		e.coded(diagnosis.Interrupted, "the adoption of the etcd on this host was interrupted", "run muster adopt again, or muster adopt --undo")
-	case r != (observed.Restoring{}):
+	case r.Of(state.Record.Snapshot):
 		e.coded(diagnosis.Interrupted, fmt.Sprintf("a restore that started at %s was interrupted", r.Begun.Format(time.RFC3339)),
 			fmt.Sprintf("run muster restore again with the same file (SHA-256 %.16s...) and --bump-revision %d, or without an argument", cmp.Or(r.Saved, r.Snapshot), r.Bump))
 	}

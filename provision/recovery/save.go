@@ -8,18 +8,47 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/observe"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
+	"muster/provision/internal/subject"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
 
-// Resume finds the snapshot of an earlier run that has begun to rebuild the cluster.
+// Resume finds the snapshot of an earlier run that has begun to rebuild the cluster. That snapshot is
+// outdated once the old or the new members may have taken writes.
 func (r *Recovery) Resume(ctx context.Context) error {
+	state := subject.Of(r.Run).Phase()
+	switch {
+	case state.Operation != phase.Restore:
+		return nil
+	case state.Phase == phase.Switched && r.From != "" && !state.Record.Recovers:
+		return nil
+	case state.Phase == phase.Switched && observe.DamageSince(ctx, r.State, state) != nil:
+		return ctx.Err()
+	case state.Phase != phase.Switched && r.formerServes(ctx, state):
+		cause := errors.New("the former members serve again since a restore or a recovery was interrupted, and may have taken writes")
+		return engine.Local(hint.Add(cause, "run muster restore: it shows what its snapshot lacks before it asks, and saves the replaced state"))
+	}
 	begun, err := restore.FindInterrupted(ctx, r.State, func(string) bool { return true })
 	if begun != nil {
 		r.File, r.Bump, r.Resumed = begun.File, begun.Bump, true
 	}
 	return err
+}
+
+// formerServes reports whether members accept writes whose data the interrupted run was about to replace.
+func (r *Recovery) formerServes(ctx context.Context, state phase.State) bool {
+	running := engine.Names(r.Only(func(h *engine.Host) bool { return state.StageOf(h.Facts) == phase.Former && h.Facts.MemberRuns() }))
+	if len(running) == 0 {
+		return false
+	}
+	seen := observe.Run(ctx, r.State, observe.Options{Looked: true, Undecided: true})
+	return slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool {
+		return slices.Contains(running, h.Name) && h.Member.Serves && len(h.Member.Alarms) == 0
+	})
 }
 
 // Save saves the copy that was chosen as a snapshot. If it turns out to be

@@ -54,7 +54,7 @@ func withBuildHint(err error) error {
 }
 
 func (s *Restore) compareBuilt() error {
-	hosts := s.Only(func(h *engine.Host) bool { return !s.continues(h) })
+	hosts := s.due()
 	for _, h := range hosts {
 		got, first := s.builtOn(h), s.builtOn(hosts[0])
 		switch {
@@ -71,7 +71,7 @@ func (s *Restore) compareBuilt() error {
 // which may be damaged, unless a later run needs this copy to resume.
 func (s *Restore) discard(ctx context.Context, hosts []*engine.Host) {
 	err := s.On(hosts, func(h *engine.Host) error {
-		if h == s.supply().held.Host && (s.resumes() || h.Facts.Adoption.Begun()) {
+		if h == s.supply().held.Host && (s.earlier.Blocks() || h.Facts.Adoption.Begun()) {
 			return sources.Remove(ctx, h, sources.BuiltDir(h))
 		}
 		return sources.Remove(ctx, h, sources.BuiltDir(h), Placed(h))

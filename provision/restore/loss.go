@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"muster/kvserver/report"
@@ -12,10 +11,10 @@ import (
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/preflight"
-	"muster/provision/remote"
 	"muster/provision/snapshot"
 )
 
@@ -68,13 +67,17 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 	return func(ctx context.Context) error {
 		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced().now}
 		s.compare(ctx, &loss)
+		if s.earlier.Is(phase.Restore, phase.Disrupted) {
+			s.Report(engine.Warning, "confirm", "", "the hosts have changed since an interrupted restore, so this run creates another cluster; "+
+				"if the first one has served, WRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST")
+		}
 		for _, h := range s.Hosts {
 			if h.Facts.Data == observed.DataFilled && !s.continues(h) {
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})
 			}
 		}
 		if len(loss.Aside) == 0 {
-			if !s.Recovers && !s.Copy.Is {
+			if !s.Recovers && !s.Copy.Is && !s.resumed {
 				for _, text := range loss.Further {
 					s.Report(engine.Warning, "confirm", "", text)
 				}
@@ -131,8 +134,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 		return err
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock,
-		func(e *preflight.Exam) error { return s.checkRoom(ctx, e) },
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkRoom,
 		preflight.AsRoot(preflight.Ports),
 	)
 	if err != nil {
@@ -147,24 +149,9 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	return firewall.Paths{Run: s.Run, Programs: s.Programs, Members: s.Hosts, IsNew: func(*engine.Host) bool { return true }}.Check(ctx)
 }
 
-func (s *Restore) checkRoom(ctx context.Context, e *preflight.Exam) error {
-	need := Room(s.Contents.Size)
-	if free, known := e.Facts.Free["data"]; known && free < need && !s.continues(e.Host) && free+workingBytes(ctx, e.Host) < need {
-		e.Problem(fmt.Sprintf("%d MiB are free for %s, but restoring the snapshot needs %d MiB in addition to the old data", free>>20, e.Want.Member.DataDir, need>>20), "free disk space")
+func (s *Restore) checkRoom(e *preflight.Exam) error {
+	if !s.continues(e.Host) {
+		sources.CheckRoom(e, "restoring the snapshot", Room(s.Contents.Size))
 	}
 	return nil
-}
-
-// workingBytes is the size of the files that are there for this restore already, or that it replaces.
-func workingBytes(ctx context.Context, h *engine.Host) (total int64) {
-	result, _ := h.Remote.Run(ctx, remote.Command{ // without an answer they do not count
-		Label: "measure the temporary files", Script: `for file in "$@"; do [ ! -e "$file" ] || du -sk "$file"; done`, Args: []string{Placed(h), sources.WorkDir(h), sources.BuiltDir(h)},
-	})
-	for line := range strings.Lines(result.Stdout) {
-		var kibibytes int64
-		if _, err := fmt.Sscan(line, &kibibytes); err == nil {
-			total += kibibytes << 10
-		}
-	}
-	return total
 }

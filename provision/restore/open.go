@@ -3,12 +3,15 @@ package restore
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"muster/kvserver/report"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/space"
 	"muster/provision/snapshot"
@@ -25,6 +28,8 @@ type supply struct {
 	// preloaded are the builds that wait for a sequel, and built the results, in the order of the hosts.
 	preloaded []*sources.Build
 	built     []report.Prepared
+	// placed has the checksum of the snapshot that this run has verified or written, by host.
+	placed sync.Map
 	// removals delete the temporary files on the workstation.
 	removals []func()
 }
@@ -74,9 +79,12 @@ func (s *Restore) Open(ctx context.Context, identity string) (err error) {
 		held := sources.ParseHeld(s.State, s.Source.File)
 		s.supply().held = held
 		if !canBuild || !s.describe(ctx) || s.begunWithoutBuild() {
-			if err := s.readHeld(ctx, identity); err != nil {
-				return err
-			}
+			err = s.readHeld(ctx, identity)
+		} else {
+			err = s.verifyHeld(ctx)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	s.replaced() // before the hosts use it in parallel
@@ -94,7 +102,7 @@ func (s *Restore) Open(ctx context.Context, identity string) (err error) {
 func (s *Restore) begunWithoutBuild() bool {
 	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		r := h.Facts.Restoring
-		return !r.Prepared && (r.Saved == s.Saved.SHA256 || r.Of(s.Saved.SHA256))
+		return r.Snapshot != "" && !r.Prepared && (r.Saved == s.Saved.SHA256 || r.Of(s.Saved.SHA256))
 	})
 }
 
@@ -112,6 +120,20 @@ func (s *Restore) describe(ctx context.Context) bool {
 	s.Contents, s.supply().excerpt = s.Saved, excerpt
 	s.takeOrigin(held.Manifest(ctx))
 	return true
+}
+
+// verifyHeld leaves a snapshot that this command has just made to the build, which reads all of it.
+func (s *Restore) verifyHeld(ctx context.Context) error {
+	held := s.supply().held
+	if held.IsTemporary() {
+		return nil
+	}
+	sound, err := held.Is(ctx, s.Saved.SHA256)
+	if err != nil || sound {
+		return err
+	}
+	cause := fmt.Errorf("%s is damaged: its checksum does not match its content", held)
+	return engine.Local(hint.Add(cause, "nothing was changed; copy the snapshot there again, or use another one"))
 }
 
 func (s *Restore) readHeld(ctx context.Context, identity string) (err error) {

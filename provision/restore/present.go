@@ -83,12 +83,14 @@ func (s *Restore) Moves() Moves { return s.replaced().moves }
 
 // FindPresent names the source, and finds out what the restore replaces.
 func (s *Restore) FindPresent(ctx context.Context) error {
-	s.Report(engine.Note, "examine", "", s.Source.describe(s.Saved))
+	if s.Readable() != "" {
+		s.Report(engine.Note, "examine", "", s.Source.describe(s.Saved))
+	}
 	seen := s.evidence(ctx)
 	known := seen.Ledger
 	s.decideCopy(seen)
 	s.replaced().now = mostAdvanced(seen)
-	if s.resumes() {
+	if s.resumed {
 		s.replaced().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
 		s.replaced().moves = s.replaced().past.Moves(s.Hosts)
 		s.replaced().moves.LeftBehind = known.LeftBehind
@@ -132,7 +134,7 @@ func (s *Restore) decideCopy(seen *evidence.Result) {
 		if shared || seen.Backup != nil && seen.Backup.ReadError != "" {
 			s.Copy.Spares = s.Cluster.Backup.To
 		}
-	case !s.Recovers && !s.resumes() && !workstation.IsSeparate(s.Cluster):
+	case !s.Recovers && !s.resumed && !workstation.IsSeparate(s.Cluster):
 		s.Copy = converge.Copy{}
 	}
 	s.Copy.Decided = true
@@ -153,7 +155,7 @@ type Newer struct {
 
 // compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
 func (s *Restore) compare(ctx context.Context, loss *Loss) {
-	if s.resumes() || s.Recovers {
+	if s.resumed || s.Recovers {
 		return
 	}
 	seen := s.evidence(ctx)

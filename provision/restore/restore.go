@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -22,7 +21,9 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/install"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -65,11 +66,12 @@ type Restore struct {
 	// NewCA says that the restore has created the CA.
 	NewCA bool
 
-	id        string             // of this restore
-	replaces  string             // as in observed.Record
-	begun     observed.Restoring // by the run that this one resumes
-	admitted  bool               // Raise has given muster's user the role root
-	stopped   time.Time          // when this run began to stop the members
+	id        string      // of this restore
+	replaces  string      // as in observed.Record
+	earlier   phase.State // what an interrupted run has left
+	resumed   bool        // this run goes on with it
+	admitted  bool        // Raise has given muster's user the role root
+	stopped   time.Time   // when this run began to stop the members
 	supplying *supply
 	replacing *replaced // see seen; a pointer, so that the released type stays comparable
 }
@@ -78,10 +80,8 @@ type Restore struct {
 // cluster is another one each time, also when the snapshot is the same.
 func (s *Restore) Identify(context.Context) error {
 	s.id = rand.Text()
-	for _, h := range s.Hosts {
-		if h.Facts.Restoring.Of(s.Contents.SHA256) {
-			s.id = h.Facts.Restoring.ID
-		}
+	if s.resumed {
+		s.id = s.earlier.Record.ID
 	}
 	return nil
 }
@@ -90,29 +90,62 @@ func (s *Restore) Identify(context.Context) error {
 // there has to be room anyway.
 func Placed(h *engine.Host) string { return h.DataDir().Sibling(hostdata.SnapshotSuffix) }
 
-// continues says that the host's data comes from this snapshot already, by a
-// run that was interrupted. Such a run may have come to an end on this host,
-// and not on another one.
-func (s *Restore) continues(h *engine.Host) bool {
-	moved := func(h *engine.Host) bool { return h.Facts.Restoring.Of(s.Contents.SHA256) && h.Facts.Restoring.Moved }
-	over := h.Facts.Restoring == (observed.Restoring{}) && h.Facts.Record.Snapshot == s.Contents.SHA256
-	if h.Facts.Restoring.Prepared && h.Facts.Data != observed.DataFilled && h.Facts.Record.ClusterID == "" {
-		return false // the built store is lost
+// Stop stops every member whose data is not the snapshot's, and records the restore on those hosts. From
+// here until the members start again there is no cluster. All hosts have the record before the first one
+// loses its data, so a host without it is a new machine.
+func (s *Restore) Stop(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	return moved(h) || over && slices.ContainsFunc(s.Hosts, moved)
+	running := s.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	stopping, cancel := clock.Grace(ctx, s.Members.Ready.Timeout)
+	defer cancel()
+	if err := cmp.Or(s.stopMembers(stopping), ctx.Err()); err != nil {
+		if s.replaced().live && !s.earlier.Blocks() {
+			s.startAgain(stopping, running)
+		}
+		return err
+	}
+	return s.On(s.due(), func(h *engine.Host) error { return s.note(ctx, h) })
 }
 
-// Stop stops every member whose data is not the snapshot's: from here until
-// the members start again there is no cluster. They are stopped before the
-// first of them loses its data, so that none serves what the others have not.
-func (s *Restore) Stop(ctx context.Context) error {
+// due returns the hosts that get new data in this run.
+func (s *Restore) due() []*engine.Host {
+	return s.Only(func(h *engine.Host) bool { return !s.continues(h) })
+}
+
+func (s *Restore) stopMembers(ctx context.Context) error {
 	s.stopped = time.Now()
-	return s.On(s.Hosts, func(h *engine.Host) error {
-		if s.continues(h) {
-			return nil
+	return s.On(s.due(), func(h *engine.Host) error { return service.Stop(ctx, h) })
+}
+
+// startAgain ends the pause of a restore that has replaced no data.
+func (s *Restore) startAgain(ctx context.Context, hosts []*engine.Host) {
+	s.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
+	if err := s.On(hosts, func(h *engine.Host) error { return service.Start(ctx, h) }); err != nil {
+		s.Report(engine.Warning, "stop", "", fmt.Sprintf("members may still be stopped (%v); run muster status", err))
+	}
+}
+
+// note records the restore on a host whose member is stopped, with the place for its old data.
+func (s *Restore) note(ctx context.Context, h *engine.Host) error {
+	state := h.Facts.Restoring
+	if !state.Of(s.Contents.SHA256) || state.ID != s.id {
+		state = s.restoring()
+	}
+	if state.Aside == "" {
+		filled, err := hasData(ctx, h)
+		if err != nil {
+			return err
 		}
-		return service.Stop(ctx, h)
-	})
+		if filled {
+			state.Aside = h.DataDir().Sibling(AsideMark + state.Begun.Format(AsideTime))
+		}
+	}
+	if state == h.Facts.Restoring {
+		return nil
+	}
+	return writeRestoring(ctx, h, state)
 }
 
 // AwaitService waits for the new members, and says when they serve.
@@ -141,32 +174,19 @@ const (
 	AsideTime = hostdata.TimeFormat
 )
 
-// PutAside records on the host that the restore is under way, has the member
-// begin with the snapshot when it starts next, and moves the old data aside.
+// PutAside has the member begin with the snapshot when it starts next, and moves the old data aside.
 // The order matters: whenever the data is gone, a start creates the member from the
 // snapshot, and never from nothing.
 func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
 	if s.continues(h) {
 		return nil
 	}
+	if s.Adopts { // an adoption stops the members itself
+		if err := s.note(ctx, h); err != nil {
+			return err
+		}
+	}
 	state := h.Facts.Restoring
-	if !state.Of(s.Contents.SHA256) {
-		state = s.restoring()
-	}
-	if state.Aside == "" {
-		filled, err := hasData(ctx, h)
-		if err != nil {
-			return err
-		}
-		if filled {
-			state.Aside = h.DataDir().Sibling(AsideMark + state.Begun.Format(AsideTime))
-		}
-	}
-	if state != h.Facts.Restoring {
-		if err := writeRestoring(ctx, h, state); err != nil {
-			return err
-		}
-	}
 	ready, err := s.prepare(ctx, h)
 	if err != nil {
 		return err
@@ -270,6 +290,10 @@ func writeRestoring(ctx context.Context, h *engine.Host, state observed.Restorin
 // CompareKeys proves that every member has, at the snapshot's revision, as many keys
 // as the snapshot. Clients may write already.
 func (s *Restore) CompareKeys(ctx context.Context) error {
+	if s.Readable() == "" {
+		s.Report(engine.Note, "compare", "", "the keys are not counted, because the snapshot is gone")
+		return nil
+	}
 	c, err := s.Members.Converse()
 	if err != nil {
 		return err
@@ -299,12 +323,13 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 }
 
 // Tidy removes what only the restore needed. The data that was put aside
-// stays. While a host has the record, the restore is not over, and that host has the snapshot.
+// stays. The record goes last.
 func (s *Restore) Tidy(ctx context.Context, h *engine.Host) error {
 	program, salvaged := sources.Temporary(h) // a run that was killed may have left them
 	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), remote.Command{
-		Label:  "remove the temporary files",
-		Script: `rm -rf -- "$2" "$3" "$5" "$6" "$7" "$8" && rm -f -- "$4" "$1"`,
-		Args:   []string{Placed(h), h.Want.Paths.Environment, stagedDir(h), h.Want.Paths.Restoring, program, salvaged, sources.WorkDir(h), sources.BuiltDir(h)},
+		Label:     "remove the temporary files",
+		Functions: hostdata.WorkingFunction,
+		Script:    `dir=$1 record=$2; shift 2; rm -rf -- "$@" && each_working "$dir" rm -rf -- && rm -f -- "$record"`,
+		Args:      []string{h.Want.Member.DataDir, h.Want.Paths.Restoring, h.Want.Paths.Environment, stagedDir(h), program, salvaged},
 	})
 }

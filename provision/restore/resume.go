@@ -1,17 +1,24 @@
 package restore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
 	"time"
 
 	"muster/provision/converge"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/observe"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
+	"muster/provision/internal/subject"
 	"muster/provision/observed"
+	"muster/provision/plan"
 	"muster/provision/snapshot"
 )
 
@@ -21,27 +28,35 @@ type Interrupted struct {
 	// Request is the Source.Request of that restore.
 	Request string
 	// File is its snapshot on the workstation or as HOST:PATH, and Bump by how much the revision is raised.
+	// File is empty if it is lost, and the remaining steps do not need it.
 	File string
 	Bump int64
-}
-
-// latest returns the record of the restore that began last; the zero one if there is none.
-func latest(hosts []*engine.Host) (last observed.Restoring) {
-	for _, h := range hosts {
-		if r := h.Facts.Restoring; r.Snapshot != "" && !r.Adopts && !r.Begun.Before(last.Begun) {
-			last = r
-		}
-	}
-	return last
 }
 
 // FindInterrupted returns the restore that hosts with known facts are in, if wanted accepts its
 // request; otherwise nil. If the workstation has lost the snapshot, that of a host is used.
 func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request string) bool) (*Interrupted, error) {
-	begun := latest(s.Hosts)
-	if begun.Snapshot == "" || !wanted(begun.Request) {
+	state := subject.Of(s.Run).Phase()
+	begun := state.Record
+	if state.Operation != phase.Restore || !wanted(begun.Request) {
 		return nil, nil
 	}
+	if state.Phase == phase.Switched {
+		if damage := observe.DamageSince(ctx, s, state); damage != nil && damage.Total {
+			return nil, nil // a later backup may have the writes of the restored cluster
+		}
+	}
+	found, err := findSnapshot(ctx, s, begun)
+	switch {
+	case err != nil && state.Phase == phase.Switched:
+		return &Interrupted{Begun: begun.Begun, Request: begun.Request, Bump: begun.Bump}, ctx.Err()
+	case err == nil && state.Phase == phase.Disrupted:
+		found.Bump += begun.Bump // the lost hosts may have used the revisions of the first attempt
+	}
+	return found, err
+}
+
+func findSnapshot(ctx context.Context, s *converge.State, begun observed.Restoring) (*Interrupted, error) {
 	found := &Interrupted{Begun: begun.Begun, Request: begun.Request}
 	for _, file := range []string{begun.File, filepath.Join(s.Members.BackupDir("recover"), begun.Saved+".db")} {
 		if c, err := snapshot.Check(ctx, file); err == nil && c.SHA256 == begun.Saved {
@@ -70,34 +85,113 @@ func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request
 		fmt.Sprintf("run muster restore with the same file (SHA-256 %.16s...), or name another snapshot or time", begun.Saved)))
 }
 
-// Resume takes over what an interrupted restore from the same snapshot has decided.
+// Resume takes over what an interrupted restore from the same snapshot has decided. After the point of no
+// return of that restore, this one builds no member.
 func (s *Restore) Resume(ctx context.Context) error {
-	begun := latest(s.Hosts)
-	if s.Margin != nil && begun.Prepared == s.builds() && (begun.Saved == s.Saved.SHA256 || begun.Of(s.Saved.SHA256)) {
-		by := begun.Bump
-		if begun.Of(s.Saved.SHA256) {
-			by = 0
-		}
-		if err := s.Raise(ctx, by); err != nil {
+	s.earlier = subject.Of(s.Run).Phase()
+	if s.isRepetition() {
+		if err := s.repeat(ctx); err != nil {
 			return engine.Local(err)
 		}
 	}
-	if s.Margin == nil && begun.Of(s.Contents.SHA256) {
-		s.begun, s.Before, s.NewCA, s.replaces = begun, begun.Before, begun.NewCA, begun.Replaces
-		s.Report(engine.Note, "resume", "", "resuming the restore that started at "+begun.Begun.Local().Format(time.DateTime))
-	}
-	if s.Adopts { // adopt has added the user to the running cluster
+	switch {
+	case s.Readable() == "" && !s.finishes():
+		return engine.Local(hint.Add(errors.New("there is no snapshot, and no restore is left to finish"), "run muster status"))
+	case s.Adopts || s.finishes(): // adopt has added the user to the running cluster
 		return nil
 	}
 	return s.noteUsers()
 }
 
-func (s *Restore) resumes() bool { return s.begun.Snapshot != "" }
+// isRepetition reports whether the operator asks for the restore that was interrupted.
+func (s *Restore) isRepetition() bool {
+	begun := s.earlier.Record
+	switch {
+	case s.earlier.Operation != phase.Restore:
+		return false
+	case s.Readable() == "":
+		return true
+	case s.Recovers && len(s.replaced().past.Clusters) > 0: // the snapshot was just made from a member
+		return false
+	case s.Margin == nil && begun.Of(s.Contents.SHA256):
+		return true
+	case s.Margin == nil:
+		return begun.Saved == s.Saved.SHA256 && begun.Bump == s.Contents.Revision-s.Saved.Revision
+	}
+	return begun.Saved == s.Saved.SHA256 || begun.Of(s.Saved.SHA256)
+}
+
+func (s *Restore) repeat(ctx context.Context) error {
+	begun := s.earlier.Record
+	name := "the restore that started at " + begun.Begun.Local().Format(time.DateTime)
+	switch {
+	case s.earlier.Phase == phase.Switched:
+		return s.finish(ctx, name)
+	case s.earlier.Phase == phase.Disrupted || begun.Prepared != s.builds():
+		return nil
+	case s.Margin != nil:
+		by := begun.Bump
+		if begun.Of(s.Saved.SHA256) {
+			by = 0
+		}
+		if err := s.Raise(ctx, by); err != nil {
+			return err
+		}
+	}
+	if begun.Of(s.Contents.SHA256) {
+		s.takeOver("resuming " + name)
+	}
+	return nil
+}
+
+// finish leaves only the steps after the start of the members.
+func (s *Restore) finish(ctx context.Context, name string) error {
+	switch damage := observe.DamageSince(ctx, s.State, s.earlier); {
+	case damage == nil:
+	case damage.Total:
+		return nil
+	default:
+		cause := fmt.Errorf("%s has already started the new cluster, which may have later writes and needs a repair: %s: %s", name, damage.Where, damage.What)
+		return hint.Add(cause, damage.Remedy)
+	}
+	begun := s.earlier.Record
+	s.Margin, s.Contents.SHA256 = nil, begun.Snapshot
+	bootstraps := map[string]desired.Bootstrap{} // a member may have joined since
+	for _, h := range s.Hosts {
+		if record := h.Facts.Record; record.Snapshot == begun.Snapshot && record.Began > 0 {
+			s.Contents.Revision = record.Began
+		}
+		if own, known := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text); known {
+			bootstraps[h.Name] = own
+		}
+	}
+	s.Saved.Revision = cmp.Or(s.Saved.Revision, s.Contents.Revision-begun.Bump)
+	s.takeOver("finishing " + name + "; the members keep their data, with all writes since then")
+	return s.SetBootstraps(bootstraps)
+}
+
+func (s *Restore) takeOver(note string) {
+	begun := s.earlier.Record
+	s.resumed, s.Before, s.NewCA, s.replaces = true, begun.Before, begun.NewCA, begun.Replaces
+	s.Report(engine.Note, "resume", "", note)
+}
+
+func (s *Restore) finishes() bool { return s.resumed && s.earlier.Phase == phase.Switched }
+
+// continues reports whether an earlier run has given a host the data of this restore.
+func (s *Restore) continues(h *engine.Host) bool {
+	if s.Adopts {
+		r := h.Facts.Restoring
+		storeLost := r.Prepared && h.Facts.Data != observed.DataFilled
+		return r.Of(s.Contents.SHA256) && r.Moved && !storeLost
+	}
+	return s.resumed && s.earlier.StageOf(h.Facts) >= phase.Staged
+}
 
 // restoring returns what a host is to remember of this restore.
 func (s *Restore) restoring() observed.Restoring {
-	if s.resumes() {
-		state := s.begun
+	if s.resumed {
+		state := s.earlier.Record
 		state.ID, state.Aside, state.Moved = s.id, "", false
 		return state
 	}

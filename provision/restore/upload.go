@@ -46,6 +46,9 @@ func (s *Restore) Distribute(ctx context.Context) error {
 	if s.copyFrom(ctx, first, others, time.Since(begun)) || s.File != "" {
 		return ctx.Err()
 	}
+	if s.Contents.Size >= spread.Worthwhile {
+		s.Report(engine.Note, "distribute", "", "the snapshot goes from "+first.Name+" to the other hosts through this workstation")
+	}
 	if s.File, err = s.scratchFile(s.Saved.Size); err != nil {
 		return engine.Local(err)
 	}
@@ -83,6 +86,7 @@ func (s *Restore) placeHeld(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		held.Path = Placed(held.Host)
+		s.supply().placed.Store(held.Host, s.Saved.SHA256)
 	}
 	return err
 }
@@ -110,6 +114,9 @@ func (s *Restore) Upload(ctx context.Context, h *engine.Host) error {
 }
 
 func (s *Restore) needsSnapshot(h *engine.Host) bool {
+	if s.finishes() {
+		return false
+	}
 	if s.builds() {
 		return !s.continues(h) && *s.builtOn(h) == report.Prepared{}
 	}
@@ -117,7 +124,17 @@ func (s *Restore) needsSnapshot(h *engine.Host) bool {
 }
 
 // place calls write unless the host has the snapshot.
-func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.Context, remote.File) error) error {
+func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.Context, remote.File) error) (err error) {
+	if s.builds() {
+		if sum, _ := s.supply().placed.Load(h); sum == s.Saved.SHA256 {
+			return nil
+		}
+		defer func() {
+			if err == nil {
+				s.supply().placed.Store(h, s.Saved.SHA256)
+			}
+		}()
+	}
 	file := remote.File{Path: Placed(h), Mode: 0o640, Owner: "root", Group: h.Want.Account.Group}
 	if has, err := s.isPlaced(ctx, h); has || err != nil {
 		return err

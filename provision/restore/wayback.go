@@ -8,8 +8,10 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/space"
+	"muster/provision/internal/subject"
 	"muster/provision/internal/workstation"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -24,10 +26,10 @@ const beforeDir = "before-restore"
 // known and musterd can read its data. Otherwise the state of a cluster without a leader is saved now,
 // because it tells that revision.
 func (s *Restore) SaveUnserved(ctx context.Context) error {
-	if s.resumes() {
+	if s.resumed {
 		return nil
 	}
-	if err := s.saveAside(ctx, latest(s.Hosts)); err != nil { // this restore overwrites the records of an interrupted one
+	if err := s.saveAside(ctx, s.earlier.Record); err != nil { // this restore overwrites the records of an interrupted one
 		return err
 	}
 	if s.replaced().later = s.presentHost(ctx); s.replaced().live {
@@ -67,8 +69,8 @@ func (s *Restore) unsaved() string {
 // SaveReplaced saves the state that the restore has replaced, from the data that was moved aside. After a
 // recovery that is the snapshot which the hosts have used.
 func (s *Restore) SaveReplaced(ctx context.Context) error {
-	begun := latest(s.Hosts)
-	if !begun.Of(s.Contents.SHA256) || s.stopped.IsZero() {
+	begun := subject.Of(s.Run).Phase().Record
+	if !begun.Of(s.Contents.SHA256) || begun.ID != s.id || s.stopped.IsZero() {
 		return nil
 	}
 	held := s.supply().held
@@ -106,11 +108,11 @@ func (s *Restore) saveAside(ctx context.Context, begun observed.Restoring) error
 }
 
 func (s *Restore) recordSaved(ctx context.Context, begun observed.Restoring) error {
-	unmoved := func(h *engine.Host) bool { return !h.Facts.Restoring.Of(begun.Snapshot) || !h.Facts.Restoring.Moved }
-	if slices.ContainsFunc(s.Hosts, unmoved) { // former members may start again, and take more writes
+	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Restoring.Of(begun.Snapshot) && h.Facts.Restoring.Moved })
+	if len(recorded) < len(s.Hosts) && s.earlier.Phase != phase.Switched { // former members may start again, and take more writes
 		return nil
 	}
-	return s.On(s.Hosts, func(h *engine.Host) error {
+	return s.On(recorded, func(h *engine.Host) error {
 		state := h.Facts.Restoring
 		state.Before, state.Unsaved = s.Before, ""
 		return writeRestoring(ctx, h, state)
@@ -144,7 +146,8 @@ func (s *Restore) checkWayBack(ctx context.Context) {
 // sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
 // on: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
-	if s.replaced().presentDone || s.unsaved() != "" || s.Recovers || s.resumes() || !slices.ContainsFunc(s.Hosts, hasDataNow) {
+	hasMember := func(h *engine.Host) bool { return hasDataNow(h) && s.earlier.StageOf(h.Facts) != phase.Staged }
+	if s.replaced().presentDone || s.unsaved() != "" || s.Recovers || s.resumed || !slices.ContainsFunc(s.Hosts, hasMember) {
 		return nil
 	}
 	s.replaced().presentDone = true
@@ -156,7 +159,7 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 		s.Report(engine.Warning, "save", "", fmt.Sprintf("writes after revision %d will be only in the data that is moved aside", saved.Revision))
 		s.replaced().past.saw(saved.Revision)
 	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
-		if err := s.Stop(ctx); err != nil {
+		if err := s.stopMembers(ctx); err != nil {
 			return err
 		}
 		err = s.saveStopped(ctx, dir)

@@ -38,7 +38,7 @@ func isSeal(memberID string) bool { return memberID == strconv.FormatUint(SealID
 
 // sealed reports the block of writes that recover has left. An interrupted adoption ends its own.
 func (d *diagnosis) sealed() {
-	if !slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) {
+	if !d.isSealed() {
 		return
 	}
 	d.add(Finding{

@@ -137,16 +137,6 @@ func (d *diagnosis) unreachable() {
 	}
 }
 
-func (d *diagnosis) interrupted() {
-	if hosts := d.only(func(h host) bool { return h.Interrupted.Verb != "" }); len(hosts) > 0 {
-		command := hosts[0].Interrupted
-		d.add(Finding{
-			Where: Cluster, Code: Interrupted, Next: command,
-			What: fmt.Sprintf("%s has not ended on %s", command, names(hosts, ", ")), Remedy: "unless it still runs, run " + command.String() + " again; it resumes",
-		})
-	}
-}
-
 func (d *diagnosis) leftBehind() {
 	for _, m := range d.LeftBehind {
 		d.add(Finding{

@@ -60,7 +60,7 @@ func (d *diagnosis) outsiders() bool {
 	f := Finding{Where: Cluster, Code: MembersDiffer, Needs: Inventory, Next: status, Blocks: d.OldInventory}
 	f.What = fmt.Sprintf("the inventory lacks the machine of the healthy member %s: the cluster has %s; the inventory has %s",
 		strings.Join(d.Outsiders, ", "), strings.Join(listed, ", "), strings.Join(wanted, ", "))
-	f.Remedy = "if the member is meant to leave, as in an unfinished move, muster plan shows the remaining steps; otherwise get the current inventory (git pull)"
+	f.Remedy = "if the member is meant to leave, as in an unfinished move, muster plan shows the remaining steps, and muster apply takes them; otherwise get the current inventory (git pull)"
 	if d.OldInventory {
 		f.Remedy = "this inventory is older than the cluster, so get the current one (git pull); to take a member out, use muster remove with an inventory that has it"
 	}

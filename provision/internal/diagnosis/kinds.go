@@ -9,6 +9,7 @@ const (
 	HostUnreachable     Code = "host-unreachable"
 	ClockDiffers        Code = "clock-differs"
 	Interrupted         Code = "interrupted"
+	NotFinished         Code = "unfinished"
 	PKIMissing          Code = "pki-missing"
 	PKIOutdated         Code = "pki-outdated"
 	CertificatesExpired Code = "certificates-expired"
@@ -149,8 +150,8 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).interrupted, kinds: []Kind{
 			{Code: Interrupted, Effects: KeepsLedger,
-				Cause: "A restore, recovery or adoption has not ended.",
-				Fix:   "the same command"},
+				Cause: "A restore, recovery or adoption has ended [in its switch](backup-restore.md#an-interrupted-restore).",
+				Fix:   "the same command, or `adopt --undo`"},
 		}},
 		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
 			{Code: HostUnfit,
@@ -286,7 +287,7 @@ func table() []rule {
 				Cause: "At least 80% of the quota is in use. This is a warning.",
 				Fix:   "Compact, or raise the quota."},
 		}},
-		{find: (*diagnosis).sealed, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+		{find: (*diagnosis).sealed, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
 			{Code: WritesBlocked, Alerts: []string{"MusterCorruptAlarm"},
 				Cause: "`recover` has blocked writes, and was killed.",
 				Fix:   "`recover` again, or `ctl -- alarm disarm`"},
@@ -371,6 +372,11 @@ func table() []rule {
 			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
 				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones. This is a warning unless stored Secrets need a key that the node lacks.",
 				Fix:   "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
+		}},
+		{find: (*diagnosis).unfinished, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
+			{Code: NotFinished,
+				Cause: "A restore, recovery or adoption has ended before or after its switch. This is a warning unless Kubernetes may still need its restart.",
+				Fix:   "the same command; `apply` gives it up before the switch"},
 		}},
 		// Of adds these in any case.
 		{kinds: []Kind{

@@ -168,8 +168,9 @@ type Host struct {
 	CloneOf string
 	// NewDataDir is that of the inventory, while the data is still in DataDir.
 	NewDataDir string
-	// Interrupted is the command that has not ended on this host.
+	// Interrupted is the command that is in the middle of its switch on this host.
 	Interrupted Command
+	Unfinished  Unfinished `json:",omitzero"`
 	// CertificatesExpire is when the first certificate of the host expires; CAExpires likewise
 	// for the last CA that it trusts.
 	CertificatesExpire, CAExpires time.Time

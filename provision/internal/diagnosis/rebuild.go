@@ -48,6 +48,7 @@ func (d *diagnosis) majority() {
 	need := d.quorum()
 	mayReturn := len(away) > 0 && len(inPlace)+len(away) >= need
 	verified := d.Workstation.ClusterID != "" || d.hasBackup() || len(d.only(func(h host) bool { return h.ClusterID != "" })) > 0
+	verified = verified || len(d.switched()) > 0
 	certain := d.Listed || len(d.only(func(h host) bool { return h.data.lost() })) > 0
 	switch {
 	case !verified || len(inPlace) >= need && !d.split(inPlace):

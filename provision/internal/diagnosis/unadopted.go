@@ -9,10 +9,20 @@ func (d *diagnosis) unadopted() bool {
 		return false
 	}
 	next := Command{Adopt, "--rehearse"}
-	d.add(Finding{
+	f := Finding{
 		Where: Cluster, Code: NotInstalled, Next: next,
 		What:   "an etcd that muster does not operate runs on " + names(others, ", "),
 		Remedy: "leave it as it is, or run " + next.String() + " to try the takeover",
-	})
+	}
+	switch {
+	case d.isSealed(): // releases before 0.8.0 block writes before they record the adoption
+		f.Code, f.Next = Interrupted, undoAdoption
+		f.What = "muster adopt has blocked the writes of the etcd on " + names(others, ", ") + ", and has not ended" + d.heldSpace()
+		f.Remedy = "unless it still runs, " + undoAdoption.run() + " to allow writes again, or muster adopt to finish the takeover"
+	case d.heldSpace() != "":
+		f.What += "; an adoption has ended before it changed that etcd" + d.heldSpace()
+		f.Remedy = "unless it still runs, run muster adopt again, or " + undoAdoption.String() + " to delete those files"
+	}
+	d.add(f)
 	return true
 }

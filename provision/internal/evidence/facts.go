@@ -69,7 +69,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	}
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
-	to.Interrupted, to.OtherEtcd = interrupted(f), runsOtherEtcd(h)
+	to.OtherEtcd = runsOtherEtcd(h)
 	to.Replaces, to.Restored = strings.Split(f.Record.Replaces, ","), f.Record.Restored
 	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, h.Want.Member.DataDir+"/")
 	if f.Guard.Refuses && path.Base(f.Guard.Target) == "member.json" {
@@ -90,19 +90,6 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	to.HasData, to.MemberFile = f.Data == observed.DataFilled || f.Data == observed.DataLink, f.MemberFile
 	to.MissingMount, to.Free, to.DiskBytes = f.MissingMount, f.Free["data"], f.DataDiskBytes
 	return to, nil
-}
-
-// interrupted returns the command that has not ended on a host.
-func interrupted(f observed.Facts) diagnosis.Command {
-	switch {
-	case f.Adoption.Returning != "":
-		return diagnosis.Command{Verb: diagnosis.Adopt, Args: "--undo"}
-	case f.Adoption.Begun() || f.Restoring.Adopts:
-		return diagnosis.Command{Verb: diagnosis.Adopt}
-	case f.Restoring != (observed.Restoring{}):
-		return diagnosis.Command{Verb: diagnosis.Restore}
-	}
-	return diagnosis.Command{}
 }
 
 // lostAddress returns the IP address in a URL if the host is known not to have it.

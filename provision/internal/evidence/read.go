@@ -96,6 +96,7 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 	}()
 	owner := s.owner(c.Ledger.Value)
 	c.each(func(h *Host, to *OfHost) { to.Facts = readingOf(c.factsOf(h, owner)) })
+	c.noteUnfinished(s.Phase())
 	c.each(func(h *Host, to *OfHost) {
 		if h.Remote != nil {
 			to.Clone = readingOf(c.cloneOf(ctx, h))

@@ -21,8 +21,9 @@ const endOfTrial = "\nmuster has tried the start\n"
 func trialScript(h *Host, command []string) string {
 	end := scriptLine("printf", "%s", endOfTrial) + "\n"
 	unit, program := h.unit().Name, path.Join(h.Want.Programs.Dir, h.Want.Programs.Server)
+	unfinished := h.Facts.Restoring.Snapshot != "" || h.Facts.Adoption.Begun() || h.Facts.Adoption.Returning != ""
 	switch {
-	case len(command) == 0 || h.Facts.Record.ClusterID == "" || interrupted(h.Facts).Verb != "":
+	case len(command) == 0 || h.Facts.Record.ClusterID == "" || unfinished:
 		return end
 	case h.unit().IsPod(): // its files have the same paths on the host, where a new container would find them
 		unit, program = "", "/proc/"+h.mainPID()+"/exe"

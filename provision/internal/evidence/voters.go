@@ -61,9 +61,11 @@ func (r *Result) listMembers() {
 			r.Voters = append(r.Voters, diagnosis.Voter{Name: m.Name, Started: !slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Name == m.Name && h.CA != "" })})
 		}
 	}
+	// A restore records the IDs after the start of its members.
+	switched := !current && slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Unfinished.Finish.Verb != "" })
 	for _, h := range r.Hosts { // the ledger may be older than the last member
 		known := slices.ContainsFunc(r.Voters, func(v diagnosis.Voter) bool { return v.Name == h.Name })
-		if !known && !h.WasRemoved() && (h.ClusterID != "" || h.Unreachable != "" || !recorded) {
+		if !known && !h.WasRemoved() && (h.ClusterID != "" || h.Unreachable != "" || !recorded || switched) {
 			r.Voters = append(r.Voters, diagnosis.Voter{Name: h.Name})
 		}
 	}

@@ -41,6 +41,24 @@ func WorkingFiles(dir string) (paths []string) {
 	return paths
 }
 
+// WorkingFunction is the shell function each_working DIR COMMAND..., which runs a command for each
+// file that a restore keeps between its steps.
+const WorkingFunction = `each_working() (
+	dir=$1 name=${1##*/}
+	shift
+	for stem in "$dir" "$dir/$name" "${dir%/*}/.muster-new-$name" "$dir/.muster-new-$name"; do
+		for suffix in ` + SnapshotSuffix + ` ` + SnapshotSuffix + `.tmp ` + UnpackedSuffix + ` ` + SourceSuffix + `; do
+			[ ! -e "$stem$suffix" ] || "$@" "$stem$suffix" || exit
+		done
+	done
+)
+`
+
+// RemoveWorking returns the command that deletes those files.
+func RemoveWorking(dir string) remote.Command {
+	return remote.Command{Label: "remove the temporary files", Functions: WorkingFunction, Script: `each_working "$1" rm -rf --`, Args: []string{dir}}
+}
+
 // workingScript also finds the directories of ArchivePrefix. Every user can create such a name, with any text in it.
 const workingScript = `for file in "$@"; do
 	[ ! -e "$file" ] || printf '%s\n' "$file"

@@ -10,11 +10,15 @@ import (
 	"path"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/version"
+
 	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/meter"
+	"muster/provision/internal/phase"
 	"muster/provision/internal/space"
+	"muster/provision/internal/subject"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
@@ -24,14 +28,16 @@ import (
 type formerData struct {
 	Held
 	report.Data
+	// args make musterd salvage read it, and spare the disk of the new member.
+	args []string
 }
 
 // SaveReplaced saves the state that a restore has replaced, from the most complete data of its stopped
 // members. complete reports that it has every acknowledged write.
 func (r *Reader) SaveReplaced(ctx context.Context, s *converge.State, begun observed.Restoring, place snapshot.Place) (_ *snapshot.Saved, complete bool, err error) {
-	found := make([]formerData, len(s.Hosts))
+	found, state := make([]formerData, len(s.Hosts)), subject.Of(s.Run).Phase()
 	err = s.On(s.Hosts, func(h *engine.Host) (err error) {
-		found[slices.Index(s.Hosts, h)], err = r.inspectFormer(ctx, s, h, begun)
+		found[slices.Index(s.Hosts, h)], err = r.inspectFormer(ctx, s, h, state)
 		return err
 	})
 	if errors.Is(err, remote.ErrConnectionLost) {
@@ -52,13 +58,13 @@ const formerScript = `for dir in "$@"; do
 	if [ -d "$dir" ]; then printf %s "$dir"; break; fi
 done`
 
-func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine.Host, begun observed.Restoring) (formerData, error) {
+func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine.Host, restore phase.State) (formerData, error) {
 	var places []string
-	state, dir := h.Facts.Restoring, h.Want.Member.DataDir
-	if state.Of(begun.Snapshot) && state.Aside != "" {
-		places = []string{state.Aside, path.Join(dir, path.Base(state.Aside))}
+	record, dir := h.Facts.Restoring, h.Want.Member.DataDir
+	if record.Of(restore.Record.Snapshot) && record.Aside != "" {
+		places = []string{record.Aside, path.Join(dir, path.Base(record.Aside))}
 	}
-	if moved := state.Of(begun.Snapshot) && state.Moved; !moved {
+	if restore.StageOf(h.Facts) == phase.Former {
 		places = append(places, dir)
 	}
 	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the old data", Script: formerScript, Args: places})
@@ -68,11 +74,16 @@ func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine
 	if _, err := r.Program(ctx, s, h); err != nil {
 		return formerData{}, err
 	}
-	data, err := r.salvage(ctx, h, result.Stdout)
+	args := []string{result.Stdout}
+	program, err := s.Programs.Find(ctx, converge.ServerProgram, "", h.Facts.Architecture())
+	if err == nil && isAtLeast(program.Content(), firstWithKeepFree) {
+		args = slices.Insert(args, 0, fmt.Sprint("--keep-free=", sparedBytes(h)))
+	}
+	data, err := r.salvage(ctx, h, args...)
 	if err != nil {
 		return formerData{}, err
 	}
-	return formerData{Held{h, result.Stdout}, *data}, nil
+	return formerData{Held: Held{h, result.Stdout}, Data: *data, args: args}, nil
 }
 
 // rankFormer returns the copies with the history of a host, the most complete first.
@@ -108,26 +119,27 @@ func (c formerData) hasAllOf(copies []formerData) bool {
 }
 
 func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData, begun observed.Restoring, place snapshot.Place) (*snapshot.Saved, error) {
-	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member}
+	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member, ServerVersion: version.Version}
 	if err := makeBackupDir(place.Dir); err != nil {
 		return nil, err
 	}
-	saved, err := place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return r.stream(ctx, c.Held, place.Dir, w) })
+	saved, err := place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return r.stream(ctx, c, place.Dir, w) })
 	if err == nil || ctx.Err() != nil {
 		return saved, err
 	}
 	// A file on the host also works with an older musterd and after a long replay of the log, and a failure names its cause.
 	s.Log.Debug("cannot stream the replaced state", "error", err)
+	c.Host.Note("the replaced state cannot be streamed, so it is saved in a file on this host first")
 	_, file := Temporary(c.Host)
-	if _, err := r.salvage(ctx, c.Host, c.Path, file); err != nil {
+	if _, err := r.salvage(ctx, c.Host, append(slices.Clone(c.args), file)...); err != nil {
 		return nil, err
 	}
 	return place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return Held{c.Host, file}.download(ctx, place.Dir, w) })
 }
 
 // stream copies the snapshot of a data directory while the host produces it. The writer writes into dir.
-func (r *Reader) stream(ctx context.Context, data Held, dir string, to io.Writer) error {
-	command := []string{r.program(data.Host), "salvage", "--stream", data.Path}
+func (r *Reader) stream(ctx context.Context, data formerData, dir string, to io.Writer) error {
+	command := append([]string{r.program(data.Host), "salvage", "--stream"}, data.args...)
 	return data.Host.Remote.ReadOutput(ctx, "read the data of the member", command, func(output io.Reader) error {
 		var size int64
 		content := bufio.NewReader(output)

@@ -34,16 +34,18 @@ func CanBuild(ctx context.Context, s *converge.State) bool {
 		if checked[program] {
 			continue
 		}
-		if checked[program] = true; !prepares(program.Content()) {
+		if checked[program] = true; !isAtLeast(program.Content(), firstWithPrepare) {
 			return false
 		}
 	}
 	return true
 }
 
-// prepares takes a program that is neither musterd nor etcd for a wrapper of this release.
-func prepares(program []byte) bool {
-	const firstMinor = 7
+// The minor versions of musterd that have added prepare, and salvage --keep-free.
+const firstWithPrepare, firstWithKeepFree = 7, 8
+
+// isAtLeast takes a program that is neither musterd nor etcd for a wrapper of this release.
+func isAtLeast(program []byte, firstMinor int64) bool {
 	if v, err := semver.NewVersion(report.ReleaseOfProgram(program)); err == nil {
 		return v.Major > 0 || v.Minor >= firstMinor
 	}

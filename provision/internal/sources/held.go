@@ -64,10 +64,13 @@ func EndsWith(sum string) string {
 	return fmt.Sprintf(`case $(tail -c %d "$new" | sha256sum) in %x*) ;; *) echo "$new is incomplete" >&2; false ;; esac`, sha256.Size, sha256.Sum256(raw))
 }
 
-// Is reports whether the file is the snapshot with a checksum.
+// Is reports whether the file is the snapshot with a checksum. It reads all of the content.
 func (f Held) Is(ctx context.Context, sum string) (bool, error) {
-	result, err := f.Host.Remote.Run(ctx, remote.Command{Label: "look for the snapshot", Script: `new=$1; if ` + EndsWith(sum) + `; then echo yes; fi`, Args: []string{f.Path}})
-	return result.Stdout != "", err
+	result, err := f.Host.Remote.Run(ctx, remote.Command{
+		Label: "verify the snapshot", Functions: remote.ChecksumFunction, Args: []string{f.Path, strconv.Itoa(sha256.Size)},
+		Script: `new=$1; if ` + EndsWith(sum) + `; then size=$(stat -c %s "$(readlink -f "$1")") && head -c $((size - $2)) "$1" | checksum; fi`,
+	})
+	return sum != "" && strings.HasPrefix(result.Stdout, sum), err
 }
 
 // Manifest returns what is recorded beside the snapshot; nil if that cannot be read.

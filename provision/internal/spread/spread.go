@@ -54,7 +54,9 @@ func (s Source) Copy(ctx context.Context, r *engine.Run, hosts []*engine.Host, r
 	script := offer.Script(address, time.Duration(len(hosts))*s.Upload+copyMargin)
 	_ = r.On(hosts, func(h *engine.Host) error { // it has no errors
 		conn, err := h.Remote.DialWithin(ctx, address, reachLimit)
-		if err == nil {
+		if err != nil {
+			err = fmt.Errorf("a firewall may block the temporary port %d: %w", offer.Port, err)
+		} else {
 			_ = conn.Close() // nothing was sent
 			var origins []remote.Origin
 			for _, secret := range offer.Secrets {

@@ -17,6 +17,7 @@ head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$
 [ -d "$datadir/member/snap" ] && say 'etcd data' yes
 say 'copy of' "$(cat "$datadir/@CopyMark@" 2>/dev/null)"
 list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
+each_working "$datadir" du -sk 2>/dev/null | while read -r size _; do say working "$size"; done
 real=$(real_path "$datadir")
 point=$(mount_of "$real" 2>/dev/null)
 say mount "$point"

@@ -17,4 +17,4 @@ sync "$new"
 @check@
 mv -fT "$new" "$target"
 trap - EXIT
-sync "$dir"
+sync "${dir:-/}"

@@ -110,6 +110,14 @@ rm %[2]s/member %[1]s/hand.db*; mv %[2]s.new/member %[2]s; chown -R muster: %[2]
 until [ -e "$1" ]; do kill -0 $! || { cat restore.log; exit 1; }; sleep 0.01; done
 kill -KILL $!`, s.machines[0].Path("/etc/muster/restore.json"))
 		},
+	}, {
+		code: "unfinished",
+		cause: func(s *scene) {
+			s.backedUp()
+			s.sh(`muster restore --yes-lose-writes lab >restore.log 2>&1 &
+until grep -qs 'clients can write again' restore.log; do kill -0 $! || { cat restore.log; exit 1; }; sleep 0.01; done
+kill -KILL $!`)
+		},
 	}}
 }
 

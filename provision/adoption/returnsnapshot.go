@@ -1,0 +1,96 @@
+package adoption
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/clock"
+	"muster/provision/internal/phase"
+	"muster/provision/internal/sources"
+	"muster/provision/restore"
+	"muster/provision/snapshot"
+)
+
+// prepareReturn records the return, blocks writes, and gives the hosts the snapshot. If a first run does not
+// get through these steps, the members accept writes again.
+func (a transfer) prepareReturn(ctx context.Context) error {
+	if a.earlier.Operation != phase.Return {
+		if err := a.On(a.Hosts, func(h *engine.Host) error { return tryOld(ctx, h) }); err != nil {
+			return err
+		}
+	}
+	awaited := a.Only(func(h *engine.Host) bool { return h.Facts.Adoption.Done && !h.Facts.Adoption.Returned })
+	members := a.returnMembers()
+	err := a.On(awaited, func(h *engine.Host) error {
+		adoption := h.Facts.Adoption
+		adoption.ReturnMembers = members
+		return writeAdoption(ctx, h, adoption, "recorded the return in "+h.Want.Paths.Adoption)
+	})
+	if err != nil {
+		return err
+	}
+	if err = a.returning(ctx); err == nil {
+		err = a.DoWithin(ctx, engine.EachHost("snapshot", func(ctx context.Context, h *engine.Host) error {
+			if !slices.Contains(awaited, h) {
+				return nil
+			}
+			return a.toMove.Upload(ctx, h)
+		}))
+	}
+	if err = cmp.Or(err, ctx.Err()); err == nil || a.earlier.Operation == phase.Return {
+		return err
+	}
+	lasting, cancel := clock.Grace(ctx, a.Members.Ready.Timeout)
+	defer cancel()
+	return errors.Join(err, a.Unseal(lasting))
+}
+
+// returnMembers returns the initial cluster of the old members. It must stay the same when a host is lost.
+func (a transfer) returnMembers() string {
+	var members []string
+	for _, h := range slices.Concat(a.Hosts, a.Absent) {
+		old := h.Facts.Adoption
+		if old.Returning != "" && old.ReturnMembers != "" {
+			return old.ReturnMembers
+		}
+		members = append(members, oldName(h)+"="+cmp.Or(old.PeerURL, h.Want.Member.PeerURL))
+	}
+	return strings.Join(members, ",")
+}
+
+// returning finds the snapshot that goes back: that of an earlier run, or a new one, for which writes
+// are refused from here on.
+func (a transfer) returning(ctx context.Context) error {
+	var sum string
+	var returned, writable bool
+	for _, h := range a.Hosts {
+		old, view := h.Facts.Adoption, a.Roster.Views[h.Name]
+		if old.Returned || sum == "" {
+			sum = old.Returning
+		}
+		returned = returned || old.Returned
+		writable = writable || (runsNew(h) && view.Leader != 0)
+	}
+	if sum == "" || (writable && !returned) { // a person may have disarmed the alarm in between
+		return a.Seal(ctx)
+	}
+	path := filepath.Join(a.moveDir(), sum+".db")
+	contents, missing := snapshot.Check(ctx, path)
+	if missing == nil && contents.SHA256 == sum {
+		return a.moves(ctx, path, contents)
+	}
+	for _, h := range a.Hosts {
+		if path, contents, err := sources.FetchSnapshot(ctx, h, restore.Placed(h), a.moveDir()); err == nil && contents.SHA256 == sum {
+			return a.moves(ctx, path, contents)
+		}
+	}
+	cause := fmt.Errorf("cannot resume the return to the old members: its snapshot %s is missing or damaged, also on the hosts", path)
+	return engine.Local(hint.Add(cause, "put the file back and run the same command again"))
+}

@@ -1,0 +1,116 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Unfinished is what a host has of a restore, a recovery or an adoption that has not ended.
+type Unfinished struct {
+	// Finish is the command for the remaining steps of one that is past its point of no return.
+	Finish Command `json:",omitzero"`
+	// Bytes is the size of the working files.
+	Bytes int64 `json:",omitzero"`
+	// InPlace reports an adoption that keeps the data, and Returns that adopt --undo has begun.
+	InPlace, Returns bool `json:",omitzero"`
+}
+
+var undoAdoption = Command{Adopt, "--undo"}
+
+func (d *diagnosis) isSealed() bool { return slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) }
+
+// switched returns the hosts of a new cluster whose operation has not ended. They may lack its IDs.
+func (d *diagnosis) switched() []host {
+	return d.only(func(h host) bool { return h.Unfinished.Finish.Verb != "" })
+}
+
+// heldSpace continues a finding with the size of the working files.
+func (d *diagnosis) heldSpace() string {
+	var most int64
+	for _, h := range d.hosts {
+		most = max(most, h.Unfinished.Bytes)
+	}
+	if most == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; its working files take up to %s on a host", size(most))
+}
+
+// interrupted reports an operation in the middle of its switch.
+func (d *diagnosis) interrupted() {
+	hosts := d.only(func(h host) bool { return h.Interrupted.Verb != "" })
+	if len(hosts) == 0 {
+		d.sealedByAdoption()
+		return
+	}
+	command, blocked := hosts[0].Interrupted, "all other changes"
+	if d.isSealed() || len(d.serving()) == 0 {
+		blocked = "writes and " + blocked
+	}
+	f := Finding{
+		Where: Cluster, Code: Interrupted, Next: command, Remedy: "unless it still runs, " + command.run() + " again; it resumes",
+		What: fmt.Sprintf("%s has not ended on %s, and blocks %s%s", command, names(hosts, ", "), blocked, d.heldSpace()),
+	}
+	if command.Verb != Adopt || hosts[0].Unfinished.InPlace {
+		d.add(f)
+		return
+	}
+	away := len(d.only(func(h host) bool { return h.Unreachable != "" }))
+	if command == undoAdoption || away > 0 {
+		f.What = fmt.Sprintf("an adoption or its undo has not ended on %s, and blocks %s%s", names(hosts, ", "), blocked, d.heldSpace())
+		f.Next, f.Remedy = undoAdoption, "unless it still runs, "+undoAdoption.run()+"; the old etcd then serves with all writes"
+	} else {
+		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()
+	}
+	if away > 0 && 2*away < len(d.hosts) { // the undo does not wait for a minority
+		d.found = slices.Insert(d.found, 0, f)
+	} else {
+		d.add(f)
+	}
+}
+
+// sealedByAdoption reports adopted members that refuse writes. That comes before their repair, which needs writes.
+func (d *diagnosis) sealedByAdoption() {
+	returns := slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unfinished.Returns })
+	adopted := slices.ContainsFunc(d.switched(), func(h host) bool { return h.Unfinished.Finish.Verb == Adopt })
+	if !d.isSealed() || len(d.serving()) == 0 || (!returns && !adopted) {
+		return
+	}
+	command := undoAdoption
+	if adopted {
+		command = Command{Verb: Adopt}
+	}
+	f := Finding{
+		Where: Cluster, Code: WritesBlocked, Next: command,
+		What:   fmt.Sprintf("%s has blocked writes with the alarm CORRUPT, and has not ended; the members have all data%s", command, d.heldSpace()),
+		Remedy: fmt.Sprintf("unless it still runs, run %s again; to allow writes without it, run %s", command, disarm),
+	}
+	if len(d.examined()) < len(d.hosts) {
+		f.Next, f.Remedy = disarm, "unless it still runs, "+disarm.run()+" to allow writes"
+	}
+	d.found = slices.Insert(d.found, 0, f)
+}
+
+// unfinished reports an operation before or after its switch, which blocks nothing.
+func (d *diagnosis) unfinished() {
+	f := Finding{Where: Cluster, Code: NotFinished, Warning: true, Next: apply}
+	switch hosts := d.switched(); {
+	case len(hosts) > 0:
+		f.Next = hosts[0].Unfinished.Finish
+		f.What = fmt.Sprintf("%s has started the new cluster, but has not taken its last steps; that blocks nothing", f.Next)
+		f.Remedy = "unless it still runs, " + f.Next.run() + " to finish it; all writes since then stay"
+		if f.Next.Verb == Restore && len(d.APIServers) > 0 {
+			f.What, f.Warning = f.What+", but Kubernetes may still act on the replaced state", false
+		}
+	case d.heldSpace() != "":
+		f.What = "a restore or a recovery has ended before it replaced any data; that blocks nothing"
+		f.Remedy = "unless it still runs, repeat it, or " + apply.run() + " to delete those files"
+	default:
+		return
+	}
+	if _, broken := d.found.First(); broken {
+		f.Next, f.Warning, f.Remedy = status, true, "repair the cluster first, then "+status.run()
+	}
+	f.What += d.heldSpace()
+	d.add(f)
+}

@@ -1,0 +1,55 @@
+package evidence
+
+import (
+	"slices"
+	"strings"
+
+	"muster/provision/desired"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/phase"
+	"muster/provision/observed"
+	"muster/provision/plan"
+)
+
+// Phase returns the unfinished operation of the hosts whose facts are known.
+func (s Subject) Phase() phase.State {
+	sorted := func(b desired.Bootstrap) []string { return slices.Sorted(strings.SplitSeq(b.InitialCluster, ",")) }
+	wanted := sorted(desired.Founding(s.Cluster))
+	var hosts []phase.Host
+	for _, h := range s.Hosts {
+		if h.Remote == nil || h.Facts.Kernel == "" {
+			continue
+		}
+		installed, known := plan.BootstrapOf(h.Facts.Files[h.unit().Path].Text)
+		hosts = append(hosts, phase.Host{Facts: h.Facts, OtherEtcd: runsOtherEtcd(&h), OtherMembers: known && !slices.Equal(sorted(installed), wanted)})
+	}
+	return phase.Of(hosts)
+}
+
+// noteUnfinished adds the unfinished operation to the facts of the hosts that have a part of it.
+func (c *reader) noteUnfinished(state phase.State) {
+	command := diagnosis.Command{Verb: diagnosis.Adopt}
+	switch {
+	case state.Operation == phase.Restore:
+		command.Verb = diagnosis.Restore
+	case state.Operation == phase.Return, state.Phase == phase.Disrupted:
+		command.Args = "--undo"
+	}
+	for i, h := range c.hosts {
+		f, to := h.Facts, &c.Hosts[i].Facts.Value
+		if h.Remote == nil {
+			continue
+		}
+		to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
+		recorded := f.Restoring != (observed.Restoring{})
+		if state.Operation != phase.Restore {
+			recorded = f.Adoption != (observed.Adoption{})
+		}
+		switch {
+		case recorded && state.Blocks():
+			to.Interrupted = command
+		case recorded && state.Phase == phase.Switched:
+			to.Unfinished.Finish = command
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package phase
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision/observed"
+)
+
+// events are what can happen to a host.
+func events() map[string]func(*Host) {
+	const aside = "/var/lib/muster.before-restore-1"
+	record := observed.Restoring{Snapshot: "s", ID: "1", Begun: time.Unix(1, 0), Replaces: "a", Prepared: true}
+	return map[string]func(*Host){
+		"bare": func(*Host) {},
+		"old": func(h *Host) {
+			h.Data, h.MemberFile, h.Record.ClusterID = observed.DataFilled, `{"cluster":"a","snapshot":"x","founded":true}`, "a"
+		},
+		"restored-before": func(h *Host) { h.Record.Snapshot = "s" },
+		"built":           func(h *Host) { h.WorkingBytes = 1 },
+		"noted":           func(h *Host) { h.Restoring = record; h.Restoring.Aside = aside },
+		"noted-again": func(h *Host) {
+			h.Restoring = observed.Restoring{Snapshot: "s", ID: "2", Begun: time.Unix(2, 0), Aside: aside + "2"}
+		},
+		"staged": func(h *Host) {
+			h.Restoring, h.Record.Snapshot, h.Data, h.Aside = record, "s", observed.DataFilled, []observed.AsideData{{Path: aside}}
+			h.Restoring.Aside, h.Restoring.Moved = aside, true
+		},
+		"unrecorded": func(h *Host) { h.Restoring.Moved = false },
+		"0.6.0":      func(h *Host) { h.Restoring.Prepared, h.Data = false, observed.DataAbsent },
+		"loading":    func(h *Host) { h.MemberFile = `{"cluster":"b","snapshot":"y","founded":false}` },
+		"ran": func(h *Host) {
+			h.Data, h.MemberFile = observed.DataFilled, `{"cluster":"b","snapshot":"y","founded":true}`
+		},
+		"garbled":   func(h *Host) { h.MemberFile = "\xa5" },
+		"verified":  func(h *Host) { h.Record.ClusterID = "b" },
+		"tidied":    func(h *Host) { h.Restoring = observed.Restoring{} },
+		"emptied":   func(h *Host) { h.Data, h.MemberFile = observed.DataEmpty, "" },
+		"edited":    func(h *Host) { h.OtherMembers = true },
+		"unpacked":  func(h *Host) { h.EtcdData = true },
+		"runs":      func(h *Host) { h.Unit.Active = "active" },
+		"etcd":      func(h *Host) { h.OtherEtcd = true },
+		"adopting":  func(h *Host) { h.Adoption.Installer = "kubeadm" },
+		"in-place":  func(h *Host) { h.Adoption.InPlace = true },
+		"moved":     func(h *Host) { h.Restoring = observed.Restoring{Snapshot: "s", Adopts: true, Moved: true} },
+		"done":      func(h *Host) { h.Adoption.Done = true },
+		"returning": func(h *Host) { h.Adoption.Returning = "s" },
+	}
+}
+
+func TestOf(t *testing.T) {
+	for _, c := range []struct {
+		hosts     string
+		operation Operation
+		phase     Phase
+		stages    string
+	}{
+		{"old, old, bare", 0, None, ""},
+		{"old built, old", 0, Preparing, ""},
+		{"old noted, old", Restore, Switching, "oo"},
+		{"staged, old noted, bare noted", Restore, Switching, "soo"},
+		{"staged, old restored-before", Restore, Switching, "so"},
+		{"staged, staged loading", Restore, Switching, "ss"},
+		{"staged 0.6.0, staged 0.6.0", Restore, Switching, "ss"},
+		{"staged ran, old noted", Restore, Switching, "fo"},
+		{"staged ran noted-again, staged ran", Restore, Switching, "oo"},
+		{"staged, bare, bare", Restore, Disrupted, "s--"},
+		{"staged edited", Restore, Disrupted, "s"},
+		{"staged, staged emptied", Restore, Disrupted, "s-"},
+		{"staged ran, staged, staged", Restore, Switched, "fss"},
+		{"staged ran, bare, bare", Restore, Switched, "f--"},
+		{"staged 0.6.0 ran, bare, bare", Restore, Switched, "f--"},
+		{"staged unrecorded ran, bare", Restore, Switched, "f-"},
+		{"staged garbled, bare", Restore, Switched, "f-"},
+		{"staged ran, old noted, bare", Restore, Switched, "fo-"},
+		{"staged ran verified, old", Restore, Switched, "fo"},
+		{"staged ran verified emptied", Restore, Switched, "-"},
+		{"staged ran verified, staged ran verified tidied, bare ran", Restore, Switched, "fff"},
+		{"staged unpacked, old noted", Restore, Switching, "fo"},
+		{"staged unpacked, old noted, bare", Restore, Disrupted, "fo-"},
+		{"staged unpacked runs, old noted, bare", Restore, Switched, "fo-"},
+		{"staged unpacked, bare, bare", Restore, Switched, "f--"},
+
+		{"etcd built, etcd", 0, Preparing, ""},
+		{"etcd adopting, etcd", Adoption, Switching, ""},
+		{"adopting moved ran, adopting moved ran", Adoption, Switching, ""},
+		{"adopting moved, bare", Adoption, Disrupted, ""},
+		{"adopting moved, etcd", Adoption, Disrupted, ""},
+		{"adopting moved etcd", Adoption, Disrupted, ""},
+		{"done moved, adopting moved, bare", Adoption, Switched, ""},
+		{"done, done, bare", 0, None, ""},
+		{"done in-place, etcd", Adoption, Switching, ""},
+		{"done old noted", Restore, Switching, "o"},
+		{"done returning, done, etcd", Return, Switching, ""},
+		{"done returning, bare", Return, Disrupted, ""},
+	} {
+		var hosts []Host
+		for story := range strings.SplitSeq(c.hosts, ",") {
+			var h Host
+			for _, event := range strings.Fields(story) {
+				events()[event](&h)
+			}
+			hosts = append(hosts, h)
+		}
+		got, stages := Of(hosts), ""
+		for _, h := range hosts {
+			if got.Operation == Restore {
+				stages += map[Stage]string{Empty: "-", Former: "o", Staged: "s", Founded: "f"}[got.StageOf(h.Facts)]
+			}
+		}
+		if !got.Is(c.operation, c.phase) || stages != c.stages {
+			t.Errorf("%s: operation %d, phase %d, stages %q; want %d, %d, %q", c.hosts, got.Operation, got.Phase, stages, c.operation, c.phase, c.stages)
+		}
+	}
+}
