@@ -57,6 +57,8 @@ type episode struct {
 	// other is the second cluster; nil if there is none.
 	other   *otherCluster
 	dataDir string
+	// clientPKI has the certificates of the client, if they are those of an etcd that is adopted.
+	clientPKI string
 
 	// killAfter is after how many changes the next command is killed; 0 for never.
 	killAfter int

@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -81,7 +82,8 @@ func (m *machine) storedData() string {
 }
 
 func (m *machine) endpoint() endpoint {
-	return endpoint{address: net.JoinHostPort(m.address, strconv.Itoa(m.ports.Client)), pki: m.path("etc/muster/pki")}
+	pki := cmp.Or(m.episode.clientPKI, m.path("etc/muster/pki"))
+	return endpoint{address: net.JoinHostPort(m.address, strconv.Itoa(m.ports.Client)), pki: pki}
 }
 
 func (m *machine) start() {
