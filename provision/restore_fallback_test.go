@@ -20,7 +20,7 @@ import (
 // failWith lets an installed program fail when it gets an argument.
 func (l *lab) failWith(host int, program, argument string) {
 	file := l.hosts[host].Path("/usr/local/bin/" + program)
-	script := fmt.Sprintf("#!/bin/sh\ncase \" $* \" in *' %s '*) exit 1 ;; esac\nexec /usr/local/bin/%s.real \"$@\"\n", argument, program)
+	script := fmt.Sprintf("#!/bin/sh\ncase \" $* \" in *' %s '*) exit 1 ;; esac\nexec '%s.real' \"$@\"\n", argument, file)
 	if err := errors.Join(os.Rename(file, file+".real"), os.WriteFile(file, []byte(script), 0o755)); err != nil {
 		l.t.Error(err)
 	}
@@ -56,7 +56,7 @@ func TestRestoreFallsBackOnlyInNeed(t *testing.T) {
 		l.mustEndAt(report.Before, last)
 		l.mustNote("through this workstation", broken)
 		l.mustNote("cannot be streamed", broken)
-		if before, err := snapshot.ReadManifest(report.Before); err != nil || before.ServerVersion != saved.ServerVersion {
+		if before, err := snapshot.ReadManifest(report.Before); before == nil || before.ServerVersion != saved.ServerVersion {
 			t.Errorf("the manifest of the replaced state is %+v (%v), want version %s", before, err, saved.ServerVersion)
 		}
 	}

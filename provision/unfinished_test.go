@@ -72,7 +72,7 @@ func TestSwitchedRestoreLetsAMemberBeReplaced(t *testing.T) {
 	l.mustBeDone()
 }
 
-// cut interrupts an adoption after a change. If the run is killed, it cannot reach the host any more.
+// cut interrupts an adoption after a change. If the run is killed, it cannot undo anything.
 func (a *adoptionLab) cut(how AdoptOptions, change string, killed bool) {
 	a.t.Helper()
 	ctx, cancel := context.WithCancel(a.context())
@@ -80,7 +80,7 @@ func (a *adoptionLab) cut(how AdoptOptions, change string, killed bool) {
 	opts := a.opts
 	opts.Reporter = &cutter{recorder: &recorder{t: a.t}, text: change, cancel: func() {
 		if cancel(); killed {
-			a.hosts[0].Inject(simulated.Faults{RefuseConnections: true, DropBefore: "systemctl"})
+			a.hosts[0].Inject(simulated.Faults{FailCommands: map[string]string{"systemctl": "the run was killed"}})
 		}
 	}}
 	if _, err := Adopt(ctx, a.cluster, opts, how); err == nil {
