@@ -67,6 +67,9 @@ func (d *Dialer) sshOptions(h hop, s seen) []string {
 	if !h.jumped && h.proxyCommand == "" {
 		options = append(options, fmt.Sprint("-oConnectTimeout=", math.Ceil(d.opts.ConnectTimeout.Seconds())))
 	}
+	if ciphers := h.settings.get("ciphers"); strings.HasPrefix(ciphers, "chacha20") && strings.Contains(ciphers, ssh.CipherAES256GCM) {
+		options = append(options, "-c", ssh.CipherAES256GCM+","+ciphers) // processors accelerate it, which shortens uploads
+	}
 	if s.keysRefused {
 		options = append(options, "-oPubkeyAuthentication=no")
 	}

@@ -2,15 +2,12 @@ package openssh
 
 import (
 	"bufio"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
-
-	"muster/provision/hint"
 )
 
 // askpassScript passes a question of ssh to this process. Without an answer it ends ssh, which would try an empty password.
@@ -79,8 +76,15 @@ func askpassDir() (string, error) {
 		}
 		_ = os.RemoveAll(dir)
 	}
-	return "", hint.Add(errors.New("there is no temporary directory for ssh"), "set TMPDIR to a short path that is not mounted with noexec")
+	return "", noDirError{}
 }
+
+type noDirError struct{}
+
+func (noDirError) Error() string { return "there is no temporary directory for ssh" }
+
+// Hint says how to fix it.
+func (noDirError) Hint() string { return "set TMPDIR to a short path that is not mounted with noexec" }
 
 func namedPipe(path string) (*os.File, error) {
 	if err := unix.Mkfifo(path, 0o600); err != nil {
