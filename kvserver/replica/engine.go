@@ -37,6 +37,7 @@ type engine struct {
 	knownVoters atomic.Pointer[knownVoters]
 	// membersChanged is called when the member list may have changed.
 	membersChanged func()
+	announcements  announcements
 }
 
 // shutDown stops raft. After a failed write raft may never return; then it is
@@ -118,7 +119,8 @@ func (e *engine) startRaft() error {
 	machineAdapter := &fsm{
 		machine: e.machine, snapshots: e.snapshots, log: e.log,
 		progress: e.progress, waiters: e.waiters, led: e.leadership.applied, installed: e.installed,
-		replace: e.askForReplacement, fail: e.fail, membersChanged: e.membersChanged, metrics: e.config.Metrics, slow: e.config.SlowApply, logger: e.logger,
+		committed: func(entries []*raft.Log) { e.announcements.committed(entries, e.leadership.led()) },
+		replace:   e.askForReplacement, fail: e.fail, membersChanged: e.membersChanged, metrics: e.config.Metrics, slow: e.config.SlowApply, logger: e.logger,
 	}
 	log := raftlog.Checked{Log: e.log, OnDamage: func(err error) {
 		if e.currentRaft() != nil { // the start has an error of its own

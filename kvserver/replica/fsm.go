@@ -25,6 +25,7 @@ type fsm struct {
 	progress  *progress
 	waiters   *waiters
 	led       func(proposer, index, term uint64)
+	committed func([]*raft.Log)
 	installed chan<- struct{}
 	// replace asks for a new raft instance; see Replica.replaceRaft.
 	replace func()
@@ -47,6 +48,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	if f.failed {
 		return responses
 	}
+	f.committed(logs)
 	entries, reconfigured, err := machineEntries(logs)
 	if err != nil {
 		f.failed = true

@@ -110,6 +110,13 @@ func (p *pacer) begin(ctx context.Context, take func() []proposal) []proposal {
 	return take()
 }
 
+// gathers reports whether batches wait for more requests at present.
+func (p *pacer) gathers() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.credit >= neededCredit
+}
+
 // end is called when a batch is committed, or has failed.
 func (p *pacer) end() {
 	p.mu.Lock()

@@ -66,15 +66,16 @@ type proposal struct {
 // proposer collects requests into batches and sends them to the leader: to the local
 // raft if this member is the leader, otherwise over the peer port.
 type proposer struct {
-	self        uint64
-	raft        func() *raft.Raft
-	leadership  *leadership
-	forwarder   *forwarder
-	onCommit    func(index uint64, more bool) // called for each commit of this member as the leader
-	metrics     *metrics.Replica
-	pacer       *pacer
-	compress    bool
-	revocations *revocations
+	self          uint64
+	raft          func() *raft.Raft
+	leadership    *leadership
+	forwarder     *forwarder
+	onCommit      func(index uint64, more bool) // called for each commit of this member as the leader
+	metrics       *metrics.Replica
+	pacer         *pacer
+	compress      bool
+	revocations   *revocations
+	announcements *announcements
 
 	mu    sync.Mutex
 	queue []proposal
@@ -241,6 +242,16 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		payload = compressed.Batch(payload)
 	}
 	began, revoking := time.Now(), p.revocations.begin(requests)
+	announce := func(index uint64, more bool) {
+		for _, item := range batch {
+			item.settle(index, nil)
+		}
+		p.onCommit(index, more)
+	}
+	early := !p.pacer.gathers() // it counts returning clients from the end of the apply
+	if early {
+		p.announcements.add(payload, func(index uint64) { announce(index, !p.empty()) })
+	}
 	future := p.raft().ApplyLog(entryFor(term, payload), 0)
 	err := p.awaitCommit(ctx, future)
 	var index uint64
@@ -248,13 +259,12 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		index = future.Index()
 	}
 	p.revocations.end(revoking, index)
+	announced := early && !p.announcements.withdraw(payload)
+	more := err == nil && p.pacer.committed(len(batch), time.Since(began))
 	switch {
+	case announced:
 	case err == nil:
-		more := p.pacer.committed(len(batch), time.Since(began))
-		for _, item := range batch {
-			item.settle(index, nil)
-		}
-		p.onCommit(index, more)
+		announce(index, more)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, errOtherTerm):
 		p.notAppended(ctx, batch)
 	default:

@@ -249,7 +249,7 @@ func (r *Replica) wire() {
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
 		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.commitReceiver.receive},
 		onCommit:  r.commitNotifier.notifyAll, metrics: r.config.Metrics, compress: r.config.CompressLog,
-		revocations: &revocations{progress: r.progress},
+		revocations: &revocations{progress: r.progress}, announcements: &r.announcements,
 	})
 	r.submitter = &submitter{
 		local: r.local, proposer: proposer,
