@@ -17,7 +17,7 @@ func (o options) measureBulk(ctx context.Context, c *cluster, client *clientv3.C
 		for phase := range phases {
 			var most int64
 			for end := time.Now().Add(o.phase); time.Now().Before(end); written += keys {
-				if err := fill(ctx, client, "bulk/", 0, keys); err != nil {
+				if err := fill(ctx, client, scattered, 0, keys); err != nil {
 					return err
 				}
 				status, err := client.Status(ctx, c.endpoints()[0])

@@ -17,7 +17,7 @@ const deletedKeys = 300_000
 func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, results table, _ func() error) error {
 	writes := 0
 	for prefix, keys := range map[string]int{"emptied/": deletedKeys, "halved/": deletedKeys, "half/": deletedKeys / 2} {
-		if err := fill(ctx, client, prefix, 0, keys); err != nil {
+		if err := fill(ctx, client, ascending(prefix), 0, keys); err != nil {
 			return err
 		}
 		writes += fillWrites(keys)
@@ -61,7 +61,7 @@ func measureDeletions(ctx context.Context, c *cluster, client *clientv3.Client, 
 // measureLargeDeletion deletes ten million keys with one request.
 func measureLargeDeletion(ctx context.Context, c *cluster, client *clientv3.Client, results table, _ func() error) error {
 	const keys, name = 10_000_000, "deletion of 10 million keys: "
-	if err := fill(ctx, client, "/", 0, keys); err != nil {
+	if err := fill(ctx, client, scattered, 0, keys); err != nil {
 		return err
 	}
 	began := time.Now()

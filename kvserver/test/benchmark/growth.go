@@ -82,7 +82,7 @@ func (c *cluster) loadInTurns(ctx context.Context, keys, turnKeys int, pass func
 			return 0, 0, err
 		}
 		begun, end := time.Now(), min(first+turnKeys, keys)
-		if err := fill(ctx, client, "/", first, end); err != nil {
+		if err := fill(ctx, client, scattered, first, end); err != nil {
 			return 0, 0, fmt.Errorf("fill: %w", err)
 		}
 		took += time.Since(begun)

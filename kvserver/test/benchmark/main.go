@@ -52,12 +52,12 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also idle, lists, bulk, size, recovery, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also idle, lists, bulk, upkeep, size, recovery, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
 	flag.IntVar(&o.ranges, "ranges", 150_000, "linearizable ranges of 1000 clients")
-	flag.StringVar(&o.keys, "keys", "100000,1000000,5000000", "numbers of 256-byte keys in the stores of the part growth, separated by commas")
+	flag.StringVar(&o.keys, "keys", "100000,1000000,5000000", "numbers of 256-byte keys in the stores of the parts growth and upkeep, separated by commas")
 	flag.StringVar(&o.chart, "chart", "", "write an SVG chart of the ratios to this file")
 	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
@@ -155,6 +155,11 @@ func run(ctx context.Context, o options) error {
 	}
 	for _, size := range sizes {
 		steps["requests"] = append(steps["requests"], step{fmt.Sprintf("requests, %d member(s)", size), func(k kind, pass func() error) error { return measureRequests(ctx, tools, k, size, o, results, pass) }})
+	}
+	for _, count := range keys {
+		steps["upkeep"] = append(steps["upkeep"], step{fmt.Sprintf("upkeep of %d keys", count), func(k kind, _ func() error) error {
+			return o.measureUpkeep(ctx, tools.dir, k, count, results)
+		}})
 	}
 	begun := time.Now()
 	for round := range o.rounds {
