@@ -49,6 +49,13 @@ func (c *compactions) add(committed []compaction) {
 	}
 }
 
+// forgetBefore drops the waiting compactions before a revision, as a restart does.
+func (c *compactions) forgetBefore(rev int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pending = slices.DeleteFunc(c.pending, func(p compaction) bool { return p.rev < rev })
+}
+
 // hash returns what is remembered of a compaction at rev.
 func (c *compactions) hash(rev int64) (KVHash, bool) {
 	c.mu.Lock()

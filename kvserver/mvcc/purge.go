@@ -5,6 +5,27 @@ import (
 	"fmt"
 )
 
+// After the removal of so many versions, compactions that later ones have overtaken meanwhile get no hash. Each
+// hash reads all that waits for its removal, which would fall further behind.
+const largeRound = 50_000
+
+// round is what the removal has done for its present target. A restart may forget it.
+type round struct {
+	removed int // versions
+	// settled are changes of later steps before which nothing is left to remove.
+	settled map[Revision]bool
+}
+
+func (r *round) settle(rev Revision) {
+	const most = 1 << 18
+	if r.settled == nil {
+		r.settled = map[Revision]bool{}
+	}
+	if len(r.settled) < most {
+		r.settled[rev] = true
+	}
+}
+
 // ScrubStep deletes versions that became unreadable by a compaction. It reads at
 // most limit (at least 1) history records, commits the deletions, and reports
 // whether everything is done. The position is stored together with the deletions, so
@@ -28,6 +49,10 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 		if state.target == compacted {
 			return true, nil
 		}
+		if s.round.removed >= largeRound {
+			s.compactions.forgetBefore(compacted)
+		}
+		s.round = round{}
 		endScan := s.cache.beginScan()
 		err := s.hashCompactions(ctx, func(rev int64) bool { return rev <= compacted })
 		endScan()
@@ -40,17 +65,19 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 		state.next = Revision{Main: max(state.done, 0)}
 	}
 
-	changes, next, err := readChanges(s.db, state, max(limit, 1), pausesOf(ctx))
+	changes, next, err := s.readChanges(state, max(limit, 1), pausesOf(ctx))
 	if err != nil {
 		return false, fmt.Errorf("remove versions below revision %d: %w", state.target, err)
 	}
 	p := purger{store: s, state: state, next: next, pause: pausesOf(ctx)}
 	if err := p.purge(changes); err != nil {
+		s.round = round{}
 		return false, fmt.Errorf("remove versions below revision %d: %w", state.target, err)
 	}
 	if s.purge.done != compacted {
 		return false, nil
 	}
+	s.round = round{}
 	defer s.cache.beginScan()()
 	return true, s.tidyPurged(ctx)
 }

@@ -16,8 +16,8 @@ const purgeCommit = 1000
 
 // readChanges reads the history from where the state is, in the order of the keys, the newest change
 // of a key first. It also returns the state after these changes.
-func readChanges(db *pebble.DB, state purgeState, limit int, pause func()) (changes []historyRecord, next purgeState, err error) {
-	history, err := db.NewIter(&pebble.IterOptions{
+func (s *Store) readChanges(state purgeState, limit int, pause func()) (changes []historyRecord, next purgeState, err error) {
+	history, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: appendHistoryKey(nil, state.next),
 		UpperBound: appendHistoryKey(nil, Revision{Main: state.target + 1}),
 	})
@@ -36,6 +36,9 @@ func readChanges(db *pebble.DB, state purgeState, limit int, pause func()) (chan
 		rev, kind, key, err := decodeHistory(history.Key(), value)
 		if err != nil {
 			return nil, state, err
+		}
+		if s.round.settled[rev] {
+			continue
 		}
 		if len(changes) == limit {
 			next.done, next.next = state.done, rev
@@ -125,6 +128,9 @@ func (p *purger) purgeKey(changes []historyRecord) error {
 			unreadable = v.rev.Main < p.state.target
 		}
 		if !unreadable {
+			if compareRevisions(v.rev, newest.rev) > 0 {
+				p.store.round.settle(v.rev)
+			}
 			continue
 		}
 		if err := p.remove(key, v.rev, v.size); err != nil {
@@ -185,6 +191,7 @@ func (p *purger) commit(state purgeState) error {
 		return err
 	}
 	p.store.removed.Add(p.bytes)
+	p.store.round.removed += len(p.removed)
 	p.store.purge = state
 	p.store.purged.Store(state.done)
 	p.batch.Reset()

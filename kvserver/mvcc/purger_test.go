@@ -89,6 +89,22 @@ func TestStepRemovesLaterVersionsOfItsKeys(t *testing.T) {
 	}
 }
 
+func TestRemovalThatIsFarBehindSkipsHashes(t *testing.T) {
+	for removed, want := range map[int]int{0: 3, largeRound: 2} {
+		s := openStore(t, vfs.NewMem())
+		change(t, s, "put a 1", "put a 2", "put a 3", "put a 4", "compact 3")
+		_, err := s.ScrubStep(t.Context(), 1)
+		must(t, err)
+		s.round.removed += removed
+		change(t, s, "compact 4", "compact 5")
+		purgeAll(t, s)
+		if hashes, err := s.CompactionHashes(t.Context()); err != nil || len(hashes) != want || hashes[want-1].Revision != 5 {
+			t.Errorf("after %d versions the hashes are %+v, %v; want %d", removed, hashes, err, want)
+		}
+		closeStore(t, s)
+	}
+}
+
 func finishPurge(ctx context.Context, t *testing.T, s *Store) {
 	t.Helper()
 	for done := false; !done; {

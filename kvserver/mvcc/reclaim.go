@@ -36,7 +36,8 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	}
 	s.points.clear()
 	s.reclaimed.Store(removed)
-	s.uncharged.Store(max(s.DiskUsage()-s.InUse(), 0))
+	removedMeanwhile := s.removed.Load() - removed
+	s.uncharged.Store(max(s.DiskUsage()-s.InUse()-removedMeanwhile, 0))
 	return nil
 }
 

@@ -69,6 +69,7 @@ type Store struct {
 	filter *keyFilter
 	purge  purgeState
 	purged atomic.Int64 // purge.done, for other goroutines
+	round  round
 
 	counts countCache
 	tally  tally

@@ -115,6 +115,9 @@ func trailing(most, entries, grown uint64) uint64 {
 
 // removeHistory deletes compacted revisions. It is behind if the next compaction comes before it has ended.
 func (u *upkeep) removeHistory(ctx context.Context) {
+	caughtUp := make(chan struct{})
+	defer close(caughtUp)
+	u.tasks.Go(func() { u.reclaim(ctx, caughtUp) })
 	for range beat.Every(ctx.Done(), u.interval()) {
 		compacted := u.machine.CompactedRevision()
 		pause := u.config.Load.PartTime(func() bool {
@@ -131,6 +134,16 @@ func (u *upkeep) removeHistory(ctx context.Context) {
 				return
 			}
 		}
+		select {
+		case caughtUp <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// reclaim can take minutes under load, for which the next removal must not wait.
+func (u *upkeep) reclaim(ctx context.Context, caughtUp <-chan struct{}) {
+	for range caughtUp {
 		if err := u.machine.Space().ReclaimWhenWorthwhile(ctx); err != nil && ctx.Err() == nil {
 			u.logger.Warn("cannot free the disk space of compacted history yet; retrying", "error", err)
 		}
