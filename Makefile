@@ -347,7 +347,7 @@ test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and 
 bench: ## compare musterd with etcd on this machine (an hour): medians of three rounds
 	cd kvserver/test/benchmark && $(GO) run . -rounds 3 $(BENCHFLAGS)
 
-bench-real: ## compare musterd with etcd under the requests of Kubernetes (10 minutes); BENCHFLAGS="-pods 150000"
+bench-real: ## compare musterd with etcd under the requests of Kubernetes (13 minutes); BENCHFLAGS="-pods 150000"
 	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
 
 bench-variants: ## bench-real once with lists of all Pods, syncs of 5 ms, 1 ms between the members, and ten times the Pods (15 minutes)
@@ -361,10 +361,11 @@ bench-flags: ## bench-real with musterd against itself: with grpc-go's server, a
 	  $(GO) run . -parts apiserver -rounds 3 -against=$$flag $(BENCHFLAGS); \
 	done
 
-bench-size: build $(ROOTFS)/lab ## compare hash, snapshot and restore with etcd at 2 and 8 GiB, time muster on three hosts, and load a large musterd (70 minutes, 40 GB of disk; root)
+bench-size: build $(ROOTFS)/lab ## compare hash, snapshot and restore with etcd at 2 and 8 GiB, time muster on three hosts, and load a large musterd (90 minutes, 40 GB of disk; root)
 	cd kvserver/test/benchmark && for gib in 2 8; do $(GO) run . -parts recovery -gib $$gib $(BENCHFLAGS); done
 	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.mib 2048
 	cd kvserver/test/benchmark && for part in 'size -gib 2' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
+	cd kvserver/test/benchmark && $(GO) run . -parts upkeep,bulk -keys 300000,3000000 $(BENCHFLAGS)
 
 bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
