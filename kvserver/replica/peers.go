@@ -45,6 +45,8 @@ type peers struct {
 
 	mu    sync.Mutex
 	conns map[uint64]*peerConn
+	// removed keeps a request that was waiting for a removed member from connecting again, which gRPC would repeat for ever.
+	removed []uint64
 }
 
 type peerConn struct {
@@ -101,6 +103,9 @@ func (p *peers) readyConn(ctx context.Context, member uint64, peerURLs []string)
 func (p *peers) conn(member uint64, peerURLs []string) (*peerConn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if slices.Contains(p.removed, member) {
+		return nil, fmt.Errorf("no connection to the removed member %x: %w", member, net.ErrClosed)
+	}
 	if conn := p.conns[member]; conn != nil {
 		if slices.Equal(conn.peerURLs, peerURLs) {
 			return conn, nil
@@ -146,6 +151,9 @@ func (p *peers) wake(member uint64) {
 func (p *peers) forget(member uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !slices.Contains(p.removed, member) {
+		p.removed = append(p.removed, member)
+	}
 	if conn := p.conns[member]; conn != nil {
 		_ = conn.Close()
 		delete(p.conns, member)
