@@ -144,6 +144,9 @@ func (e *episode) unmount(a accident) {
 
 func (e *episode) damage(a accident) {
 	pattern := map[string]string{garbledIdentity: "member.json", garbledStore: "kv/store-*/*", deletedLog: "log/*"}[a.variant]
+	if e.etcd { // its log has its identity
+		pattern = map[string]string{garbledIdentity: "member/wal/*.wal", garbledStore: "member/snap/db", deletedLog: "member/wal/*"}[a.variant]
+	}
 	e.whileOff(a, func(victims []*machine) {
 		for _, m := range victims {
 			files, err := filepath.Glob(filepath.Join(m.storedData(), pattern))

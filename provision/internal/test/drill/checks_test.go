@@ -122,7 +122,7 @@ func (e *episode) memberSources() (sources []source) {
 	for _, m := range e.machines {
 		if m.lost == nil && !m.damaged {
 			data := m.storedData()
-			sources = append(sources, source{m.name, e.writesIn(filepath.Join(data, "log"), filepath.Join(data, "kv"))})
+			sources = append(sources, source{m.name, e.writesIn(filepath.Join(data, "log"), filepath.Join(data, "kv"), filepath.Join(data, "member"))})
 		}
 	}
 	return sources

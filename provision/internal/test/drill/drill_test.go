@@ -20,6 +20,7 @@ import (
 var (
 	episodesFlag = flag.Int("drill.episodes", 0, "number of episodes, with consecutive seeds (default a sample of the fixed seeds)")
 	fixedFlag    = flag.Bool("drill.fixed", false, "run all fixed seeds instead of a sample")
+	etcdFlag     = flag.Bool("drill.etcd", false, "give the random episodes etcd as the server")
 	seedFlag     = flag.Uint64("drill.seed", 0, "seed of the first of these episodes (default random)")
 	seedsFlag    = flag.String("drill.seeds", "", "run the episodes with these seeds, separated by commas")
 	programsFlag = flag.String("drill.programs", "", "directory with muster, musterd and musterctl (default built from the checkout)")

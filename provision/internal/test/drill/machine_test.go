@@ -144,8 +144,13 @@ func (m *machine) injectFaults() {
 	}
 }
 
-func (m *machine) hasSoundData() bool {
-	return !m.damaged && exists(filepath.Join(m.storedData(), "member.json"))
+func (m *machine) hasSoundData() bool { return !m.damaged && exists(m.identityFile()) }
+
+func (m *machine) identityFile() string {
+	if m.episode.etcd {
+		return filepath.Join(m.storedData(), "member/wal")
+	}
+	return filepath.Join(m.storedData(), "member.json")
 }
 
 func exists(path string) bool {

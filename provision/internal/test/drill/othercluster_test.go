@@ -209,7 +209,7 @@ func (e *episode) editInventory(a accident) {
 	e.killAfter = 0
 	e.mustRun("apply", "--yes")
 	for _, m := range e.machines {
-		_, err := os.Stat(filepath.Join(m.storedData(), "member.json"))
+		_, err := os.Stat(m.identityFile())
 		e.must(err)
 	}
 }

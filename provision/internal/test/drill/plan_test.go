@@ -19,6 +19,8 @@ type plan struct {
 	continuous, snapshot bool
 	// scheduled is a snapshot on one host, which is newer than that of the operator.
 	scheduled bool
+	// etcd is the server in place of musterd.
+	etcd bool
 	// busy makes the client write while commands run.
 	busy bool
 	// mistake happens to the healthy cluster, before the accidents. It has no cause if there is none.
@@ -102,6 +104,8 @@ func writtenPlans() map[uint64]plan {
 		9912: {members: 3, accidents: []accident{of("client port closed", newSetting, 0, 1, 2)}},
 		9913: {members: 3, accidents: []accident{unrepaired(of("host away", memberStopped)), of("SSH refused", noWork, 0, 1, 2)}},
 		9914: {members: 1, snapshot: true, scheduled: true, accidents: []accident{unrepaired(of("slow link", noWork)), of("data emptied", "", 0)}},
+		9921: {members: 3, etcd: true, accidents: []accident{of(quotaFull, "")}},
+		9922: {members: 3, etcd: true, accidents: []accident{of("data damaged", garbledStore, 1)}},
 		9915: {members: 1, continuous: true, snapshot: true, accidents: []accident{unrepaired(of("data emptied", "", 0)), of("backup store hidden", noWork)}},
 	}
 }
@@ -112,6 +116,22 @@ func planOf(seed uint64) plan {
 		return p
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
+	p := drawPlan(seed, r)
+	if *etcdFlag {
+		for slices.ContainsFunc(p.accidents, accident.needsMusterd) {
+			p = drawPlan(seed, r)
+		}
+		p.etcd, p.continuous = true, false
+	}
+	return p
+}
+
+// needsMusterd reports an accident of the continuous backup, or one that shows only in the history or the identity of a musterd.
+func (a accident) needsMusterd() bool {
+	return a.continuous || slices.Contains([]string{"data set back", imagesDiffer, "data cloned", "host returns later", "new operating system"}, a.name)
+}
+
+func drawPlan(seed uint64, r *rand.Rand) plan {
 	chance := func(percent int) bool { return r.IntN(100) < percent }
 	p := plan{seed: seed, members: pick(r, 1, 1, 3, 3, 3, 3, 5), disks: chance(15), continuous: chance(70), snapshot: chance(50), busy: chance(40)}
 	urn := p.urn(kinds())
@@ -210,7 +230,7 @@ func (p plan) String() string {
 	words := []string{fmt.Sprintf("members: %d", p.members)}
 	for word, set := range map[string]bool{
 		"data on mount points": p.disks, "continuous backup": p.continuous, "saved snapshot": p.snapshot,
-		"scheduled snapshot": p.scheduled, "writes during commands": p.busy,
+		"scheduled snapshot": p.scheduled, "writes during commands": p.busy, "etcd": p.etcd,
 	} {
 		if set {
 			words = append(words, word)

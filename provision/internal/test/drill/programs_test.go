@@ -16,6 +16,8 @@ type programs struct {
 	// muster has launchers of musterd and musterctl beside it, and installs those.
 	muster  string
 	musterd string
+	// etcd is a launcher.
+	etcd string
 	// onlyHints is set for releases whose status has no findings.
 	onlyHints bool
 }
@@ -45,6 +47,10 @@ func preparePrograms(t *testing.T, dir string) programs {
 		}
 	}
 	p := programs{muster: filepath.Join(launchers, "muster"), musterd: filepath.Join(dir, "musterd")}
+	p.etcd = filepath.Join(launchers, "etcd")
+	if err := testenv.BuildLauncher(p.etcd, testenv.Program(t, "etcd"), testenv.Thrifty); err != nil {
+		t.Fatal(err)
+	}
 	run("cp", filepath.Join(dir, "muster"), p.muster)
 	// The flag was released together with the findings.
 	p.onlyHints = !strings.Contains(run(p.muster, "apply", "--help"), "--new-cluster")

@@ -70,6 +70,9 @@ func sample(random *rand.Rand) []uint64 {
 func (p plan) features() []string {
 	names := []string{strconv.Itoa(p.members), p.mistake.name}
 	for _, a := range p.accidents {
+		if p.etcd {
+			a.name += " in etcd"
+		}
 		names = append(names, a.name)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))

@@ -87,6 +87,9 @@ func (e *episode) writeInventoryOf(file string, machines []*machine) {
 	if e.has(quotaFull) {
 		fmt.Fprintf(&b, "    quota-backend-bytes: %d\n", quota)
 	}
+	if e.etcd {
+		fmt.Fprintf(&b, "  binary: %s\n", e.programs.etcd)
+	}
 	var backup []string
 	if e.continuous {
 		backup = append(backup, fmt.Sprintf("to: %q, endpoint: %q, credentials: %q, every: 1s", place, e.store.url, e.storeKeys()))

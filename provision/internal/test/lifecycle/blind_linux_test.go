@@ -28,6 +28,7 @@ var (
 
 // TestBlindChanges breaks what a seed picks from muster's picture of a machine. A restart shows whether the change
 // does harm. If it does, status must name the thing, before that restart and after it. Otherwise it must add no problem.
+// The test then does what status says. Every third time it makes two changes at once.
 func TestBlindChanges(t *testing.T) {
 	if *blindChanges == 0 {
 		t.Skip("make test-blind runs it")
@@ -51,19 +52,19 @@ func TestBlindChanges(t *testing.T) {
 			l.clusterIsWell()
 			for i := *blindFrom; i < *blindFrom+*blindChanges; i++ {
 				l.random = rand.New(rand.NewPCG(seed, uint64(i)))
-				l.breakBlindly(m, fmt.Sprintf("seed %d, change %d", seed, i))
+				l.breakBlindly(m, i%3 == 2, fmt.Sprintf("seed %d, change %d", seed, i))
 			}
 		})
 	}
 }
 
-func (l *life) breakBlindly(m *realhost.Host, title string) {
-	var b breakage
-	for items := l.pictureOf(m); b.do == ""; {
-		b = l.drawBreakage(m, items)
+func (l *life) breakBlindly(m *realhost.Host, pair bool, title string) {
+	items := l.pictureOf(m)
+	b := l.causeBreakage(m, items, breakage{})
+	if pair {
+		b = b.with(l.causeBreakage(m, items, b))
 	}
 	title += ": " + b.title
-	m.Must(b.do + "\nsystemctl daemon-reload")
 	var before, after provision.Status
 	if !b.restarts {
 		before = l.anyStatus()
@@ -84,16 +85,29 @@ func (l *life) breakBlindly(m *realhost.Host, title string) {
 	case !holdsWithin(30*time.Second, right):
 		l.t.Errorf("%s (harm: %v), and status says:\n%s", title, harms, said(after))
 	}
-	l.logf("%s%s (harm: %v)\n%s", summary, title, harms, said(after))
+	commands, outcome := l.followStatus(m, title)
+	l.logf("%s%s (harm: %v; after %q %s)\n%s", summary, title, harms, commands, outcome, said(after))
+	l.undoBreakage(m, b, title, len(commands) > 0)
+}
+
+// undoBreakage also follows a repair, which may have left a second change, or have made the earlier files outdated.
+func (l *life) undoBreakage(m *realhost.Host, b breakage, title string, repaired bool) {
 	m.Must(b.undo + "\nsystemctl daemon-reload")
 	for _, program := range b.programs {
-		if !l.startsAgain(m, program) && !holdsWithin(startPatience, func() bool { return l.serves(m, program) }) {
+		if !l.startsAgain(m, program) && repaired {
+			l.followStatus(m, title+", undone")
+		}
+		if !holdsWithin(startPatience, func() bool { return l.serves(m, program) }) {
 			l.fatalf("%s: the %s does not recover:\n%s", title, program, said(l.anyStatus()))
 		}
 	}
 	if !holdsWithin(5*time.Second, func() bool { return l.serves(m, apiServer) }) { // it would wait long before it connects again
 		l.startsAgain(m, apiServer)
 	}
+	if repaired {
+		l.muster("apply --yes")
+	}
+	var after provision.Status
 	if !holdsWithin(startPatience, func() bool { after = l.anyStatus(); return len(after.Findings) == 0 }) {
 		l.fatalf("%s: status stays:\n%s", title, said(after))
 	}
@@ -110,8 +124,11 @@ func holdsWithin(patience time.Duration, holds func() bool) bool {
 
 // anyStatus leaves out the warnings that the restarts of the test cause.
 func (l *life) anyStatus() (s provision.Status) {
-	out, _ := l.Run(roleVariable + " muster status -o json 2>/dev/null")
+	out, failed := l.Run(roleVariable + " muster status -o json 2>/dev/null")
 	l.check(json.NewDecoder(strings.NewReader(out)).Decode(&s))
+	if s.Healthy != (failed == nil) {
+		l.fatalf("status says healthy: %t, and ends with %v", s.Healthy, failed)
+	}
 	s.Findings = slices.DeleteFunc(s.Findings, func(f provision.Finding) bool {
 		return f.Warning && (slices.Contains(ofBusyMachine, f.Code) || f.Code == "member-restarted" || f.Code == "frequent-elections")
 	})
@@ -129,8 +146,9 @@ func said(s provision.Status) (text string) {
 	return text
 }
 
-func namesThing(s provision.Status, thing string) bool {
-	return len(s.Findings) > 0 && strings.Contains(said(s), thing)
+// namesThing is content with one change of a pair, because the other one may be harmless.
+func namesThing(s provision.Status, things []string) bool {
+	return len(s.Findings) > 0 && slices.ContainsFunc(things, func(thing string) bool { return strings.Contains(said(s), thing) })
 }
 
 func (l *life) pictureOf(m *realhost.Host) []picture.Item {

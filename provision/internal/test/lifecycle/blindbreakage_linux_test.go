@@ -16,14 +16,47 @@ import (
 type breakage struct {
 	title, do, undo string
 	// names is what status has to say, and programs are those that can suffer.
-	names    string
+	names    []string
 	programs []string
+	// item is what it changes.
+	item picture.Item
 	// restarts reports that the harm comes by itself, at a moment that the test does not know.
 	restarts bool
 }
 
-// drawBreakage spares the items that the test itself needs. The result has no script if a flag has an unexpected form.
-func (l *life) drawBreakage(m *realhost.Host, items []picture.Item) (b breakage) {
+// causeBreakage makes a change that can be undone independently of an earlier one.
+func (l *life) causeBreakage(m *realhost.Host, items []picture.Item, earlier breakage) (b breakage) {
+	for b.do == "" {
+		b = l.drawBreakage(m, items, placeOf(earlier.item))
+	}
+	m.Must(b.do + "\nsystemctl daemon-reload")
+	return b
+}
+
+// placeOf returns the path that a change of an item touches.
+func placeOf(i picture.Item) string {
+	switch {
+	case i.Kind == "address" || i.Kind == "route":
+		return "network"
+	case i.Kind != "flag":
+		return i.Name
+	case path.IsAbs(i.Owner):
+		return i.Owner
+	}
+	return "/etc/systemd/system/" + i.Owner
+}
+
+func (b breakage) with(later breakage) breakage {
+	b.title, b.undo = b.title+", and "+later.title, later.undo+"\n"+b.undo
+	b.names, b.restarts = append(b.names, later.names...), b.restarts || later.restarts
+	b.programs = slices.Compact(slices.Sorted(slices.Values(append(b.programs, later.programs...))))
+	slices.Reverse(b.programs) // the member first
+	return b
+}
+
+// drawBreakage spares the items that the test itself needs. The result has no script if a flag has an unexpected form,
+// or if the item is in the place that is taken.
+func (l *life) drawBreakage(m *realhost.Host, items []picture.Item, taken string) (b breakage) {
 	kinds := []string{"file", "file", "file", "file", "flag", "flag", "flag", "flag", "mount", "address", "route"}
 	kind, how := kinds[l.random.IntN(len(kinds))], l.random.IntN(3)
 	candidates := slices.DeleteFunc(slices.Clone(items), func(i picture.Item) bool {
@@ -37,6 +70,9 @@ func (l *life) drawBreakage(m *realhost.Host, items []picture.Item) (b breakage)
 	}
 	slices.SortFunc(candidates, func(a, b picture.Item) int { return strings.Compare(a.Owner+a.Name, b.Owner+b.Name) })
 	item := candidates[l.random.IntN(len(candidates))]
+	if place := placeOf(item); taken != "" && (strings.HasPrefix(place, taken) || strings.HasPrefix(taken, place)) {
+		return b
+	}
 	switch kind {
 	case "file":
 		b = breakFile(m, item.Name, how)
@@ -47,6 +83,7 @@ func (l *life) drawBreakage(m *realhost.Host, items []picture.Item) (b breakage)
 	default:
 		b = breakNetwork(item, how)
 	}
+	b.item = item
 	b.title = fmt.Sprintf("%s the %s %s %s", []string{"delete", "replace", "alter"}[how], kind, item.Name, item.Owner)
 	b.restarts = b.restarts || strings.HasPrefix(item.Name, manifests) || (kind == "flag" && l.pods)
 	for _, user := range items {
@@ -65,9 +102,9 @@ func (l *life) drawBreakage(m *realhost.Host, items []picture.Item) (b breakage)
 }
 
 func breakFile(m *realhost.Host, name string, how int) breakage {
-	const aside = `f=%s; kept=${f%%/*}/.kept; `
+	const aside = `f=%s; kept=${f%%/*}/.kept-${f##*/}; `
 	prefix := fmt.Sprintf(aside, name)
-	b := breakage{names: path.Base(name), undo: prefix + `rm -rf "$f"; mv -T "$kept" "$f"`}
+	b := breakage{names: []string{path.Base(name)}, undo: prefix + `rm -rf "$f"; mv -T "$kept" "$f"`}
 	if _, err := m.Run("test -d " + name); err == nil {
 		b.do = prefix + []string{`mv "$f" "$kept"`, `mv "$f" "$kept"; mkdir "$f"`, `stat -c %U "$f" >/root/owner; chown nobody "$f"`}[how]
 		if how == 2 {
@@ -90,10 +127,11 @@ func (l *life) breakFlag(m *realhost.Host, item picture.Item, how int) breakage 
 	if changed == text {
 		return breakage{}
 	}
+	kept := "/root/kept-" + path.Base(file)
 	m.Write("/root/changed", changed)
 	return breakage{
-		names: item.Name, undo: "mv /root/kept " + file,
-		do: fmt.Sprintf("cp -a %[1]s /root/kept; chmod --reference %[1]s /root/changed; mv /root/changed %[1]s", file),
+		names: []string{item.Name}, undo: "mv " + kept + " " + file,
+		do: fmt.Sprintf("cp -a %[1]s %[2]s; chmod --reference %[1]s /root/changed; mv /root/changed %[1]s", file, kept),
 	}
 }
 
@@ -104,13 +142,13 @@ func breakMount(point string, how int) breakage {
 		{do: "mount -t tmpfs other $p", undo: "umount -l $p"},
 		{do: "mount -o remount,bind,ro $p", undo: "mount -o remount,bind,rw $p"},
 	}[how]
-	return breakage{names: point, do: "p=" + point + "; " + b.do, undo: "p=" + point + "; " + b.undo}
+	return breakage{names: []string{point}, do: "p=" + point + "; " + b.do, undo: "p=" + point + "; " + b.undo}
 }
 
 func breakNetwork(item picture.Item, how int) breakage {
 	words := strings.Fields(item.Name)
 	prefix, device := words[0], words[2]
-	b := breakage{names: prefix, restarts: true}
+	b := breakage{names: []string{prefix}, restarts: true}
 	if item.Kind == "route" {
 		b.do = []string{
 			"ip route delete " + item.Name, "ip link add docker0 up type bridge; ip route replace " + prefix + " dev docker0", "ip route replace blackhole " + prefix,
