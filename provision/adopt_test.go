@@ -262,7 +262,7 @@ func TestAdoptUndone(t *testing.T) {
 	a.fill()
 	inventories := []string{
 		"server: {flags: {no-such-flag: \"1\"}}\n",
-		"server: {binary: " + a.old.Program + ", dataDir: /var/lib/etcd, flags: {no-such-flag: \"1\"}}\n",
+		"server: {binary: " + a.old.Program + ", dataDir: /var/lib/etcd, flags: {auth-token: unknown}}\n", // only a real start refuses that
 	}
 	for i, inventory := range inventories {
 		a.load(inventory)

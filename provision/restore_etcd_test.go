@@ -1,8 +1,10 @@
 package provision
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +33,12 @@ func TestRestoreOfEtcd(t *testing.T) {
 		if i > 0 { // with what is there, rather than with what was saved first
 			l.put(0, "k1", "old")
 			saved = l.mustBackup(snapshot.Place{Dir: l.dir, File: strings.Repeat("s", i+1) + ".db"})
+		}
+		running := l.processes()
+		l.load(strings.Replace(cmp.Or(server, "server: {}\n"), "{", "{flags: {no-such-flag: 1}, ", 1))
+		_, err := Restore(l.context(), l.cluster, l.opts, RestoreOptions{File: saved.Path, Confirm: agree})
+		if err == nil || !strings.Contains(err.Error(), "-no-such-flag") || !slices.Equal(running, l.processes()) {
+			t.Fatalf("with an unknown flag: %v", err)
 		}
 		l.load(server)
 		report := l.mustRestore(saved.Path, agree)

@@ -1,9 +1,11 @@
 package provision
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"muster/provision/hint"
 	"muster/provision/internal/test/testenv"
 )
 
@@ -31,4 +33,18 @@ func TestUnsafeUpgradeOfEtcd(t *testing.T) {
 	l.mustApply()
 	use("3.6.7")
 	l.mustApply()
+
+	installed := "server: {binary: " + testenv.EtcdLauncher(t, "3.6.7")
+	for server, want := range map[string]string{
+		"server: {binary: " + testenv.EtcdLauncher(t, "3.5.26") + "}": "muster restore",
+		"": "muster restore",
+		installed + ", flags: {auto-compaction-mode: revision, auto-compaction-retention: 5}}":      "",
+		"server: {binary: " + buildEtcd(t) + ", flags: {experimental-initial-corrupt-check: true}}": "not defined: -experimental-initial",
+	} {
+		l.load(server + "\n")
+		_, err := Plan(l.context(), l.cluster, l.opts)
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err, hint.Of(err)), want) {
+			t.Errorf("%s: %v (%s)", server, err, hint.Of(err))
+		}
+	}
 }

@@ -29,3 +29,11 @@ problem: cluster: ` + long + ": restore\n"
 		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
+
+func TestAQuoteHasItsOwnLine(t *testing.T) {
+	var b strings.Builder
+	printProblems(&b, provision.Status{Findings: []provision.Finding{{Where: "a", What: "it ends; log", Quote: "log", Remedy: "read"}}})
+	if want := "\nproblem: a: it ends\n  a: log\n  fix: read\n"; b.String() != want {
+		t.Errorf("got %q", &b)
+	}
+}

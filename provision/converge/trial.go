@@ -12,6 +12,7 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcdprogram"
 	"muster/provision/remote"
 	"muster/templates"
@@ -22,12 +23,12 @@ import (
 func (s surveyor) tryServers(ctx context.Context) error {
 	s.etcds = map[string]*semver.Version{}
 	tried := map[string]*semver.Version{}
-	for _, h := range s.Only(func(h *engine.Host) bool { return h.Server.Binary != "" }) {
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Server.Binary != "" || s.risksAll(h) }) {
 		key := fmt.Sprint(h.Server.Binary, h.Facts.Architecture(), h.Server.Flags)
 		if _, known := tried[key]; !known {
 			version, err := s.tryServer(ctx, h)
 			if errors.As(err, new(etcdprogram.Refusal)) {
-				err = hint.Add(fmt.Errorf("%s: %s would not start: %w", h.Name, h.Server.Binary, err),
+				err = hint.Add(fmt.Errorf("%s: %s would not start: %w", h.Name, cmp.Or(h.Server.Binary, ServerProgram), err),
 					"no member was changed; correct server.flags or server.binary in the inventory")
 			}
 			if err != nil {
@@ -40,10 +41,16 @@ func (s surveyor) tryServers(ctx context.Context) error {
 	return nil
 }
 
-// tryServer returns nil for musterd, whose flags the inventory has checked.
+// risksAll reports flags that no musterd has run with, in an operation that stops all members and has no rollback.
+func (s surveyor) risksAll(h *engine.Host) bool {
+	untried := s.Seen.Of(h.Name).Settings.Value.Edited || h.Facts.MemberFile == ""
+	return diagnosis.Verb(s.Operation).Rebuilds() && h.Facts.MemberRuns() && len(h.Server.Flags) > 0 && untried
+}
+
+// tryServer returns nil for musterd.
 func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Version, error) {
 	content, err := s.Programs.Find(ctx, ServerProgram, h.Server.Binary, h.Facts.Architecture())
-	if err != nil || report.ReleaseOfProgram(content.Content()) != "" {
+	if err != nil || (report.ReleaseOfProgram(content.Content()) != "" && !s.risksAll(h)) {
 		return nil, err
 	}
 	parse := templates.ReadUnit

@@ -51,6 +51,7 @@ func faults() []fault {
 		{name: "new node", shows: both(isNew, unfit(KubeletStopped)), stacked: true},
 		{name: "file of the operator", shows: refuses("--auth-token: open /srv/key: no such file")},
 		{name: "unknown error", shows: exits("error: surprise")},
+		{name: "etcd without its record", shows: both(isNew, func(h *Host) { h.HasData = true })},
 		{name: "away", shows: vanishes},
 		{name: "unmounted", shows: both(empties, func(h *Host) { h.MissingMount = "/data" })},
 		{name: "port taken", shows: both(exits("error: bind"), unfit(PortTaken))},

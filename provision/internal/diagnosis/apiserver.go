@@ -214,7 +214,7 @@ func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 	case d.Stores(a) == WritesFail:
 		f.What = "the kube-apiserver runs, but " + noLease + ", and muster does not know why"
 	case a.Run.keepsCrashing():
-		f.What = "the kube-apiserver " + a.Run.crashText()
+		f.What = "the kube-apiserver keeps crashing"
 	case a.NotReady != "" && d.Stores(a) == WritesWork:
 		f.What = "the kube-apiserver stores, but its health check fails: " + a.NotReady
 	case a.NotReady != "":
@@ -228,10 +228,13 @@ func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 		f.Remedy = "put that file back, or correct the flag that names it"
 	case a.Run.wasKilled() && a.Run.Quote.Line == "" && !a.Idle:
 		f.Remedy = findKiller
-	case a.Run.Quote.Line != "" && a.Stopped != "":
+	case a.Run.Quote.Line != "" && a.Stopped+a.Run.End != "":
 		f.Remedy = "correct what the log names, and start it again"
 	case undecryptable.MatchString(a.Run.Quote.Line):
 		f.Remedy = "stored values need a key that its EncryptionConfiguration lacks: add the former keys again, and restart it"
+	}
+	if a.Run.keepsCrashing() && !a.down() {
+		f.Remedy += crashesEnd
 	}
 	f.What += a.Run.endText()
 	f.quote(a.Run.Quote)

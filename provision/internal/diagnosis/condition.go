@@ -102,12 +102,13 @@ func (d *diagnosis) crashes() {
 			Where: h.Name, Code: MemberRestarted, Warning: true, Needs: Inspection, Next: next, Remedy: next.run(),
 			What: fmt.Sprintf("%s was restarted within the last hour (%d in all): %s", h.Unit, h.Restarts, h.Crash),
 		}
-		if h.Run.keepsCrashing() {
-			f.Warning, f.What = false, "the member "+h.Run.crashText()+h.Run.endText()
-			f.quote(h.Run.Quote)
-		}
 		if h.Run.wasKilled() {
 			f.Remedy += ", and " + findKiller
+		}
+		if h.Run.keepsCrashing() {
+			f.Remedy += crashesEnd
+			f.Warning, f.What = false, "the member keeps crashing"+h.Run.endText()
+			f.quote(h.Run.Quote)
 		}
 		d.add(f)
 	}

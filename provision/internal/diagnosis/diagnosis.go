@@ -110,6 +110,9 @@ func (d *diagnosis) nothingInstalled() bool {
 		d.clocks()
 		d.fullDisks()
 	}
+	if d.Workstation.ClusterID != "" {
+		d.unclaimedData()
+	}
 	d.add(Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: apply.run(), Next: apply})
 	return true
 }

@@ -73,6 +73,8 @@ func (d *diagnosis) generalRepair(h host, f Finding, fault string) Finding {
 	mayRestart := wouldReturn && d.mayInterrupt(Operation{Action: Restart, Names: []string{h.Name}}) == nil
 	mayApply := h.Member.Untrusted || d.mayInterrupt(Operation{Action: Reconfigure, Names: []string{h.Name}}) == nil
 	switch {
+	case strings.Contains(fault, "read-only file system") && strings.Contains(fault, h.DataDir):
+		f.Needs, f.Next, f.Remedy = Disk, status, mountWritable
 	case h.applyChanges(fault) && mayApply && f.Code != NotRead:
 		f.Next = d.repairer()
 		f.Remedy = f.Next.run() + " to install what the inventory says"

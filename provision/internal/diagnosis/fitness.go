@@ -52,6 +52,7 @@ func (d *diagnosis) fullSystemDisks() {
 
 // unfit reports why apply would refuse a host. The rules on the kubelet have better advice for a member with its data.
 func (d *diagnosis) unfit() {
+	d.unclaimedData()
 	for _, h := range d.hosts {
 		for _, f := range h.Unfit {
 			f.Warning, f.Refuses, f.Needs, f.Next = true, true, Inspection, status
@@ -67,6 +68,23 @@ func (d *diagnosis) unfit() {
 			}
 			d.add(f)
 		}
+	}
+}
+
+// unclaimedData reports data without a record, as after a new operating system. Only the data of musterd says whose it is.
+func (d *diagnosis) unclaimedData() {
+	for _, h := range d.only(func(h host) bool {
+		return h.HasData && h.CA+h.ClusterID+h.MemberFile == "" && !h.OtherEtcd && !h.Installed
+	}) {
+		f := Finding{
+			Where: h.Name, Code: HostUnfit, Warning: true, Refuses: true, Needs: Inspection, Next: status,
+			What:   h.DataDir + " contains data, and no record says which cluster it belongs to",
+			Remedy: "move that directory away, and " + status.run() + " again",
+		}
+		if len(d.serving()) == 0 {
+			f.Remedy += "; keep it, because it may have writes that no backup has"
+		}
+		d.add(f)
 	}
 }
 

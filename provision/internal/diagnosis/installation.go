@@ -63,6 +63,8 @@ func (h Host) damageAtStart() string {
 	return ""
 }
 
+const mountWritable = "look for errors of the disk in dmesg, and mount it writable again"
+
 // repair returns a finding with the fix for the obstacles of a member. apply cannot repair what it has not installed.
 func (d *diagnosis) repair(h host, installer Command, purpose string) Finding {
 	f := Finding{Where: h.Name, Next: installer, Remedy: installer.run() + purpose}
@@ -74,7 +76,7 @@ func (d *diagnosis) repair(h host, installer Command, purpose string) Finding {
 		f.Next = onHost(h, shellword.Quote(script))
 		f.Remedy = f.Next.run()
 	case strings.Contains(faults, "read-only file system"):
-		f.Needs, f.Next, f.Remedy = Disk, status, "look for errors of the disk in dmesg, and mount it writable again"
+		f.Needs, f.Next, f.Remedy = Disk, status, mountWritable
 	case h.Settings.DropIn != "":
 		f.Needs, f.Remedy = Inspection, "correct or delete "+h.Settings.DropIn+", and "+f.Remedy
 	case h.applyChanges(faults):

@@ -47,9 +47,7 @@ func (r Run) wasKilled() bool { return strings.HasPrefix(r.End, Killed) }
 
 func (r Run) keepsCrashing() bool { return r.Crashes >= ManyCrashes }
 
-func (r Run) crashText() string {
-	return fmt.Sprintf("keeps crashing, and counts as healthy again %.0f minutes after that has ended", CrashWindow.Minutes())
-}
+var crashesEnd = fmt.Sprintf("; this finding ends at most %.0f minutes after the last crash", CrashWindow.Minutes())
 
 // endText continues a cause.
 func (r Run) endText() string {

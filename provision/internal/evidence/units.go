@@ -78,6 +78,9 @@ func readLog(ctx context.Context, h *Host, to *OfHost) {
 	if err == nil && (!serves || facts.Restarts >= diagnosis.ManyCrashes) {
 		log.Run, err = readRun(ctx, h.Remote, h.logSource(), serves)
 	}
+	if !serves && to.Metrics.State == Present && log.Run.End != "" { // the present run has come further
+		log.Run = diagnosis.Run{}
+	}
 	to.Log = readingOf(log, err)
 }
 

@@ -103,7 +103,7 @@ func (r runs) last(works bool) diagnosis.Run {
 	padded := append([]run{{}, {}}, r.recent...)
 	before, last := padded[len(padded)-2], padded[len(padded)-1]
 	// The next attempt of a program that fails at each start has not come to its error yet.
-	attempts := !last.served && !last.stopped && last.quote(r.now).text == "" && r.now.Sub(before.lastTime()) < startGrace
+	attempts := !last.served && !last.stopped && r.now.Sub(before.lastTime()) < startGrace
 	if last.end == "" && (works || (attempts && before.failed() && !before.served)) {
 		last = before
 	}

@@ -44,7 +44,7 @@ func TestLastRun(t *testing.T) {
 	}{
 		"an error of an earlier run": {unit(start, fatal, exited, start, noise, noise, killed), false, "was killed by the signal KILL||0"},
 		"its own error":              {unit(start, fatal, noise, exited), false, "ended with exit code 1|Error: unknown flag|0"},
-		"the next attempt":           {unit(start, fatal, exited, start), false, "ended with exit code 1|Error: unknown flag|0"},
+		"the next attempt":           {unit(start, fatal, exited, start, noise, noise, noise), false, "ended with exit code 1|Error: unknown flag|0"},
 		"memory":                     {unit(start, killed, "* api.service: Failed with result 'oom-kill'."), false, outOfMemory + "||0"},
 		"stopped":                    {unit(start, noise, noise, stop, killed), false, "||0"},
 		"one complaint":              {unit(start, serves, serves, serves, serves, noise), false, "||0"},
