@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -20,17 +21,20 @@ import (
 // copyDisks copies the data of stopped members, and returns a function that sets them back to it.
 func (c *testCluster) copyDisks(members ...int) (setBack func()) {
 	c.t.Helper()
+	copyAll := func(from, to string) error {
+		return exec.CommandContext(c.t.Context(), "cp", "-Rp", from+"/.", to).Run()
+	}
 	copies := map[string]string{}
 	for _, i := range members {
 		dir := c.members[i].config.Dir
 		copies[dir] = c.t.TempDir()
-		if err := copyTree(dir, copies[dir]); err != nil {
+		if err := copyAll(dir, copies[dir]); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 	return func() {
 		for dir, copied := range copies {
-			if err := errors.Join(os.RemoveAll(dir), copyTree(copied, dir)); err != nil {
+			if err := errors.Join(os.RemoveAll(dir), copyAll(copied, dir)); err != nil {
 				c.t.Fatal(err)
 			}
 		}
