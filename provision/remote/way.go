@@ -227,11 +227,11 @@ func (c *hostKeyCheck) rememberObstacle(route []hop, o *obstacle) {
 func (c *hostKeyCheck) recentObstacle(route []hop) *obstacle {
 	file := c.obstacleFile(route)
 	if info, err := os.Stat(file); err != nil || time.Since(info.ModTime()) > obstacleTime {
-		return nil
+		return nil //nolint:nilerr // the own client is tried then
 	}
 	var saved savedObstacle
 	if text, _ := os.ReadFile(file); json.Unmarshal(text, &saved) != nil {
-		return nil
+		return nil //nolint:nilerr // as above
 	}
 	return &obstacle{fmt.Errorf("%s: %w", c.hop.title(), errRecent), saved.ForSSH, saved.Asks, saved.Seen}
 }
