@@ -69,7 +69,7 @@ func (d *diagnosis) unmet(f Finding) string {
 
 // isRefused reports a host that an operation cannot connect to, or that fails its checks.
 func (d *diagnosis) isRefused(h host) bool {
-	unfit := len(h.Unfit) > 0 && !d.has(NotInstalled) // the first apply lists what new hosts need
+	unfit := len(h.Unfit) > 0 && !d.has(NotInstalled, Interrupted, RestoredByHand) // these hide the checks of apply
 	return h.Unreachable != "" || unfit || slices.ContainsFunc(d.found, func(f Finding) bool {
 		return f.Refuses && (f.Where == h.Name || f.Where == Cluster)
 	})
