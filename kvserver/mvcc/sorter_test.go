@@ -36,8 +36,9 @@ func (fs *sortingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 type garbledFile struct{ vfs.File }
 
 func (f garbledFile) Write(p []byte) (int, error) {
-	p[len(p)-1]++
-	return f.File.Write(p)
+	garbled := slices.Clone(p)
+	garbled[len(p)-1]++
+	return f.File.Write(garbled)
 }
 
 func TestChangesReadSmallRecordsOnce(t *testing.T) {
