@@ -88,13 +88,14 @@ func (s *State) Roll(ctx context.Context) error {
 }
 
 // joinsFirst reports whether the restarts wait for a third member: each restart of one of two voters
-// stops the cluster. A new member cannot join members that have other CAs, addresses or programs.
+// stops the cluster. A new member cannot join members that distrust it, or have other addresses or programs.
 func (s roller) joinsFirst(due []*engine.Host) bool {
 	const fragile = 2
 	staying := s.Only(func(h *engine.Host) bool { return !h.Role.New() })
 	return len(staying) == fragile && len(s.Hosts) > fragile && !slices.ContainsFunc(due, func(h *engine.Host) bool {
 		return h.Serving.PeerURL != h.Want.Member.PeerURL || slices.ContainsFunc(h.Planned, func(c plan.Change) bool {
-			return c.Kind == plan.Program || c.Kind == plan.Image || path.Base(c.Name) == "ca.crt"
+			needsOtherCA := path.Base(c.Name) == "ca.crt" && !s.acceptsNewPeers(h)
+			return c.Kind == plan.Program || c.Kind == plan.Image || needsOtherCA
 		})
 	})
 }

@@ -1,7 +1,11 @@
 package converge
 
 import (
+	"crypto/x509"
 	"path"
+	"slices"
+
+	"github.com/cloudflare/cfssl/helpers"
 
 	"muster/pki"
 	"muster/provision/desired"
@@ -32,4 +36,28 @@ func (s *State) WarnOfTrust(expected ...[]byte) {
 	for _, ca := range pki.NameCAs(installed, append(expected, wanted)...) {
 		s.Report(engine.Warning, "certificates", "", "ca.crt no longer has the CA "+ca+", whose certificates lose access")
 	}
+}
+
+// acceptsNewPeers reports whether a member with its installed files and the new members trust each other. They do
+// in every phase of a replacement of the CA.
+func (s roller) acceptsNewPeers(h *engine.Host) bool {
+	installed := func(name string) []byte {
+		return []byte(h.Facts.Files[path.Join(desired.PKIDir(s.Cluster), name)].Text)
+	}
+	isRefused := func(peer *engine.Host) bool {
+		return peer.Role.New() && !isSignedBy(s.Bundle.Hosts[peer.Name].Peer.Cert, installed("ca.crt"))
+	}
+	return isSignedBy(installed("peer.crt"), s.Bundle.CA) && !slices.ContainsFunc(s.Hosts, isRefused)
+}
+
+func isSignedBy(chain, cas []byte) bool {
+	certs, err := helpers.ParseCertificatesPEM(chain)
+	if err != nil || len(certs) == 0 {
+		return false
+	}
+	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	options.Roots.AppendCertsFromPEM(cas)
+	options.Intermediates.AppendCertsFromPEM(chain)
+	_, err = certs[0].Verify(options)
+	return err == nil
 }
