@@ -65,6 +65,9 @@ func (d *diagnosis) outsiders() bool {
 		f.Remedy = "this inventory is older than the cluster, so get the current one (git pull); to take a member out, use muster remove with an inventory that has it"
 	}
 	d.add(f)
+	if !d.OldInventory { // the rest of the move needs its hosts
+		d.unreachable()
+	}
 	return true
 }
 

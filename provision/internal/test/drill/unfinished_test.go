@@ -15,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"muster/kvserver/test/support/randomtest"
 	"muster/provision/internal/test/testenv"
@@ -100,7 +101,7 @@ func killPoints(changes []change) (points []change) {
 		repeats := slices.ContainsFunc(later, func(next change) bool { return next.Step == c.Step && next.Host > c.Host })
 		isFirst := !slices.ContainsFunc(changes[:i], func(before change) bool { return before.Step == c.Step && before.Host != c.Host })
 		switch {
-		case c.Step == "members" && strings.Contains(c.Text, "member"):
+		case c.Step == "members" && !strings.HasPrefix(c.Text, "wrote"):
 		case slices.Contains(switching, c.Step) && endsHost && isFirst:
 		case endsRun && !repeats:
 		default:
@@ -184,6 +185,7 @@ func TestUnfinished(t *testing.T) {
 				e.runUpTo(c.after, o.prepare(e))
 				e.programs = present
 				e.afterKill(c.victims)
+				t.Logf("repaired after %v", time.Since(e.began).Round(time.Second))
 			})
 		})
 	})
@@ -247,8 +249,9 @@ func (e *episode) afterKill(victims []int) {
 // finishMove answers the question of status whether a member is meant to leave.
 func (e *episode) finishMove() {
 	for range maxSteps {
-		f := e.status().first()
-		if f.Needs == "machine" && e.provide(f.Needs) == provided {
+		s := e.status()
+		f, needsMachine := s.first(), slices.ContainsFunc(s.Findings, func(f finding) bool { return f.Needs == "machine" })
+		if needsMachine && e.provide("machine") == provided {
 			continue
 		}
 		if !strings.Contains(f.Remedy, "muster apply takes them") {
