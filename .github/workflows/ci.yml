@@ -3,12 +3,13 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 jobs:
   test:
     name: ${{ matrix.name }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04 # it packages etcd 3.4, the reference for the v2 API
     timeout-minutes: 60
     strategy:
       fail-fast: false
@@ -40,4 +41,6 @@ jobs:
           restore-keys: ${{ matrix.name }}-
       - if: matrix.name == 'lab' || matrix.name == 'readme'
         run: sudo apt-get install -y debian-archive-keyring
+      - name: Allow the user namespace in which the drill mounts disks
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run ${{ matrix.targets }}

@@ -7,8 +7,13 @@ permissions:
   id-token: write # signs the attestation
   attestations: write
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
   dist:
-    runs-on: ubuntu-latest
+    needs: test
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7

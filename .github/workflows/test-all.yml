@@ -8,7 +8,7 @@ permissions:
   contents: read
 jobs:
   targets:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     outputs:
       list: ${{ steps.list.outputs.list }}
     steps:
@@ -17,7 +17,7 @@ jobs:
         run: echo "list=$(make list-test-all | jq -Rc 'split(" ")')" >>"$GITHUB_OUTPUT"
   test:
     needs: targets
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
@@ -33,6 +33,8 @@ jobs:
       - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-kubernetes' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
         uses: mamba-org/setup-micromamba@v3
       - run: sudo apt-get install -y debian-archive-keyring
+      - name: Allow the user namespace in which the drill mounts disks
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-life' && matrix.target != 'test-blind' && matrix.target != 'test-networks' && matrix.target != 'test-adoption' && matrix.target != 'test-hosts'
         run: make setup ${{ matrix.target }}
       - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption' || matrix.target == 'test-hosts'
