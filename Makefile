@@ -40,7 +40,7 @@ SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/in
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
 # What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
-LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants simulate simulate-life drill test-upgrade test-differential \
+LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants simulate simulate-life drill test-unfinished test-upgrade test-differential \
   test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-blind test-networks test-hosts test-adoption fuzz
 
 BENCH ?= .
@@ -168,7 +168,8 @@ setup: ## install what the tests need
 	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip shellcheck:shellcheck
 	examples/lab/references
 
-test: setup test-unit test-clusters test-chaos-short test-lab test-manual ## install what the tests need, and run the five parts below (root or sudo, Debian)
+test: ## install what the tests need, and run the five parts below (root or sudo, Debian)
+	@for part in setup test-unit test-clusters test-chaos-short test-lab test-manual; do SECONDS=0; $(MAKE) $$part; echo "$$part has passed in $$SECONDS s"; done
 
 test-unit: ## run the tests of all packages but those of test-clusters
 	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
@@ -238,7 +239,11 @@ drill: ## cause accidents in EPISODES (200) clusters, and follow muster's sugges
 	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
 	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
+test-unfinished: ## kill each resumable operation after each step, lose machines, and follow muster's suggestions
+	$(GO) test -count=1 -v -timeout 0 -run TestUnfinished ./provision/internal/test/drill -drill.every-kill -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
+
 test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with muster apply under load, and go back
+	$(GO) test -count=1 -v -timeout 1h -run TestRollingUpgrade ./kvserver/test/faults -every-release
 	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/test/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 

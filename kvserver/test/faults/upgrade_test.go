@@ -3,6 +3,7 @@ package faults
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,8 +21,11 @@ import (
 
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/processes"
+	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/wait"
 )
+
+var everyRelease = flag.Bool("every-release", false, "upgrade from all releases, not only from the last one and a random one")
 
 // releases are the versions that members are upgraded from and go back to, the last one first.
 var releases = []struct {
@@ -64,7 +68,11 @@ func TestNoReleaseIsLeftOut(t *testing.T) {
 // TestRollingUpgrade replaces the released musterd by the present one, member by
 // member, and goes back in the same way. Clients write and watch all the time.
 func TestRollingUpgrade(t *testing.T) {
-	for _, release := range releases {
+	drawn := 1 + randomtest.New(t).IntN(len(releases)-1)
+	for i, release := range releases {
+		if i > 0 && i != drawn && !*everyRelease {
+			continue
+		}
 		t.Run(release.version, func(t *testing.T) { rollingUpgrade(t, processes.Released(t, release.commit), release.backup) })
 	}
 }

@@ -77,6 +77,9 @@ func TestFindings(t *testing.T) {
 	if *sample > 0 {
 		rows = slices.DeleteFunc(rows, func(r row) bool { return r.long })
 		randomtest.New(t).Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+		// Simulated hosts cannot try a start under systemd, so each sample does.
+		trial := slices.IndexFunc(rows, func(r row) bool { return r.code == "would-not-start" })
+		rows[0], rows[trial] = rows[trial], rows[0]
 		rows = rows[:min(*sample, len(rows))]
 	}
 	shared := &stage{dir: t.TempDir()}
