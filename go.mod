@@ -28,7 +28,7 @@ require (
 	github.com/johannesboyne/gofakes3 v1.2.0 // an S3 store for the tests
 	github.com/jonboulle/clockwork v0.5.0 // a clock that tests move, for what happens by the hour
 	github.com/kevinburke/ssh_config v1.6.0 // reads ~/.ssh/config as ssh does
-	github.com/klauspost/compress v1.20.3 // gzip that keeps up with the network; zstd for the tests' data
+	github.com/klauspost/compress v1.20.3 // gzip that keeps up with the network; zstd for the raft log and the backups
 	github.com/minio/minio-go/v7 v7.4.1 // the continuous backup in S3-compatible stores
 	github.com/pkg/sftp v1.13.13 // uploads with concurrent writes; the simulated hosts' server
 	github.com/prometheus/client_golang v1.25.0 // /metrics
@@ -66,7 +66,7 @@ require (
 	google.golang.org/grpc v1.86.0 // the transport of etcd's API
 	google.golang.org/protobuf v1.36.12 // its encoding
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
-	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // a simulated host's journal, bounded
+	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // rotates the log of musterd, and the journal of a simulated host
 	gopkg.in/yaml.v3 v3.0.1 // YAML with the line and column of every node
 	mvdan.cc/sh/v3 v3.14.1 // the shell of simulated hosts and of the container image
 )
