@@ -97,13 +97,19 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.Together("build", s.Build),
 	)...)
 	steps = append(steps,
-		engine.EachHost("unit", install.Unit),
+		engine.EachHost("unit", func(ctx context.Context, h *engine.Host) error {
+			if isNew := !h.Facts.Unit.Loaded && !h.Unit().IsPod(); isNew { // a reboot would start an empty member
+				return nil
+			}
+			return install.Unit(ctx, h)
+		}),
 		engine.Together("identify", s.Identify),
 		engine.Together("save", s.SavePresent),
 		engine.Together("remember", s.Remember),
 		engine.Together("stop", s.Stop),
 		engine.EachHost("put aside", s.PutAside),
 		engine.EachHost("data directory", install.DataDirectory),
+		engine.EachHost("unit", install.Unit),
 		engine.Together("start", s.StartStopped),
 		engine.Together("restart if due", s.Roll),
 		engine.Together("ready", s.AwaitService),

@@ -117,3 +117,16 @@ func TestInterruptedAdoptionKeepsWritesGoing(t *testing.T) {
 	mustPut("k3")
 	a.mustHaveKeys("k1", "k2", "k3")
 }
+
+func TestNewMachineHasNoUnitBeforeItsData(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.loadHosts("", l.hosts[0])
+	l.mustApply()
+	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
+	l.load("")
+	l.cutRestore(saved.Path, "stopped")
+	if l.hosts[1].UnitState("musterd")["UnitFileState"] == "enabled" {
+		t.Error("a reboot would start an empty member")
+	}
+}

@@ -158,7 +158,7 @@ func (s surveyor) checkPlacement(e *preflight.Exam) error {
 		p.Answering = fmt.Sprintf("%x", s.Roster.ClusterID)
 	}
 	if l, listed := s.Roster.Members.Find(e.Want.Member); listed {
-		p.ListedID, p.Started = fmt.Sprintf("%x", l.ID), len(l.ClientURLs) > 0
+		p.ListedID, p.Started = fmt.Sprintf("%x", l.ID), s.hadData(e.Host, l)
 	}
 	if refusal, refused := p.Refusal(s.Findings); refused {
 		e.Found(refusal)

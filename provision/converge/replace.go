@@ -65,7 +65,7 @@ func (s surveyor) markReplaced() error {
 			replace()
 		case listed && l.Alive:
 			h.Warn(fmt.Sprintf("the member on %s is healthy (%x), so there is nothing to replace", h.Name, l.ID))
-		case listed && len(l.ClientURLs) > 0 && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
+		case listed && s.hadData(h, l) && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
 		case hasData && (record.MemberID != "" || listed && lost) || !hasData && record.ClusterID != "":
 			h.Role = engine.Replaced // the member of this data is not in the list any more
@@ -105,7 +105,7 @@ func (s surveyor) leaveOutLost() {
 	}
 	for _, h := range s.Hosts {
 		l, listed := s.Roster.Members.Find(h.Want.Member)
-		isDead := listed && len(l.ClientURLs) > 0 && !l.Alive
+		isDead := listed && s.hadData(h, l) && !l.Alive
 		if isDead && h.Facts.Data != observed.DataFilled && !slices.Contains(s.Replaces, h.Name) {
 			s.Roster.Members[slices.IndexFunc(s.Roster.Members, func(m plan.Listed) bool { return m.ID == l.ID })].Ignored = true
 			s.LeaveOut(h, fmt.Sprintf("this host is left out, because its data is lost; run muster replace %s for it, too", h.Name))

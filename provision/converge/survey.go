@@ -142,7 +142,7 @@ func (s surveyor) founding() (b desired.Bootstrap, begun bool) {
 // founds reports whether a host without data belongs to the founding members, of which some
 // have started. After the cluster was verified, all of them have.
 func (s surveyor) founds(h *engine.Host, founding desired.Bootstrap) bool {
-	if slices.ContainsFunc(s.Hosts, func(other *engine.Host) bool { return other.Facts.Restoring.Snapshot != "" }) {
+	if s.isRestored() {
 		// Without the snapshot, the member would create an empty cluster beside the restored one.
 		return h.Facts.Restoring.Moved && !h.Facts.Restoring.Prepared
 	}
@@ -152,6 +152,16 @@ func (s surveyor) founds(h *engine.Host, founding desired.Bootstrap) bool {
 	}
 	verified := func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" }
 	return !slices.ContainsFunc(s.Hosts, verified) && slices.Contains(plan.Names(founding), h.Name)
+}
+
+// isRestored reports whether the members come from a restore that has not ended.
+func (s surveyor) isRestored() bool {
+	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Snapshot != "" })
+}
+
+// hadData reports whether a listed member has had data. One that a restore has created has, even if it has never started.
+func (s surveyor) hadData(h *engine.Host, l plan.Listed) bool {
+	return len(l.ClientURLs) > 0 || (l.Name != "" && s.isRestored() && !h.Facts.Restoring.Moved)
 }
 
 // predictBootstraps determines what each joining member will be told if nothing changes in

@@ -147,8 +147,9 @@ func (d *diagnosis) voter(h host) (Voter, bool) {
 
 // needsReplacement reports whether a host needs a new member in place of one that is lost.
 func (d *diagnosis) needsReplacement(h host) bool {
-	v, _ := d.voter(h)
-	return h.data.lost() || h.data.state == bare && v.Started
+	v, listed := d.voter(h)
+	wasRestored := listed && len(d.switched()) > 0 && h.Unfinished.Finish.Verb == ""
+	return h.data.lost() || (h.data.state == bare && (v.Started || wasRestored))
 }
 
 func (d *diagnosis) lostMembers() {

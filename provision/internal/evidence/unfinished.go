@@ -9,6 +9,7 @@ import (
 	"muster/provision/internal/phase"
 	"muster/provision/observed"
 	"muster/provision/plan"
+	"muster/provision/shellword"
 )
 
 // Phase returns the unfinished operation of the hosts whose facts are known.
@@ -50,6 +51,9 @@ func (c *reader) noteUnfinished(state phase.State) {
 			to.Interrupted = command
 		case recorded && state.Phase == phase.Switched:
 			to.Unfinished.Finish = command
+			if to.Start != "" && f.Guard.Refuses && state.StageOf(f) == phase.Staged { // the guard is that of the replaced member
+				to.Start = shellword.Join("rm -f " + h.Want.Paths.Guard + " && " + to.Start)
+			}
 		}
 	}
 }

@@ -58,7 +58,9 @@ func (r *Result) listMembers() {
 	current := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.ClusterID == r.Ledger.ClusterID && h.ClusterID != "" })
 	if current {
 		for _, m := range r.Ledger.Members {
-			r.Voters = append(r.Voters, diagnosis.Voter{Name: m.Name, Started: !slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Name == m.Name && h.CA != "" })})
+			// Files without data are those of a member that is about to join, unless a restore has installed them.
+			joins := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Name == m.Name && h.CA != "" && h.Unfinished.Bytes == 0 })
+			r.Voters = append(r.Voters, diagnosis.Voter{Name: m.Name, Started: !joins})
 		}
 	}
 	// A restore records the IDs after the start of its members.

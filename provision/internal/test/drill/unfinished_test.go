@@ -41,7 +41,7 @@ func resumables() []resumable {
 		}},
 		{"recover", func(e *episode) []string {
 			e.install()
-			e.lose(1, 2)
+			e.destroy(accident{victims: []int{1, 2}})
 			e.replaceLostMachines()
 			return []string{"recover"}
 		}},
