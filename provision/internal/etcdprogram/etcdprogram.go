@@ -67,7 +67,7 @@ func (r Refusal) Error() string { return string(r) }
 
 var (
 	versionLine  = regexp.MustCompile(`etcd Version: (\S+)`)
-	invalidFlags = regexp.MustCompile(`verify(ing)? flags.*`)
+	invalidFlags = regexp.MustCompile(`verify(ing)? flags|^flag provided but not defined|^invalid (boolean )?value`)
 )
 
 // Version returns that of an etcd, or nil for musterd. The error is a Refusal if the program does not run, or lacks a flag.
