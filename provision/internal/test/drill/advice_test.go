@@ -19,7 +19,7 @@ func (r *repair) disagreement(f finding) string {
 		return fmt.Sprintf("status: %s; doctor: %s", describe(f), describe(first))
 	}
 	plan := r.muster("plan")
-	lines := strings.Split(strings.TrimSpace(plan.text), "\n")
+	lines := strings.Split(strings.TrimSpace(cmp.Or(hints(plan.text), plan.text)), "\n") // the two outputs arrive in any order
 	last := lines[len(lines)-1]
 	switch command := strings.Fields(f.Next)[1]; {
 	case plan.code != 1 && !slices.Contains([]string{"recover", "restore"}, command):
