@@ -11,7 +11,7 @@ func TestRankFormer(t *testing.T) {
 	at := func(host, cluster string, term, index uint64) formerData {
 		h := &engine.Host{}
 		h.Name = host
-		return formerData{Held{Host: h}, report.Data{Cluster: cluster, Term: term, Index: index, Voters: 3, Votes: true}}
+		return formerData{Held: Held{Host: h}, Data: report.Data{Cluster: cluster, Term: term, Index: index, Voters: 3, Votes: true}}
 	}
 	wrong := at("b", "1", 2, 9)
 	wrong.WrongData = "its hash differs"
