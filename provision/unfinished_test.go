@@ -72,6 +72,21 @@ func TestSwitchedRestoreLetsAMemberBeReplaced(t *testing.T) {
 	l.mustBeDone()
 }
 
+func TestRecoveryOffersNoStateOfAnEarlierRestore(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.mustApply()
+	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
+	l.cutRestore(saved.Path, "recorded the cluster and member ID")
+	l.put(0, "k1", "v")
+	l.sh(1, "systemctl stop musterd && rm -rf /var/lib/muster")
+	l.sh(0, "systemctl stop musterd")
+	if report := l.mustRecover(RecoverOptions{}); report.Before != "" {
+		t.Errorf("%s is offered as the state before the recovery, but lacks k1", report.Before)
+	}
+	l.mustHaveKeys("k1")
+}
+
 // cut interrupts an adoption after a change. If the run is killed, it cannot undo anything.
 func (a *adoptionLab) cut(how AdoptOptions, change string, killed bool) {
 	a.t.Helper()

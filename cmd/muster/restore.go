@@ -138,7 +138,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if lose != "" && lose != cluster.Name {
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
-	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart", cluster)
+	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart\n"+
+		"if an interrupted restore of the same state has already started the cluster, it is only finished, and no write is lost", cluster)
 	r := a.lineReporter(a.err)
 	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, r), &how, func(states []provision.ArchivedState) (int, error) {
 		return a.chooseHistory(ctx, cluster, states)
@@ -148,7 +149,9 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	}
 	defer source.Discard(cluster, how.File)
 	printLastWrite(a.err, source, state)
+	first := "the history of the cluster starts" // a resumed restore does not ask, and clients may have written since
 	how.Confirm = func(loss restore.Loss) (bool, error) {
+		first = "new writes continue"
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s%s", lossText(loss), restartsText(cluster))); err != nil {
 			return false, err
 		}
@@ -164,7 +167,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		if report.Revision != report.Snapshot.Revision {
-			fmt.Fprintf(w, "new writes continue at revision %d\n", report.Revision)
+			fmt.Fprintf(w, "%s at revision %d\n", first, report.Revision)
 		}
 		fmt.Fprintln(w)
 		printMembers(w, report.Status)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
@@ -31,6 +32,9 @@ func (s *Restore) SaveUnserved(ctx context.Context) error {
 	}
 	if err := s.saveAside(ctx, s.earlier.Record); err != nil { // this restore overwrites the records of an interrupted one
 		return err
+	}
+	if s.earlier.Phase == phase.Switched { // that state is older than the one which this restore replaces
+		s.Before = ""
 	}
 	if s.replaced().later = s.presentHost(ctx); s.replaced().live {
 		return nil
@@ -103,7 +107,11 @@ func (s *Restore) saveAside(ctx context.Context, begun observed.Restoring) error
 	if !complete {
 		s.Report(engine.Warning, "save", "", "it may lack the last writes, because too few of the former members have data that can be read")
 	}
-	s.Report(engine.Note, "save", "", "to return to the replaced state: muster "+snapshot.RestoreCommand(saved.Path))
+	state := "the replaced state"
+	if begun.ID != s.id {
+		state = "the state before the restore of " + begun.Begun.Local().Format(time.DateTime)
+	}
+	s.Report(engine.Note, "save", "", "to return to "+state+": muster "+snapshot.RestoreCommand(saved.Path))
 	return s.recordSaved(ctx, begun)
 }
 
