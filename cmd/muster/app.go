@@ -18,6 +18,7 @@ import (
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision/adoption"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -178,7 +179,10 @@ func (a *app) report(err error) int {
 	fmt.Fprintf(a.err, "error: %s\n", hintsIn(a.advice, errorText(err)))
 	wrongUsage := !a.started || usage.Is(err)
 	hint := a.advice.Complete(finalHint(err))
+	var undone *adoption.UndoneError
 	switch {
+	case errors.Is(err, context.Canceled) && errors.As(err, &undone):
+		fmt.Fprintln(a.err, "hint: the command was interrupted, and the old members accept writes again; run it again for a new attempt")
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(a.err, "hint: the command was interrupted; run it again to resume")
 	case hint != "":

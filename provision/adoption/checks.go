@@ -164,7 +164,8 @@ func (a examination) checkIdentity(e *preflight.Exam) error {
 func (a examination) checkMembers(problems *preflight.Error) {
 	for _, l := range a.Roster.Members {
 		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.oldCluster().isMember(h, l) }) {
-			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")), "add it to the inventory, or remove the member first")
+			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")),
+				fmt.Sprintf("add it to the inventory; if its machine is lost, remove the member first with etcdctl member remove %x", l.ID))
 		}
 		if l.Learner {
 			problems.Add(cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")), "is a learner", "promote or remove it first")

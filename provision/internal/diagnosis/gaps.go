@@ -121,6 +121,9 @@ func (d *diagnosis) told(g Gap) bool {
 	case Certificates:
 		return d.has(PKIMissing, NotInstalled)
 	case MemberHistory, MemberMetrics, MemberCondition: // they have one port
+		if d.named(g.Where).OtherEtcd && d.has(NotInstalled, Interrupted) { // another installer need not open it
+			return true
+		}
 		if d.hasGap(g.Where, MemberMetrics) && g.Topic != MemberMetrics || about(NotCompared) && d.named(g.Where).Member.HistoryError != "" {
 			return true
 		}

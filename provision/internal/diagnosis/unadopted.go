@@ -8,6 +8,7 @@ func (d *diagnosis) unadopted() bool {
 	if len(others) <= len(d.hosts)/2 || len(ours) > 0 {
 		return false
 	}
+	without := d.only(func(h host) bool { return !h.OtherEtcd && h.Unreachable == "" })
 	next := Command{Adopt, "--rehearse"}
 	f := Finding{
 		Where: Cluster, Code: NotInstalled, Next: next,
@@ -22,6 +23,9 @@ func (d *diagnosis) unadopted() bool {
 	case d.heldSpace() != "":
 		f.What += "; an adoption has ended before it changed that etcd" + d.heldSpace()
 		f.Remedy = "unless it still runs, run muster adopt again, or " + undoAdoption.String() + " to delete those files"
+	case len(without) > 0:
+		f.What += ", but not on " + names(without, ", ")
+		f.Remedy = "repair or replace the missing members with the installer of that etcd; then " + f.Remedy
 	}
 	d.add(f)
 	return true
