@@ -7,7 +7,10 @@ import (
 )
 
 // A program that has crashed ManyCrashes times within CrashWindow is not healthy between its crashes.
-const CrashWindow, ManyCrashes = 10 * time.Minute, 3
+const (
+	CrashWindow = 10 * time.Minute
+	ManyCrashes = 3
+)
 
 // Killed begins the End of a run that something else has ended.
 const Killed = "was killed"

@@ -148,7 +148,10 @@ func (c Caller) examine(ctx context.Context, host *remote.Host, owner ControlPla
 	}
 	works := a.Stopped == "" && a.NotReady == "" && !a.NoStore
 	if !works || time.Since(p.Started) < diagnosis.CrashWindow {
-		a.Run, _ = p.lastRun(ctx, host, works) // the state of the kube-apiserver is known without its log
+		// A failure is known without the log. Repeated crashes of one that works now are not.
+		if a.Run, err = p.lastRun(ctx, host, works); works {
+			return err
+		}
 	}
 	return nil
 }

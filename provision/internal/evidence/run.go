@@ -49,11 +49,12 @@ func logLines(text string) (all []logLine) {
 	var l logLine // a line without a prefix continues the one before
 	for line := range strings.Lines(text) {
 		if prefix := linePrefix.FindStringSubmatch(line); prefix != nil {
-			at, err := time.Parse(time.RFC3339, prefix[1])
-			if err != nil { // before systemd 255
-				at, _ = time.Parse("2006-01-02T15:04:05-0700", prefix[1])
+			l, line = logLine{bySystemd: prefix[2] == "systemd"}, line[len(prefix[0]):]
+			for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05-0700"} { // the second before systemd 255
+				if at, err := time.Parse(layout, prefix[1]); err == nil {
+					l.time = at
+				}
 			}
-			l, line = logLine{time: at, bySystemd: prefix[2] == "systemd"}, line[len(prefix[0]):]
 		}
 		l.text = strings.TrimSpace(line)
 		all = append(all, l)
@@ -107,7 +108,9 @@ func endOfContainer(status string) string {
 	const signals, lastSignal = 128, 64
 	code := 0
 	if match := exitCode.FindStringSubmatch(status); match != nil {
-		code, _ = strconv.Atoi(match[1])
+		if number, err := strconv.Atoi(match[1]); err == nil {
+			code = number
+		}
 	}
 	switch {
 	case strings.Contains(status, "OOMKilled"):

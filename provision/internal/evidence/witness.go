@@ -71,14 +71,17 @@ type runs struct {
 
 func parseRuns(parts []part) (r runs) {
 	for _, p := range parts {
-		number, _ := strconv.Atoi(strings.TrimSpace(p.text))
 		switch p.name {
 		case "now":
-			r.now = time.Unix(int64(number), 0)
+			if seconds, err := strconv.ParseInt(strings.TrimSpace(p.text), 10, 64); err == nil {
+				r.now = time.Unix(seconds, 0)
+			}
 		case "name":
 			r.name = p.text
 		case "restarts":
-			r.restarts = number
+			if count, err := strconv.Atoi(strings.TrimSpace(p.text)); err == nil {
+				r.restarts = count
+			}
 		case "phases":
 			r.phases = runsOfUnit(p.text)
 		case "journal":
@@ -138,8 +141,9 @@ func (r runs) crashes() (count int) {
 	for _, l := range r.kubelet.lines {
 		match := backOff.FindStringSubmatch(l.text)
 		if match != nil && r.now.Sub(l.time) < diagnosis.CrashWindow && slices.ContainsFunc(r.recent, crashed) {
-			wait, _ := time.ParseDuration(match[1])
-			count = 1 + bits.Len(uint(wait/(10*time.Second)))
+			if wait, err := time.ParseDuration(match[1]); err == nil {
+				count = 1 + bits.Len(uint(wait/(10*time.Second)))
+			}
 		}
 	}
 	return count
