@@ -39,7 +39,7 @@ func (a *absentees) observe(peers []peerSpeed, end logMark) {
 }
 
 // firstNeeded returns the last entry of the voter that is furthest behind, among those that lack at most so many bytes.
-// It is 0 if there is none.
+// It returns 0 if no entry is needed.
 func (a *absentees) firstNeeded(end logMark, mostBytes uint64) (first uint64) {
 	a.marks = slices.DeleteFunc(a.marks, func(m logMark) bool { return end.bytes-m.bytes >= mostBytes })
 	for _, index := range a.logged {

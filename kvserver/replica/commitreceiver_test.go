@@ -90,7 +90,7 @@ func TestNotificationWaitsOnlyForAnExpectedEntry(t *testing.T) {
 			}
 			n.notifyAll(7, more)
 			if got := <-sent; got != want {
-				t.Errorf("more entries are expected: %t; the follower is told after %v, want %v", more, got, want)
+				t.Errorf("more entries are expected: %t; the follower receives the commit index after %v, want %v", more, got, want)
 			}
 		})
 	}

@@ -79,7 +79,7 @@ func (u *upkeep) allowance() uint64 {
 // keepFrom keeps some entries more, because the last ones of a deposed leader can be replaced.
 func (u *upkeep) keepFrom(index uint64) {
 	first, err := u.log.FirstIndex()
-	if err != nil || index < first { // nobody needs entries, or they are gone
+	if err != nil || index < first { // no member needs entries, or the log no longer has them
 		u.log.Needed.Store(0)
 		return
 	}

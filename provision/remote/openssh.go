@@ -122,7 +122,7 @@ func configPaths(paths ...string) string {
 	return strings.Join(words, " ")
 }
 
-// prompter returns who answers the questions of ssh, one at a time; nil for nobody.
+// prompter returns the Prompt that answers the questions of ssh, one at a time, or nil.
 func (d *Dialer) prompter(ctx context.Context, h hop) Prompt {
 	prompt := d.opts.Prompt
 	if program := os.Getenv("SSH_ASKPASS"); program != "" && os.Getenv("SSH_ASKPASS_REQUIRE") == "force" {

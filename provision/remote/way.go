@@ -115,7 +115,7 @@ func (d *Dialer) logIn(ctx context.Context, via *ssh.Client, route []hop, used [
 	return client, err
 }
 
-// throughOpenSSH returns the obstacle if ssh can do no better.
+// throughOpenSSH returns the obstacle as its error if ssh cannot get past it either.
 func (d *Dialer) throughOpenSSH(ctx context.Context, via *ssh.Client, route []hop, used []*openssh.Master, o *obstacle) (*ssh.Client, error) {
 	h, logins := route[len(route)-1], d.masters.of(route)
 	select {

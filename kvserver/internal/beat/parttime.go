@@ -16,7 +16,7 @@ const (
 type Load struct {
 	// Requests returns a number that grows with each request that the member serves or applies.
 	Requests func() int64
-	// Quota is in bytes; below 1 there is none.
+	// Quota is in bytes; a value below 1 means no quota.
 	Quota int64
 
 	waiting atomic.Int32

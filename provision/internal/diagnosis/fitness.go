@@ -50,7 +50,7 @@ func (d *diagnosis) fullSystemDisks() {
 	}
 }
 
-// unfit reports why apply would refuse a host. The rules on the kubelet have better advice for a member with its data.
+// unfit reports why apply would refuse a host. If a member has its data, other rules report the faults of its kubelet.
 func (d *diagnosis) unfit() {
 	d.unclaimedData()
 	for _, h := range d.hosts {

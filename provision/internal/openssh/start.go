@@ -229,7 +229,7 @@ func (p *process) await(ctx context.Context, l Login) (*ssh.Client, error) {
 
 // printed returns what ssh has printed since the last call.
 func (p *process) printed() string {
-	text, _ := io.ReadAll(p.log) // a part is better than nothing
+	text, _ := io.ReadAll(p.log) // an incomplete log can still have the cause
 	var kept strings.Builder
 	for line := range strings.Lines(strings.ReplaceAll(string(text), "\r", "")) {
 		if !strings.HasPrefix(line, "Warning: Permanently added") { // for a pinned key, to /dev/null

@@ -24,7 +24,7 @@ func (t *Transport) commitAhead(command any, term uint64) *raft.AppendEntriesReq
 	return &ahead
 }
 
-// deliverAfter gives raft the result of commitAhead, whose answer nobody needs, and then the whole message.
+// deliverAfter gives raft the result of commitAhead and then the whole message. The first response is discarded.
 func (t *Transport) deliverAfter(commit *raft.AppendEntriesRequest, rpc raft.RPC) {
 	select {
 	case t.incoming <- raft.RPC{Command: commit, RespChan: make(chan raft.RPCResponse, 1)}:
