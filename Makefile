@@ -1,4 +1,4 @@
-# `make help` lists the targets: the text after ## is their help, and ##@ begins a group.
+# `make help` lists the main targets: the text after ## is their help, and ##@ begins a group.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -32,16 +32,15 @@ NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 VULN_VERSION := v1.10.0
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
+SCRIPTS := .ci/run .ci/release .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
 SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
 SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
-# What test-all adds to test. test-fleet is a measurement, and needs 15 GB of memory.
-LONG_TESTS := test-backup test-repeated test-crashes test-faults test-race chaos chaos-plants simulate simulate-life drill test-unfinished test-upgrade test-differential \
-  test-clients test-arm64 test-packages test-findings test-lifecycle test-recovery test-runaway test-slow-member test-kubernetes test-kubeadm test-life test-blind test-networks test-hosts test-adoption fuzz
+SERVER_PACKAGES = $(filter-out muster/kvserver/test/%,$(shell $(GO) list ./kvserver/...))
+LONG_TESTS := $(shell awk -F : '/^. Long tests/, /^. Measurements/ { if (/^[a-z0-9-]+:/) print $$1 }' Makefile)
 
 BENCH ?= .
 BENCHFLAGS ?=
@@ -51,6 +50,11 @@ SCENARIO ?=
 CODE ?=
 ROUNDS ?= 20
 SEEDS ?= 50
+FIRST_SEED ?= 1
+BILL_HOURS ?= 24
+NETWORKS ?= 40
+RACE_PACKAGES ?= ./...
+PARTS ?=
 REQUESTS ?= 1000000
 HISTORY ?= 100000
 NODES ?= 1000
@@ -93,17 +97,17 @@ LAB_TEST = $(GO) test -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/test/l
 
 ##@ Build
 
-help: ## list these targets
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-version: ## print the version in the source
+version:
 	@echo $(VERSION)
 
 build: ## build muster, musterd and musterctl into bin/
 	@mkdir -p bin
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./cmd/%)
 
-install: build man ## install the programs, manual pages and completions into DESTDIR and PREFIX (/usr/local)
+install: build man ## install them with manual pages into PREFIX (/usr/local)
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,bin lib/muster share/man/man1 share/bash-completion/completions share/zsh/site-functions share/fish/vendor_completions.d)
 	install -m 755 $(PROGRAMS:%=bin/%) $(DESTDIR)$(PREFIX)/bin
 	install -m 644 bin/man/*.1 $(DESTDIR)$(PREFIX)/share/man/man1
@@ -116,27 +120,29 @@ install: build man ## install the programs, manual pages and completions into DE
 	    GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o $(DESTDIR)$(PREFIX)/lib/muster/$$program-linux-$$arch ./cmd/$$program; \
 	done; done
 
-man: build ## write the manual pages into bin/man
+man: build
 	bin/muster man bin/man
 
-dist: $(NFPM) $(SBOM) ## create archives, packages, the image, SBOMs and checksums in dist/, for all or for PLATFORMS="linux/amd64 ..."
+# PLATFORMS="linux/amd64 ..." selects platforms.
+dist: $(NFPM) $(SBOM) ## create archives, packages and the image in dist/
 	NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
 
-vulnerabilities: ## look for known advisories in the programs (needs vuln.go.dev; the workflows run it)
+# It needs vuln.go.dev. The workflows run it.
+vulnerabilities:
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@$(VULN_VERSION) -tags grpcnotrace $(PROGRAMS:%=./cmd/%)
 
-clean: ## remove what build, dist and lint created
+clean: ## remove bin/, dist/ and .cache/
 	rm -rf bin dist .cache
 
-##@ Before a commit (CI runs lint, test and test-readme)
+##@ Before a commit
 
-check: ## vet and short tests of all packages; needs only Go (3 minutes; the first run downloads and compiles, about 16 on a slow machine)
+check: ## run go vet and the short tests; needs only Go
 	$(GO) vet -tags clients,grpcnotrace $(or $(CHECK_ONLY),./...)
 	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
 	CI= $(GO) test -short $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
 	for module in $(if $(CHECK_ONLY),,$(TESTED_MODULES)); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
 
-test-changed: ## run the parts of make test that the changes since BASE (main) can affect, committed or not
+test-changed: ## run the tests that the changes since BASE (main) can affect
 	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(GO) run ./provision/internal/test/changed); \
 	  if [ -n "$$suites" ]; then $(MAKE) test-suites SUITES="$$suites"; else echo 'nothing has changed since $(BASE)'; fi
 
@@ -150,7 +156,7 @@ test-suites:
 	$(if $(filter kvserver/test/chaos,$(SUITES)),$(MAKE) test-chaos-short)
 	$(if $(filter provision/internal/test/lab,$(SUITES)),$(MAKE) test-lab test-manual)
 
-lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet, golangci-lint and shellcheck (tools go into .cache)
+lint: $(LINT) $(APIDIFF) ## check the released Go API; run golangci-lint and shellcheck
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet -tags clients,grpcnotrace ./...
 	$(LINT) run ./...
@@ -161,151 +167,153 @@ lint: $(LINT) $(APIDIFF) ## compare the Go API with the released one, run go vet
 	shellcheck -x -P examples/lab $(SCRIPTS)
 	shellcheck --shell sh $$(find provision -path '*/scripts/*.sh')
 
-setup: ## install what the tests need
+setup: ## install what the tests need (Debian, root or sudo)
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ps:procps ssh:openssh-client \
 	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client \
 	  iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
 	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip shellcheck:shellcheck
 	examples/lab/references
 
-test: ## install what the tests need, and run the five parts below (root or sudo, Debian)
+test: ## run setup and the tests of CI
 	@for part in setup test-unit test-clusters test-chaos-short test-lab test-manual; do SECONDS=0; $(MAKE) $$part; echo "$$part has passed in $$SECONDS s"; done
 
-test-unit: ## run the tests of all packages but those of test-clusters
+test-unit:
 	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
 	for module in $(TESTED_MODULES); do $(GO) -C $$module test $(TESTFLAGS) ./...; done
 
-test-clusters: ## run the tests that install clusters on simulated hosts
+test-clusters:
 	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
 
-test-chaos-short: ## cause faults in clusters under load for one minute, and for another one in simulated time
+test-chaos-short:
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
 	$(MAKE) simulate SIMULATED_EPISODES=8 CHAOS_SEED=1
 
-test-lab: build $(ROOTFS)/lab ## install a cluster on three systemd hosts in namespaces, and test it under faults
+test-lab: build $(ROOTFS)/lab
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run 'TestLab|TestFindings' -lab.sample 3
 
-test-manual: build $(ROOTFS)/lab ## run the tutorial and the examples of the manual on such hosts; TESTFLAGS=-lab.update writes their output
+test-manual: build $(ROOTFS)/lab ## run the examples of the manual (a part of make test)
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestManual
 
-test-readme: $(ROOTFS)/minimal ## run the first two commands of the README of COMMIT (HEAD) as a new user on a minimal Debian (root or sudo)
+test-readme: $(ROOTFS)/minimal
 	TESTED_MODULES='$(TESTED_MODULES)' CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)
 
-##@ Long tests
+##@ Before a release (docs/testing.md lists the long tests and the measurements)
 
-test-all: test $(LONG_TESTS) ## run make test and the long tests (root or sudo, Debian; many hours)
+# The seed stays the same until the release, so a part that is repeated after a fix tries the same cases.
+test-release: setup ## run a sample of each long test (root); PARTS="A B" selects
+	@MUSTER_TEST_SEED=$${MUSTER_TEST_SEED:-$(VERSION)} .ci/release .cache/release $(PARTS)
+
+test-all: test $(LONG_TESTS) ## run make test and the whole long tests (root; many hours)
 
 # The scheduled workflow makes a job of each.
 list-test-all:
 	@echo test $(LONG_TESTS)
 
-test-repeated: ## repeat tests with more kills, more members, every installer of etcd, all fixed episodes of the drill, and --client-front=grpc
-	$(MAKE) drill EPISODES=0
-	$(GO) test -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
-	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3
-	$(GO) test -count=1 -timeout 30m $(TESTFLAGS) -run TestOnlyThoseNamedGetAccess ./provision -access-seeds 40
-	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./kvserver/internal/runaway -runaway.seeds $(SEEDS)
-	$(GO) test -count=1 $(TESTFLAGS) -run TestSameAsSSH ./provision/remote -configurations 50
-	$(GO) test -count=1 -timeout 60m $(TESTFLAGS) -run TestOnSimulatedHosts ./cmd/muster -kills 30
+# Long tests. Each needs a line in .ci/samples and a row in docs/testing.md, and runs go test with -v.
 
-test-crashes: ## simulate a crash after every file operation of a member, and start it again
+test-repeated:
+	$(MAKE) drill EPISODES=0
+	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
+	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
+	$(GO) test -count=1 -v -run TestModel $(TESTFLAGS) ./kvserver/internal/runaway -runaway.seeds $(SEEDS)
+	$(GO) test -count=1 -v -run TestSameAsSSH $(TESTFLAGS) ./provision/remote -configurations $(SEEDS)
+	$(GO) test -count=1 -v -timeout 60m -run TestOnSimulatedHosts $(TESTFLAGS) ./cmd/muster -kills 30
+
+test-crashes:
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash
 
-test-race: ## run the tests of test-unit and test-clusters under the race detector
+test-race:
 	examples/lab/require gcc:build-essential
-	CGO_ENABLED=1 $(GO) test -race -p 1 -timeout 90m $(TESTFLAGS) ./...
+	CGO_ENABLED=1 $(GO) test -race -count=1 -v -p 1 -timeout 90m $(TESTFLAGS) $(RACE_PACKAGES)
 
-test-faults: ## kill and stop leaders ROUNDS (20) times under load; TAGS=plant_... must fail
+test-faults:
 	$(GO) test -count=1 -v -timeout 60m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/test/faults -rounds $(ROUNDS)
-	$(GO) test -count=1 -timeout 20m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/replica
+	$(GO) test -count=1 -v -timeout 20m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/replica
 
-test-chaos: ## cause faults in clusters under load for three minutes
-	$(MAKE) chaos CHAOS_TIME=3m CHAOS_SEED=1
-
-chaos: $(CHAOS_RELEASES) ## cause faults in clusters under load for CHAOS_TIME (30m) and check all responses; CHAOS_SEED=N repeats a run
+chaos: $(CHAOS_RELEASES)
 	cd kvserver/test/chaos && $(GO) run . -time $(CHAOS_TIME) -seed $(CHAOS_SEED) \
 	  -other-musterd "$$(echo $(abspath $(CHAOS_RELEASES:%=%/musterd)) | tr ' ' ,)" $(CHAOSFLAGS)
 
-chaos-plants: ## show that the chaos tests find each bug planted in musterd (90 minutes at most)
+chaos-plants:
 	cd kvserver/test/chaos && $(GO) run . -plants -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
-simulate: ## run SIMULATED_EPISODES (300) of the chaos tests in simulated time; CHAOSFLAGS=-plants looks for the planted bugs
+simulate:
 	cd kvserver/test/chaos && $(GO) run . -simulate -time 24h -episodes $(SIMULATED_EPISODES) -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
-simulate-life: ## run one cluster for nine days of simulated time, with a hanging disk and an absent member
+simulate-life:
 	cd kvserver/test/chaos && $(GO) run . -simulate -life 218h -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
-drill: ## cause accidents in EPISODES (200) clusters, and follow muster's suggestions; DRILL_SEEDS=N,N repeats episodes, DRILL_PROGRAMS=DIR tests other programs
+drill:
 	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
 	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
-test-unfinished: ## kill each resumable operation after each step, lose machines, and follow muster's suggestions
+test-unfinished:
 	$(GO) test -count=1 -v -timeout 0 -run TestUnfinished ./provision/internal/test/drill -drill.every-kill -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
-test-upgrade: $(RELEASED_PROGRAMS) ## upgrade a cluster of the last release with muster apply under load, and go back
-	$(GO) test -count=1 -v -timeout 1h -run TestRollingUpgrade ./kvserver/test/faults -every-release
+test-upgrade: $(RELEASED_PROGRAMS)
+	$(GO) test -count=1 -v -timeout 1h -run 'TestRollingUpgrade|TestReleasesReadBlobFiles' ./kvserver/test/faults -every-release
 	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/test/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
-test-backup: .cache/s3-servers ## write the continuous backup to SeaweedFS and rclone under load, and to a faulty store with SEEDS (50)
+test-backup: .cache/s3-servers
 	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision -s3-servers $(abspath $<)/bin
-	$(GO) test -count=1 -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
-	$(GO) test -count=1 -v -timeout 30m -run TestBill ./kvserver/archive -archive.hours 24
+	$(GO) test -count=1 -v -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
+	$(GO) test -count=1 -v -timeout 30m -run TestBill ./kvserver/archive -archive.hours $(BILL_HOURS)
 
-test-differential: ## send the same REQUESTS (1000000) with SEEDS (50) to etcd and musterd, and compare the responses
+test-differential:
 	examples/lab/references
-	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
+	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -first-seed $(FIRST_SEED) -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
 	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
-test-clients: ## compare other clients on etcd and on musterd: Patroni, CoreDNS, Traefik, libraries for Python and Node.js
+test-clients:
 	examples/lab/references
 	kvserver/test/otherclients/install
 	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/test/otherclients
 
-test-arm64: ## run the programs for arm64 under qemu-user, as a cluster on simulated hosts
+test-arm64:
 	examples/lab/require qemu-aarch64:qemu-user
 	GOOS=linux GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o .cache/linux-arm64/ $(PROGRAMS:%=./cmd/%)
-	$(GO) test -count=1 $(TESTFLAGS) -run TestARM64 ./provision -arm64 $(abspath .cache/linux-arm64)
+	$(GO) test -count=1 -v $(TESTFLAGS) -run TestARM64 ./provision -arm64 $(abspath .cache/linux-arm64)
 
-test-packages: build ## build the Debian package for this machine, use it in a new container, and try examples/lab
+test-packages: build
 	$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH)
 	examples/lab/package dist/*.deb
 	export MUSTER_LAB_NAME=muster-lab-test MUSTER_LAB_NET=10.78.0; trap examples/lab/down EXIT; \
 	  examples/lab/up; bin/muster apply --yes -f examples/lab/.state/muster-lab-test/inventory.yaml
 
-test-findings: build $(ROOTFS)/lab $(KUBERNETES) ## cause every finding on real hosts, and follow its fix (root, micromamba; CODE=disk-full selects)
+test-findings: build $(ROOTFS)/lab $(KUBERNETES)
 	examples/lab/require strace:strace
 	$(LAB_TEST) -timeout 90m -lab.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS) -run 'TestFindings/$(CODE)'
 
-test-lifecycle: build $(ROOTFS)/lab ## run all operations on a cluster of five hosts under load
+test-lifecycle: build $(ROOTFS)/lab
 	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestLifecycle
 
-test-recovery: build $(ROOTFS)/lab ## restore a cluster under load after the loss of machines and data (8 minutes)
-	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestRecovery -outage 5m
+test-recovery: build $(ROOTFS)/lab
+	$(LAB_TEST) -timeout 30m -run TestRecovery -outage 5m $(TESTFLAGS)
 
-test-partial-restore: build $(KUBERNETES) ## restore namespaces beside a real kube-apiserver and controller manager, with SEEDS (50; micromamba)
+test-partial-restore: build $(KUBERNETES)
 	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
 	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)
 
-test-runaway: $(KUBERNETES) ## fill the quota of musterd and of etcd through a real kube-apiserver (10 minutes; micromamba)
+test-runaway: $(KUBERNETES)
 	$(GO) test -count=1 -v -timeout 30m -run TestRunawayController ./kvserver/test/overload -overload.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS)
 
-test-slow-member: $(KUBERNETES) ## run a kube-apiserver and a controller manager on one member with syncs of 2 s (3 minutes; micromamba)
+test-slow-member: $(KUBERNETES)
 	examples/lab/require strace:strace
 	$(GO) test -count=1 -v -run TestControlPlaneOfASlowMember ./kvserver/test/overload -overload.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS)
 
-test-kubernetes: test-partial-restore $(LINT) $(ROOTFS)/nodes ## build Kubernetes, compare it on musterd and on etcd, run etcd in its pods (40 minutes and the first builds; TESTFLAGS="-nodes 1000 -pods 5000", -without-stacked)
+test-kubernetes: $(LINT) $(ROOTFS)/nodes
 	examples/lab/require ip:iproute2 ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
 	cd provision/internal/test/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
 	cd provision/internal/test/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
 
-test-kubeadm: build ## follow the documents with a real kubeadm on three nodes (root, micromamba; SCENARIO=stacked, external, single, pod, reboots, events, comeback or adopted selects)
+test-kubeadm: build
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
 
-test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random clusters under Kubernetes through eight or nine routine jobs each (root, micromamba; LIFE_SEEDS=N,N repeats)
+test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl nft:nftables
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 0 -parallel $(LIFE_PARALLEL) -run 'TestLife$$' ./provision/internal/test/lifecycle \
@@ -313,83 +321,81 @@ test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS) ## take LIVES (20) random cl
 	  -life.kubernetes $(abspath $(KUBERNETES))/bin -life.logs $(abspath $(LIFE_LOGS)) \
 	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
 
-test-blind: ## make 60 random changes on a cluster of each topology, and check what status names (root, micromamba; LIFE_SEED=N repeats)
+test-blind:
 	@# Each cluster needs the network of a new process.
-	$(foreach topology,external stacked,$(MAKE) test-life TESTFLAGS='-run TestBlindChanges/$(topology) -blind.changes 60 $(TESTFLAGS)';)
+	status=0; for topology in external stacked; do \
+	  $(MAKE) test-life TESTFLAGS="-run TestBlindChanges/$$topology "'-blind.changes 60 $(TESTFLAGS)' || status=1; \
+	done; exit $$status
 
-test-networks: ## install clusters on 40 random networks by muster's hints alone, and move them to another one (root; LIFE_SEEDS=N,N repeats)
-	$(MAKE) test-life LIVES=40 LIFE_LOGS=.cache/networks TESTFLAGS='-life.networks $(TESTFLAGS)'
+test-networks:
+	$(MAKE) test-life LIVES=$(NETWORKS) LIFE_LOGS=.cache/networks TESTFLAGS='-life.networks $(TESTFLAGS)'
 
-test-hosts: build ## run muster on hardened hosts with a real systemd and sshd (root)
+test-hosts: build
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client
 	[ -d .cache/hosts-rootfs ] || provision/internal/test/testenv/realhost/rootfs .cache/hosts-rootfs busybox nftables rust-coreutils sudo-rs
 	$(GO) test -count=1 -v -timeout 1h ./provision/internal/test/hardened $(TESTFLAGS) \
 	  -hosts.rootfs $(abspath .cache/hosts-rootfs) -hosts.programs $(abspath bin)
 
-test-adoption: build $(addprefix .cache/etcd/,3.4 3.5 3.6 3.7) ## adopt and return 30 generated installations of etcd on real hosts (root, micromamba; TESTFLAGS="-adoption.seeds 60")
+test-adoption: build $(addprefix .cache/etcd/,3.4 3.5 3.6 3.7)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl
 	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
 	$(GO) test -count=1 -v -timeout 3h ./provision/internal/test/installations $(TESTFLAGS) \
 	  -adoption.files $(abspath .cache/kubeadm) -adoption.etcds $(abspath .cache/etcd) -adoption.programs $(abspath bin)
 
-fuzz: ## run each fuzz target for FUZZTIME (1m)
-	@for package in $$($(GO) list ./...); do \
-	  tests=$$($(GO) test -list '^Fuzz' $$package); \
-	  for target in $$(grep '^Fuzz' <<<"$$tests" || true); do \
-	    echo "$$package $$target"; \
-	    $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
-	  done; \
+fuzz:
+	git grep -o '^func Fuzz\w*' -- '*_test.go' | while IFS=': ' read -r file _ target; do \
+	  $(GO) test -v -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) ./$${file%/*}; \
 	done
 
-##@ Measurements
+# Measurements. Each needs a row in docs/testing.md.
 
-test-fleet: ## apply 50, 125, 250 and 500 simulated hosts in one run each; time, memory, every step (an hour, 15 GB)
+test-fleet:
 	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
 
-test-memory: ## measure 40 concurrent lists of 160 MB in a cgroup of 1 GiB, and a flood of large writes, beside etcd (root, 16 GB)
+test-memory:
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
 
-bench: ## compare musterd with etcd on this machine (an hour): medians of three rounds
+bench:
 	cd kvserver/test/benchmark && $(GO) run . -rounds 3 $(BENCHFLAGS)
 
-bench-real: ## compare musterd with etcd under the requests of Kubernetes (13 minutes); BENCHFLAGS="-pods 150000"
+bench-real:
 	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
 
-bench-variants: ## bench-real once with lists of all Pods, syncs of 5 ms, 1 ms between the members, and ten times the Pods (15 minutes)
+bench-variants:
 	examples/lab/require strace:strace
 	cd kvserver/test/benchmark && for variant in '-parts lists' '-parts apiserver -sync-delay 5ms' '-parts apiserver -round-trip 1ms' '-parts apiserver -pods 150000'; do \
 	  $(GO) run . $$variant $(BENCHFLAGS); \
 	done
 
-bench-flags: ## bench-real with musterd against itself: with grpc-go's server, and with a plain log (15 minutes)
+bench-flags:
 	cd kvserver/test/benchmark && for flag in --client-front=grpc --compress-raft-log=false; do \
 	  $(GO) run . -parts apiserver -rounds 3 -against=$$flag $(BENCHFLAGS); \
 	done
 
-bench-size: build $(ROOTFS)/lab ## compare hash, snapshot and restore with etcd at 2 and 8 GiB, time muster on three hosts, and load a large musterd (90 minutes, 40 GB of disk; root)
+bench-size: build $(ROOTFS)/lab
 	cd kvserver/test/benchmark && for gib in 2 8; do $(GO) run . -parts recovery -gib $$gib $(BENCHFLAGS); done
 	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.mib 2048
 	cd kvserver/test/benchmark && for part in 'size -gib 2' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
 	cd kvserver/test/benchmark && $(GO) run . -parts upkeep,bulk -keys 300000,3000000 $(BENCHFLAGS)
 
-bench-quick: ## compare musterd with etcd on this machine (5 minutes): requests and a large store
+bench-quick:
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
 
-bench-faults: ## compare how long musterd and etcd pause after faults (30 minutes; needs root): 100 killed leaders, sick members and more
+bench-faults:
 	examples/lab/require ip:iproute2 iptables:iptables strace:strace
 	cd kvserver/test/benchmark && $(GO) run . -parts faults,sick $(BENCHFLAGS)
 
-bench-kubernetes: ## compare the stores under the load of NODES (1000) simulated nodes (40 to 80 minutes and the builds of Kubernetes)
+bench-kubernetes:
 	examples/lab/require ssh-keygen:openssh-client
 	cd provision/internal/test/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
 
-bench-top: ## measure the time and the memory of muster top on a million keys, and how it delays puts (2 minutes)
+bench-top:
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
 
-bench-functions: ## run the benchmarks of single functions (BENCH=regexp selects)
+bench-functions:
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-provision: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab ## time muster, its last release and an Ansible playbook, on a local and a slow link (15 minutes; BENCHFLAGS="-rounds 3")
+bench-provision: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab
 	examples/lab/require ansible-playbook:ansible openssl:openssl
 	$(LAB_TEST) -timeout 3h -run TestProvisionSpeed -lab.released $(abspath $(RELEASED_PROGRAMS)) $(BENCHFLAGS)
 
@@ -424,7 +430,7 @@ $(ROOTFS)/minimal:
 	$(GO) build -ldflags '$(LDFLAGS)' -o $@/bin/etcd go.etcd.io/etcd/server/v3
 
 .cache/s3-servers:
-	micromamba create -y -p $(abspath $@) -c conda-forge rclone=1.73.3 seaweedfs=4.18
+	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge rclone=1.73.3 seaweedfs=4.18
 
 .cache/kubernetes-%:
 	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge kubernetes-server=$* kubernetes-client=$*
@@ -448,4 +454,4 @@ $(SBOM):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@$(SBOM_VERSION)
 
 .NOTPARALLEL:
-.PHONY: $(shell awk -F : '/^[a-z-]+:/ { print $$1 }' $(MAKEFILE_LIST))
+.PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))

@@ -39,6 +39,7 @@ type options struct {
 	disks    bool
 	only     string
 	plants   bool
+	plant    string
 	calm     bool
 	simulate bool
 	episodes int
@@ -57,6 +58,7 @@ func main() {
 	flag.IntVar(&o.failures, "failures", 3, "stop after this many failed episodes")
 	flag.StringVar(&o.only, "faults", "", "run only these kinds of faults, separated by commas")
 	flag.BoolVar(&o.plants, "plants", false, "run musterd with each planted bug until a check finds it")
+	flag.StringVar(&o.plant, "plant", "", "with -plants: only the bug with this build tag")
 	flag.BoolVar(&o.calm, "calm", false, "cause no faults, and report every election as a violation")
 	flag.BoolVar(&o.simulate, "simulate", false, "run the members in simulated time; -time is then processor time")
 	flag.IntVar(&o.episodes, "episodes", 300, "with -simulate: number of episodes")
@@ -78,6 +80,9 @@ var errViolated = errors.New("the checks found violations")
 func run(ctx context.Context, o options) error {
 	if o.seed == 0 {
 		o.seed = uint64(time.Now().Unix())
+	}
+	if o.plant != "" && !slices.Contains(plants, o.plant) {
+		return fmt.Errorf("-plant %s: the planted bugs are %s", o.plant, strings.Join(plants, ", "))
 	}
 	if o.simulate {
 		return simulate(ctx, o)

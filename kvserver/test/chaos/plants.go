@@ -32,6 +32,13 @@ var plants = []string{
 	"plant_lost_identity",
 }
 
+func (o *options) chosenPlants() []string {
+	if o.plant != "" {
+		return []string{o.plant}
+	}
+	return plants
+}
+
 var errUnnoticed = errors.New("the checks did not find every planted bug")
 
 // findPlants shows that the checks work: it looks for each planted bug as for any
@@ -42,7 +49,7 @@ func findPlants(ctx context.Context, o options, kinds []faults.Kind) error {
 	fmt.Fprintln(table, "\ntag\tfound by\tafter\tseed")
 	var missed error
 	dir := o.dir
-	for _, tag := range plants {
+	for _, tag := range o.chosenPlants() {
 		fmt.Printf("\n%s\n", tag)
 		o.dir = filepath.Join(dir, tag)
 		o.musterd = filepath.Join(o.dir, "musterd")

@@ -118,7 +118,7 @@ func (s *simulations) findPlants(ctx context.Context) error {
 	fmt.Fprintln(table, "\ntag\tresult\tprocessor time")
 	var missed []string
 	dir := s.dir
-	for _, tag := range plants {
+	for _, tag := range s.chosenPlants() {
 		fmt.Printf("\n%s\n", tag)
 		s.tags, s.dir = tag, filepath.Join(dir, tag)
 		result := "found"
