@@ -26,6 +26,12 @@ const (
 	// costs neededCredit, because independent clients look like returning ones up to half of the time.
 	neededCredit, mostCredit = 4, 12
 	busyRequests             = 16
+	// The leader is quiet if it has been idle for quietRest before each of the last restSamples batches, on average.
+	// One long rest does not show that.
+	quietRest, countedRest = 5 * time.Millisecond, 20 * time.Millisecond
+	restSamples            = 16
+	// plainBytes is the largest batch that a quiet leader does not compress.
+	plainBytes = 32 << 10
 )
 
 // pacer decides when the leader appends the next batch. A batch costs every member a sync and
@@ -49,6 +55,7 @@ type pacer struct {
 	away   int
 	backBy time.Time
 	credit int
+	rest   time.Duration // the mean before a batch
 }
 
 func newPacer() *pacer { return &pacer{turn: make(chan struct{}, 1), changed: make(chan struct{}, 1)} }
@@ -105,6 +112,11 @@ func (p *pacer) begin(ctx context.Context, take func() []proposal) []proposal {
 		}
 	}
 	p.mu.Lock()
+	var rest time.Duration
+	if p.appended == 0 {
+		rest = min(max(time.Since(p.until), 0), countedRest)
+	}
+	p.rest += (rest - p.rest) / restSamples
 	p.appended, p.began = p.appended+1, time.Now()
 	p.mu.Unlock()
 	return take()
@@ -115,6 +127,13 @@ func (p *pacer) gathers() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.credit >= neededCredit
+}
+
+// worthCompressing is false if disks and network have time to spare, so that compression would only delay the batch.
+func (p *pacer) worthCompressing(bytes int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.rest < quietRest || bytes > plainBytes || p.distant
 }
 
 // end is called when a batch is committed, or has failed.

@@ -121,3 +121,24 @@ func TestPacerWaitsOnlyForClientsThatReturn(t *testing.T) {
 		})
 	}
 }
+
+func TestQuietLeaderCompressesOnlyLargeBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPacer()
+		for _, c := range []struct {
+			batches int
+			rest    time.Duration
+			want    bool
+		}{{1, time.Hour, true}, {30, 20 * time.Millisecond, false}, {2, 0, false}, {30, time.Millisecond, true}} {
+			for range c.batches {
+				<-time.After(c.rest)
+				p.begin(t.Context(), func() []proposal { return nil })
+				p.committed(1, time.Millisecond)
+				p.end()
+			}
+			if got := p.worthCompressing(8000); got != c.want || !p.worthCompressing(1<<20) {
+				t.Errorf("after %d batches with rests of %v: a Pod is compressed: %v", c.batches, c.rest, got)
+			}
+		}
+	})
+}

@@ -238,7 +238,7 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 	}
 	p.metrics.BatchRequests.Observe(float64(len(requests)))
 	payload := machine.EncodeBatch(p.self, requests)
-	if p.compress {
+	if p.compress && p.pacer.worthCompressing(len(payload)) {
 		payload = compressed.Batch(payload)
 	}
 	began, revoking := time.Now(), p.revocations.begin(requests)
