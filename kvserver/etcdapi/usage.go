@@ -31,6 +31,7 @@ const usageStall = 30 * time.Second
 
 // NewUsageHandler serves the names and sizes of all keys, without values, to a client that may read
 // all keys. It needs neither a leader nor free space. One request is served at a time.
+// The parameter lengths selects mvcc.Store.UsageByLengths.
 func NewUsageHandler(c Config) http.Handler {
 	a := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger, load: c.Load}
 	return &usageHandler{api: a, turn: make(chan struct{}, 1)}
@@ -50,7 +51,7 @@ func (h *usageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = h.permittedRead(ctx, func(rights auth.Rights) error { return rights.Read([]byte{0}, []byte{0}) }, func() error {
 			begun = true
 			w.Header().Set("Content-Type", usageType)
-			return h.scan(ctx, out)
+			return h.scan(ctx, out, r.URL.Query().Has("lengths"))
 		})
 	}
 	switch {
@@ -63,7 +64,7 @@ func (h *usageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (h *usageHandler) scan(ctx context.Context, out *bufio.Writer) error {
+func (h *usageHandler) scan(ctx context.Context, out *bufio.Writer, byLengths bool) error {
 	select {
 	case h.turn <- struct{}{}:
 		defer func() { <-h.turn }()
@@ -82,7 +83,11 @@ func (h *usageHandler) scan(ctx context.Context, out *bufio.Writer) error {
 		entry = entry[:0]
 		return err
 	}
-	return errors.Join(h.store.Space().Usage(ctx, func(head mvcc.Head) { add(head.Current) }, func(u mvcc.KeyUsage) error {
+	usage := h.store.Space().Usage
+	if byLengths {
+		usage = h.store.Space().UsageByLengths
+	}
+	return errors.Join(usage(ctx, func(head mvcc.Head) { add(head.Current) }, func(u mvcc.KeyUsage) error {
 		shared := 0
 		for shared < min(len(before), len(u.Key)) && before[shared] == u.Key[shared] {
 			shared++

@@ -15,3 +15,13 @@ func (s Space) Usage(ctx context.Context, begin func(mvcc.Head), each func(mvcc.
 	defer g.release()
 	return g.store.Usage(ctx, begin, each)
 }
+
+// UsageByLengths is Usage without reading most large values; see mvcc.Store.UsageByLengths.
+func (s Space) UsageByLengths(ctx context.Context, begin func(mvcc.Head), each func(mvcc.KeyUsage) error) error {
+	g, err := s.m.stores.acquire()
+	if err != nil {
+		return err
+	}
+	defer g.release()
+	return g.store.UsageByLengths(ctx, begin, each)
+}

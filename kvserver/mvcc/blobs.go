@@ -13,9 +13,9 @@ const (
 	// blobValue is the size from which a record is stored in a blob file. Merges of tables then
 	// move only a reference. Smaller records are cheaper to move than to look up.
 	blobValue = 2 << 10
-	// blobDepth is how many blob files a table may refer to before a merge copies its values into a
-	// new one. Without a limit, each flush could leave a file with a single value forever.
-	blobDepth = 512
+	// A merge copies the values of a table that would refer to more than blobDepth files, and to more than one for each
+	// blobShare of the store. Without a limit, each flush could leave a file with a single value forever.
+	blobDepth, blobShare = 512, 1 << 20
 	// Pebble rewrites blob files while more than this share of their values is unused.
 	usualGarbage, reclaimedGarbage = 0.4, 0.02
 	// rewritePatience is how long reclaim waits for the next rewrite. Pebble prefers merges of tables,
@@ -26,18 +26,20 @@ const (
 
 // blobs decides how Pebble's blob files are written and rewritten.
 type blobs struct {
-	loading    bool // see Options.Loading
+	loading    bool         // see Options.Loading
+	inUse      atomic.Int64 // bytes of the store at its last commit
 	reclaiming atomic.Int32
 	rewrites   atomic.Uint64 // that have ended
 }
 
 func (b *blobs) policy() pebble.ValueSeparationPolicy {
 	policy := pebble.ValueSeparationPolicy{
-		Enabled: true, MinimumSize: blobValue, MaxBlobReferenceDepth: blobDepth, TargetGarbageRatio: usualGarbage,
+		Enabled: true, MinimumSize: blobValue, TargetGarbageRatio: usualGarbage,
+		MaxBlobReferenceDepth: max(blobDepth, int(b.inUse.Load()/blobShare)),
 		// No file is too young, even after the clock was set back.
 		RewriteMinimumAge: -100 * 365 * 24 * time.Hour,
 	}
-	if b.loading {
+	if b.loading || b.inUse.Load() == 0 { // Pebble begins to merge before the size is read
 		policy.MaxBlobReferenceDepth = math.MaxInt32
 	}
 	if b.reclaiming.Load() > 0 {

@@ -137,6 +137,14 @@ func TestLargeValuesAreNotRead(t *testing.T) {
 			_, err := s.Range(t.Context(), &pb.RangeRequest{Key: lowestKey, RangeEnd: noUpperEnd, CountOnly: true})
 			return err
 		}},
+		"the sizes of the keys": {least: 1, most: 10, do: func(s *Store) error {
+			return s.usage(t.Context(), 5*blobValue, func(Head) {}, func(u KeyUsage) error {
+				if read := string(u.Key) < "k00002"; u.LiveBytes != 6+2*blobValue || (u.Version == 1) != read {
+					t.Errorf("%s has %d bytes in version %d", u.Key, u.LiveBytes, u.Version)
+				}
+				return nil
+			})
+		}},
 		"a comparison and a watched put": {do: func(s *Store) error {
 			w := s.NewWriter()
 			w.RecordLazily()
@@ -251,5 +259,23 @@ func TestUpgradeOfPebblesFormatSurvivesACrash(t *testing.T) {
 			t.Errorf("after crash %d: %v, Pebble's format %v", i, err, s.db.FormatMajorVersion())
 		}
 		closeStore(t, s)
+	}
+}
+
+func TestLargeStoreMayHaveMoreBlobFiles(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openStore(t, fs)
+	defer func() { closeStore(t, s) }()
+	depth := func() int { return s.files.blobs.policy().MaxBlobReferenceDepth }
+	change(t, s, "put a 1")
+	small, w := depth(), s.NewWriter()
+	w.Charge(30 << 30)
+	must(t, errors.Join(s.Commit(w), s.Flush()))
+	grown := depth()
+	closeStore(t, s)
+	s = openStore(t, fs)
+	const flushes = 30 << 30 / (4 << 20)
+	if small != blobDepth || grown < flushes || depth() != grown {
+		t.Errorf("a table may refer to %d files, at 30 GiB to %d, and after a restart to %d", small, grown, depth())
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/kvserver/internal/budget"
 )
 
 // files is the state that Pebble's callbacks share with the store.
@@ -65,6 +67,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 		FS:               prefetching{cmp.Or(opts.FS, vfs.Default), time.Now},
 		Cache:            cache,
 		MemTableSize:     opts.MemTableBytes,
+		MaxOpenFiles:     openFilesFor(budget.OpenFiles()),
 		DisableWAL:       true,
 		ReadOnly:         opts.ReadOnly,
 		ErrorIfNotExists: opts.MustExist || opts.ReadOnly,

@@ -182,6 +182,7 @@ func (s *Store) load(opts Options) error {
 	}
 	s.written.Store(written)
 	s.removed.Store(removed)
+	s.files.blobs.inUse.Store(s.InUse())
 	return s.tally.load(head, opts.ReadOnly)
 }
 
@@ -305,6 +306,7 @@ func (s *Store) Commit(w *Writer) error {
 	complete := !w.ahead.begun() // written has all changed keys
 	w.ahead = ahead{}
 	s.written.Add(w.bytes)
+	s.files.blobs.inUse.Store(s.InUse())
 	s.files.tables.measure(w.bytes, w.versions)
 	if err := s.sums.add(s.db, w.sums...); err != nil {
 		return errors.Join(err, w.Discard())

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 )
 
@@ -27,7 +28,7 @@ func (*fakeMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespons
 }
 
 func (*fakeMember) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, error) {
-	return &pb.RangeResponse{Count: 1}, nil
+	return &pb.RangeResponse{Count: 1, Kvs: []*mvccpb.KeyValue{{Version: 9}}}, nil
 }
 
 func (*fakeMember) Snapshot(*pb.SnapshotRequest, pb.Maintenance_SnapshotServer) error {
@@ -83,5 +84,18 @@ func TestSnapshotOnlyFromAMemberWithoutTheList(t *testing.T) {
 				t.Errorf("%+v, %v", r, err)
 			}
 		})
+	}
+}
+
+func TestVersionOfAnUnreadValueIsAskedFor(t *testing.T) {
+	m := startMember(t, 1, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("lengths") {
+			w.Header().Set("Content-Type", usageType)
+			_, _ = io.WriteString(w, "\x07\x02\x00ab\x05\x00\x00\x00\x00")
+		}
+	})
+	o := &Observer{Options: Options{Keys: 1}}
+	if _, err := o.Observe(t.Context(), []Member{m}); err != nil || o.sizes.largest.keys[0].Version != 9 {
+		t.Errorf("%+v, %v", o.sizes, err)
 	}
 }

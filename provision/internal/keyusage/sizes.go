@@ -12,7 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 
 	"muster/provision/hint"
 	"muster/provision/internal/space"
@@ -28,6 +30,8 @@ const longestName = 64 << 20
 
 // silence is how long a member may send nothing. It reads its whole store before it sends a snapshot.
 const silence = 2 * time.Minute
+
+const openGets = 16
 
 var errNoUsage = errors.New("the member does not list the sizes of its keys")
 
@@ -71,7 +75,7 @@ func (c *connection) get(ctx context.Context, path string) (*http.Response, erro
 }
 
 func (c *connection) readUsage(ctx context.Context, o Options, alive func()) (*sizes, error) {
-	response, err := c.get(ctx, "/usage")
+	response, err := c.get(ctx, "/usage?lengths")
 	if err != nil { // a port can be for gRPC only
 		return nil, fmt.Errorf("%w: %w", errNoUsage, err)
 	}
@@ -98,7 +102,40 @@ func (c *connection) readUsage(ctx context.Context, o Options, alive func()) (*s
 		o.layout = found
 		return c.readUsage(ctx, o, alive)
 	}
+	for _, r := range []*ranking{&s.largest, &s.rewritten} {
+		if err := c.addVersions(ctx, r, s.revision, alive); err != nil {
+			return nil, fmt.Errorf("read the versions of the largest keys: %w", err)
+		}
+	}
 	return s, nil
+}
+
+// addVersions completes the keys whose values the member has not read.
+func (c *connection) addVersions(ctx context.Context, r *ranking, revision int64, alive func()) error {
+	get := func(key string, revision int64) (*clientv3.GetResponse, error) {
+		defer alive()
+		return c.client.Get(c.asUser(ctx), key, clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithRev(revision))
+	}
+	var asking errgroup.Group
+	asking.SetLimit(openGets)
+	for i, k := range r.keys {
+		if k.LiveBytes == 0 || k.Version > 0 {
+			continue
+		}
+		asking.Go(func() error {
+			found, err := get(k.Key, revision)
+			if errors.Is(err, rpctypes.ErrCompacted) {
+				found, err = get(k.Key, 0)
+			}
+			if err == nil && len(found.Kvs) > 0 {
+				r.keys[i].Version = found.Kvs[0].Version
+			}
+			return err
+		})
+	}
+	err := asking.Wait()
+	slices.SortFunc(r.keys, r.order)
+	return err
 }
 
 // decodeUsage fails unless the list is complete.
