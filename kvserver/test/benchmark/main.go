@@ -30,21 +30,22 @@ import (
 
 // options is what the command line sets.
 type options struct {
-	members, keys, parts string
-	rounds               int
-	puts                 int
-	ranges               int
-	single               int
-	workDir              string
-	musterd, only        string
-	sick                 string
-	chart                string
-	kills, pods          int
-	phase, syncDelay     time.Duration
-	roundTrip            time.Duration
-	musterdFlags         string
-	against, released    string
-	gib, noisyKeys       int
+	members, keys, parts  string
+	rounds                int
+	puts                  int
+	ranges                int
+	single                int
+	workDir               string
+	musterd, only         string
+	sick                  string
+	chart                 string
+	kills, pods           int
+	phase, syncDelay      time.Duration
+	roundTrip             time.Duration
+	musterdFlags          string
+	against, released     string
+	gib, noisyKeys        int
+	valueBytes, turnovers int
 }
 
 const mostMembers = 9
@@ -52,12 +53,17 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth", "what to measure, separated by commas; there are also idle, lists, bulk, upkeep, size, recovery, large-deletion, sick, which needs strace, and faults, which need root, ip and iptables")
+	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth",
+		"what to measure, separated by commas; there are also idle, lists, bulk, upkeep, "+
+			"backup-check, size, recovery, large-deletion, capacity, which needs root, sick, which needs strace, "+
+			"and faults, which need root, ip and iptables")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
 	flag.IntVar(&o.ranges, "ranges", 150_000, "linearizable ranges of 1000 clients")
-	flag.StringVar(&o.keys, "keys", "100000,1000000,5000000", "numbers of 256-byte keys in the stores of the parts growth and upkeep, separated by commas")
+	flag.StringVar(&o.keys, "keys", "100000,1000000,5000000", "numbers of keys in the parts growth, upkeep and capacity, separated by commas")
+	flag.IntVar(&o.valueBytes, "value-bytes", valueSize, "size of a value in the part capacity")
+	flag.IntVar(&o.turnovers, "turnovers", 0, "how often the part capacity finally writes all keys again")
 	flag.StringVar(&o.chart, "chart", "", "write an SVG chart of the ratios to this file")
 	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
@@ -146,6 +152,7 @@ func run(ctx context.Context, o options) error {
 		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
 		"neighbours":     {{"noisy neighbours", with(3, o.measureNeighbours)}},
 		"bulk":           {{"bulk writes", with(1, o.measureBulk)}},
+		"backup-check":   {{"check of the backup", with(1, measureBackupCheck)}},
 		"idle":           {{"idle members", with(3, o.measureIdle)}},
 		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
 		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},
@@ -160,6 +167,11 @@ func run(ctx context.Context, o options) error {
 		steps["upkeep"] = append(steps["upkeep"], step{fmt.Sprintf("upkeep of %d keys", count), func(k kind, _ func() error) error {
 			return o.measureUpkeep(ctx, tools.dir, k, count, results)
 		}})
+		for _, size := range sizes {
+			steps["capacity"] = append(steps["capacity"], step{fmt.Sprintf("%d keys on %d member(s)", count, size), func(k kind, _ func() error) error {
+				return o.measureCapacity(ctx, tools.dir, k, size, count, results)
+			}})
+		}
 	}
 	begun := time.Now()
 	for round := range o.rounds {

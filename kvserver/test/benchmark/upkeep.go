@@ -7,7 +7,9 @@ import (
 	"os"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 )
 
 // measureUpkeep measures the processor time of three members for work on many small keys, of which few change.
@@ -52,6 +54,30 @@ func (o options) measureUpkeep(ctx context.Context, dir string, k kind, keys int
 		[]func() error{
 			cost("an idle phase", idle, idle),
 			cost("a snapshot", nothing, func() error { return save(ctx, client, os.DevNull) }),
+			func() error { return c.measureKeysOnly(ctx, client, growthName(keys), results) },
 		},
 	)...)
+}
+
+// measureKeysOnly restarts the first member, whose peak then shows the memory for one list.
+func (c *cluster) measureKeysOnly(ctx context.Context, client *clientv3.Client, name string, results table) error {
+	first := &cluster{kind: c.kind, members: c.members[:1]}
+	if _, err := c.restart(ctx, c.members[0]); err != nil {
+		return err
+	}
+	if err := first.calmDown(ctx); err != nil {
+		return err
+	}
+	before, err := first.memory()
+	if err != nil {
+		return err
+	}
+	answer, err := client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return err
+	}
+	peak, err := first.peakMemory()
+	results.add(name+"a list of keys only, its answer", "MiB", lowerIsBetter, c.kind.name, float64(proto.Size((*pb.RangeResponse)(answer)))/(1<<20))
+	results.add(name+"a list of keys only, more memory", "MiB", lowerIsBetter, c.kind.name, (peak-before)/(1<<20))
+	return err
 }
