@@ -42,6 +42,9 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := s.surveyor().checkUpgrades(ctx); err != nil {
 		return err
 	}
+	if err := s.surveyor().warnOfSnapshotRoom(ctx); err != nil {
+		return err
+	}
 	if err := s.surveyor().unlessHookOpens(s.surveyor().checkBackupDir(ctx)); err != nil {
 		return err
 	}
