@@ -67,7 +67,7 @@ func (s *Server) archive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.backupProbe, s.backupFailure = writer, writer.Failure
+	s.backupProbe, s.backup = writer, writer
 	s.serve("continuous backup", func() error { writer.Run(ctx); return nil })
 	return nil
 }

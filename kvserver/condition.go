@@ -31,13 +31,21 @@ func (s *Server) condition() report.Condition {
 	if err := s.checker.Damage(); err != nil {
 		condition.Damage = fmt.Sprintf("%.400s", err)
 	}
-	if s.backupFailure == nil {
+	condition.CheckSkipped = oneLine(s.checker.Skipped())
+	if s.backup == nil {
 		return condition
 	}
-	if err := s.backupFailure(); err != nil {
-		// The text is the store's, or an error page of a proxy.
-		words := strings.FieldsFunc(err.Error(), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
-		condition.BackupError, condition.BackupHint = fmt.Sprintf("%.400s", strings.Join(words, " ")), hint.Of(err)
+	if err := s.backup.Postponed(); err != nil {
+		condition.BackupCheckSkipped = oneLine(err.Error())
+	}
+	if err := s.backup.Failure(); err != nil {
+		condition.BackupError, condition.BackupHint = oneLine(err.Error()), hint.Of(err)
 	}
 	return condition
+}
+
+// oneLine shortens a text that may be the error page of a proxy.
+func oneLine(text string) string {
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	return fmt.Sprintf("%.400s", strings.Join(words, " "))
 }

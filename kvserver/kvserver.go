@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"muster/kvserver/archive"
 	"muster/kvserver/clientport"
 	"muster/kvserver/corruption"
 	"muster/kvserver/etcdapi"
@@ -64,15 +65,15 @@ type Server struct {
 	load    *beat.Load
 	slow    *slowperiod.Recorder
 	checker *comparison.Checker
-	// backupProbe and backupFailure are nil without a continuous backup.
-	backupProbe   http.Handler
-	backupFailure func() error
-	relay         atomic.Pointer[relay.Relay] // holds nil if it is off
-	relayed       *grpc.Server                // for the requests of slow members
-	trackClient   func(*tls.Conn)
-	failed        chan error
-	serving       sync.WaitGroup
-	stop          context.CancelFunc // ends what Close does not end otherwise
+	// backupProbe and backup are nil without a continuous backup.
+	backupProbe http.Handler
+	backup      *archive.Writer
+	relay       atomic.Pointer[relay.Relay] // holds nil if it is off
+	relayed     *grpc.Server                // for the requests of slow members
+	trackClient func(*tls.Conn)
+	failed      chan error
+	serving     sync.WaitGroup
+	stop        context.CancelFunc // ends what Close does not end otherwise
 }
 
 // Start is StartContext for a start that nobody interrupts.

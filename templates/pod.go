@@ -3,6 +3,7 @@ package templates
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"text/template"
 
@@ -30,7 +31,21 @@ type EtcdPod struct {
 // Render returns the text of the manifest.
 func (p EtcdPod) Render() ([]byte, error) {
 	p.Args = slices.SortedStableFunc(slices.Values(p.Args), func(a, b Argument) int { return cmp.Compare(a.Flag, b.Flag) })
-	return render("etcd.yaml.tmpl", template.FuncMap{"yaml": yamlScalar, "argument": podArgument}, p)
+	return render("etcd.yaml.tmpl", template.FuncMap{"yaml": yamlScalar, "argument": podArgument, "startupProbes": p.startupProbes}, p)
+}
+
+// startupProbes gives a member an hour to receive each 8 GiB of its quota, because the kubelet cannot follow the progress.
+func (p EtcdPod) startupProbes() int64 {
+	const inAnHour, mostHours = 360, 24
+	for _, a := range p.Args {
+		if quota, err := strconv.ParseInt(a.Value, 0, 64); err == nil && a.Flag == "quota-backend-bytes" {
+			if quota < 0 { // no limit
+				return inAnHour * mostHours
+			}
+			return inAnHour * min((quota-1)/(8<<30)+1, mostHours)
+		}
+	}
+	return inAnHour
 }
 
 // podArgument writes a flag the way kubeadm does: one word, true in full.

@@ -98,3 +98,13 @@ func fields(t *testing.T, text []byte) map[string]any {
 	}
 	return tree
 }
+
+func TestStartupProbeFollowsTheQuota(t *testing.T) {
+	for quota, want := range map[string]string{"0": "360", "8589934592": "360", "30000000000": "1440", "-1": "8640"} {
+		pod := kubeadmPod()
+		pod.Args = append(pod.Args, Argument{Flag: "quota-backend-bytes", Value: quota})
+		if text, err := pod.Render(); err != nil || !strings.Contains(string(text), "failureThreshold: "+want+"\n") {
+			t.Errorf("quota %s: no threshold of %s: %v\n%s", quota, want, err, text)
+		}
+	}
+}

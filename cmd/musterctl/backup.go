@@ -51,7 +51,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			ctx, stop := context.WithCancelCause(cmd.Context())
 			defer stop(nil)
 			if dataDir != "" {
-				place.Progress = room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, out}.watch(stop)
+				place.Progress = extendTimeout(room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, out}.watch(stop))
 			}
 			save := pemFiles{ca, cert, key}.saveBackup
 			if forMuster {

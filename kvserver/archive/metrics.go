@@ -21,6 +21,17 @@ type Metrics struct {
 	brokenChain, failedVerification atomic.Bool
 	// failure is the result of the leader's last round.
 	failure atomic.Pointer[error]
+	sent    sentBytes
+	// postponed is why the verification that is due has not taken place.
+	postponed atomic.Pointer[error]
+}
+
+// sentBytes counts what the store has taken.
+type sentBytes struct{ atomic.Int64 }
+
+func (s *sentBytes) Write(p []byte) (int, error) {
+	s.Add(int64(len(p)))
+	return len(p), nil
 }
 
 // NewMetrics registers the metrics.

@@ -86,16 +86,16 @@ func findProbe(ctx context.Context, store objectstore.Store, name string) error 
 }
 
 // ServeHTTP answers with a ProbeResult. With the parameter complete, a leader first brings the
-// backup up to date, which may take as long as a snapshot.
+// backup up to date, which may take as long as a snapshot. Spaces before the result show its progress.
 func (w *Writer) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	response.Header().Set("Content-Type", "application/json")
 	result := probe(request.Context(), w.store)
 	if _, leads := w.config.Source.Leading(); leads && result.Error == "" && request.URL.Query().Has("complete") {
-		err := w.complete(request.Context())
+		err := showProgress(response, &w.config.Metrics.sent, func() error { return w.complete(request.Context()) })
 		if result.Complete = err == nil; err != nil && !errors.Is(err, errDeposed) {
 			result = failedProbe(err)
 		}
 	}
-	response.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(response).Encode(result) // the client has gone
 }
 
@@ -106,5 +106,25 @@ func (w *Writer) complete(ctx context.Context) error {
 		return <-result
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+const progressEvery = 10 * time.Second
+
+// showProgress sends a space for each interval in which the store has taken bytes, until the work ends.
+func showProgress(response http.ResponseWriter, sent *sentBytes, work func() error) error {
+	before, ended := sent.Load(), make(chan error, 1)
+	go func() { ended <- work() }()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(progressEvery):
+		}
+		if now := sent.Load(); now != before {
+			before = now
+			_, _ = io.WriteString(response, " ") // the client has gone
+			_ = http.NewResponseController(response).Flush()
+		}
 	}
 }

@@ -221,7 +221,7 @@ func (u *uploader) put(ctx context.Context, name string, write func(context.Cont
 		name += encryptedSuffix
 	}
 	sent := newSummer()
-	err := u.store.Put(ctx, name, io.TeeReader(content, sent))
+	err := u.store.Put(ctx, name, io.TeeReader(content, io.MultiWriter(sent, &u.Metrics.sent)))
 	sum := sent.checksum(name)
 	sum.Recipient = fingerprint(u.Recipient)
 	if err != nil {

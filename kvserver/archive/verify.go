@@ -54,6 +54,7 @@ func (v *verifier) run(ctx context.Context) {
 		wait = listEvery * v.Every
 		if !v.chosen() {
 			v.Metrics.failedVerification.Store(false)
+			v.Metrics.postponed.Store(nil)
 			continue
 		}
 		names, all, err := survey(ctx, v.store)
@@ -77,6 +78,7 @@ func (v *verifier) run(ctx context.Context) {
 			retry = v.Every
 			wait = max(v.Every, min(time.Duration(routinePace.pause(len(names)))*v.Every, v.Clock.Until(at.Add(verifyEvery))))
 			v.Metrics.failedVerification.Store(false)
+			v.Metrics.postponed.Store(nil)
 			v.Metrics.noteVerified(at)
 		}
 	}
@@ -173,6 +175,7 @@ func (v *verifier) hashOwn(ctx context.Context) (*ownState, error) {
 func (v *verifier) postpone(ctx context.Context, reason error) {
 	if ctx.Err() == nil {
 		v.Logger.Warn("the continuous backup is not verified", "reason", reason)
+		v.Metrics.postponed.Store(&reason)
 	}
 }
 

@@ -108,6 +108,14 @@ func (w *Writer) Failure() error {
 	return nil
 }
 
+// Postponed returns why this member has given up its last verification; nil if it has not.
+func (w *Writer) Postponed() error {
+	if err := w.config.Metrics.postponed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 func (w *Writer) uploader() *uploader {
 	return &uploader{Config: w.config, store: w.store, watchdog: objectstore.Watchdog{Pause: w.stall}}
 }

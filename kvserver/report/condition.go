@@ -53,6 +53,13 @@ type Condition struct {
 	RelaysTo string `json:"relaysTo,omitempty"`
 	// ProcessorWait is about how long a write has lately waited for a processor. Sync includes such waits.
 	ProcessorWait time.Duration `json:"processorWait,omitempty"`
+
+	// Releases before 0.8.0 send none of the following fields.
+
+	// CheckSkipped says why the member has given up its last check of its own data, and BackupCheckSkipped its last
+	// check of the continuous backup. It tries both again.
+	CheckSkipped       string `json:"checkSkipped,omitempty"`
+	BackupCheckSkipped string `json:"backupCheckSkipped,omitempty"`
 }
 
 // PeerCondition is the leader's view of another member.

@@ -2,6 +2,7 @@
 package comparison
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,8 @@ type Checker struct {
 	config Config
 	damage atomic.Pointer[error]
 	equal  atomic.Int64 // the last time at which another member had the same hash, in nanoseconds
+	// notCompared and notVerified say why the last attempt was given up.
+	notCompared, notVerified atomic.Pointer[string]
 
 	passBegan time.Time // in this process; belongs to Verify
 
@@ -97,6 +100,7 @@ func (c *Checker) CompareOnce(ctx context.Context) error {
 
 // round returns an error if the data of this member is wrong, and a majority can go on without it.
 func (c *Checker) round(ctx context.Context) error {
+	defer c.notCompared.CompareAndSwap(c.notCompared.Load(), nil) // unless this round has a new reason
 	others, voters := c.otherVoters()
 	if len(others) == 0 {
 		c.note(0, false)
@@ -107,6 +111,7 @@ func (c *Checker) round(ctx context.Context) error {
 	if err != nil {
 		if ctx.Err() == nil {
 			c.config.Logger.Warn("cannot compare the data of the members", "error", err)
+			c.notCompared.Store(new("its keys cannot be hashed: " + err.Error()))
 		}
 		return nil
 	}
@@ -216,6 +221,7 @@ func (c *Checker) ask(ctx context.Context, m machine.Member, own mvcc.KVHash) an
 		response, err = client.Hash(ctx, &comparisonpb.HashRequest{Revision: own.Revision})
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			c.config.Logger.Warn("the data of a member is not compared: its hash has not arrived", "member", m.Name, "within", hashTimeout)
+			c.notCompared.Store(new(fmt.Sprintf("the hash of %s has not arrived within %v", m.Name, hashTimeout)))
 		}
 	}
 	if err != nil {
@@ -276,6 +282,11 @@ func (c *Checker) Differing() (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// Skipped says why the last comparison or the last step of Verify was given up; empty if neither was.
+func (c *Checker) Skipped() string {
+	return *cmp.Or(c.notVerified.Load(), c.notCompared.Load(), new(""))
 }
 
 // Equal returns when another member last had the same hash, or the zero time.

@@ -38,6 +38,8 @@ func (s *store) HashKV(ctx context.Context, rev int64) (mvcc.KVHash, error) {
 func (s *store) HashAt(_ context.Context, rev int64) (mvcc.KVHash, error) {
 	h := mvcc.KVHash{Hash: uint32(s.words[0]), Revision: 10, Compacted: 5}
 	switch {
+	case s.is("unhashable"):
+		return h, errors.New("too many open files")
 	case s.is("lags") && rev > 9:
 		return h, mvcc.ErrFutureRev
 	case s.is("lags") || rev == 9:
@@ -51,6 +53,9 @@ func (s *store) HashAt(_ context.Context, rev int64) (mvcc.KVHash, error) {
 func (s *store) VerifyStep(context.Context, time.Time) (bool, error) {
 	if s.steps++; s.is("damaged") {
 		return false, mvcc.ErrDamaged
+	}
+	if s.is("unreadable") {
+		return false, errors.New("too many open files")
 	}
 	return false, nil
 }
@@ -231,4 +236,15 @@ func TestPassOverALargeStoreEndsInTime(t *testing.T) {
 			t.Errorf("the pass has not ended after %d steps", own.steps)
 		}
 	})
+}
+
+func TestSkippedCheckIsReportedUntilOneSucceeds(t *testing.T) {
+	c := cluster(t, "A, A")[0]
+	for _, words := range []string{"A unhashable", "A unhashable", "A", "A unreadable", "A"} {
+		c.config.Store.(*store).words = words
+		c.verifyStep(t.Context(), time.Now())
+		if err := c.CompareOnce(t.Context()); err != nil || (c.Skipped() == "") != (words == "A") {
+			t.Errorf("%s: skipped %q, error %v", words, c.Skipped(), err)
+		}
+	}
 }

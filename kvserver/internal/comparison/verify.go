@@ -26,6 +26,7 @@ func (c *Checker) Verify(ctx context.Context) {
 
 // verifyStep returns the time until the next step.
 func (c *Checker) verifyStep(ctx context.Context, now time.Time) time.Duration {
+	c.notVerified.Store(nil)
 	if now.Sub(c.config.Store.Verified()).Abs() < passRest {
 		c.damage.Store(nil) // a snapshot has replaced the store
 		c.passBegan = time.Time{}
@@ -49,6 +50,7 @@ func (c *Checker) verifyStep(ctx context.Context, now time.Time) time.Duration {
 		c.config.OnDamage(ctx)
 	case ctx.Err() == nil:
 		c.config.Logger.Warn("cannot verify the store; retrying", "error", err)
+		c.notVerified.Store(new("its values cannot be read: " + err.Error()))
 	}
 	return c.config.Interval
 }

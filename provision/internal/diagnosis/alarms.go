@@ -133,6 +133,9 @@ var defragment = defrag.run() + ", which pauses one member at a time"
 // consumer continues the description of a full quota.
 func (d *diagnosis) consumer() string {
 	c := d.Largest
+	if d.CountTimedOut {
+		return "; counting its keys took too long, but muster top shows what fills it"
+	}
 	if c == nil {
 		return "; muster top shows what fills it"
 	}

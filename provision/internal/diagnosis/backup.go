@@ -57,6 +57,8 @@ func (d *diagnosis) backups() {
 	switch {
 	case b.Damaged:
 		broken("cannot be restored", false)
+	case b.CheckSkipped != "":
+		add("was not verified by "+b.CheckSkipped, "correct that, and the member tries again; muster backup verify checks it from here", true)
 	case b.neverVerified(d.Now):
 		add("has never been verified", "muster logs has the reason, such as too little free disk space; muster backup verify checks it from here", true)
 	case !b.Verified.IsZero() && d.Now.Sub(b.Verified) > unverified:

@@ -140,7 +140,7 @@ func (d *diagnosis) isDoubt(g Gap) bool {
 	return d.hidesWrites(g) || g.Topic == FormerMachines
 }
 
-// gaps adds one finding for each place with readings that have failed.
+// gaps adds one finding for each place with readings that have failed, also those of a member itself.
 func (d *diagnosis) gaps() {
 	var added Findings
 	for _, g := range d.Gaps {
@@ -168,5 +168,13 @@ func (d *diagnosis) gaps() {
 			at--
 		}
 		d.found = slices.Insert(d.found, at, f)
+	}
+	for _, h := range d.only(func(h host) bool { return h.Member.CheckSkipped != "" && len(d.serving()) >= len(d.Voters) }) {
+		next := Command{Logs, h.Name}
+		d.add(Finding{
+			Where: h.Name, Code: NotRead, Warning: true, Needs: Inspection, Next: next,
+			What:   "the member has given up its last search for wrong data: " + h.Member.CheckSkipped,
+			Remedy: "it tries again every minute; if this lasts, " + next.run(),
+		})
 	}
 }

@@ -45,3 +45,14 @@ func TestBackupThatWasNeverVerified(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedChecksAreWarnings(t *testing.T) {
+	o := after(3)
+	o.Backup = &Backup{Every: 10 * time.Second, Complete: o.Now, Verified: o.Now, Started: o.Now, CheckSkipped: "a: the disk is small"}
+	o.Hosts[1].Member.CheckSkipped = "a hash is late"
+	for code, reason := range map[Code]string{BackupBroken: "the disk is small", NotRead: "a hash is late"} {
+		if found := Of(o).With(code); len(found) != 1 || !found[0].Warning || !strings.Contains(found[0].What, reason) {
+			t.Errorf("%s: %+v", code, found)
+		}
+	}
+}

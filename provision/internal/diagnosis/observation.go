@@ -34,7 +34,8 @@ type Observation struct {
 	// LeftBehind are the members of replaced clusters that still answer.
 	LeftBehind []LeftBehind
 	// Largest is nil unless the quota is almost full, and the keys could be counted.
-	Largest *Consumer
+	Largest       *Consumer
+	CountTimedOut bool `json:",omitzero"`
 	// Outsiders are the names of the healthy members on machines that the inventory lacks.
 	// OldInventory reports that it was written before one of them joined.
 	Outsiders    []string
@@ -292,6 +293,8 @@ type Member struct {
 	// Copied reports that its store is, or may be, an unconfirmed copy of that of another member.
 	// Undecided reports that it knows of different keys on which no majority agrees.
 	Copied, Undecided bool `json:",omitzero"`
+	// CheckSkipped says why it has given up the last check of its data.
+	CheckSkipped string `json:",omitzero"`
 	// Damage is what the member has found when it read its values.
 	Damage string `json:",omitzero"`
 	// Verified is when it has last read all of them.
@@ -317,6 +320,8 @@ type Backup struct {
 	Failed, Damaged bool
 	// Error says why the leader's last attempt has failed, and Hint how to correct that.
 	Error, Hint string
+	// CheckSkipped names the member that has given up the last verification, and says why.
+	CheckSkipped string `json:",omitzero"`
 	// Spans are what it can restore, if it was read.
 	Spans     []archive.Span
 	Encrypted bool

@@ -68,6 +68,9 @@ func (r *Result) useBackup() {
 		if c := h.Condition.Value; c.BackupError != "" && c.Leader == c.Member {
 			b.Error, b.Hint = c.BackupError, c.BackupHint
 		}
+		if reason := h.Condition.Value.BackupCheckSkipped; reason != "" {
+			b.CheckSkipped = h.Name + ": " + reason
+		}
 		b.Missing = max(b.Missing, int64(metrics[report.BackupMissing]))
 	}
 	r.Backup = b

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -47,12 +46,12 @@ func (c *reader) readObjects(ctx context.Context) {
 
 // closedSecrets returns the names of the keys that a configuration lacks, from the first page of Secrets that needs any.
 func closedSecrets(get Get, prefix string, config []byte) (names []string, err error) {
-	const page, limit = 100, 30 * time.Second
+	const page = 100
 	lacking, err := kubekeys.Lacking(config)
 	if err != nil {
 		return nil, err
 	}
-	for from, begun := prefix, time.Now(); time.Since(begun) < limit; {
+	for from := prefix; ; {
 		got, err := get(from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(page))
 		if err != nil {
 			return nil, err
@@ -67,5 +66,4 @@ func closedSecrets(get Get, prefix string, config []byte) (names []string, err e
 			return names, nil
 		}
 	}
-	return nil, fmt.Errorf("not all of them were read within %v", limit)
 }

@@ -28,6 +28,7 @@ func (e Evidence) observe() *Result {
 	if e.Original.State == Present {
 		r.Original = &e.Original.Value
 	}
+	r.CountTimedOut = timeout.MatchString(e.Largest.Error)
 	if e.Largest.State == Present {
 		r.Largest = &e.Largest.Value
 	}
@@ -139,7 +140,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	m.Unknown = !m.Leaderless && h.Ready.State != Present && (h.Member.State == Failed || h.Member.State == NotAsked || h.Ready.State == Failed)
 	m.Condition = e.contact(cmp.Or(m.ID, e.listedID(h), h.Facts.Value.MemberID))
 	own := h.Condition.Value
-	m.Damage, m.Verified = own.Damage, own.Verified
+	m.Damage, m.Verified, m.CheckSkipped = own.Damage, own.Verified, own.CheckSkipped
 	m.Copied, m.Undecided = own.Copied || h.Condition.State == Failed, own.Undecided
 	if m.Pending = own.DiskPending; own.SyncSamples >= enoughSyncs {
 		m.Sync, m.ProcessorWait = own.Sync, own.ProcessorWait

@@ -32,7 +32,7 @@ type probeResult report.Probe
 const (
 	// probeLimit is longer than musterd waits for the store.
 	probeLimit = time.Minute
-	// completeLimit allows for the first snapshot of a large cluster.
+	// completeLimit counts from the last progress. Releases before 0.8.0 report none.
 	completeLimit = 30 * time.Minute
 	// electionRounds is how often the members are asked while none of them leads.
 	electionRounds = 30
@@ -44,8 +44,6 @@ var errNoProbe = errors.New("this member cannot test the store of the continuous
 // VerifyBackup has every member write, read and list an object in the store, and waits until the leader
 // has completed the backup.
 func VerifyBackup(ctx context.Context, s *converge.State) error {
-	ctx, cancel := context.WithTimeout(ctx, completeLimit)
-	defer cancel()
 	var done atomic.Bool
 	for range electionRounds {
 		err := s.On(s.Hosts, func(h *engine.Host) error {
@@ -101,13 +99,17 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 	if err != nil {
 		return result, err
 	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(completeLimit, func() { cancel(fmt.Errorf("no progress for %v", completeLimit)) })
+	defer stalled.Stop()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.Serving.ClientURL+"/backup/probe"+query, nil)
 	if err != nil {
 		return result, err
 	}
 	transport := &http.Transport{DialContext: memberconn.Through(h.Remote).DialContext, TLSClientConfig: config, TLSHandshakeTimeout: patience, DisableKeepAlives: true}
 	response, err := transport.RoundTrip(request)
-	if err != nil && h.Server.Flags["listen-client-http-urls"] != "" { // the client port serves only gRPC
+	if err != nil && ctx.Err() == nil && h.Server.Flags["listen-client-http-urls"] != "" { // the client port serves only gRPC
 		return result, errNoProbe
 	}
 	if err != nil {
@@ -117,7 +119,8 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 	if response.StatusCode != http.StatusOK {
 		return result, fmt.Errorf("%w (%s)", errNoProbe, response.Status)
 	}
-	err = json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&result)
+	body := &engine.Counted{Reader: response.Body, Tell: func(int64, int64) { stalled.Reset(completeLimit) }}
+	err = json.NewDecoder(io.LimitReader(body, 1<<20)).Decode(&result)
 	return result, err
 }
 
