@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/paste"
@@ -232,12 +233,7 @@ func newApplyResult(changes int, took time.Duration, status provision.Status) ap
 	return applyResult{Time: time.Now(), Kind: "result", Changes: changes, Seconds: took.Seconds(), Status: status}
 }
 
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
+func count(n int, what string) string { return fmt.Sprint(n, " ", english.PluralWord(n, what, "")) }
 
 // fromHere returns a command that lists the members from the workstation.
 func fromHere(flags string) string {

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"muster/pki"
@@ -93,7 +94,8 @@ func (files pemFiles) saveBackup(ctx context.Context, out io.Writer, endpoint st
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "saved %s: revision %d, %d keys, %d bytes; deleted %d old snapshots\n", saved.Path, saved.Revision, saved.Keys, saved.Size, len(saved.Removed))
+	_, err = fmt.Fprintf(out, "saved %s: revision %d, %d %s, %d bytes; deleted %d old snapshots\n",
+		saved.Path, saved.Revision, saved.Keys, english.PluralWord(saved.Keys, "key", ""), saved.Size, len(saved.Removed))
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/phase"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/seal"
 	"muster/provision/internal/sources"
 	"muster/provision/membership"
@@ -235,7 +236,7 @@ func (a *Adoption) Stop(ctx context.Context) error {
 // what the snapshot has: the revision, the number of keys, and one hash of all of
 // it.
 func (a *Adoption) Compare(ctx context.Context) error {
-	return a.transfer().compare(ctx, "the new members have the same data as the old ones: revision %d, %d keys")
+	return a.transfer().compare(ctx, "the new members have the same data as the old ones: revision %d, %s")
 }
 
 func (a transfer) compare(ctx context.Context, outcome string) error {
@@ -252,14 +253,15 @@ func (a transfer) compare(ctx context.Context, outcome string) error {
 			return err
 		}
 		if is.revision != want.Revision || is.keys != int64(want.Keys) {
-			return engine.OnHost(h.Name, fmt.Errorf("%s is at revision %d with %d keys, but the snapshot is at revision %d with %d keys", h.Name, is.revision, is.keys, want.Revision, want.Keys))
+			return engine.OnHost(h.Name, fmt.Errorf("%s is at revision %d with %s, but the snapshot is at revision %d with %s",
+				h.Name, is.revision, plural.Of(is.keys, "key"), want.Revision, plural.Of(want.Keys, "key")))
 		}
 		hashes[is.hash] = h.Name
 	}
 	if len(hashes) > 1 {
 		return fmt.Errorf("the members have different hashes of their keys: %v", hashes)
 	}
-	a.Report(engine.Note, "compare", "", fmt.Sprintf(outcome, want.Revision, want.Keys))
+	a.Report(engine.Note, "compare", "", fmt.Sprintf(outcome, want.Revision, plural.Of(want.Keys, "key")))
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/takeover"
 	"muster/provision/scratch"
@@ -151,7 +152,8 @@ func (r *Rehearsal) judge(keys int64, hash, old *clientv3.HashKVResponse) error 
 	const stay = "no host was changed; do not move this cluster to musterd, and report this with the version of etcd"
 	switch {
 	case keys != r.Keys:
-		return hint.Add(fmt.Errorf("musterd has %d keys at revision %d, but etcd has %d", keys, r.Revision, r.Keys), stay)
+		return hint.Add(fmt.Errorf("musterd has %s at revision %d, but etcd has %d",
+			plural.Of(keys, "key"), r.Revision, r.Keys), stay)
 	case old == nil || old.CompactRevision != hash.CompactRevision:
 	case old.Hash != hash.Hash:
 		return hint.Add(fmt.Errorf("the hash of the keys at revision %d is %08x in musterd, but %08x in etcd", r.Revision, hash.Hash, old.Hash), stay)

@@ -167,5 +167,5 @@ func (a transfer) compareReturned(ctx context.Context) error {
 	if sealed, err := a.anySealed(ctx); err == nil && !sealed {
 		return nil // an earlier run has, and writes are taken since
 	}
-	return a.compare(ctx, "the old members have the same data as the new ones had: revision %d, %d keys")
+	return a.compare(ctx, "the old members have the same data as the new ones had: revision %d, %s")
 }

@@ -13,6 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/meter"
+	"muster/provision/internal/plural"
 	"muster/provision/member"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
@@ -71,6 +72,7 @@ func (c *Cluster) saveOn(ctx context.Context, h *engine.Host, suffix string, fla
 		return saved, fmt.Errorf("%s: read the manifest of the snapshot: %w", h.Name, err)
 	}
 	saved.Path = h.Name + ":" + path.Join(dir, saved.File)
-	c.Report(engine.Note, h.Step(), "", fmt.Sprintf("saved %s: revision %d, %d keys", saved.Path, saved.Revision, saved.Keys))
+	c.Report(engine.Note, h.Step(), "", fmt.Sprintf("saved %s: revision %d, %s",
+		saved.Path, saved.Revision, plural.Of(saved.Keys, "key")))
 	return saved, nil
 }

@@ -16,6 +16,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/memberconn"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/workstation"
 	"muster/provision/member"
 	"muster/provision/snapshot"
@@ -96,8 +97,8 @@ func (c *Cluster) SaveFrom(ctx context.Context, place snapshot.Place, hosts ...*
 			if err := c.keepOutOfGit(saved.Path); err != nil {
 				return saved, engine.Local(err)
 			}
-			c.Report(engine.Note, h.Step(), "", fmt.Sprintf("saved %s: revision %d, %d keys, %s, from %s",
-				saved.Path, saved.Revision, saved.Keys, humanize.IBytes(uint64(saved.Size)), h.Name))
+			c.Report(engine.Note, h.Step(), "", fmt.Sprintf("saved %s: revision %d, %s, %s, from %s",
+				saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), h.Name))
 			return saved, nil
 		}
 		if saved != nil || errors.Is(err, snapshot.ErrPlace) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"muster/provision/internal/plural"
 )
 
 // symbols begin the lines of a plan.
@@ -98,18 +100,11 @@ func (p *Plan) Summary() string {
 			restarts++
 		}
 	}
-	summary := fmt.Sprintf("%s on %s", count(p.Len(), "change"), count(len(hosts), "host"))
+	summary := fmt.Sprintf("%s on %s", plural.Of(p.Len(), "change"), plural.Of(len(hosts), "host"))
 	if restarts > 0 {
-		summary += ", " + count(restarts, "restart")
+		summary += ", " + plural.Of(restarts, "restart")
 	}
 	return summary
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 func (c Change) sentence() string {

@@ -11,6 +11,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/phase"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/subject"
 	"muster/provision/restore"
@@ -94,7 +95,8 @@ func (r *Recovery) saveCopy(ctx context.Context, host string) error {
 	file, contents, err := r.tools.Save(ctx, r.State, host, r.Members.BackupDir("recover"))
 	if err == nil {
 		r.File = file
-		r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
+		r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s",
+			file, contents.Revision, plural.Of(contents.Keys, "key")))
 	}
 	return err
 }

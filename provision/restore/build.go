@@ -9,6 +9,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 )
 
@@ -59,7 +60,8 @@ func (s *Restore) compareBuilt() error {
 		got, first := s.builtOn(h), s.builtOn(hosts[0])
 		switch {
 		case got.Revision != s.Contents.Revision || got.Keys != int64(s.Contents.Keys):
-			return engine.Local(withBuildHint(fmt.Errorf("the new store of %s has %d keys at revision %d, but should have %d at revision %d", h.Name, got.Keys, got.Revision, s.Contents.Keys, s.Contents.Revision)))
+			return engine.Local(withBuildHint(fmt.Errorf("the new store of %s has %s at revision %d, but should have %d at revision %d",
+				h.Name, plural.Of(got.Keys, "key"), got.Revision, s.Contents.Keys, s.Contents.Revision)))
 		case got.Hash != first.Hash:
 			return engine.Local(hint.Add(fmt.Errorf("the new stores of %s and %s differ", hosts[0].Name, h.Name), "no data was replaced; check the memory and the disks of both hosts"))
 		}

@@ -13,6 +13,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/workstation"
 	"muster/provision/observed"
@@ -50,7 +51,7 @@ func (s Source) describe(c snapshot.Contents) string {
 	if !s.Time.IsZero() {
 		text += "state of " + s.Time.Local().Format(time.DateTime) + ", "
 	}
-	return text + fmt.Sprintf("revision %d, %d keys", c.Revision, c.Keys)
+	return text + fmt.Sprintf("revision %d, %s", c.Revision, plural.Of(c.Keys, "key"))
 }
 
 // replaced is what a restore finds on the hosts.

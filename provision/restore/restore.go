@@ -24,6 +24,7 @@ import (
 	"muster/provision/internal/clock"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/phase"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -316,7 +317,9 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 			return engine.OnHost(h.Name, err)
 		}
 		if got != nil && got.Count != int64(s.Contents.Keys) {
-			return engine.OnHost(h.Name, hint.Add(fmt.Errorf("%s has %d keys at revision %d, but the snapshot has %d", h.Name, got.Count, s.Contents.Revision, s.Contents.Keys), "the data from before the restore is still on the hosts; use another snapshot"))
+			return engine.OnHost(h.Name, hint.Add(fmt.Errorf("%s has %s at revision %d, but the snapshot has %d",
+				h.Name, plural.Of(got.Count, "key"), s.Contents.Revision, s.Contents.Keys),
+				"the data from before the restore is still on the hosts; use another snapshot"))
 		}
 	}
 	return nil

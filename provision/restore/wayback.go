@@ -10,6 +10,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/phase"
+	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/space"
 	"muster/provision/internal/subject"
@@ -88,7 +89,8 @@ func (s *Restore) SaveReplaced(ctx context.Context) error {
 	if err != nil {
 		return s.warnUnsaved(ctx, err)
 	}
-	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys", file, contents.Revision, contents.Keys))
+	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s",
+		file, contents.Revision, plural.Of(contents.Keys, "key")))
 	return s.recordSaved(ctx, begun)
 }
 
@@ -103,7 +105,8 @@ func (s *Restore) saveAside(ctx context.Context, begun observed.Restoring) error
 	s.Before = saved.Path
 	s.replaced().past.saw(saved.Revision)
 	s.Note(func(e *workstation.Ledger) { e.Revision = max(e.Revision, saved.Revision) })
-	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", saved.Path, saved.Revision, saved.Keys, saved.Member))
+	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
+		saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
 	if !complete {
 		s.Report(engine.Warning, "save", "", "it may lack the last writes, because too few of the former members have data that can be read")
 	}
@@ -192,7 +195,8 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 		var contents snapshot.Contents
 		if s.Before, contents, err = s.tools().Keep(ctx, s.State, c.Name, dir); err == nil {
 			s.replaced().past.saw(contents.Revision)
-			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %d keys, from %s", s.Before, contents.Revision, contents.Keys, c.Name))
+			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
+				s.Before, contents.Revision, plural.Of(contents.Keys, "key"), c.Name))
 			return nil
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"muster/cmd/muster/internal/backups"
 	"muster/provision"
@@ -61,7 +62,8 @@ func ViewWithin(u *provision.Usage, limit, lines int) templates.PageUsage {
 }
 
 func totals(u *provision.Usage) string {
-	text := fmt.Sprintf("%s with %s, %s with %s", counted(u.Keys, "key"), size(u.LiveBytes), counted(u.OldVersions, "old version"), size(u.OldBytes))
+	text := fmt.Sprintf("%s with %s, %s with %s", english.Plural(int(u.Keys), "key", ""), size(u.LiveBytes),
+		english.Plural(int(u.OldVersions), "old version", ""), size(u.OldBytes))
 	if u.WritesPerSecond != nil {
 		text += fmt.Sprintf(", %s writes per second over %s", rate(u.WritesPerSecond), period(u.WindowSeconds))
 	}
@@ -131,13 +133,6 @@ func rewrittenKeys(u *provision.Usage, limit int) templates.PageTable {
 		t.Rows = append(t.Rows, templates.PageRow{Name: k.Key, Cells: []string{writes, humanize.Comma(k.OldVersions)}})
 	}
 	return t
-}
-
-func counted(n int64, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return humanize.Comma(n) + " " + what
 }
 
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
