@@ -21,6 +21,7 @@ import (
 	"muster/provision/plan"
 	"muster/provision/preflight"
 	"muster/provision/restore"
+	"muster/provision/shellword"
 )
 
 // oldestReadable is the oldest etcd whose snapshots, flags and members are
@@ -165,12 +166,27 @@ func (a examination) checkMembers(problems *preflight.Error) {
 	for _, l := range a.Roster.Members {
 		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.oldCluster().isMember(h, l) }) {
 			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")),
-				fmt.Sprintf("add it to the inventory; if its machine is lost, remove the member first with etcdctl member remove %x", l.ID))
+				"add it to the inventory; if its machine is lost, first remove the member "+a.removal(l.ID))
 		}
 		if l.Learner {
 			problems.Add(cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")), "is a learner", "promote or remove it first")
 		}
 	}
+}
+
+// removal says where and how the etcdctl of the old installation removes a member.
+func (a examination) removal(id uint64) string {
+	h, command := a.Hosts[0], []string{"etcdctl"}
+	if old := a.olds[h.Name]; old != nil {
+		command = append(command, "--endpoints", old.ClientURL())
+		if len(old.serverCert) > 0 {
+			command = append(command, "--cacert", cmp.Or(old.CA(), old.Flags["cert-file"]))
+		}
+		if len(old.client.Cert) > 0 {
+			command = append(command, "--cert", old.clientFiles.Cert, "--key", old.clientFiles.Key)
+		}
+	}
+	return fmt.Sprintf("as root on %s: %s member remove %x", h.Name, shellword.Join(command...), id)
 }
 
 // checkHandover examines whether the members give muster all their data.

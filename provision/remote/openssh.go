@@ -277,6 +277,7 @@ func (h hop) questionHint() string {
 	if h.settings.is("batchmode", "yes") {
 		fix += " without BatchMode"
 	}
+	fix += " (a script can set SSH_ASKPASS and SSH_ASKPASS_REQUIRE=force)"
 	if h.trust.fingerprint != "" && exists(h.controlPath()) {
 		return fix + "; it uses your open ssh master only if known_hosts has the key of hostKey"
 	}
