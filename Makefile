@@ -376,7 +376,10 @@ bench-size: build $(ROOTFS)/lab
 	cd kvserver/test/benchmark && for gib in 2 8; do $(GO) run . -parts recovery -gib $$gib $(BENCHFLAGS); done
 	$(LAB_TEST) -timeout 1h -run TestTimeToRecover -lab.mib 2048
 	cd kvserver/test/benchmark && for part in 'size -gib 2' large-deletion; do $(GO) run . -only musterd -parts $$part $(BENCHFLAGS); done
-	cd kvserver/test/benchmark && $(GO) run . -parts upkeep,bulk -keys 300000,3000000 $(BENCHFLAGS)
+	cd kvserver/test/benchmark && $(GO) run . -parts upkeep,bulk,backup-check -keys 300000,3000000 $(BENCHFLAGS)
+	cd kvserver/test/benchmark && for store in '1 -keys 1500000 -value-bytes 20000' '1 -keys 10000000' '3 -keys 500000 -value-bytes 20000'; do \
+	  $(GO) run -exec '$(AS_ROOT)' . -only musterd -parts capacity -phase 5m -members $$store $(BENCHFLAGS); \
+	done
 
 bench-quick:
 	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
