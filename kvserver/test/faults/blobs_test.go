@@ -18,7 +18,11 @@ import (
 // TestReleasesReadBlobFiles sends a store with blob files to a member of an earlier release, and then
 // starts that release on the data directory of the present one.
 func TestReleasesReadBlobFiles(t *testing.T) {
-	for _, release := range releases {
+	const builtForOtherTests = "0.2.0"
+	for i, release := range releases {
+		if i > 0 && release.version != builtForOtherTests && !*everyRelease {
+			continue
+		}
 		t.Run(release.commit[:7], func(t *testing.T) { readBlobFiles(t, processes.Released(t, release.commit)) })
 	}
 }

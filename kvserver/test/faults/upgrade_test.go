@@ -25,7 +25,7 @@ import (
 	"muster/kvserver/test/support/wait"
 )
 
-var everyRelease = flag.Bool("every-release", false, "upgrade from all releases, not only from the last one and a random one")
+var everyRelease = flag.Bool("every-release", false, "test with all releases, not only with the last one and one more")
 
 // releases are the versions that members are upgraded from and go back to, the last one first.
 var releases = []struct {
