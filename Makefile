@@ -285,12 +285,6 @@ test-findings: build $(ROOTFS)/lab $(KUBERNETES)
 	examples/lab/require strace:strace
 	$(LAB_TEST) -timeout 90m -lab.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS) -run 'TestFindings/$(CODE)'
 
-test-lifecycle: build $(ROOTFS)/lab
-	$(LAB_TEST) -timeout 30m $(TESTFLAGS) -run TestLifecycle
-
-test-recovery: build $(ROOTFS)/lab
-	$(LAB_TEST) -timeout 30m -run TestRecovery -outage 5m $(TESTFLAGS)
-
 test-partial-restore: build $(KUBERNETES)
 	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
 	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)

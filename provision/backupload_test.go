@@ -53,6 +53,11 @@ func backUpUnderLoad(t *testing.T, store *realStore, topology string) {
 	down := time.Since(failed)
 	load.run(t, after)
 	ended := time.Now()
+	// The loss of all machines at this moment would cost only the last seconds.
+	stored, err := ListArchive(l.context(), l.cluster, l.opts, ArchivePlace(l.cluster))
+	if err != nil || len(stored) == 0 || stored[len(stored)-1].To.Before(ended.Add(-5*every)) {
+		t.Errorf("the writes ended at %v, and the backup has %+v: %v", ended, stored, err)
+	}
 	wait.Eventually(t, "a complete backup", func() bool { return l.status().Backups.Complete.After(ended) })
 
 	logs = slices.Compact(slices.Sorted(slices.Values(append(logs, store.names("log")...))))

@@ -11,10 +11,19 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"muster/internal/test/writer"
+	"muster/pki"
 	"muster/provision/internal/test/testenv"
+	"muster/provision/member"
 )
 
 var mib = flag.Int("lab.mib", 0, "size of the store in TestTimeToRecover, in MiB")
+
+const largeSettings = `server: {flags: {quota-backend-bytes: %d}}
+backup: {to: s3://backups/lab, endpoint: "%s", credentials: s3-keys, every: 5s}`
 
 // TestTimeToRecover times what an operator runs on a large cluster, and then etcd's procedure by hand.
 // The times are reported, not enforced.
@@ -23,20 +32,22 @@ func TestTimeToRecover(t *testing.T) {
 		t.Skip("make bench-size runs it")
 	}
 	etcd := testenv.Program(t, "etcd")
-	l, _ := withBucket(t, 3)
-	l.inventoryOf(3, map[string]any{"quota-backend-bytes": *mib<<21 + 1<<30})
-	l.do("apply", "--yes")
+	l := up(t, 3)
+	l.workstation.Write("s3-keys", "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n")
+	l.workstation.Must(`echo "$1" >>inventory.yaml`, fmt.Sprintf(largeSettings, *mib<<21+1<<30, startS3(t).endpoint))
+	_, err := l.muster(5*time.Minute, "apply", "--yes")
+	l.check(err)
 	l.fillWithPods(*mib << 20)
 	filled, file := time.Now(), filepath.Join(l.state, "large.db")
 	l.archived(filled)
 	want := l.countPods()
-	w := startPacedWriter(t, l.hosts, 1, 100*time.Millisecond)
+	w := writer.Start(t, 100*time.Millisecond, writer.Reconnecting(time.Second, l.connectToAll))
 	measure := func(name string, do func()) {
-		w.awaitWrite()
-		w.begin()
+		w.Await(1)
+		w.TakeOutage()
 		took := timed(do)
-		w.awaitWrite()
-		pause, _ := w.end()
+		w.Await(1)
+		pause := w.TakeOutage().Length
 		t.Logf("%d MiB: %s: %.1f s, no writes for %.1f s", *mib, name, took.Seconds(), pause.Seconds())
 		if got := l.countPods(); got != want {
 			t.Fatalf("after %s there are %d Pods, want %d", name, got, want)
@@ -63,11 +74,33 @@ func TestTimeToRecover(t *testing.T) {
 	})
 }
 
-func (w *writer) awaitWrite() {
-	asked := time.Now()
-	eventually(w.t, time.Minute, "a write", func() error {
-		if len(w.details(asked)) == 0 {
-			return errors.New("none is acknowledged")
+func (h *hosts) connectToAll() (*clientv3.Client, error) {
+	ca, pair, err := pki.OpenClient(filepath.Join(h.state, "pki"))
+	if err != nil {
+		return nil, err
+	}
+	config, err := member.TLS(ca, pair)
+	if err != nil {
+		return nil, err
+	}
+	return clientv3.New(clientv3.Config{Endpoints: strings.Split(h.endpoints(), ","), TLS: config, Logger: zap.NewNop()})
+}
+
+// archived waits until the continuous backup has everything from before a time.
+func (h *hosts) archived(before time.Time) {
+	h.t.Helper()
+	if _, err := h.etcdctl("", h.endpoints(), "put", "archived", fmt.Sprint(before)); err != nil {
+		h.t.Fatal(err)
+	}
+	eventually(h.t, time.Minute, "the continuous backup", func() error {
+		out, err := h.muster(time.Minute, "backup", "list", "-o", "json")
+		if err != nil {
+			return err
+		}
+		var list struct{ Continuous []struct{ To time.Time } }
+		unmarshal(h.t, out, &list)
+		if n := len(list.Continuous); n == 0 || list.Continuous[n-1].To.Before(before) {
+			return fmt.Errorf("it has %s", out)
 		}
 		return nil
 	})
