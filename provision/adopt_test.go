@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"muster/internal/test/writer"
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/found"
@@ -108,14 +109,9 @@ func (a *adoptionLab) fill() {
 }
 
 // loaded starts a writer to the first member, with the certificates that it has.
-func (a *adoptionLab) loaded() *counter {
-	w := &counter{l: a.lab, clients: a.clients[:1], stop: make(chan struct{}), ended: make(chan struct{})}
-	go w.run()
-	for ctx := a.context(); w.acknowledged.Load() < 10; <-time.After(writePause) {
-		if ctx.Err() != nil {
-			a.t.Fatal("nothing was written")
-		}
-	}
+func (a *adoptionLab) loaded() *writer.Writer {
+	w := writer.Start(a.t, writePause, writer.ToStore(2*time.Second, a.clients[0]))
+	w.Await(10)
 	return w
 }
 
@@ -199,7 +195,7 @@ func TestAdoptInPlace(t *testing.T) {
 			if told := a.events.texts(engine.Warning); !slices.ContainsFunc(told, func(s string) bool { return strings.Contains(s, "is the private key of the CA") }) {
 				t.Errorf("nothing is said of the CA key on the hosts: %q", told)
 			}
-			w.mustHaveAll(0)
+			w.MustBeIn(a.client(0))
 			a.mustKeepOld()
 			ca, err := os.ReadFile(filepath.Join(a.cluster.PKI.Dir, "ca.crt"))
 			if err != nil || string(ca) != string(a.bundle.CA) {
@@ -239,7 +235,7 @@ func TestAdoptToMusterd(t *testing.T) {
 			if report.Pause <= 0 {
 				t.Errorf("a pause of %v", report.Pause)
 			}
-			w.mustHaveAll(0)
+			w.MustBeIn(a.client(0))
 			a.mustKeepOld()
 			leases, err := a.client(0).Leases(a.context())
 			if err != nil || len(leases.Leases) != 1 {

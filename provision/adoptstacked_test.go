@@ -71,7 +71,7 @@ func TestAdoptKubeadmsPod(t *testing.T) {
 	for round := range 2 {
 		w := a.loaded()
 		a.mustAdopt()
-		w.mustHaveAll(0)
+		w.MustBeIn(a.client(0))
 		for i := range a.hosts {
 			manifest := a.sh(i, "cat /etc/kubernetes/manifests/etcd.yaml")
 			if !strings.Contains(manifest, "image: muster.local/etcd:") {

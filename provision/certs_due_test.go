@@ -57,13 +57,13 @@ func TestRollBackWithDueCertificates(t *testing.T) {
 func TestReplaceWithDueCertificates(t *testing.T) {
 	t.Parallel()
 	l := newDueLab(t)
-	w := l.startCounter(0, 1)
+	w := l.startLoad(0, 1)
 	l.console(l.hosts[2], "systemctl stop musterd && rm -rf /var/lib/muster")
 	l.events.reset()
 	if _, err := Replace(l.context(), l.cluster, l.opts, "controller-2"); err != nil {
 		l.fatal(err)
 	}
-	w.mustHaveAll(2)
+	w.MustBeIn(l.client(2))
 	for _, change := range l.events.texts(engine.Changed) {
 		if !strings.Contains(change, "controller-2") {
 			t.Errorf("a change of something else: %s", change)
@@ -78,11 +78,11 @@ func TestHealWithDueCertificates(t *testing.T) {
 	t.Parallel()
 	l := newDueLab(t)
 	l.load("heal: true\n")
-	w := l.startCounter(0, 1)
+	w := l.startLoad(0, 1)
 	l.damage(l.hosts[2])
 	if got := l.heal(); !slices.Equal(got.Replaced, []string{"controller-2"}) || got.Renewed == 0 {
 		t.Errorf("after the repair: %+v", got)
 	}
-	w.mustHaveAll(2)
+	w.MustBeIn(l.client(2))
 	l.mustBeDone()
 }

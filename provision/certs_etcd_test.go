@@ -25,7 +25,7 @@ func TestRotateCAOfEtcd(t *testing.T) {
 	l := newLab(t, *etcdMembers)
 	l.load("server: {binary: " + buildEtcd(t) + "}\n")
 	l.mustApply()
-	w := l.startWriter()
+	w := l.startPKIClients()
 	before := l.processes()
 	l.events.reset()
 	if _, err := RenewCertificates(l.context(), l.cluster, l.opts, Renewal{All: true}); err != nil {

@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"muster/internal/test/writer"
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
@@ -25,34 +25,30 @@ import (
 	"muster/provision/simulated"
 )
 
-// writer writes all the time, over a connection that stays and over one made
-// for each write, as an operator's clients would that read the PKI directory.
-type writer struct {
-	t       *testing.T
-	cluster *inventory.Cluster
-	cancel  context.CancelFunc
-	done    sync.WaitGroup
-
-	mu           sync.Mutex
-	acknowledged []string
-	untrusted    []error        // failures that have to do with certificates
-	failed       map[string]int // the texts of all failures
-	longest      time.Duration
+// pkiClients write over a connection that stays and over one made for each write, as an
+// operator's clients would that read the PKI directory. No handshake may fail.
+type pkiClients struct {
+	t             *testing.T
+	cluster       *inventory.Cluster
+	steady, fresh *writer.Writer
 }
 
-func (l *lab) startWriter() *writer {
+func (l *lab) startPKIClients() *pkiClients {
 	l.t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	w := &writer{t: l.t, cluster: l.cluster, cancel: cancel, failed: map[string]int{}}
-	w.done.Go(func() { w.write(ctx, "steady", false) })
-	w.done.Go(func() { w.write(ctx, "fresh", true) })
-	l.t.Cleanup(func() { cancel(); w.done.Wait() })
+	const timeout = 10 * time.Second
+	w := &pkiClients{t: l.t, cluster: l.cluster}
+	w.steady = w.start(writer.Reconnecting(timeout, w.connect))
+	w.fresh = w.start(func(ctx context.Context, name, value string) error {
+		ctx, disconnect := context.WithCancel(ctx)
+		defer disconnect()
+		return writer.Reconnecting(timeout, w.connect)(ctx, name, value)
+	})
 	w.await(1)
 	return w
 }
 
 // config trusts and shows what the directory holds at each handshake.
-func (w *writer) config() *tls.Config {
+func (w *pkiClients) config() *tls.Config {
 	dir := w.cluster.PKI.Dir
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
@@ -80,107 +76,46 @@ func (w *writer) config() *tls.Config {
 	}
 }
 
-func (w *writer) connect() (*clientv3.Client, error) {
+func (w *pkiClients) connect() (*clientv3.Client, error) {
 	var endpoints []string
 	for _, h := range w.cluster.Hosts {
 		endpoints = append(endpoints, h.ClientURL())
 	}
-	return clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: w.config(), Logger: zap.NewNop(), DialTimeout: 10 * time.Second})
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: w.config(), Logger: zap.NewNop(), DialTimeout: 10 * time.Second})
+	if err != nil {
+		w.t.Errorf("make a client: %v", err)
+	}
+	return client, err
 }
 
-func (w *writer) write(ctx context.Context, name string, fresh bool) {
-	var client *clientv3.Client
-	last := time.Now()
-	for i := 0; ctx.Err() == nil; i++ {
-		<-time.After(writePause)
-		var err error
-		if client == nil {
-			if client, err = w.connect(); err != nil {
-				w.t.Errorf("make a client: %v", err)
-				return
-			}
+func (w *pkiClients) start(put writer.Put) *writer.Writer {
+	return writer.Start(w.t, writePause, func(ctx context.Context, name, value string) error {
+		err := put(ctx, name, value)
+		if text := fmt.Sprint(err); strings.Contains(text, "tls: ") || strings.Contains(text, "x509: ") {
+			w.t.Errorf("a write has failed over certificates: %v", err)
 		}
-		key := fmt.Sprintf("writer/%s/%06d", name, i)
-		call, cancel := context.WithTimeout(ctx, 10*time.Second)
-		_, err = client.Put(call, key, "x")
-		cancel()
-		w.mu.Lock()
-		switch {
-		case err == nil:
-			w.acknowledged = append(w.acknowledged, key)
-			w.longest = max(w.longest, time.Since(last))
-			last = time.Now()
-		case ctx.Err() == nil:
-			w.failed[err.Error()]++
-		}
-		if err != nil && (strings.Contains(err.Error(), "tls: ") || strings.Contains(err.Error(), "x509: ")) {
-			w.untrusted = append(w.untrusted, err)
-		}
-		w.mu.Unlock()
-		if fresh || err != nil {
-			_ = client.Close()
-			client = nil
-		}
-	}
-	if client != nil {
-		_ = client.Close()
-	}
+		return err
+	})
 }
 
 // await waits until each of the two has written n more keys.
-func (w *writer) await(n int) {
+func (w *pkiClients) await(n int) {
 	w.t.Helper()
-	count := func() map[string]int {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		counts := map[string]int{}
-		for _, key := range w.acknowledged {
-			counts[strings.Split(key, "/")[1]]++
-		}
-		return counts
-	}
-	before, deadline := count(), time.Now().Add(time.Minute)
-	for time.Now().Before(deadline) {
-		now := count()
-		if now["steady"]-before["steady"] >= n && now["fresh"]-before["fresh"] >= n {
-			return
-		}
-		<-time.After(20 * time.Millisecond)
-	}
-	w.t.Fatalf("the writers do not get on: %v, then %v", before, count())
+	w.steady.Await(n)
+	w.fresh.Await(n)
 }
 
-// stop ends the writing and demands that nothing acknowledged is lost and that
-// no handshake has failed.
-func (w *writer) stop() {
+// stop demands every acknowledged write.
+func (w *pkiClients) stop() {
 	w.t.Helper()
 	w.await(3)
-	w.cancel()
-	w.done.Wait()
 	client, err := w.connect()
 	if err != nil {
-		w.t.Fatal(err)
+		w.t.FailNow()
 	}
-	defer client.Close() //nolint:errcheck // nothing is lost
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	response, err := client.Get(ctx, "writer/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	held := map[string]bool{}
-	for _, kv := range response.Kvs {
-		held[string(kv.Key)] = true
-	}
-	for _, key := range w.acknowledged {
-		if !held[key] {
-			w.t.Errorf("%s was acknowledged and is lost", key)
-		}
-	}
-	if len(w.untrusted) > 0 {
-		w.t.Errorf("%d writes failed over certificates, the first one: %v", len(w.untrusted), w.untrusted[0])
-	}
-	w.t.Logf("%d writes acknowledged, longest gap of one writer %v, failures %v", len(w.acknowledged), w.longest.Round(time.Millisecond), w.failed)
+	defer client.Close()
+	w.steady.MustBeIn(client)
+	w.fresh.MustBeIn(client)
 }
 
 // processes are the members' processes, to see that none was restarted.
@@ -229,7 +164,7 @@ func TestCertificatesForLife(t *testing.T) {
 	l := newLab(t, 3)
 	l.mustApply()
 	processes := l.processes()
-	w := l.startWriter()
+	w := l.startPKIClients()
 	l.renewed()
 	l.rotated(w)
 	w.stop()
@@ -275,7 +210,7 @@ kubernetes: {resources: [events]}
 }
 
 // rotated replaces the CA in its phases, with a stop after each.
-func (l *lab) rotated(w *writer) {
+func (l *lab) rotated(w *pkiClients) {
 	t := l.t
 	t.Helper()
 	before, err := os.ReadFile(filepath.Join(l.cluster.PKI.Dir, "ca.crt"))

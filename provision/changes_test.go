@@ -242,7 +242,7 @@ func TestRemoveHost(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
-	w := l.startCounter(0, 1)
+	w := l.startLoad(0, 1)
 	leader := slices.IndexFunc(l.status().Members, func(m MemberStatus) bool { return m.Leader })
 	l.events.reset()
 	shown := 0
@@ -256,7 +256,7 @@ func TestRemoveHost(t *testing.T) {
 	rest := slices.Delete(slices.Clone(l.hosts), leader, leader+1)
 	l.loadHosts("", rest...)
 	l.mustBeDone()
-	w.mustHaveAll(slices.Index(l.hosts, rest[0]))
+	w.MustBeIn(l.client(slices.Index(l.hosts, rest[0])))
 	// One of two must not leave while the other one does not answer.
 	l.console(rest[1], "systemctl stop musterd")
 	_, err := Remove(l.context(), l.cluster, l.opts, rest[0].Name(), yes)

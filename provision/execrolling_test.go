@@ -42,7 +42,7 @@ func TestExecRolling(t *testing.T) {
 		}
 	}
 	l.row("reboots under load", func(t *testing.T) {
-		w := l.startCounter(0, 1, 2)
+		w := l.startLoad(0, 1, 2)
 		var locked error
 		how := RollingOptions{Output: func(host string) (io.Writer, io.Writer) {
 			return onWrite(func(string) { // the command waits for this, so its output has come before its end
@@ -54,7 +54,7 @@ func TestExecRolling(t *testing.T) {
 		if err != nil {
 			l.fatal(err)
 		}
-		w.mustHaveAll(0)
+		w.MustBeIn(l.client(0))
 		if len(results) != len(all) || slices.ContainsFunc(results, func(r ExecResult) bool { return !r.Rebooted }) || !errors.Is(locked, engine.ErrLocked) {
 			t.Errorf("got %+v, and apply meanwhile: %v", results, locked)
 		}

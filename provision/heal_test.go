@@ -70,7 +70,7 @@ func TestHeal(t *testing.T) {
 		t.Errorf("wrong data on controller-1: %+v", got)
 	}
 
-	w := l.startCounter(0, 1)
+	w := l.startLoad(0, 1)
 	l.damage(l.hosts[2])
 	old := l.status()
 	l.load("heal: true\n" + hooks + "server: {flags: {heartbeat-interval: \"90\"}}\n")
@@ -82,7 +82,7 @@ func TestHeal(t *testing.T) {
 	if !slices.Equal(got.Replaced, []string{"controller-2"}) || got.Status.ClusterID != old.ClusterID {
 		t.Errorf("%+v, in cluster %s", got, old.ClusterID)
 	}
-	w.mustHaveAll(2)
+	w.MustBeIn(l.client(2))
 	l.mustBeDone()
 	if got := ran(t, ranHooks); !slices.Contains(got, "after-replace replace test all ok") {
 		t.Errorf("hooks: %q", got)

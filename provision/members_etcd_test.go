@@ -11,7 +11,7 @@ func TestMembersOfEtcd(t *testing.T) {
 	server := "server: {binary: " + buildEtcd(t) + "}\n"
 	l.loadHosts(server, all[0])
 	l.mustApply()
-	w := l.startCounter(0)
+	w := l.startLoad(0)
 	for _, n := range []int{3, 2, 3} {
 		if n == 3 && len(l.cluster.Hosts) == 2 { // who was removed comes back as a new member
 			l.loadHosts(server, all...)
@@ -25,5 +25,5 @@ func TestMembersOfEtcd(t *testing.T) {
 	l.loadHosts("server: {binary: "+l.cluster.Hosts[0].Server.Binary+", flags: {heartbeat-interval: \"150\"}}\n", all...)
 	l.mustApply()
 	l.mustBeDone()
-	w.mustHaveAll(2)
+	w.MustBeIn(l.client(2))
 }

@@ -4,84 +4,28 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/internal/test/writer"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/observed"
 	"muster/provision/plan"
 )
 
-// counter writes numbered keys through members of the lab, one after the other,
-// until it is stopped.
-type counter struct {
-	l            *lab
-	clients      []*clientv3.Client
-	stop, ended  chan struct{}
-	acknowledged atomic.Int64 // keys 0 to this, exclusive
-	longest      time.Duration
-}
-
-func (l *lab) startCounter(hosts ...int) *counter {
-	w := &counter{l: l, stop: make(chan struct{}), ended: make(chan struct{})}
+// startLoad writes through some members in turn.
+func (l *lab) startLoad(hosts ...int) *writer.Writer {
+	var clients []*clientv3.Client
 	for _, i := range hosts {
-		w.clients = append(w.clients, l.client(i))
+		clients = append(clients, l.client(i))
 	}
-	go w.run()
-	return w
-}
-
-func (w *counter) run() {
-	defer close(w.ended)
-	last := time.Now()
-	for n, try := 0, 0; ; try++ {
-		select {
-		case <-w.stop:
-			return
-		case <-time.After(writePause):
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-		_, err := w.clients[try%len(w.clients)].Put(ctx, fmt.Sprintf("load/%08d", n), strconv.Itoa(n))
-		cancel()
-		if err != nil { // perhaps written, perhaps not: the same again
-			continue
-		}
-		n++
-		w.acknowledged.Store(int64(n))
-		w.longest = max(w.longest, time.Since(last))
-		last = time.Now()
-	}
-}
-
-// mustHaveAll ends the load and demands every acknowledged key from a member.
-func (w *counter) mustHaveAll(host int) {
-	t := w.l.t
-	t.Helper()
-	close(w.stop)
-	<-w.ended
-	want := w.acknowledged.Load()
-	got, err := w.l.client(host).Get(w.l.context(), "load/", clientv3.WithPrefix())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%d writes, the longest gap %v", want, w.longest.Round(time.Millisecond))
-	if want == 0 || got.Count < want {
-		t.Fatalf("%d of %d acknowledged writes are there", got.Count, want)
-	}
-	for n, kv := range got.Kvs[:want] {
-		if string(kv.Key) != fmt.Sprintf("load/%08d", n) || string(kv.Value) != strconv.Itoa(n) {
-			t.Fatalf("write %d reads %s=%s", n, kv.Key, kv.Value)
-		}
-	}
+	return writer.Start(l.t, writePause, writer.ToStore(2*time.Second, clients...))
 }
 
 // mustBeDone demands that another apply finds nothing to do.
@@ -98,7 +42,7 @@ func TestGrowAndShrinkUnderLoad(t *testing.T) {
 	all := l.hosts
 	l.loadHosts("", all[0])
 	id := l.mustApply().Status.ClusterID
-	w := l.startCounter(0)
+	w := l.startLoad(0)
 	for _, n := range []int{3, 5, 3} {
 		l.loadHosts("", all[:n]...)
 		p := l.mustPlan()
@@ -114,7 +58,7 @@ func TestGrowAndShrinkUnderLoad(t *testing.T) {
 		}
 		l.mustBeDone()
 	}
-	w.mustHaveAll(2)
+	w.MustBeIn(l.client(2))
 	for _, h := range all[3:] { // who was removed stops, and keeps everything
 		deadline := time.Now().Add(20 * time.Second)
 		for h.UnitState("musterd")["ActiveState"] == "active" && h.UnitState("musterd")["SubState"] == "running" {

@@ -28,7 +28,7 @@ func TestClusterMovesToNewHosts(t *testing.T) {
 	old, next := l.hosts[:3], l.hosts[3:]
 	l.loadHosts("", old...)
 	id := l.mustApply().Status.ClusterID
-	w := l.startCounter(0, 1)
+	w := l.startLoad(0, 1)
 	sibling := filepath.Join(l.dir, "production.yaml")
 	text := fmt.Sprintf("cluster: test\ncontrollers: [{address: 127.0.0.1, server: {clientPort: %d}}]\n", old[0].Ports().Client)
 	if err := os.WriteFile(sibling, []byte(text), 0o600); err != nil {
@@ -60,7 +60,7 @@ func TestClusterMovesToNewHosts(t *testing.T) {
 	if report.Status.ClusterID != id || len(report.Endpoints) != len(next) || len(report.Open) > 0 {
 		t.Errorf("cluster %s became %+v", id, report)
 	}
-	w.mustHaveAll(0)
+	w.MustBeIn(l.client(0))
 	l.mustBeDone()
 }
 

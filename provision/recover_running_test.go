@@ -48,13 +48,13 @@ func TestRecoverOfRunningMembersKeepsEveryWrite(t *testing.T) {
 					late = "v"
 				}
 			})
-			load := l.startCounter(0, 1)
-			l.await("a write", func() bool { return load.acknowledged.Load() > 0 })
+			load := l.startLoad(0, 1)
+			load.Await(1)
 			l.mustRecover(RecoverOptions{From: "controller-2", AboveKnown: true})
 			if l.keys(0)["k-late"] != late {
 				t.Error("a write that was acknowledged after the snapshot is lost")
 			}
-			load.mustHaveAll(0)
+			load.MustBeIn(l.client(0))
 			if s := l.status(); !s.Healthy {
 				t.Errorf("%+v", s.Findings)
 			}

@@ -46,7 +46,7 @@ func TestReplaceByANewMachine(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	id := l.mustApply().Status.ClusterID
-	w := l.startCounter(0, 1)
+	w := l.startLoad(0, 1)
 	if err := l.hosts[2].Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestReplaceByANewMachine(t *testing.T) {
 	if now := l.status(); now.ClusterID != id || !now.Healthy {
 		t.Errorf("cluster %s became %+v", id, now)
 	}
-	w.mustHaveAll(2)
+	w.MustBeIn(l.client(2))
 }
 
 // Data that is of no use is moved aside, wherever a run before has ended.

@@ -119,7 +119,7 @@ func TestRollUnderLoad(t *testing.T) {
 	three := l.hosts[:3]
 	l.loadHosts("", three...)
 	l.mustApply()
-	w := l.startCounter(0, 1, 2)
+	w := l.startLoad(0, 1, 2)
 	l.loadHosts("server:\n  flags: {heartbeat-interval: \"150\"}\n", three...)
 	l.cluster.Hosts[1].Server.PeerPort = l.hosts[3].Ports().Peer // which nobody uses
 	p := l.mustPlan()
@@ -132,7 +132,7 @@ func TestRollUnderLoad(t *testing.T) {
 		t.Errorf("%d changes were planned and %d made: %q", p.Len(), report.Changes, changed)
 	}
 	l.mustBeDone()
-	w.mustHaveAll(1)
+	w.MustBeIn(l.client(1))
 	// Every snapshot that was taken first is whole, and there is one.
 	saved, err := filepath.Glob(filepath.Join(l.dir, "test-backups", "before-apply", "*.db"))
 	if err != nil || len(saved) != 1 {

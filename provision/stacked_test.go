@@ -100,7 +100,7 @@ func TestStackedForLife(t *testing.T) {
 	all := l.hosts
 	l.loadHosts(stacked, all[0])
 	id := l.mustApply().Status.ClusterID
-	w := l.startCounter(0)
+	w := l.startLoad(0)
 	grow := func(n int) {
 		t.Helper()
 		l.hosts = all[:n]
@@ -166,7 +166,7 @@ func TestStackedForLife(t *testing.T) {
 	if now := l.pods(); !slices.Equal(now, processes) {
 		t.Errorf("members were restarted for certificates: %q, then %q", processes, now)
 	}
-	w.mustHaveAll(1)
+	w.MustBeIn(l.client(1))
 
 	if err := l.hosts[2].Close(); err != nil {
 		t.Fatal(err)

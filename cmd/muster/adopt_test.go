@@ -92,5 +92,5 @@ func (w *workstation) adopts(t *testing.T) {
 	if out, _ := w.command("status", "-f", file).CombinedOutput(); !strings.Contains(string(out), "error: an etcd that muster does not operate") {
 		t.Errorf("status after the return:\n%s", out)
 	}
-	l.mustHaveAll(t)
+	l.MustBeIn(l.client)
 }

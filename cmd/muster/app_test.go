@@ -26,7 +26,7 @@ func TestReport(t *testing.T) {
 			"error: upload to controller-1: context canceled\nhint: the command was interrupted; run it again to resume\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var out writer
+			var out collected
 			a := &app{streams: streams{err: &out}, started: c.started}
 			if code := a.report(c.err); code != c.code || string(out) != c.text {
 				t.Errorf("code %d, want %d; printed\n%swant\n%s", code, c.code, out, c.text)

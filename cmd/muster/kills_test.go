@@ -2,19 +2,18 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"muster/internal/test/writer"
 	"muster/pki"
 	"muster/provision/found"
 	"muster/provision/member"
@@ -47,12 +46,10 @@ func simulatedClusterOf(t *testing.T, opts simulated.ClusterOptions) *simulated.
 // writePause is the time between two writes. Without it the load takes a whole processor.
 const writePause = 20 * time.Millisecond
 
-// load writes numbered keys through random members of a cluster until it is
-// stopped.
+// load writes through all members of a cluster.
 type load struct {
-	client       *clientv3.Client
-	stop, ended  chan struct{}
-	acknowledged atomic.Int64 // keys 0 to this, exclusive
+	*writer.Writer
+	client *clientv3.Client
 }
 
 func startLoad(t *testing.T, c *simulated.Cluster, ca []byte, pair pki.Pair) *load {
@@ -70,58 +67,9 @@ func startLoad(t *testing.T, c *simulated.Cluster, ca []byte, pair pki.Pair) *lo
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	l := &load{client: client, stop: make(chan struct{}), ended: make(chan struct{})}
-	go l.run()
-	for deadline := time.Now().Add(time.Minute); l.acknowledged.Load() < 10; <-time.After(writePause) {
-		if time.Now().After(deadline) {
-			t.Fatal("nothing was written")
-		}
-	}
+	l := &load{writer.Start(t, writePause, writer.ToStore(2*time.Second, client)), client}
+	l.Await(10)
 	return l
-}
-
-func (l *load) run() {
-	defer close(l.ended)
-	for n := int64(0); ; {
-		select {
-		case <-l.stop:
-			return
-		case <-time.After(writePause):
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-		_, err := l.client.Put(ctx, fmt.Sprintf("load/%08d", n), fmt.Sprint(n))
-		cancel()
-		if err == nil { // else perhaps written, perhaps not: the same again
-			n++
-			l.acknowledged.Store(n)
-		}
-	}
-}
-
-// mustHaveAll stops the load and verifies that every acknowledged key exists.
-func (l *load) mustHaveAll(t *testing.T) {
-	t.Helper()
-	close(l.stop)
-	<-l.ended
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	got, err := l.client.Get(ctx, "load/", clientv3.WithPrefix())
-	for err != nil && ctx.Err() == nil { // its connection may be one of before
-		got, err = l.client.Get(ctx, "load/", clientv3.WithPrefix())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := l.acknowledged.Load()
-	if got.Count < want {
-		t.Fatalf("%d of %d acknowledged writes are there", got.Count, want)
-	}
-	for n, kv := range got.Kvs[:want] {
-		if string(kv.Key) != fmt.Sprintf("load/%08d", n) || string(kv.Value) != fmt.Sprint(n) {
-			t.Fatalf("write %d reads %s=%s", n, kv.Key, kv.Value)
-		}
-	}
-	t.Logf("all of %d acknowledged writes are there", want)
 }
 
 // loadOf is load with the certificates of a cluster that muster runs.
@@ -179,7 +127,7 @@ func (w *workstation) killedReplacing(t *testing.T) {
 		w.mustApply(t, c.Inventory)
 		w.mustRest(t, c.Inventory)
 	}
-	l.mustHaveAll(t)
+	l.MustBeIn(l.client)
 }
 
 // killedUpgrading kills runs of apply that install another server program.
@@ -195,7 +143,7 @@ func (w *workstation) killedUpgrading(t *testing.T) {
 		next.mustApply(t, c.Inventory)
 		next.mustRest(t, c.Inventory)
 	}
-	l.mustHaveAll(t)
+	l.MustBeIn(l.client)
 }
 
 // nextPrograms returns a workstation with another server program.
@@ -244,7 +192,7 @@ func (w *workstation) killedBackingUp(t *testing.T) {
 		}
 	}
 	w.mustRest(t, c.Inventory)
-	l.mustHaveAll(t)
+	l.MustBeIn(l.client)
 }
 
 // killedAdopting kills adoptions of clusters that etcdadm has installed. They keep
@@ -278,7 +226,7 @@ func (w *workstation) killedAdopting(t *testing.T) {
 			totals[inPlace] = w.killSomewhere(t, random, totals[inPlace]/2, totals[inPlace], adopt...)
 			w.run(t, adopt...)
 			w.mustRest(t, c.Inventory)
-			l.mustHaveAll(t)
+			l.MustBeIn(l.client)
 		})
 	}
 }
@@ -310,7 +258,7 @@ func (w *workstation) killedStacked(t *testing.T) {
 		next.mustApply(t, c.Inventory)
 		next.mustRest(t, c.Inventory)
 	}
-	l.mustHaveAll(t)
+	l.MustBeIn(l.client)
 }
 
 // killedAdoptingPods kills adoptions of the etcd of kubeadm, and runs that undo
@@ -343,5 +291,5 @@ func (w *workstation) killedAdoptingPods(t *testing.T) {
 			w.mustRest(t, c.Inventory)
 		}
 	}
-	l.mustHaveAll(t)
+	l.MustBeIn(l.client)
 }

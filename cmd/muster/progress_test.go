@@ -19,7 +19,7 @@ func TestLiveProgress(t *testing.T) {
 
 // Without a terminal, a long transfer has a line every ten seconds, and a short one has none.
 func TestPlainProgress(t *testing.T) {
-	var out writer
+	var out collected
 	r := &plainReporter{out: &out}
 	r.Report(engine.Event{Kind: engine.Started, Step: "roll"})
 	for second := range 25 {
@@ -42,7 +42,7 @@ controller-0: snapshot: 20 MiB of 25 MiB
 // A step of the whole cluster has a heading only if it has output or can take long
 // without any.
 func TestPlainHeadings(t *testing.T) {
-	var out writer
+	var out collected
 	r := &plainReporter{out: &out}
 	for _, e := range []engine.Event{
 		{Kind: engine.Started, Step: "plan"},
@@ -73,7 +73,7 @@ cluster: verifying the cluster
 
 // After the plan, the files of a host share a line. Other changes keep theirs.
 func TestBriefProgress(t *testing.T) {
-	var out writer
+	var out collected
 	r := &plainReporter{out: &out, brief: true}
 	for _, e := range []engine.Event{
 		{Step: "files", Host: "a", Text: "wrote ca.crt"}, {Step: "files", Host: "b", Text: "wrote ca.crt"}, {Step: "files", Host: "a", Text: "wrote peer.crt"},

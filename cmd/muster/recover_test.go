@@ -1,13 +1,9 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"testing"
-	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // killedRecovering kills runs that rebuild a cluster from its last member. The next run
@@ -20,16 +16,11 @@ func (w *workstation) killedRecovering(t *testing.T) {
 	total := 60
 	for i := range (*kills + 29) / 30 {
 		l := loadOf(t, c)
-		for deadline := time.Now().Add(time.Minute); l.acknowledged.Load() < 200; <-time.After(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("too few writes were acknowledged")
-			}
-		}
-		close(l.stop)
-		<-l.ended
+		l.Await(190)
+		l.Stop()
 		last := c.Hosts[i%3]
 		l.client.SetEndpoints(fmt.Sprintf("https://%s:%d", last.Address(), last.Ports().Client))
-		want := l.count(t) // the last member has them all
+		l.MustBeIn(l.client) // the last member has them all
 		for _, h := range c.Hosts {
 			script := "systemctl stop musterd.service"
 			if h != last {
@@ -44,28 +35,10 @@ func (w *workstation) killedRecovering(t *testing.T) {
 			t.Logf("%v\n%s", err, out)
 		}
 		w.mustRest(t, c.Inventory)
-		if got := l.count(t); got < want || want < 200 {
-			t.Errorf("the cluster has %d writes, and the last member had %d", got, want)
-		}
+		l.MustBeIn(l.client)
 		kept, err := filepath.Glob(last.Path("/var/lib") + "/muster.before-restore-*/member.json")
 		if err != nil || len(kept) == 0 {
 			t.Errorf("%s has not kept its old data: %v", last.Name(), err)
-		}
-	}
-}
-
-// count returns how many writes the cluster has.
-func (l *load) count(t *testing.T) int64 {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	for {
-		got, err := l.client.Get(ctx, "load/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-		if err == nil {
-			return got.Count
-		}
-		if ctx.Err() != nil {
-			t.Fatal(err)
 		}
 	}
 }

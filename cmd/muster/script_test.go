@@ -126,7 +126,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 // TestRunIsSelfContained checks that run touches neither os.Args nor the
 // process's streams, so that other programs and tests can call it.
 func TestRunIsSelfContained(t *testing.T) {
-	var out, errs writer
+	var out, errs collected
 	if code := run(context.Background(), []string{"version"}, streams{in: nil, out: &out, err: &errs}); code != exitOK {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
@@ -135,6 +135,6 @@ func TestRunIsSelfContained(t *testing.T) {
 	}
 }
 
-type writer []byte
+type collected []byte
 
-func (w *writer) Write(p []byte) (int, error) { *w = append(*w, p...); return len(p), nil }
+func (w *collected) Write(p []byte) (int, error) { *w = append(*w, p...); return len(p), nil }

@@ -72,7 +72,7 @@ func saveSnapshot(t *testing.T, client *clientv3.Client) string {
 // runTop returns what muster top prints on both streams.
 func runTop(t *testing.T, code int, args ...string) string {
 	t.Helper()
-	var out writer
+	var out collected
 	if got := run(t.Context(), append([]string{"top", "--interval", "200ms"}, args...), streams{out: &out, err: &out}); got != code {
 		t.Fatalf("top %q: exit code %d, want %d\n%s", args, got, code, out)
 	}

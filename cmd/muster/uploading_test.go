@@ -100,12 +100,7 @@ func (w *workstation) killedUploading(t *testing.T) {
 		isKept := random.IntN(2) == 0
 		t.Logf("killed %s during an upload; kept %t", leader.Name(), isKept)
 		keep <- isKept
-		written := l.acknowledged.Load()
-		for deadline := time.Now().Add(time.Minute); l.acknowledged.Load() < written+10; <-time.After(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("the cluster accepts no writes")
-			}
-		}
+		l.Await(10)
 		now := listed()
 		for name := range before {
 			if !now[name] {
@@ -113,8 +108,8 @@ func (w *workstation) killedUploading(t *testing.T) {
 			}
 		}
 	}
-	l.mustHaveAll(t)
-	want := l.acknowledged.Load()
+	l.MustBeIn(l.client)
+	want := int64(len(l.Acknowledged()))
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Second) {
 		var found backups.Verification
 		out, err := w.command("backup", "verify", "-f", c.Inventory, "--binary-dir", w.programs, "-o", "json").Output() // fails until there is a backup

@@ -55,14 +55,14 @@ func (s *site) thereAndBack() {
 	for _, h := range s.hosts {
 		before = s.contents(s.oldClient(h))
 	}
-	stop := s.write(s.oldClient(s.hosts[0]))
+	there := s.write(s.oldClient(s.hosts[0]))
 	adopt := s.prepare()
 	announced, err := s.Run(adopt)
 	if err == nil || !strings.Contains(announced, "not a terminal") {
 		s.t.Fatalf("adopt does not ask: %s", announced)
 	}
 	s.Must(adopt + " --yes --timeout 3m")
-	written := stop()
+	there.Stop()
 	s.Must(`muster plan -o json | tee /dev/stderr | grep '"changes": \[\]'; muster certs export --client client new`)
 	if s.has("shared-ca") && s.keepsCA() {
 		s.Must(`! muster certs rotate-ca --yes 2>refusal; grep -e '--until trust' refusal`)
@@ -70,7 +70,7 @@ func (s *site) thereAndBack() {
 	current := func(h *realhost.Host) client {
 		return choose(s.keepsCA(), s.oldClient(h), s.client(h, fmt.Sprintf("https://%s:%d", s.address(h), s.port), "new"))
 	}
-	stop = s.write(current(s.hosts[0]))
+	back := s.write(current(s.hosts[0]))
 	for _, h := range s.hosts {
 		s.compare(h, announced, before)
 	}
@@ -87,10 +87,10 @@ func (s *site) thereAndBack() {
 		s.mustSay(out, "found before any change")
 		s.Must("muster adopt --undo --yes --timeout 3m" + s.follow(out))
 	}
-	written = append(written, stop()...)
+	back.Stop()
 	for _, h := range s.hosts {
 		s.same("after the undo", s.contents(s.oldClient(h)), before)
-		s.mustHave(s.oldClient(h), written)
+		s.mustHave(s.oldClient(h), there, back)
 		h.Must("grep " + choose(s.style == "pod", "", s.data) + "/member/snap/db /proc/$(pgrep -x etcd)/maps; systemctl is-enabled " + choose(s.style == "pod", "kubelet", s.unit))
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/internal/test/writer"
 	"muster/pki"
 	"muster/provision/internal/test/testenv/realhost"
 	"muster/provision/member"
@@ -73,8 +73,12 @@ func (c client) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	return c.host.Dial(ctx, address)
 }
 
+func (c client) connect() (*clientv3.Client, error) {
+	return member.ConnectAsRoot(c.password, c.url, c.config, c.dial)
+}
+
 func (c client) use(do func(*clientv3.Client) error) error {
-	etcd, err := member.ConnectAsRoot(c.password, c.url, c.config, c.dial)
+	etcd, err := c.connect()
 	if err != nil {
 		return err
 	}
@@ -138,48 +142,16 @@ func (s *site) fill(c client) {
 	}
 }
 
-// write puts new keys until the returned function is called, which returns those that were acknowledged.
-func (s *site) write(c client) (stop func() []string) {
-	ctx, cancel := context.WithCancel(s.t.Context())
-	var written []string
-	var writing sync.WaitGroup
-	writing.Go(func() {
-		for ; ctx.Err() == nil; <-time.After(time.Second) {
-			_ = c.use(func(etcd *clientv3.Client) error {
-				for ; ; <-time.After(100 * time.Millisecond) {
-					key := fmt.Sprint("/load/", time.Now().UnixNano())
-					call, end := context.WithTimeout(ctx, 3*time.Second)
-					_, err := etcd.Put(call, key, "")
-					if end(); err != nil {
-						return err
-					}
-					written = append(written, key)
-				}
-			})
-		}
-	})
-	return func() []string {
-		cancel()
-		writing.Wait()
-		if len(written) == 0 {
-			s.t.Errorf("nothing was written at %s", c.url)
-		}
-		return written
-	}
+func (s *site) write(c client) *writer.Writer {
+	return writer.Start(s.t, 100*time.Millisecond, writer.Reconnecting(3*time.Second, c.connect))
 }
 
-func (s *site) mustHave(c client, keys []string) {
+func (s *site) mustHave(c client, writers ...*writer.Writer) {
 	s.check(c.use(func(etcd *clientv3.Client) error {
-		got, err := etcd.Get(s.t.Context(), "/load/", clientv3.WithPrefix())
-		s.check(err)
-		missing := slices.Clone(keys)
-		for _, kv := range got.Kvs {
-			missing = slices.DeleteFunc(missing, func(key string) bool { return key == string(kv.Key) })
+		for _, w := range writers {
+			w.MustBeIn(etcd)
 		}
-		if len(missing) > 0 {
-			s.t.Errorf("%s has lost %d of %d acknowledged writes", c.host.Name, len(missing), len(keys))
-		}
-		_, err = etcd.Put(s.t.Context(), "/last", "")
+		_, err := etcd.Put(s.t.Context(), "/last", "")
 		return err
 	}))
 }

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/provision/internal/test/testenv/realhost"
 )
@@ -44,7 +46,7 @@ type cluster struct {
 	t       *testing.T
 	nodes   []*realhost.Host
 	stacked bool
-	writer  *writer
+	writer  *writer.Writer
 	// api is the client of the administrator.
 	api     *http.Client
 	checker kubeworks.Checker
@@ -159,13 +161,16 @@ func (c *cluster) serves(nodes ...*realhost.Host) {
 	c.works(nodes, nil)
 }
 
+func (c *cluster) servers(nodes []*realhost.Host) (all []kubeworks.Server) {
+	for _, n := range nodes {
+		all = append(all, kubeworks.NewServer(c.api, n.Address+":6443", ""))
+	}
+	return all
+}
+
 func (c *cluster) works(nodes []*realhost.Host, store kubeworks.Store) {
 	c.t.Helper()
-	var servers []kubeworks.Server
-	for _, n := range nodes {
-		servers = append(servers, kubeworks.NewServer(c.api, n.Address+":6443", ""))
-	}
-	if err := c.checker.Check(servers, store); err != nil {
+	if err := c.checker.Check(c.servers(nodes), store); err != nil {
 		c.t.Fatal(err)
 	}
 	c.hasWrites(nodes...)
@@ -177,12 +182,12 @@ func (c *cluster) hasWrites(nodes ...*realhost.Host) {
 	for _, n := range nodes {
 		own := kubectl + "--server https://" + n.Address + ":6443 "
 		c.await(n.Run, own+"get --raw /readyz; "+own+"wait --for condition=Ready node/"+n.Name)
-		written := c.writer.acknowledged()
-		stored := c.await(n.Run, own+"get configmaps -o name")
-		for _, name := range written {
-			if !strings.Contains(stored, "/"+name+"\n") {
-				c.t.Fatalf("%s does not have the ConfigMap %s", n.Name, name)
-			}
+		written := c.writer.Acknowledged()
+		stored, err := writer.ConfigMaps.Stored(func(_, path, _ string) ([]byte, error) {
+			return []byte(c.await(n.Run, own+"get --raw "+path+" 2>errors || { cat errors; false; }")), nil
+		})
+		if err := cmp.Or(err, written.Check(stored)); err != nil {
+			c.t.Fatalf("%s: %v", n.Name, err)
 		}
 	}
 }

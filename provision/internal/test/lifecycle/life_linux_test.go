@@ -155,7 +155,9 @@ func (l *life) step(name string, run func()) {
 	l.logf("step %s", name)
 	defer func() {
 		verdict := map[bool]string{true: "FAILED", false: "ok"}[l.t.Failed()]
-		fmt.Printf(summary+"%-13s %-6s %3.0f s, members: %d, longest outage: %.1f s\n", name, verdict, time.Since(began).Seconds(), len(l.controllers), l.load.takeOutage().Seconds())
+		fmt.Printf(summary+"%-13s %-6s %3.0f s, members: %d, longest outage: %.1f s\n",
+			name, verdict, time.Since(began).Seconds(), len(l.controllers), l.longestOutage().Seconds())
+		l.outage = 0
 	}()
 	run()
 }

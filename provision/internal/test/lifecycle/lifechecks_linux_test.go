@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/provision"
 )
@@ -34,7 +35,7 @@ func (l *life) doAndCheck(job string) {
 	l.retire()
 	l.kubernetesWorks()
 	l.clusterIsWell()
-	if outage := l.load.longestOutage(); mustServe && outage > longestOutage {
+	if outage := l.longestOutage(); mustServe && outage > longestOutage {
 		l.fatalf("the API was away for %.1f s", outage.Seconds())
 	}
 }
@@ -54,19 +55,17 @@ func (l *life) kubernetesWorks() {
 		return strings.Fields(keys), err
 	}))
 	for _, m := range l.plane.machines() {
-		for _, path := range l.load.paths() {
-			var written, found map[string]string
+		for resource, w := range l.writers {
+			var written, found writer.Writes
 			l.within(settlePatience, func() (err error) {
-				if err = l.load.write(m, path); err == nil {
-					written = l.load.acknowledged(path)
-					found, err = stored(m, path)
+				if err = w.Write(ctx, resource.Through(apiOf(m))); err == nil {
+					written = w.Acknowledged()
+					found, err = resource.Stored(apiOf(m))
 				}
 				return err
 			})
-			for name, value := range written {
-				if found[name] != value {
-					l.fatalf("a write is lost: %s has %q in %s/%s, and %q was acknowledged", m.Name, found[name], path, name, value)
-				}
+			if err := written.Check(found); err != nil {
+				l.fatalf("%s through %s: %v", resource, m.Name, err)
 			}
 		}
 	}

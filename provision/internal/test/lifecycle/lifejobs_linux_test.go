@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/internal/test/writer"
 	"muster/provision/internal/test/testenv/realhost"
 )
 
@@ -204,7 +205,8 @@ func (l *life) verify() {
 
 // restore goes back to before a rollout, from a snapshot or from the continuous backup.
 func (l *life) restore() {
-	saved, source := l.load.acknowledged(configMaps), fmt.Sprintf("before-%d.db", l.random.Uint32())
+	w := l.writers[writer.ConfigMaps]
+	saved, source := w.Acknowledged(), fmt.Sprintf("before-%d.db", l.random.Uint32())
 	point := time.Now().Truncate(time.Second).Add(time.Second)
 	fromFile := l.random.IntN(2) == 0
 	if fromFile {
@@ -214,11 +216,11 @@ func (l *life) restore() {
 		l.awaitBackup(point)
 	}
 	l.kubernetesWorks()
-	later := l.load.acknowledged(configMaps)
+	later := w.Acknowledged()
 	l.muster("restore " + source + " --cluster " + mainCluster + " --yes-lose-writes " + mainCluster)
-	l.load.keepOnly(saved)
+	w.KeepOnly(saved)
 	l.within(settlePatience, func() error {
-		found, err := stored(l.plane.machines()[0], configMaps)
+		found, err := writer.ConfigMaps.Stored(apiOf(l.plane.machines()[0]))
 		for name := range later {
 			if found[name] == "" {
 				return err

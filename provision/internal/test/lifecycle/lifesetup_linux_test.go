@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/provision/internal/test/testenv/realhost"
 )
@@ -36,13 +37,14 @@ type life struct {
 	twoInterfaces bool
 	store         *bucket // nil with a directory
 	plane         *controlPlane
-	load          *load
+	writers       map[writer.Resource]*writer.Writer
+	outage        time.Duration
 	checker       kubeworks.Checker
 }
 
 func newLife(t *testing.T, chosen plan, seed uint64) *life {
 	l := &life{Workstation: realhost.NewWorkstation(t), layout: chosen.layout, network: chosen.network, twoInterfaces: chosen.private, t: t, random: rand.New(rand.NewPCG(seed, 2))}
-	l.plane, l.load = &controlPlane{life: l}, newLoad(l)
+	l.plane, l.writers = &controlPlane{life: l}, map[writer.Resource]*writer.Writer{}
 	l.checker = kubeworks.Checker{Pod: absentPod, FirstWrite: settlePatience, Patience: controllerPatience}
 	return l
 }
@@ -76,7 +78,10 @@ func (l *life) installMembers() []*realhost.Host {
 
 func (l *life) install() {
 	l.plane.start(l.installMembers()...)
-	l.load.start()
+	l.startWriter(writer.ConfigMaps)
+	if l.events {
+		l.startWriter(writer.Events)
+	}
 	l.kubernetesWorks()
 	if !l.released {
 		l.clusterIsWell()

@@ -18,26 +18,26 @@ func (c *cluster) rotateCA() {
 // restore goes back to before a rollout.
 func (c *cluster) restore() {
 	c.await(c.nodes[0].Run, kubectl+"-n works wait --for condition=Failed job/once")
-	saved := c.writer.acknowledged()
+	saved := c.writer.Acknowledged()
 	c.Must("muster backup before.db")
 	for range 3 { // the EndpointSlice gets a generation that one more rollout does not reach
 		c.serves(c.nodes...)
 	}
 	c.follow(guide, "Restore", "before.db", "before.db --yes-lose-writes kubernetes")
-	c.writer.keepOnly(saved)
+	c.writer.KeepOnly(saved)
 	c.settled(c.nodes...)
 }
 
 // recover loses the data of two members.
 func (c *cluster) recover() {
-	saved := c.writer.acknowledged()
+	saved := c.writer.Acknowledged()
 	c.hasWrites(c.nodes[0])
 	for _, n := range c.nodes[1:] {
 		n.Must("member=$(" + memberProcess + "); kill -STOP $member; rm -rf /var/lib/{etcd,muster}/*; kill -KILL $member")
 	}
 	c.await(func(script string) (string, error) { return c.Run(script) }, "muster status >status || true; grep 'muster recover' status")
 	c.t.Log(c.Must("muster recover --yes-lose-writes kubernetes"))
-	c.writer.keepOnly(saved)
+	c.writer.KeepOnly(saved)
 	c.settled(c.nodes...)
 }
 
