@@ -68,8 +68,7 @@ func TestLifecycle(t *testing.T) {
 		c.createWithEtcd()
 		before := c.storedEtcdConfig()
 		c.available("rehearsal", c.rehearse)
-		c.adopt()
-		c.undo()
+		c.adoptAndUndo()
 		if after := c.storedEtcdConfig(); after != before {
 			t.Errorf("kubeadm has %s after the return, and had %s", after, before)
 		}
