@@ -103,6 +103,14 @@ func TestRestoreUnderClients(t *testing.T) {
 			// As many as were lost, and more: the revisions would come once more.
 			create("new-0", "new-1", "new-2", "new-3", "new-4", "new-5")
 			knows("kept", "new-0", "new-1", "new-2", "new-3", "new-4", "new-5")
+
+			s.muster("backup", s.path("later.db"))
+			if err := maps.Delete(t.Context(), "kept", metav1.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			knows("new-0", "new-1", "new-2", "new-3", "new-4", "new-5")
+			s.muster("restore", s.path("later.db"), "--namespace", "restore", "--yes")
+			knows("kept", "new-0", "new-1", "new-2", "new-3", "new-4", "new-5")
 		})
 	}
 }

@@ -57,7 +57,7 @@ func (a *application) deploy(t *testing.T) {
 	create("serviceaccounts", `{metadata: {name: robot}}`)
 	create("secrets", `{metadata: {name: a-token, annotations: {kubernetes.io/service-account.name: robot}}, type: kubernetes.io/service-account-token}`)
 	for i := range []int{1, 2, 3, 5, 8, 300}[random.IntN(6)] {
-		create("secrets", `{metadata: {name: s%d}}`, i)
+		create("secrets", `{metadata: {name: s%d}, stringData: {password: secret}}`, i)
 	}
 	claim := func() string {
 		return `{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}, storageClassName: ` + either("delete", "retain") + `}}`

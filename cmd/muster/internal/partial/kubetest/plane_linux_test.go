@@ -224,6 +224,7 @@ type object struct {
 		HostPath  struct{ Path string }
 		ClaimRef  struct{ UID string }
 	}
+	Data   struct{ Password string }
 	Status struct{ Phase string }
 }
 

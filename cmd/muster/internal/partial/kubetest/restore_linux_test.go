@@ -12,6 +12,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"muster/internal/test/writer"
 )
 
 var (
@@ -79,7 +82,9 @@ func runEpisodes(t *testing.T, p *plane, seeds []uint64) {
 		p.rotate()
 	}
 	all("aftermath", (*episode).aftermath)
+	bystander := writer.Start(t, 200*time.Millisecond, writer.ConfigMaps.Through(p.request))
 	all("restore", (*episode).restore)
+	p.checkUndisturbed(bystander)
 	p.works()
 	all("restored", (*episode).checkRestored)
 	all("upgrade", (*episode).mayUpgrade)
@@ -93,6 +98,18 @@ func runEpisodes(t *testing.T, p *plane, seeds []uint64) {
 	if !t.Failed() && !strings.Contains(p.muster(t, "top --interval 1s -o json"), `"kube-system"`) {
 		t.Error("top does not find the namespaces")
 	}
+}
+
+// checkUndisturbed requires that a client in another namespace has had no error, and has lost no write.
+func (p *plane) checkUndisturbed(w *writer.Writer) {
+	w.Await(1)
+	w.Stop()
+	if w.TakeOutage().Failures > 0 {
+		p.t.Error("a write in another namespace has failed during the restore")
+	}
+	stored, err := writer.ConfigMaps.Stored(p.request)
+	check(p.t, err)
+	check(p.t, w.Acknowledged().Check(stored))
 }
 
 type episode struct {
@@ -249,6 +266,7 @@ func (e *episode) checkRestored(t *testing.T) {
 	for name, o := range e.original {
 		switch resource, _, _ := strings.Cut(name, "/"); {
 		case now[name].Metadata.UID == o.Metadata.UID:
+			e.checkContent(t, o, now[name])
 		case len(e.working) > 0 && (resource == "pods" || resource == "replicasets"):
 		case len(e.working) > 0 && e.encrypted == "*.*" && resource != "widgets" && strings.HasSuffix(e.deleted, e.definition()):
 		case resource == "services" && (e.encrypted == "*.*" || name == "services/public" && e.exists(path("default", "services")+"/"+e.namespace)):
@@ -256,6 +274,16 @@ func (e *episode) checkRestored(t *testing.T) {
 		default:
 			t.Errorf("%s has not come back", name)
 		}
+	}
+}
+
+func (e *episode) checkContent(t *testing.T, before, now object) {
+	address := before.Spec.ClusterIP
+	if now.Spec.ClusterIP != address || now.Data.Password != before.Data.Password || now.Metadata.DeletionTimestamp != "" {
+		t.Errorf("%+v has come back as %+v", before, now)
+	}
+	if address != "" {
+		eventually(t, "the reservation of "+address, func() bool { return e.exists("/apis/networking.k8s.io/v1/ipaddresses/" + address) })
 	}
 }
 
