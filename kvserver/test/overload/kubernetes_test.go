@@ -1,23 +1,17 @@
 package overload
 
 import (
-	"crypto/rand"
-	"crypto/rsa"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"flag"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/internal/test/kubeapi"
+	"muster/kvserver/test/support/kubeworks"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/processes"
 	"muster/kvserver/test/support/wait"
@@ -29,50 +23,25 @@ var (
 )
 
 type apiServer struct {
-	url, dir string
-	client   http.Client
+	*kubeapi.Process
+	request kubeworks.Server
 }
 
 func startAPIServer(t *testing.T, store string) *apiServer {
-	address := loopback.Address(t)
-	s := &apiServer{url: "https://" + address, dir: t.TempDir()}
-	s.client = http.Client{Timeout: wait.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(s.dir, "key"), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
-	must(t, os.WriteFile(filepath.Join(s.dir, "tokens"), []byte("test,admin,1,system:masters\n"), 0o600))
-	host, port, _ := net.SplitHostPort(address)
-	command := exec.Command(filepath.Join(*kubernetes, "kube-apiserver"), "--etcd-servers="+store, "--etcd-compaction-interval=20s",
-		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port, "--cert-dir=.", "--token-auth-file=tokens",
-		"--service-account-key-file=key", "--service-account-signing-key-file=key", "--service-account-issuer=test",
+	p := kubeapi.New(t, *kubernetes, t.TempDir(), loopback.Address(t))
+	p.Start(t, "--etcd-servers="+store, "--etcd-compaction-interval=20s", "--advertise-address="+loopback.Host(),
 		"--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount")
-	command.Dir = s.dir
-	processes.Start(t, filepath.Join(s.dir, "log"), command)
-	wait.NoError(t, "the kube-apiserver", func() error { return s.call(http.MethodGet, "/readyz", "") })
-	return s
+	return &apiServer{p, kubeworks.NewServer(kubeapi.Client(wait.Patience), p.Address, kubeapi.Token)}
 }
 
 func (s *apiServer) call(method, path, format string, args ...any) error {
-	request, _ := http.NewRequest(method, s.url+path, strings.NewReader(fmt.Sprintf(format, args...)))
-	request.Header.Set("Authorization", "Bearer test")
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/merge-patch+json")
-	}
-	response, err := s.client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if response.StatusCode > http.StatusCreated {
-		return fmt.Errorf("%s: %.500s", response.Status, body)
-	}
+	_, err := s.request(method, path, fmt.Sprintf(format, args...))
 	return err
 }
 
 func (s *apiServer) kubectl(args ...string) error {
-	command := exec.Command(filepath.Join(*kubernetes, "kubectl"), append(args, "--server="+s.url, "--token=test", "--insecure-skip-tls-verify")...)
-	command.Env = []string{"HOME=" + s.dir}
+	command := exec.Command(filepath.Join(*kubernetes, "kubectl"), args...)
+	command.Env = []string{"HOME=" + s.Dir, "KUBECONFIG=" + filepath.Join(s.Dir, "kubeconfig")}
 	if output, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %.300s", err, output)
 	}

@@ -43,7 +43,7 @@ func outlastSlowSyncs(t *testing.T, leads bool) {
 	s := startAPIServer(t, sick.ClientURL)
 	manager := startControllerManager(t, s)
 
-	trace := filepath.Join(s.dir, "strace")
+	trace := filepath.Join(s.Dir, "strace")
 	processes.Start(t, trace, exec.Command("strace", "--follow-forks", "--output=/dev/null", "--attach="+strconv.Itoa(sick.Command.Process.Pid),
 		"--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=2000000"))
 	wait.Eventually(t, "strace", func() bool {
@@ -83,10 +83,8 @@ func outlastSlowSyncs(t *testing.T, leads bool) {
 
 // startControllerManager returns when it has won its election. It exits when it loses that.
 func startControllerManager(t *testing.T, s *apiServer) *processes.Process {
-	config := filepath.Join(s.dir, "kubeconfig")
-	must(t, os.WriteFile(config, fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
-  clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}], users: [{name: u, user: {token: test}}]}`, s.url), 0o600))
-	manager := processes.Start(t, filepath.Join(s.dir, "manager"), exec.Command(filepath.Join(*kubernetes, "kube-controller-manager"),
+	config := filepath.Join(s.Dir, "kubeconfig")
+	manager := processes.Start(t, filepath.Join(s.Dir, "manager"), exec.Command(filepath.Join(*kubernetes, "kube-controller-manager"),
 		"--kubeconfig="+config, "--secure-port=0", "--controllers=deployment,replicaset"))
 	wait.NoError(t, "the election of the controller manager", func() error {
 		return s.call(http.MethodGet, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager", "")

@@ -49,12 +49,12 @@ func TestAPIServer(t *testing.T) {
 				{"lists by RangeStream", listsByRangeStream},
 			} {
 				if !t.Run(step.name, func(t *testing.T) { step.run(t, a) }) {
-					t.Fatalf("%s failed; kube-apiserver says:\n%s", step.name, a.tail())
+					t.FailNow()
 				}
 			}
 			o.keys = steady(s.keys())
 			a.whileBroken(t, a.stop)
-			o.errors = logErrors(t, a.log, a.broken)
+			o.errors = logErrors(t, a.Log, a.broken)
 			outcomes[name] = o
 		})
 	}

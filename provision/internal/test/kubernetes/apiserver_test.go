@@ -1,18 +1,11 @@
 package kubernetes
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -22,10 +15,11 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"muster/provision/internal/test/kubernetes/kubeapi"
 )
 
 const (
-	token = "administrator-of-the-test"
 	// compactionInterval is how often the kube-apiserver compacts the store: its
 	// default is five minutes.
 	compactionInterval = 5 * time.Second
@@ -35,7 +29,7 @@ const (
 
 // apiserver is a kube-apiserver on a store.
 type apiserver struct {
-	*process
+	*kubeapi.Process
 	store  *store
 	args   []string
 	config *rest.Config
@@ -54,27 +48,12 @@ type apiserver struct {
 // ready. The last value of a flag counts.
 func startAPIServer(t *testing.T, s *store, flags ...string) *apiserver {
 	t.Helper()
-	write := func(name string, content []byte) string {
-		path := s.path(name)
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	der, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
 	secret := make([]byte, 32)
 	if _, err := rand.Read(secret); err != nil {
 		t.Fatal(err)
 	}
-	issuer := write("issuer.key", pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
-	encryption := write("encryption.yaml", fmt.Appendf(nil, `apiVersion: apiserver.config.k8s.io/v1
+	encryption := s.path("encryption.yaml")
+	err := os.WriteFile(encryption, fmt.Appendf(nil, `apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
 resources:
 - resources: [secrets]
@@ -84,22 +63,21 @@ resources:
       - name: test
         secret: %s
   - identity: {}
-`, base64.StdEncoding.EncodeToString(secret)))
+`, base64.StdEncoding.EncodeToString(secret)), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := listener.Addr().(*net.TCPAddr).Port
+	address := listener.Addr().String()
 	listener.Close()
 
-	a := &apiserver{store: s, args: append([]string{
+	a := &apiserver{Process: kubeapi.New(s.t, programs, s.dir, address), store: s, args: append([]string{
 		"--event-ttl=" + eventTTL.String(),
 		"--etcd-compaction-interval=" + compactionInterval.String(),
 		"--encryption-provider-config=" + encryption,
-		"--bind-address=127.0.0.1", "--secure-port=" + strconv.Itoa(port), "--cert-dir=" + s.path("certificates"),
-		"--service-cluster-ip-range=10.96.0.0/16",
-		"--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=" + issuer, "--service-account-signing-key-file=" + issuer,
-		"--token-auth-file=" + write("tokens.csv", []byte(token+",admin,admin,system:masters\n")),
 		"--authorization-mode=RBAC",
 		// There is no controller manager to make service accounts.
 		"--disable-admission-plugins=ServiceAccount",
@@ -107,7 +85,7 @@ resources:
 		"--goaway-chance=0",
 	}, append(s.flags, flags...)...)}
 	a.config = &rest.Config{
-		Host: "https://127.0.0.1:" + strconv.Itoa(port), BearerToken: token, QPS: -1,
+		Host: "https://" + address, BearerToken: kubeapi.Token, QPS: -1,
 		TLSClientConfig: rest.TLSClientConfig{Insecure: true}, Timeout: 2 * time.Minute,
 	}
 	a.clients = kubernetes.NewForConfigOrDie(a.config)
@@ -121,31 +99,17 @@ resources:
 // start starts the process, again after it was stopped.
 func (a *apiserver) start(t *testing.T) {
 	t.Helper()
-	began := time.Now()
-	// Not the step's own t, at whose end the process would be stopped.
-	a.process = start(a.store.t, exec.Command(filepath.Join(programs, "kube-apiserver"), a.args...), a.store.path("kube-apiserver.log"), syscall.SIGTERM)
-	// The interval is how exactly the time is known.
-	poll(t, 10*time.Millisecond, 3*time.Minute, "/readyz", func() error {
-		select {
-		case <-a.ended:
-			t.Fatalf("kube-apiserver ended: %v\n%s", a.err, a.tail())
-		default:
-		}
-		answer, err := a.discovery.RESTClient().Get().AbsPath("/readyz").Timeout(5 * time.Second).DoRaw(t.Context())
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, answer)
-		}
-		return nil
-	})
-	a.Ready = time.Since(began)
+	a.Ready = a.Start(t, a.args...)
 }
+
+func (a *apiserver) stop() { a.Stop(syscall.SIGTERM) }
 
 // whileBroken has something broken on purpose: what is logged meanwhile is not
 // compared.
 func (a *apiserver) whileBroken(t *testing.T, do func()) {
 	t.Helper()
 	size := func() int64 {
-		info, err := os.Stat(a.log)
+		info, err := os.Stat(a.Log)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -88,13 +88,7 @@ func (w *externalPage) startAPIServer(onMaster func(string) string) *apiserver {
 	for _, flag := range w.part.lines {
 		s.flags = append(s.flags, kubernetesPath.ReplaceAllStringFunc(w.onSimulated(flag), onMaster))
 	}
-	a := startAPIServer(w.t, s)
-	config := fmt.Sprintf("{apiVersion: v1, kind: Config, current-context: test, contexts: [{name: test, context: {cluster: test, user: test}}], "+
-		"clusters: [{name: test, cluster: {server: %q, insecure-skip-tls-verify: true}}], users: [{name: test, user: {token: %q}}]}\n", a.config.Host, token)
-	if err := os.WriteFile(filepath.Join(w.dir, "kubeconfig"), []byte(config), 0o600); err != nil {
-		w.t.Fatal(err)
-	}
-	return a
+	return startAPIServer(w.t, s)
 }
 
 var (

@@ -90,8 +90,8 @@ func TestRestoreUnderClients(t *testing.T) {
 				}
 				// The revisions show whether the informer or the watch cache has kept the old objects.
 				cached, err := maps.List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
-				t.Logf("informer: revision %s; watch cache: %d objects at revision %s (%v); kube-apiserver says:\n%s",
-					cache.LastSyncResourceVersion(), len(cached.Items), cached.ResourceVersion, err, a.tail())
+				t.Logf("informer: revision %s; watch cache: %d objects at revision %s (%v)",
+					cache.LastSyncResourceVersion(), len(cached.Items), cached.ResourceVersion, err)
 			}()
 			create("kept")
 			s.awaitCompactionKey()

@@ -199,11 +199,6 @@ func startSimulation(t *testing.T, name string, stages []string) *simulation {
 	// These are the defaults. Other tests need shorter intervals.
 	a := startAPIServer(t, s, "--event-ttl=1h", "--etcd-compaction-interval=5m")
 	kubeconfig := s.path("kubeconfig")
-	text := fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: test, clusters: [{name: test, cluster: {server: %q, insecure-skip-tls-verify: true}}],
-users: [{name: admin, user: {token: %s}}], contexts: [{name: test, context: {cluster: test, user: admin}}]}`, a.config.Host, token)
-	if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	a.makeNamespace(t, "load")
 	a.makeNamespace(t, "kube-node-lease")
 	run := func(program string, args ...string) {
@@ -217,7 +212,8 @@ users: [{name: admin, user: {token: %s}}], contexts: [{name: test, context: {clu
 	}
 	// By default, all nodes together renew four leases at a time. Real nodes do not wait for each other.
 	parallel := s.path("kwok.yaml")
-	text = `{apiVersion: config.kwok.x-k8s.io/v1alpha1, kind: KwokConfiguration, options: {nodeLeaseParallelism: 100, nodePlayStageParallelism: 100, podPlayStageParallelism: 100}}`
+	text := `{apiVersion: config.kwok.x-k8s.io/v1alpha1, kind: KwokConfiguration,
+  options: {nodeLeaseParallelism: 100, nodePlayStageParallelism: 100, podPlayStageParallelism: 100}}`
 	if err := os.WriteFile(parallel, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

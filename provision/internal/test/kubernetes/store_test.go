@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -161,50 +160,22 @@ func (s *store) keys() []string {
 }
 
 // start starts a program that runs until the test ends, its output in a file.
-func start(t *testing.T, cmd *exec.Cmd, log string, end os.Signal) *process {
+func start(t *testing.T, cmd *exec.Cmd, log string, end os.Signal) {
 	t.Helper()
 	file, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer file.Close()
 	cmd.Stdout, cmd.Stderr = file, file
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	p := &process{cmd: cmd, log: log, ended: make(chan struct{})}
-	go func() {
-		p.err = cmd.Wait()
-		file.Close()
-		close(p.ended)
-	}()
-	p.stop = sync.OnceFunc(func() {
+	t.Cleanup(func() {
 		_ = cmd.Process.Signal(end)
-		select {
-		case <-p.ended:
-		case <-time.After(time.Minute):
-			_ = cmd.Process.Kill()
-			<-p.ended
-		}
+		defer time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() }).Stop()
+		_ = cmd.Wait()
 	})
-	t.Cleanup(p.stop)
-	return p
-}
-
-type process struct {
-	cmd   *exec.Cmd
-	log   string
-	err   error
-	ended chan struct{}
-	stop  func()
-}
-
-// tail is the end of what the program has said.
-func (p *process) tail() string {
-	text, err := os.ReadFile(p.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text[max(0, len(text)-4000):])
 }
 
 var (

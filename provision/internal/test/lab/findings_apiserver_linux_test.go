@@ -2,23 +2,14 @@ package lab
 
 import (
 	"flag"
-	"fmt"
 	"path/filepath"
 	"time"
 
+	"muster/internal/test/kubeapi"
 	"muster/provision"
 )
 
 var kubernetes = flag.String("lab.kubernetes", "", "directory with kube-apiserver; without it the rows that need one are skipped")
-
-const apiServerUnit = `[Service]
-Restart=always
-ExecStart=/usr/bin/kube-apiserver --etcd-servers=%s --advertise-address=%s \
-  --etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt \
-  --etcd-certfile=/etc/kubernetes/pki/apiserver-etcd-client.crt --etcd-keyfile=/etc/kubernetes/pki/apiserver-etcd-client.key \
-  --service-account-key-file=/root/accounts --service-account-signing-key-file=/root/accounts \
-  --service-account-issuer=https://127.0.0.1 --service-cluster-ip-range=10.96.0.0/16 --authorization-mode=RBAC
-`
 
 // apiServerRows have a real kube-apiserver on the first host.
 func apiServerRows() []row {
@@ -45,7 +36,7 @@ func apiServerRows() []row {
 		cause: func(s *scene) {
 			s.startAPIServer(s.endpoints())
 			s.saveKeys()
-			s.root("ssh-keygen -q -t ecdsa -m PEM -N '' -f next; cat next >>accounts; rm next next.pub", 0)
+			s.root("ssh-keygen -q -t ecdsa -m PEM -N '' -f next; cat next >>"+kubeapi.AccountKey+"; rm next next.pub", 0)
 		},
 	}, {
 		code: "no-renewal", name: "after kubeadm upgrade", long: true,
@@ -75,7 +66,7 @@ func (s *scene) startAPIServer(endpoints string) {
 	s.edit("$", "kubernetes: {apiservers: ["+s.address(0)+"]}\n")
 	s.run("muster apply")
 	s.sh(`cp -u "$1/kube-apiserver" "$2"`, *kubernetes, s.machines[0].Path("/usr/bin"))
-	s.root("[ -e accounts ] || ssh-keygen -q -t ecdsa -m PEM -N '' -f accounts", 0)
+	kubeapi.WriteKeys(s.t, s.machines[0].Path("/root"))
 	s.row.Cleanup(func() { s.root(stopAPIServer, 0) })
 	s.restartAPIServer(endpoints)
 }
@@ -90,10 +81,10 @@ func (s *scene) saveKeys() {
 const stopAPIServer = "systemctl stop --no-block kube-apiserver; systemctl kill -s KILL kube-apiserver || true; systemctl stop kube-apiserver"
 
 func (s *scene) restartAPIServer(endpoints string) {
-	s.machines[0].Write("/etc/systemd/system/kube-apiserver.service", fmt.Sprintf(apiServerUnit, endpoints, s.address(0)))
+	flags := append(kubeapi.HostFlags(s.address(0), "/root"), "--etcd-servers="+endpoints)
+	s.machines[0].Write("/etc/systemd/system/kube-apiserver.service", kubeapi.Unit("/usr/bin/kube-apiserver", flags))
 	s.root("systemctl daemon-reload; "+stopAPIServer+"; systemctl start kube-apiserver", 0)
-	eventually(s.t, 3*time.Minute, "a kube-apiserver that is ready", func() error {
-		_, err := s.machines[0].Run(`python3 -c 'import ssl, urllib.request as r; r.urlopen("https://127.0.0.1:6443/readyz", context=ssl._create_unverified_context(), timeout=10)'`)
-		return err
-	})
+	client := kubeapi.Client(10 * time.Second)
+	defer client.CloseIdleConnections()
+	eventually(s.t, 3*time.Minute, "a kube-apiserver that is ready", func() error { return kubeapi.Ready(client, s.address(0)+":6443") })
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/internal/test/kubeapi"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/provision/internal/test/testenv/realhost"
 )
@@ -19,7 +20,6 @@ const (
 	controllerManager  = "kube-controller-manager"
 	kubernetesPrograms = "/opt/programs"
 	manifests          = "/etc/kubernetes/manifests"
-	adminToken         = "administrator"
 	// startPatience is for a component on a busy machine.
 	startPatience = 3 * time.Minute
 )
@@ -42,33 +42,25 @@ func (p *controlPlane) machines() []*realhost.Host {
 var lifeClient = apiClient()
 
 func apiOf(m *realhost.Host) kubeworks.Server {
-	return kubeworks.NewServer(lifeClient, m.Address+":6443", adminToken)
+	return kubeworks.NewServer(lifeClient, m.Address+":6443", kubeapi.Token)
 }
 
 func (p *controlPlane) createKeys() {
 	p.Must(`mkdir kubernetes; cd kubernetes
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kube-apiserver -days 364 -keyout apiserver.key -out apiserver.crt
-openssl ecparam -name prime256v1 -genkey -noout -out sa.key
-echo "$1,admin,1,system:masters" >tokens`, adminToken)
+`)
+	kubeapi.WriteKeys(p.t, p.Dir+"/kubernetes")
 }
 
 // apiServerFlags let it end without the wait for its watches.
-const apiServerFlags = `--etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt
---etcd-certfile=/etc/kubernetes/pki/apiserver-etcd-client.crt --etcd-keyfile=/etc/kubernetes/pki/apiserver-etcd-client.key
+const apiServerFlags = `--secure-port=6443
 --tls-cert-file=/etc/kubernetes/pki/apiserver.crt --tls-private-key-file=/etc/kubernetes/pki/apiserver.key
---service-account-key-file=/etc/kubernetes/pki/sa.key --service-account-signing-key-file=/etc/kubernetes/pki/sa.key
---service-account-issuer=https://kubernetes.default.svc --service-cluster-ip-range=10.96.0.0/16
---token-auth-file=/etc/kubernetes/pki/tokens --authorization-mode=RBAC --secure-port=6443
 --disable-admission-plugins=ServiceAccount --enable-priority-and-fairness=false --shutdown-send-retry-after=true
 --runtime-config=resource.k8s.io/v1=false,autoscaling/v1=false,autoscaling/v2=false,certificates.k8s.io/v1=false`
 
 const managerFlags = `--kubeconfig=/etc/kubernetes/controller-manager.conf --bind-address=127.0.0.1 --leader-elect=false
 --tls-cert-file=/etc/kubernetes/pki/apiserver.crt --tls-private-key-file=/etc/kubernetes/pki/apiserver.key
 --controllers=deployment,replicaset,endpointslice,job`
-
-const managerConfig = `{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
-  clusters: [{name: c, cluster: {server: "https://%s:6443", insecure-skip-tls-verify: true}}], users: [{name: u, user: {token: %s}}]}
-`
 
 // start installs kube-apiservers, and waits until they are ready.
 func (p *controlPlane) start(machines ...*realhost.Host) {
@@ -87,7 +79,7 @@ func (p *controlPlane) start(machines ...*realhost.Host) {
 	}
 	for _, m := range machines {
 		p.Must(`cp kubernetes/* "$1"`, m.Path("/etc/kubernetes/pki"))
-		p.run(m, apiServer, slices.Concat([]string{"--advertise-address=" + m.Address}, stores, strings.Fields(apiServerFlags)))
+		p.run(m, apiServer, slices.Concat(kubeapi.HostFlags(m.Address, "/etc/kubernetes/pki"), stores, strings.Fields(apiServerFlags)))
 	}
 	for _, m := range machines {
 		p.awaitReady(m)
@@ -114,32 +106,17 @@ func (p *controlPlane) stop(m *realhost.Host) {
 func (p *controlPlane) placeManager() {
 	if all := p.machines(); !slices.Contains(all, p.manager) {
 		p.manager = all[0]
-		p.manager.Write("/etc/kubernetes/controller-manager.conf", fmt.Sprintf(managerConfig, p.manager.Address, adminToken))
+		p.manager.Write("/etc/kubernetes/controller-manager.conf", kubeapi.Kubeconfig(p.manager.Address+":6443"))
 		p.run(p.manager, controllerManager, strings.Fields(managerFlags))
 	}
 }
 
 func (p *controlPlane) awaitReady(m *realhost.Host) {
-	p.within(startPatience, func() error {
-		_, err := apiOf(m)("GET", "/readyz", "")
-		return err
-	})
+	p.within(startPatience, func() error { return kubeapi.Ready(lifeClient, m.Address+":6443") })
 }
 
-// Fewer garbage collections save much of the processor time of a start.
-const (
-	componentUnit = `[Service]
-Environment=GOGC=400
-ExecStart=%[1]s/%[2]s \
-  %[3]s
-Restart=always
-RestartSec=1
-
-[Install]
-WantedBy=multi-user.target
-`
-	// componentPod takes the program from the machine, which saves the import of an image.
-	componentPod = `apiVersion: v1
+// componentPod takes the program from the machine, which saves the import of an image. GOGC is as in kubeapi.Unit.
+const componentPod = `apiVersion: v1
 kind: Pod
 metadata:
   labels:
@@ -166,7 +143,6 @@ spec:
   - {name: programs, hostPath: {path: %[1]s}}
   - {name: files, hostPath: {path: /etc/kubernetes}}
 `
-)
 
 func unitFile(component string) string { return "/etc/systemd/system/" + component + ".service" }
 
@@ -176,7 +152,7 @@ func (p *controlPlane) run(m *realhost.Host, component string, flags []string) {
 		m.Must("mv /etc/kubernetes/next " + manifests + "/" + component + ".yaml")
 		return
 	}
-	m.Write(unitFile(component), fmt.Sprintf(componentUnit, kubernetesPrograms, component, strings.Join(flags, " \\\n  ")))
+	m.Write(unitFile(component), kubeapi.Unit(kubernetesPrograms+"/"+component, flags))
 	m.Must("systemctl enable --now " + component)
 }
 

@@ -9,14 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/test/kubeapi"
 	"muster/internal/test/writer"
 	"muster/provision/internal/test/testenv/realhost"
 )
 
-// apiClient does not verify the servers: the network has only the nodes of the test.
 func apiClient(identity ...tls.Certificate) *http.Client {
-	config := &tls.Config{InsecureSkipVerify: true, Certificates: identity}
-	return &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: config}}
+	return kubeapi.Client(5*time.Second, identity...)
 }
 
 func succeeded(response *http.Response, err error) bool {

@@ -2,11 +2,9 @@ package kubetest
 
 import (
 	"bytes"
-	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -18,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/test/kubeapi"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/kvserver/test/support/loopback"
 )
@@ -31,11 +30,12 @@ type setup struct {
 // plane is a control plane without a kubelet, whose store is on a simulated host.
 type plane struct {
 	setup
-	t                  *testing.T
-	dir, address, etcd string
-	request            kubeworks.Server
-	checker            kubeworks.Checker
-	stop               []func()
+	t         *testing.T
+	dir, etcd string
+	server    *kubeapi.Process
+	request   kubeworks.Server
+	checker   kubeworks.Checker
+	stop      []func()
 }
 
 func check(t *testing.T, err error) {
@@ -56,9 +56,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 }
 
 func startPlane(t *testing.T, s setup) *plane {
-	p := &plane{setup: s, t: t, dir: t.TempDir(), address: loopback.Address(t)}
-	client := &http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 32}}
-	p.request, p.checker = kubeworks.NewServer(client, p.address, "test"), kubeworks.Checker{Pod: runningPod, Patience: 2 * time.Minute}
+	p := &plane{setup: s, t: t, dir: t.TempDir()}
 	p.start(filepath.Join(*programs, "muster"), syscall.SIGINT, "practice --hosts 1 --dir "+filepath.Join(p.dir, "hosts"))
 	var inventory []byte
 	eventually(t, "the simulated host", func() bool {
@@ -69,9 +67,11 @@ func startPlane(t *testing.T, s setup) *plane {
 	p.muster(t, "apply --yes")
 	p.muster(t, "certs export --for kube-apiserver client")
 	p.etcd = regexp.MustCompile(`https://\S+`).FindString(p.muster(t, "kubeadm config"))
-	p.write("tokens", "test,admin,1,system:masters\n")
-	p.write("kubeconfig", `{apiVersion: v1, kind: Config, current-context: t, contexts: [{name: t, context: {cluster: t, user: t}}], users: [{name: t, user: {token: test}}],
-  clusters: [{name: t, cluster: {insecure-skip-tls-verify: true, server: "https://`+p.address+`"}}]}`)
+	p.server = kubeapi.New(t, *kubernetes, p.dir, loopback.Address(t))
+	p.server.Log = filepath.Join(*logs, p.name+"-kube-apiserver.log")
+	os.Remove(p.server.Log)
+	p.request = kubeworks.NewServer(kubeapi.Client(2*time.Minute), p.server.Address, kubeapi.Token)
+	p.checker = kubeworks.Checker{Pod: runningPod, Patience: 2 * time.Minute}
 	p.restart("first")
 	p.startControllers()
 	for _, policy := range []string{"Delete", "Retain"} {
@@ -99,20 +99,15 @@ func (p *plane) start(program string, signal syscall.Signal, args string) (stop 
 	return stop
 }
 
-// clientKey also signs the tokens of ServiceAccounts.
-const clientKey = "client/apiserver-etcd-client.key"
-
 // restart stops the control plane, and starts a kube-apiserver with these encryption keys.
 func (p *plane) restart(keys ...string) {
 	for _, stop := range p.stop {
 		stop()
 	}
-	host, port, _ := net.SplitHostPort(p.address)
-	args := fmt.Sprintf(`--bind-address %s --advertise-address %[1]s --secure-port %s --etcd-servers %s --etcd-prefix %s
-		--etcd-keyfile %s --service-account-key-file %[5]s --service-account-signing-key-file %[5]s --service-account-issuer test
-		--etcd-cafile client/ca.crt --etcd-certfile client/apiserver-etcd-client.crt --cert-dir serving --token-auth-file tokens
-		--endpoint-reconciler-type none --service-cluster-ip-range 10.96.0.0/16 --feature-gates CBORServingAndStorage=%[6]t`,
-		host, port, p.etcd, p.prefix, clientKey, p.cbor)
+	p.server.Stop(os.Kill)
+	args := fmt.Sprintf(`--advertise-address %s --etcd-servers %s --etcd-prefix %s --feature-gates CBORServingAndStorage=%t
+		--etcd-cafile client/ca.crt --etcd-certfile client/apiserver-etcd-client.crt --etcd-keyfile client/apiserver-etcd-client.key
+		--endpoint-reconciler-type none`, loopback.Host(), p.etcd, p.prefix, p.cbor)
 	if p.encrypted != "" {
 		for i, name := range keys {
 			keys[i] = fmt.Sprintf("{name: %s, secret: %q}", name, base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%32s", name)))
@@ -120,14 +115,14 @@ func (p *plane) restart(keys ...string) {
 		p.write("encryption", fmt.Sprintf("apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: [{resources: [%q], providers: [{aesgcm: {keys: [%s]}}]}]", p.encrypted, strings.Join(keys, ", ")))
 		args += " --encryption-provider-config encryption"
 	}
-	p.stop = append(p.stop, p.start(filepath.Join(*kubernetes, "kube-apiserver"), syscall.SIGKILL, args))
-	eventually(p.t, "the kube-apiserver", func() bool { return p.exists("/readyz") })
+	p.server.Start(p.t, strings.Fields(args)...)
 }
 
 func (p *plane) startControllers() {
 	p.stop = append(p.stop, p.start(filepath.Join(*kubernetes, "kube-controller-manager"), syscall.SIGKILL,
 		`--kubeconfig kubeconfig --leader-elect=false --secure-port 0 --kube-api-qps 500 --kube-api-burst 500 -v 2 --flex-volume-plugin-dir flex
-		--controllers *,-nodelifecycle --enable-hostpath-provisioner --root-ca-file serving/apiserver.crt --service-account-private-key-file `+clientKey))
+		--controllers *,-nodelifecycle --enable-hostpath-provisioner --root-ca-file serving/apiserver.crt
+		--service-account-private-key-file `+kubeapi.AccountKey))
 	p.settle()
 }
 
