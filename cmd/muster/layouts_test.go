@@ -18,6 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"gopkg.in/yaml.v3"
 
+	"muster/internal/test/manual"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
@@ -139,8 +140,7 @@ func layouts(t *testing.T) map[string]string {
 		all[strings.TrimSuffix(filepath.Base(file), ".yaml")] = contentOf(t, file)
 	}
 	// The other walk-through has the layout of stacked.yaml.
-	page := contentOf(t, "../../examples/kubernetes-external/README.md")
-	all["kubernetes-external"] = regexp.MustCompile("(?s)```yaml\n(cluster:.*?)```").FindStringSubmatch(page)[1]
+	all["kubernetes-external"] = manual.Read(t, "../../examples/kubernetes-external/README.md").File("yaml", "cluster:")
 	return all
 }
 

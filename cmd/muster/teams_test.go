@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/crypto/ssh"
 
+	"muster/internal/test/manual"
 	"muster/kvserver/test/support/wait"
 	"muster/provision/archive"
 	"muster/provision/inventory"
@@ -59,25 +59,22 @@ func (w *team) run(who, line string) (string, error) {
 		"ARTIFACTS=" + w.dir, "TMPDIR=" + filepath.Join(w.dir, "tmp"), "GIT_CONFIG_NOSYSTEM=1",
 	}, w.variables[who]...)
 	output, err := cmd.CombinedOutput()
-	w.t.Logf("%s$ %s\n%s", who, line, output)
 	return string(output), err
 }
 
-// expect runs a line and looks for lines of output, in which ... is any text. The command has to
-// fail if one of them is an error.
+func (w *team) shell(s manual.Step) (output string, code int) {
+	output, err := w.run(s.Who, s.Command)
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+		return output, exit.ExitCode()
+	}
+	w.must(err)
+	return output, 0
+}
+
+// expect runs a step that is not on the page.
 func (w *team) expect(who, line string, lines ...string) {
 	w.t.Helper()
-	output, err := w.run(who, line)
-	fails := false
-	for _, want := range lines {
-		fails = fails || strings.HasPrefix(want, "error: ")
-		if !regexp.MustCompile("(?m)^" + strings.ReplaceAll(regexp.QuoteMeta(want), `\.\.\.`, ".*") + "$").MatchString(output) {
-			w.t.Fatalf("the output lacks %q", want)
-		}
-	}
-	if fails != (err != nil) {
-		w.t.Fatalf("the command has ended with %v", err)
-	}
+	manual.Step{Who: who, Command: line, Output: strings.Join(lines, "\n")}.Run(w.t, w.shell)
 }
 
 // sshKey writes a private key and its public key, which it returns.
@@ -121,7 +118,7 @@ func (w *team) newMachines(count int) {
 }
 
 // newTeam prepares what the page takes for granted, and gives Alice the inventory of the page.
-func newTeam(t *testing.T, page string) *team {
+func newTeam(t *testing.T, inventoryText string) *team {
 	programs := mustPrepare(t, launchers)
 	w := &team{t: t, dir: t.TempDir()}
 	w.newMachines(3)
@@ -158,33 +155,22 @@ func newTeam(t *testing.T, page string) *team {
 		"age1...safe", safe.Recipient().String(),
 		"ssh-ed25519 AAAA...alice", w.sshKey("alice/.ssh/id_ed25519", "alice", ""),
 		"ssh-ed25519 AAAA...pipeline", w.sshKey("pipeline-key", "pipeline", ""),
-	).Replace(blocks(page, "yaml")[0]), 0o600)
+	).Replace(inventoryText), 0o600)
 	return w
-}
-
-func blocks(page, language string) (texts []string) {
-	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		texts = append(texts, m[1])
-	}
-	return texts
 }
 
 func TestTeamsPage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/teams.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := newTeam(t, string(page))
-	sessions := blocks(string(page), "console")
-	command := regexp.MustCompile(`(?m)^([a-z-]+)\$ (.*)\n((?:[^$\n]*\n)*)`)
+	page := manual.Read(t, "../../docs/teams.md")
+	w := newTeam(t, page.File("yaml", ""))
+	sessions := slices.DeleteFunc(page.Blocks, func(b *manual.Block) bool { return b.Language != "console" })
 	for i, session := range sessions {
 		if i == len(sessions)-1 {
 			w.checkMissingSecrets()
 			w.loseEverything()
 		}
-		for _, m := range command.FindAllStringSubmatch(session, -1) {
-			w.expect(m[1], m[2], strings.FieldsFunc(m[3], func(r rune) bool { return r == '\n' })...)
+		for _, step := range session.Steps() {
+			step.Run(t, w.shell)
 		}
 	}
 	w.expect("rescue", `git add --all && test -z "$(git status --porcelain)" && git ls-files`, "prod-pki/ca.key.age")
@@ -223,6 +209,6 @@ func (w *team) loseEverything() {
 	})
 	w.must(os.RemoveAll(filepath.Join(w.dir, "alice")))
 	w.newMachines(1)
-	w.expect("plan-job", `sed -i "s|^controllers:.*|controllers: $(terraform output -json controllers)|" muster.yaml && muster apply --yes`,
-		"error: ...", "...this host needs the keys of the continuous backup: ...")
+	w.expect("plan-job", `sed -i "s|^controllers:.*|controllers: $(terraform output -json controllers)|" muster.yaml &&
+! muster apply --yes`, "...this host needs the keys of the continuous backup: ...")
 }

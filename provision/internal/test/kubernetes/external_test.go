@@ -20,18 +20,25 @@ import (
 	"gopkg.in/yaml.v3"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"muster/provision/internal/test/kubernetes/manual"
 )
 
 // TestExternal does what examples/kubernetes-external says, with simulated hosts
 // for its machines, and then what a person would do there with Kubernetes.
 func TestExternal(t *testing.T) {
-	w := openPage(t, "../../../../examples/kubernetes-external/README.md")
+	page := manual.Read(t, "../../../../examples/kubernetes-external/README.md")
+	w := &externalPage{t: t, dir: t.TempDir()}
 	master := func(n int, path string) string {
 		return filepath.Join(w.dir, "hosts", w.hosts[fmt.Sprintf("10.0.0.2%d", n)].Name, "root", path)
 	}
 	var a *apiserver
-	for w.next() {
-		switch w.part.kind {
+	for _, w.part = range page.Blocks {
+		kind := w.part.Language
+		if kind == manual.Comment {
+			kind = strings.TrimPrefix(w.part.Text, "test: ")
+		}
+		switch kind {
 		case "yaml":
 			w.install()
 		case "console":
@@ -54,7 +61,7 @@ func TestExternal(t *testing.T) {
 		case "kube-apiserver works":
 			a.leaveTraces(t, "last")
 		default:
-			t.Fatalf("line %d: nothing is known about %q", w.part.line, w.part.kind)
+			t.Fatalf("%s: nothing is known about %q", w.part.Section, kind)
 		}
 	}
 }
@@ -85,7 +92,7 @@ func (a *apiserver) leaveTraces(t *testing.T, name string) {
 func (w *externalPage) startAPIServer(onMaster func(string) string) *apiserver {
 	w.t.Helper()
 	s := &store{t: w.t, name: "musterd", dir: w.dir, flags: []string{"--event-ttl=1h"}}
-	for _, flag := range w.part.lines {
+	for _, flag := range strings.Fields(w.part.Text) {
 		s.flags = append(s.flags, kubernetesPath.ReplaceAllStringFunc(w.onSimulated(flag), onMaster))
 	}
 	return startAPIServer(w.t, s)
@@ -139,7 +146,7 @@ func (w *externalPage) comparesWithKubeadm() {
 			flags = append(flags, flag)
 		}
 	}
-	want := slices.Sorted(slices.Values(w.part.lines))
+	want := slices.Sorted(strings.FieldsSeq(w.part.Text))
 	if slices.Sort(flags); !slices.Equal(flags, want) {
 		w.t.Errorf("kubeadm gives kube-apiserver the flags\n%s\nwhere the page has\n%s", strings.Join(flags, "\n"), strings.Join(want, "\n"))
 	}
@@ -189,18 +196,10 @@ func preflight(t *testing.T, dir string, onMaster func(string) string) {
 type externalPage struct {
 	t       *testing.T
 	dir     string // the workstation's
-	parts   []part
-	part    part
+	part    *manual.Block
 	shell   *shell
 	hosts   map[string]simulatedHost // by the address on the page
 	renamed *strings.Replacer        // simulated addresses to the page's
-}
-
-// part is one fenced part of the page.
-type part struct {
-	kind  string // what is said behind the fence, or in a comment to the test
-	line  int    // of its first line
-	lines []string
 }
 
 // simulatedHost is a simulated host as its inventory names it.
@@ -211,45 +210,11 @@ type simulatedHost struct {
 	Server  map[string]int `yaml:"server"`
 }
 
-func openPage(t *testing.T, page string) *externalPage {
-	t.Helper()
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &externalPage{t: t, dir: t.TempDir()}
-	var open *part
-	for i, line := range strings.Split(string(text), "\n") {
-		kind, fence := strings.CutPrefix(line, "```")
-		aside, isAside := strings.CutPrefix(line, "<!-- test: ")
-		switch {
-		case isAside && open == nil:
-			w.parts = append(w.parts, part{kind: strings.TrimSuffix(aside, " -->"), line: i + 1})
-		case fence && open == nil:
-			open = &part{kind: kind, line: i + 2}
-		case fence:
-			w.parts = append(w.parts, *open)
-			open = nil
-		case open != nil:
-			open.lines = append(open.lines, line)
-		}
-	}
-	return w
-}
-
-func (w *externalPage) next() bool {
-	if len(w.parts) == 0 {
-		return false
-	}
-	w.part, w.parts = w.parts[0], w.parts[1:]
-	return true
-}
-
 // install writes the inventory for as many simulated hosts as the page has
 // machines.
 func (w *externalPage) install() {
 	w.t.Helper()
-	page := strings.Join(w.part.lines, "\n") + "\n"
+	page := w.part.Text
 	var documents []map[string]any
 	for decoder := yaml.NewDecoder(strings.NewReader(page)); ; {
 		var document map[string]any
@@ -335,26 +300,20 @@ func (w *externalPage) place(list []any, member bool) {
 // run runs the commands of a part and compares what they print.
 func (w *externalPage) run() {
 	w.t.Helper()
-	for i := 0; i < len(w.part.lines); {
-		command, ok := strings.CutPrefix(w.part.lines[i], "$ ")
-		if !ok {
-			w.t.Fatalf("line %d: %q is no command", w.part.line+i, w.part.lines[i])
-		}
-		at := w.part.line + i
-		for i++; strings.HasSuffix(command, "\\"); i++ {
-			command = strings.TrimSuffix(command, "\\") + strings.TrimPrefix(w.part.lines[i], "> ")
-		}
-		var want []string
-		for ; i < len(w.part.lines) && !strings.HasPrefix(w.part.lines[i], "$ "); i++ {
-			want = append(want, w.part.lines[i])
-		}
-		got, status := w.shell.run(w.onSimulated(command))
-		got = w.renamed.Replace(got)
-		w.t.Logf("$ %s\n%s", command, got)
-		if status != 0 && status != 2 || !matches(want, got) { // 2: muster plan has changes
-			w.t.Fatalf("line %d: %s: exit status %d, and it prints\n%s\nwhere the page has\n%s", at, command, status, got, strings.Join(want, "\n"))
+	for _, step := range w.part.Steps() {
+		hidden := step.Run(w.t, w.execute).Hidden
+		if len(hidden) > 0 && !strings.Contains("\n"+step.Output, "\n"+manual.Omitted) {
+			w.t.Errorf("%s also prints %q", step.Command, hidden)
 		}
 	}
+}
+
+func (w *externalPage) execute(s manual.Step) (output string, code int) {
+	output, code = w.shell.run(w.onSimulated(s.Command))
+	if s.Command == "muster plan" && code == 2 { // it has changes
+		code = 0
+	}
+	return w.renamed.Replace(output), code
 }
 
 var member = regexp.MustCompile(`10\.0\.0\.\d+(:2379)?`)
@@ -372,22 +331,6 @@ func (w *externalPage) onSimulated(text string) string {
 		}
 		return h.Address
 	})
-}
-
-// matches compares lines with what was printed: "..." stands for anything, as a
-// line of its own for any lines, and one space for several.
-func matches(want []string, got string) bool {
-	pattern := "^"
-	for _, line := range want {
-		if line == "..." {
-			pattern += `(?:.*\n)*?`
-			continue
-		}
-		line = strings.Join(strings.Fields(line), " ")
-		line = strings.ReplaceAll(regexp.QuoteMeta(line), `\.\.\.`, `.*`)
-		pattern += ` *` + strings.ReplaceAll(line, " ", ` +`) + ` *\n`
-	}
-	return regexp.MustCompile(pattern + "$").MatchString(got)
 }
 
 // shell is a shell that keeps its variables from one command to the next.

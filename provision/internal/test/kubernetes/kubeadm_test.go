@@ -14,6 +14,8 @@ import (
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
+
+	"muster/provision/internal/test/kubernetes/manual"
 )
 
 // etcdCertificates are the pairs that kubeadm makes for etcd and for who uses it,
@@ -31,9 +33,9 @@ func TestKubeadm(t *testing.T) {
 		{"RSA-2048", "rsa-2048"},
 	} {
 		t.Run(algorithm.kubeadms, func(t *testing.T) {
-			page := readWalkthrough(t, "../../../../examples/kubernetes-stacked/README.md")
+			page := manual.Read(t, "../../../../examples/kubernetes-stacked/README.md")
 			m := startMachines(t, withContainerd, 1)
-			inventory := page.file(t, "yaml", "cluster:")
+			inventory := page.File("yaml", "cluster:")
 			if i := strings.Index(inventory, "  - name: controlplane-1\n"); i >= 0 {
 				inventory = inventory[:i]
 			}
@@ -58,13 +60,13 @@ func TestKubeadm(t *testing.T) {
 }
 
 // kubeadmConfig is the page's file for kubeadm on one of the machines.
-func (m *machines) kubeadmConfig(page walkthrough, i int) string {
+func (m *machines) kubeadmConfig(page *manual.Page, i int) string {
 	m.t.Helper()
-	return strings.NewReplacer("NODE", m.names[i], "ADDRESS", m.address(i)).Replace(page.file(m.t, "yaml", "apiVersion: kubeadm.k8s.io/"))
+	return strings.NewReplacer("NODE", m.names[i], "ADDRESS", m.address(i)).Replace(page.File("yaml", "apiVersion: kubeadm.k8s.io/"))
 }
 
 // startKubelet has the kubelet of the only machine run as the page does it.
-func (m *machines) startKubelet(page walkthrough) {
+func (m *machines) startKubelet(page *manual.Page) {
 	m.t.Helper()
 	m.write("kubeadm.yaml", m.kubeadmConfig(page, 0), 0o600)
 	m.types(time.Minute, "ssh controlplane 'cat >kubeadm.yaml' <kubeadm.yaml")

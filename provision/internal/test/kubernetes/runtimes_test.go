@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/internal/test/kubernetes/manual"
 )
 
 // TestRuntimes has muster install, upgrade, restore and remove a member on a
@@ -22,8 +24,8 @@ func TestRuntimes(t *testing.T) {
 func allItsLife(m *machines) {
 	m.t.Helper()
 	node := m.names[0]
-	page := readWalkthrough(m.t, "../../../../examples/kubernetes-stacked/README.md")
-	config := strings.NewReplacer("NODE", node, "ADDRESS", m.address(0)).Replace(page.file(m.t, "yaml", "apiVersion: kubeadm.k8s.io/"))
+	page := manual.Read(m.t, "../../../../examples/kubernetes-stacked/README.md")
+	config := strings.NewReplacer("NODE", node, "ADDRESS", m.address(0)).Replace(page.File("yaml", "apiVersion: kubeadm.k8s.io/"))
 	m.write("kubeadm.yaml", config, 0o600)
 	inventory := fmt.Sprintf("cluster: kubernetes\ntopology: stacked\ncontrollers:\n  - name: %s\n    address: %s\n", node, m.address(0))
 	m.write("muster.yaml", inventory, 0o600)

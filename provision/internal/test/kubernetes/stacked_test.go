@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/provision/internal/test/kubernetes/manual"
 )
 
 // TestStacked is the walk-through of examples/kubernetes-stacked as it is
@@ -17,22 +19,22 @@ func TestStacked(t *testing.T) {
 	if *without["stacked"] {
 		t.Skip("left out by -without-stacked")
 	}
-	page := readWalkthrough(t, "../../../../examples/kubernetes-stacked/README.md")
+	page := manual.Read(t, "../../../../examples/kubernetes-stacked/README.md")
 	m := startMachines(t, withContainerd, 3)
-	m.write("muster.yaml", page.file(t, "yaml", "cluster:"), 0o600)
-	m.write("kubeadm.yaml", page.file(t, "yaml", "apiVersion: kubeadm.k8s.io/"), 0o600)
+	m.write("muster.yaml", page.File("yaml", "cluster:"), 0o600)
+	m.write("kubeadm.yaml", page.File("yaml", "apiVersion: kubeadm.k8s.io/"), 0o600)
 	said := map[string]string{}
-	for _, b := range page.blocks {
-		if b.language != "sh" {
+	for _, b := range page.Blocks {
+		if b.Language != "sh" {
 			continue
 		}
 		began := time.Now()
-		out, err := m.administrator(10*time.Minute, b.text)
+		out, err := m.administrator(10*time.Minute, b.Text)
 		if err != nil {
-			t.Fatalf("%s: %v", b.section, err)
+			t.Fatalf("%s: %v", b.Section, err)
 		}
-		t.Logf("%s (%.1fs)\n%s\n%s", b.section, time.Since(began).Seconds(), b.text, out)
-		said[b.section] += out
+		t.Logf("%s (%.1fs)\n%s\n%s", b.Section, time.Since(began).Seconds(), b.Text, out)
+		said[b.Section] += out
 	}
 	m.checkPicture(said["What is in it"])
 	m.checkHint(said["etcd"])

@@ -2,14 +2,15 @@ package lab
 
 import (
 	"cmp"
+	"errors"
 	"flag"
-	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
+	"muster/internal/test/manual"
 	"muster/provision/internal/test/testenv/realhost"
 )
 
@@ -18,22 +19,17 @@ var (
 	inPart = flag.Bool("lab.part", false, "set by TestManual for the process that runs one of its parts")
 )
 
-const (
-	// omitted stands for lines of an output that a page does not show.
-	omitted = "...\n"
-	// question is answered with the name of the cluster if the page shows it.
-	question = "Type the name of the cluster to continue: "
-)
+// question is answered with the name of the cluster if the page shows it.
+const question = "Type the name of the cluster to continue: "
 
 var (
-	// example has the marker with the opening fence, the argument of the marker, the language and the content.
-	example = regexp.MustCompile("(?s)(<!-- make test-manual(?:: ([^\n]+))? -->\n```(console|yaml)\n)(.*?)```")
 	// waiting matches lines that depend on the moment at which muster has looked.
 	waiting = regexp.MustCompile(`(?m)^.* waiting: .*\n`)
-	// varying matches what differs between two runs: numbers with their units, IDs, times and roles.
-	varying     = regexp.MustCompile(`\S*\d\S*( [KMG]?i?B\b)?|not verified yet|last verification unknown|verified|leader|follower|degraded|\bok\b|s\b| +`)
-	openPoint   = regexp.MustCompile(`(?m)^  [a-z]+(-[a-z]+)+:`)
-	pointInTime = regexp.MustCompile(`--at \S+`)
+	// caution matches a warning and an open point.
+	caution = regexp.MustCompile(`(^|: )warning: |^  [a-z]+(-[a-z]+)+: `)
+	// ofBusyMachine matches the warnings that other tests on this machine can cause, with their fixes.
+	ofBusyMachine = regexp.MustCompile(`(?m)^.*warning: .*((is|are) slow|fsync on|leader has changed|behind the leader).*\n(  fix: .*\n)?`)
+	pointInTime   = regexp.MustCompile(`--at \S+`)
 )
 
 // part runs a subtest in a process with a network of its own. The parts run at once, because they mostly wait.
@@ -44,7 +40,9 @@ func part(t *testing.T, name string, test func(*testing.T)) {
 			test(t)
 			return
 		}
-		t.Parallel()
+		if !*update { // a page shows the times of one cluster
+			t.Parallel()
+		}
 		out, err := realhost.Apart(t.Context(), "-lab.part", "-test.run", t.Name()).CombinedOutput()
 		t.Logf("%s", out)
 		if err != nil {
@@ -78,54 +76,48 @@ func TestManual(t *testing.T) {
 
 // follow runs the marked examples of pages. CONTRIBUTING.md describes the markers.
 func (r *reader) follow(pages ...string) {
-	for _, page := range pages {
-		file := filepath.Join("../../../..", page)
-		text, err := os.ReadFile(file)
-		if err != nil || !example.Match(text) {
-			r.t.Fatalf("%s has no example: %v", page, err)
-		}
-		fresh := example.ReplaceAllStringFunc(string(text), r.followBlock)
-		if *update {
-			if err := os.WriteFile(file, []byte(fresh), 0o644); err != nil {
-				r.t.Fatal(err)
+	for _, name := range pages {
+		page, followed := manual.Read(r.t, filepath.Join("../../../..", name)), false
+		for i, b := range page.Blocks {
+			if argument, marks := strings.CutPrefix(b.Text, "make test-manual"); marks && b.Language == manual.Comment {
+				r.followBlock(page.Blocks[i+1], strings.TrimPrefix(argument, ": "))
+				followed = true
 			}
+		}
+		if !followed {
+			r.t.Fatalf("%s has no marked example", name)
+		}
+		if *update {
+			page.Save()
 		}
 	}
 }
 
-// followBlock returns an example with the output of this run.
-func (r *reader) followBlock(block string) string {
-	parts := example.FindStringSubmatch(block)
-	ran, argument, language, content := parts[1], parts[2], parts[3], parts[4]
-	if language == "yaml" {
-		r.editInventory(cmp.Or(argument, "muster.yaml"), content)
-		return block
+// followBlock gives an example the output of this run.
+func (r *reader) followBlock(b *manual.Block, argument string) {
+	if b.Language == "yaml" {
+		r.editInventory(cmp.Or(argument, "muster.yaml"), b.Text)
+		return
 	}
 	if argument != "" {
 		r.cause(argument)
 	}
-	for _, step := range regexp.MustCompile(`(?m)^\$ `).Split(content, -1)[1:] {
-		command, documented, _ := strings.Cut(step, "\n")
-		command = pointInTime.ReplaceAllString(command, "--at "+r.beforeMistake)
-		out := r.run(command, strings.Contains(documented, question))
-		shown, missing := excerpt(out, documented)
-		if *update {
-			r.t.Logf("$ %s\n%s", command, out)
-			if !strings.Contains(documented, omitted) {
-				shown, missing = out, nil
+	ran := ""
+	for _, step := range b.Steps() {
+		step.Command = pointInTime.ReplaceAllString(step.Command, "--at "+r.beforeMistake)
+		output, code := r.shell(step)
+		if *update && !strings.Contains(step.Output, manual.Omitted) {
+			step.Output = output
+		}
+		excerpt := step.Run(r.t, func(manual.Step) (string, int) { return output, code })
+		for _, line := range excerpt.Hidden {
+			if caution.MatchString(line) {
+				r.t.Errorf("the page hides this line of %s:\n%s", step.Command, line)
 			}
 		}
-		if len(missing) > 0 {
-			r.t.Errorf("%s does not print %q; correct the page, or run make test-manual TESTFLAGS=-lab.update\n%s", command, missing, out)
-		}
-		for _, point := range openPoint.FindAllString(out, -1) {
-			if strings.Contains(out, "still open") && !strings.Contains(shown, point) {
-				r.t.Errorf("the page hides the open point %q of %s", point, command)
-			}
-		}
-		ran += "$ " + command + "\n" + shown
+		ran += "$ " + step.Command + "\n" + excerpt.Shown
 	}
-	return ran + "```"
+	b.Text = ran
 }
 
 // editInventory writes a copy of muster.yaml in which section replaces the top-level key that it begins with.
@@ -135,48 +127,22 @@ func (r *reader) editInventory(name, section string) {
 	r.Write(name, former.ReplaceAllString(r.Must("cat muster.yaml"), "")+section)
 }
 
-// run returns the standard output of a command. One that asks reads from a terminal, and its standard error is included.
-func (r *reader) run(command string, asks bool) string {
-	_, code, _ := strings.Cut(command, "# exits with ")
-	script := `bash -c "$1" 2>.errors || code=$?`
-	if asks {
-		script = `script -qec "exec >.output 2>&1; $1" /dev/null <<<prod >.errors || code=$?; cat .output`
+// shell returns the standard output of a command. One that asks reads from a terminal, and its standard error is included.
+func (r *reader) shell(s manual.Step) (output string, code int) {
+	script := `bash -c "$1" 2>.errors`
+	if strings.Contains(s.Output, question) {
+		script = `trap 'cat .output' EXIT; script -qec "exec >.output 2>&1; $1" /dev/null <<<prod >.errors`
 	}
-	out, err := r.Run(`code=0; `+script+`; [[ " $2 " = *" $code "* ]] || { cat .errors; exit 1; }`, command, cmp.Or(code, "0"))
-	if err != nil {
-		r.t.Fatalf("%s: %v", command, err)
+	output, err := r.Run(script, s.Command)
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+		code = exit.ExitCode()
+		r.t.Log(r.Must("cat .errors"))
+	} else if err != nil {
+		r.t.Fatalf("%s: %v", s.Command, err)
 	}
-	out = strings.NewReplacer(r.Dir, "/srv/etcd", question, question+"prod\n").Replace(out)
-	return waiting.ReplaceAllString(out, "")
-}
-
-// excerpt returns the lines of out that correspond to the documented ones, and the documented lines
-// that out lacks. out may have further lines, such as the warning of a slow disk.
-func excerpt(out, documented string) (shown string, missing []string) {
-	printed := slices.Collect(strings.Lines(out))
-	for line := range strings.Lines(documented) {
-		constant := varying.ReplaceAllString(line, "")
-		i := slices.IndexFunc(printed, func(p string) bool { return varying.ReplaceAllString(p, "") == constant })
-		switch {
-		case line == omitted, line == "\n":
-		case i < 0:
-			missing = append(missing, line)
-		default:
-			line = printed[i]
-			printed = slices.Delete(printed, i, i+1)
-		}
-		shown += line
+	output = strings.NewReplacer(r.Dir, "/srv/etcd", question, question+"prod\n").Replace(output)
+	if ofBusyMachine.MatchString(output) {
+		output = strings.ReplaceAll(ofBusyMachine.ReplaceAllString(output, ""), " degraded ", " ok       ")
 	}
-	return shown, missing
-}
-
-func TestExcerpt(t *testing.T) {
-	const out = "restored in 3s\nwarning: slow disk\nnode-0 is ok\nnode-1 is ok\n"
-	shown, missing := excerpt(out, "restored in 9s\n...\nnode-7 is ok\nnode-8 is ok\nnode-9 is ok\n")
-	if want := "restored in 3s\n...\nnode-0 is ok\nnode-1 is ok\nnode-9 is ok\n"; shown != want {
-		t.Errorf("the excerpt is %q, want %q", shown, want)
-	}
-	if want := []string{"node-9 is ok\n"}; !slices.Equal(missing, want) {
-		t.Errorf("%q is missing, want %q", missing, want)
-	}
+	return waiting.ReplaceAllString(output, ""), code
 }

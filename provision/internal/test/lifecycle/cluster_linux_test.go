@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/internal/test/manual"
 	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/provision/internal/test/testenv/realhost"
@@ -114,13 +114,7 @@ func (c *cluster) read(path string) string {
 // block returns the first fenced block of a language below a heading of a page in docs.
 func (c *cluster) block(page, heading, language string) string {
 	c.t.Helper()
-	_, section, _ := strings.Cut(c.read("../../../../docs/"+page), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	found := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(section)
-	if found == nil {
-		c.t.Fatalf("%s has no %s block below %q", page, language, heading)
-	}
-	return found[1]
+	return manual.Read(c.t, "../../../../docs/"+page).Below(heading, language)
 }
 
 // follow runs the commands below a heading, with pairs of words replaced.
