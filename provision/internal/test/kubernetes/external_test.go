@@ -310,6 +310,14 @@ func (w *externalPage) run() {
 
 func (w *externalPage) execute(s manual.Step) (output string, code int) {
 	output, code = w.shell.run(w.onSimulated(s.Command))
+	if s.Command == "muster certs rotate-ca --yes" {
+		// The kube-apiserver runs outside the simulated machines, so muster must ask whether it was restarted.
+		const prepared = " --prepared master-0,master-1"
+		if code != 1 || !strings.Contains(output, prepared) {
+			w.t.Fatalf("%s exits with %d, and should ask for%s:\n%s", s.Command, code, prepared, output)
+		}
+		output, code = w.shell.run(s.Command + prepared)
+	}
 	if s.Command == "muster plan" && code == 2 { // it has changes
 		code = 0
 	}
