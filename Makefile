@@ -163,6 +163,9 @@ lint: $(LINT) $(APIDIFF) ## check the released Go API; run golangci-lint and she
 	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
 	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run --build-tags grpcnotrace,simulation ./...) || exit; done
+	for module in . $(MODULES); do \
+	  (cd $$module && $(abspath $(LINT)) run --config $(abspath .ci/new-code.yml) --build-tags clients,grpcnotrace,simulation ./...) || exit; \
+	done
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(SCRIPTS)
 	shellcheck --shell sh $$(find provision -path '*/scripts/*.sh')
