@@ -19,7 +19,8 @@ func TestFittingSnapshots(t *testing.T) {
 		"half beside the data":  {freeGiB: 10, dataMount: "/large disk", want: 5},
 		"the member needs room": {freeGiB: 2, dataMount: "/large disk", want: 0},
 	} {
-		disk, err := parseSnapshotDisk(fmt.Sprintf("/dev/b 99999999 1 %d 9%% /large disk\n/dev/a 9 1 8 9%% %s\n%s", c.freeGiB<<20, c.dataMount, c.saved))
+		disk, err := parseSnapshotDisk(fmt.Sprintf("/dev/b 99999999 1 %d 9%% /large disk\n/dev/a 9 1 8 9%% %s\n%s",
+			c.freeGiB<<20, c.dataMount, c.saved))
 		if got := disk.fitting(gib, c.encrypted); err != nil || got != c.want {
 			t.Errorf("%s: %d fit, want %d; error %v", name, got, c.want, err)
 		}

@@ -204,7 +204,8 @@ func (s *capacity) stayAway(ctx context.Context) error {
 		return err
 	}
 	<-m.exited
-	if err := runSteps(func() error { return s.run(m) }, s.timed("return after an absence", func() error { return m.await(ctx) })); err != nil {
+	awaitReturn := s.timed("return after an absence", func() error { return m.await(ctx) })
+	if err := runSteps(func() error { return s.run(m) }, awaitReturn); err != nil {
 		return err
 	}
 	received, unread := m.metric(ctx, "etcd_network_peer_received_bytes_total")

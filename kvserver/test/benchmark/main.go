@@ -168,7 +168,8 @@ func run(ctx context.Context, o options) error {
 			return o.measureUpkeep(ctx, tools.dir, k, count, results)
 		}})
 		for _, size := range sizes {
-			steps["capacity"] = append(steps["capacity"], step{fmt.Sprintf("%d keys on %d member(s)", count, size), func(k kind, _ func() error) error {
+			title := fmt.Sprintf("%d keys on %d member(s)", count, size)
+			steps["capacity"] = append(steps["capacity"], step{title, func(k kind, _ func() error) error {
 				return o.measureCapacity(ctx, tools.dir, k, size, count, results)
 			}})
 		}

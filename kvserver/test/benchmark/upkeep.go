@@ -77,7 +77,8 @@ func (c *cluster) measureKeysOnly(ctx context.Context, client *clientv3.Client, 
 		return err
 	}
 	peak, err := first.peakMemory()
-	results.add(name+"a list of keys only, its answer", "MiB", lowerIsBetter, c.kind.name, float64(proto.Size((*pb.RangeResponse)(answer)))/(1<<20))
+	results.add(name+"a list of keys only, its answer", "MiB", lowerIsBetter, c.kind.name,
+		float64(proto.Size((*pb.RangeResponse)(answer)))/(1<<20))
 	results.add(name+"a list of keys only, more memory", "MiB", lowerIsBetter, c.kind.name, (peak-before)/(1<<20))
 	return err
 }
