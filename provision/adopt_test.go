@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/found"

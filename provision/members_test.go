@@ -12,7 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/observed"

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 	"muster/pki"
 	"muster/provision/found"
 	"muster/provision/member"

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"gopkg.in/yaml.v3"
 
-	"muster/internal/test/manual"
+	"muster/kvserver/test/support/manual"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"

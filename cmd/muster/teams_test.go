@@ -20,7 +20,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/crypto/ssh"
 
-	"muster/internal/test/manual"
+	"muster/kvserver/test/support/manual"
 	"muster/kvserver/test/support/wait"
 	"muster/provision/archive"
 	"muster/provision/inventory"

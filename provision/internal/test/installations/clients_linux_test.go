@@ -17,7 +17,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 	"muster/pki"
 	"muster/provision/internal/test/testenv/realhost"
 	"muster/provision/member"

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/internal/test/kubeapi"
+	"muster/kvserver/test/support/kubeapi"
 	"muster/provision"
 )
 

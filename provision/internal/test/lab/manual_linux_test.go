@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/internal/test/manual"
+	"muster/kvserver/test/support/manual"
 	"muster/provision/internal/test/testenv/realhost"
 )
 

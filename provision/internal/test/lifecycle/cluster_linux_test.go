@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/internal/test/manual"
-	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
+	"muster/kvserver/test/support/manual"
+	"muster/kvserver/test/support/writer"
 	"muster/provision/internal/test/testenv/realhost"
 )
 

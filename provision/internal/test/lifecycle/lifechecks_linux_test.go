@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
+	"muster/kvserver/test/support/writer"
 	"muster/provision"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 	"muster/provision/internal/test/testenv/realhost"
 )
 

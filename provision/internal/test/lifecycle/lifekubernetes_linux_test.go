@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/internal/test/kubeapi"
+	"muster/kvserver/test/support/kubeapi"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/provision/internal/test/testenv/realhost"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 )
 
 const writeInterval = 600 * time.Millisecond

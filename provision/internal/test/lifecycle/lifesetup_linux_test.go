@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/internal/test/writer"
 	"muster/kvserver/test/support/kubeworks"
+	"muster/kvserver/test/support/writer"
 	"muster/provision/internal/test/testenv/realhost"
 )
 

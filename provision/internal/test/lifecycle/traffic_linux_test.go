@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/internal/test/kubeapi"
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/kubeapi"
+	"muster/kvserver/test/support/writer"
 	"muster/provision/internal/test/testenv/realhost"
 )
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/internal/test/kubeapi"
+	"muster/kvserver/test/support/kubeapi"
 	"muster/kvserver/test/support/kubeworks"
 	"muster/kvserver/test/support/loopback"
 )

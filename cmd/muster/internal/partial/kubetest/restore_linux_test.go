@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/internal/test/writer"
+	"muster/kvserver/test/support/writer"
 )
 
 var (
