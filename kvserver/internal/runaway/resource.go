@@ -49,7 +49,7 @@ func nextDirectory(key []byte, begin int) int {
 }
 
 // isTerminating reports whether a value is a Kubernetes object with a deletionTimestamp. It is false
-// for an encrypted one.
+// for an encrypted or compressed one.
 func isTerminating(value []byte) bool {
 	const raw, metadata, deletionTimestamp = 2, 1, 9
 	if envelope, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {

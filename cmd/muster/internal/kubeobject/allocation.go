@@ -24,6 +24,7 @@ const rangeField, dataField = 2, 3
 
 // ParseAllocation returns nil unless the value is a RangeAllocation in protobuf or JSON.
 func ParseAllocation(value []byte) *Allocation {
+	value = uncompressed(value)
 	a := &Allocation{stored: value}
 	if envelope, ok := bytes.CutPrefix(value, []byte(protobufMagic)); ok {
 		object := message(envelope).field(rawField)

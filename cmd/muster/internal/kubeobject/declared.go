@@ -33,6 +33,7 @@ func SameDeclaration(a, b []byte) bool {
 }
 
 func declaration(value []byte) any {
+	value = uncompressed(value)
 	if envelope, ok := bytes.CutPrefix(value, []byte(protobufMagic)); ok {
 		object := message(envelope).field(rawField)
 		if hasStatus(envelope) {
@@ -73,6 +74,7 @@ func hasStatus(envelope message) bool {
 // Redeclare returns an old value of an object as an edit of the present one: with the present status,
 // and the next generation. It returns old and false if the values are encrypted, or in different formats.
 func Redeclare(old, now []byte) ([]byte, bool) {
+	old, now = uncompressed(old), uncompressed(now)
 	both := func(magic string) bool {
 		return bytes.HasPrefix(old, []byte(magic)) && bytes.HasPrefix(now, []byte(magic))
 	}

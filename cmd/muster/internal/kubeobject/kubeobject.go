@@ -64,11 +64,13 @@ const clusterIPText, nodePortText = "cluster IP ", "node port "
 
 // HasMagic reports whether a value begins in a way that only Kubernetes uses.
 func HasMagic(value []byte) bool {
-	return bytes.HasPrefix(value, []byte(encryptedMagic)) || bytes.HasPrefix(value, []byte(protobufMagic))
+	begins := func(magic string) bool { return bytes.HasPrefix(value, []byte(magic)) }
+	return begins(encryptedMagic) || begins(protobufMagic) || begins(compressedMagic)
 }
 
 // Parse reads a value. Built-in resources are usually stored as protobuf, custom ones as JSON or CBOR.
 func Parse(value []byte) Object {
+	value = uncompressed(value)
 	if rest, ok := bytes.CutPrefix(value, []byte(encryptedMagic)); ok {
 		return Object{EncryptedWith: encryptionKey(rest)}
 	}

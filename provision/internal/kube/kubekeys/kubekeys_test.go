@@ -265,6 +265,10 @@ func TestOpen(t *testing.T) {
 			}
 		}
 	}
+	cipher.NewCBCEncrypter(block, cbc[:aes.BlockSize]).CryptBlocks(cbc[aes.BlockSize:], []byte("\x00k8s of 16 bytes"))
+	if !openerOf("aescbc", base64.StdEncoding.EncodeToString(secret("1")))(nil, cbc) {
+		t.Error("the right key does not open a compressed object")
+	}
 	openers, _ := openersOf(config("secrets", "{kms: {apiVersion: v2, name: vault}}", "{kms: {name: old}}"))
 	for value, want := range map[string]bool{"kms:v2:vault:x": true, "kms:v1:old:x": true, "kms:v2:old:x": false, "no prefix": true} {
 		if _, opened := open(openers, snapshot.Record{Value: []byte(magic + value)}); opened != want {

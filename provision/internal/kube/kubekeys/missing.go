@@ -161,8 +161,9 @@ func openerOf(kind, encoded string) opener {
 			}
 			first := make([]byte, aes.BlockSize)
 			cipher.NewCBCDecrypter(block, sealed[:aes.BlockSize]).CryptBlocks(first, sealed[aes.BlockSize:2*aes.BlockSize])
-			// CBC has no checksum, but an object begins as protobuf, JSON or CBOR.
-			return slices.ContainsFunc([]string{"k8s\x00", `{"`, "\xd9\xd9\xf7"}, func(start string) bool { return bytes.HasPrefix(first, []byte(start)) })
+			// CBC has no checksum, but an object begins as protobuf, JSON or CBOR, or is compressed.
+			starts := []string{"k8s\x00", `{"`, "\xd9\xd9\xf7", "\x00k8s"}
+			return slices.ContainsFunc(starts, func(start string) bool { return bytes.HasPrefix(first, []byte(start)) })
 		}
 	}
 	return func(_, _ []byte) bool { return false }
