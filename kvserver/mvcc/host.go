@@ -20,5 +20,8 @@ func (o Options) sizedFor(memory int64) Options {
 // mergesFor returns how many merges Pebble may run at once when it falls behind.
 func mergesFor(processors int) int { return min(max(processors/4, 1), 4) }
 
-// openFilesFor leaves most of the limit of the process to connections, and to the store of a snapshot or of a check of the backup.
-func openFilesFor(limit int) int { return min(max(limit/4, 1000), 16<<10) }
+// openFilesFor divides the limit of the process among two stores, because a check of the backup opens a second one.
+func openFilesFor(limit int) int {
+	const connections = 4000
+	return min(max((limit-connections)/2, 1000), 16<<10)
+}
