@@ -170,6 +170,11 @@ func (r run) quote(now time.Time) logLine {
 			fatal = l
 		}
 	}
+	// etcd 3.7 cuts off a log that it cannot read, and then crashes at each start without a reason.
+	cutOff := slices.IndexFunc(r.lines, func(l logLine) bool { return strings.Contains(l.text, ".wal.broken") })
+	if cutOff >= 0 && !r.served && strings.HasPrefix(fatal.text, "panic: runtime error") {
+		return r.lines[cutOff]
+	}
 	if fatal.text != "" || r.end != "" {
 		return fatal
 	}

@@ -290,8 +290,9 @@ func (e *episode) answer(args []string) result {
 	if flags != nil && args[0] != "certs" && (args[0] != "apply" || slices.Contains(args, "--new-cluster")) {
 		first := e.run(e.killAfter, e.programs.muster, args...)
 		asks := first.code > 0 && strings.Contains(hints(first.text), "--yes")
-		// A restore on bare hosts only warns.
-		if warning := lossWarning.FindString(first.text); warning != "" && (asks || first.code <= 0) {
+		// A restore on bare hosts only warns, and can fail after it has replaced the data.
+		replaces := first.code <= 0 || strings.Contains(first.text, "stopping members")
+		if warning := lossWarning.FindString(first.text); warning != "" && (asks || replaces) {
 			e.note("  %s", warning)
 			announced = e.model.announcedIn(first.text, e.writesOn)
 		}
