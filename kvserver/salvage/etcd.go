@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
@@ -77,6 +79,13 @@ func etcdState(dir string) (*State, error) {
 	if err := proto.Unmarshal(metadata, &member); err != nil {
 		return nil, fmt.Errorf("read the write-ahead log in %s: %w", logs, err)
 	}
+	store := filepath.Join(dir, "snap", "db")
+	if err := checkStore(store); err != nil {
+		return nil, err
+	}
+	if member.GetNodeID() == 0 { // etcd cuts off a log that it cannot read
+		return nil, fmt.Errorf("the write-ahead log in %s is empty, but %s may still have the keys", logs, store)
+	}
 	state := &State{Server: "etcd", Cluster: fmt.Sprintf("%x", member.GetClusterID()), Member: fmt.Sprintf("%x", member.GetNodeID()), Term: from.GetTerm(), Index: from.GetIndex()}
 	if len(entries) > 0 {
 		newest := entries[len(entries)-1]
@@ -128,6 +137,18 @@ func (o Options) runEtcd(ctx context.Context, dir string) error {
 	var signaled *exec.ExitError
 	if err := <-ended; err != nil && !errors.As(err, &signaled) {
 		return fmt.Errorf("stop etcd: %w", err)
+	}
+	return nil
+}
+
+// checkStore fails only for a file that etcd certainly refuses. A running etcd has it locked, and replaces a missing one.
+func checkStore(path string) error {
+	store, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: pollInterval})
+	switch {
+	case err == nil:
+		return store.Close()
+	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
+		return fmt.Errorf("open the store %s: %w", path, err)
 	}
 	return nil
 }

@@ -198,4 +198,13 @@ func TestEtcd(t *testing.T) {
 		t.Error("the data directory has changed")
 	}
 	mustHaveAll(t, file)
+	for i, damage := range []struct {
+		file, want string
+		size       int
+	}{{"snap/db", "invalid database", 1 << 20}, {"wal/0000000000000000-0000000000000000.wal", "is empty", 0}} {
+		check(t, os.WriteFile(filepath.Join(configs[i].Dir, "member", damage.file), make([]byte, damage.size), 0o600))
+		if _, err := Run(context.Background(), Options{Dir: configs[i].Dir}); err == nil || !strings.Contains(err.Error(), damage.want) {
+			t.Errorf("with a damaged %s: %v", damage.file, err)
+		}
+	}
 }

@@ -135,6 +135,10 @@ func (r *repair) step() (verdict, string) {
 	if f.Code == "other-cluster" && offeredCommand.MatchString(f.Remedy) { // the operator knows which cluster is meant
 		f.Needs, f.Next = "", r.choose(f)
 	}
+	// etcd crashes while its disk is full. A restart stands for the ten minutes after which that finding ends.
+	if r.etcd && f.Code == "member-restarted" && r.provided["disk-space"] && strings.Contains(f.What, "no space left") {
+		f.Needs, f.Next = "", "muster exec "+f.Where+" -- systemctl restart musterd.service"
+	}
 	if f.Needs != "" {
 		switch answer := r.provide(f.Needs); {
 		case answer == provided:
