@@ -52,7 +52,7 @@ require (
 	go.etcd.io/etcd/etcdutl/v3 v3.7.5 // and etcdutl
 	go.etcd.io/etcd/pkg/v3 v3.7.5 // intervals, request IDs and exit codes, as etcd has them
 	go.etcd.io/etcd/server/v3 v3.7.5 // what is in etcd's snapshots; in the tests etcd itself, the reference for ours
-	go.etcd.io/raft/v3 v3.7.0 // one message in etcd's snapshots
+	go.etcd.io/raft/v3 v3.7.0 // messages in etcd's snapshots and logs
 	go.uber.org/goleak v1.3.0 // finds goroutines that outlive a member
 	go.uber.org/zap v1.27.1 // the logger that etcd's client wants, silenced
 	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does

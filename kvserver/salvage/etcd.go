@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,14 +18,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/hint"
 )
 
-// etcd is Run for the data of an etcd. Its own program applies the log: --force-new-cluster
-// keeps every entry that the member knew to be committed.
+// etcd is Run for the data of an etcd. Its own program applies the log.
 func (o Options) etcd(ctx context.Context) (*State, error) {
 	state, err := etcdState(filepath.Join(o.Dir, "member"))
 	if err != nil || o.File == "" {
@@ -40,6 +41,9 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 	defer os.RemoveAll(work) //nolint:errcheck // the next run removes it
 	if err := os.CopyFS(filepath.Join(work, "member"), os.DirFS(filepath.Join(o.Dir, "member"))); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", o.Dir, err)
+	}
+	if err := setCommitted(filepath.Join(work, "member", "wal"), math.MaxUint64); err != nil {
+		return nil, fmt.Errorf("commit the whole log in the copy of %s: %w", o.Dir, err)
 	}
 	if err := o.runEtcd(ctx, work); err != nil {
 		return nil, err
@@ -59,13 +63,34 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 	})
 }
 
+// setCommitted marks a log as committed up to an index. --force-new-cluster drops the entries that are not, although
+// they can be acknowledged: a member records a commit only with a later entry.
+func setCommitted(logs string, index uint64) error {
+	wal.Repair(zap.NewNop(), logs) // a torn last record; ReadAll reports what remains
+	log, err := wal.Open(zap.NewNop(), logs, lastSnapshot(logs))
+	if err != nil {
+		return err
+	}
+	_, state, entries, err := log.ReadAll()
+	if err == nil && len(entries) > 0 {
+		newest := entries[len(entries)-1]
+		term, commit := max(state.GetTerm(), newest.GetTerm()), min(index, newest.GetIndex())
+		err = log.Save(&raftpb.HardState{Term: &term, Vote: new(state.GetVote()), Commit: &commit}, nil)
+	}
+	return errors.Join(err, log.Close())
+}
+
+func lastSnapshot(logs string) *walpb.Snapshot {
+	if snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), logs); err == nil && len(snapshots) > 0 {
+		return snapshots[len(snapshots)-1]
+	}
+	return &walpb.Snapshot{}
+}
+
 // etcdState reads the write-ahead log in a directory "member" without changing it.
 func etcdState(dir string) (*State, error) {
 	logs, logger := filepath.Join(dir, "wal"), zap.NewNop()
-	from := &walpb.Snapshot{}
-	if snapshots, err := wal.ValidSnapshotEntries(logger, logs); err == nil && len(snapshots) > 0 {
-		from = snapshots[len(snapshots)-1]
-	}
+	from := lastSnapshot(logs)
 	log, err := wal.OpenForRead(logger, logs, from)
 	if err != nil {
 		return nil, fmt.Errorf("read the write-ahead log in %s: %w", logs, err)
@@ -79,12 +104,8 @@ func etcdState(dir string) (*State, error) {
 	if err := proto.Unmarshal(metadata, &member); err != nil {
 		return nil, fmt.Errorf("read the write-ahead log in %s: %w", logs, err)
 	}
-	store := filepath.Join(dir, "snap", "db")
-	if err := checkStore(store); err != nil {
+	if err := checkStore(filepath.Join(dir, "snap", "db")); err != nil {
 		return nil, err
-	}
-	if member.GetNodeID() == 0 { // etcd cuts off a log that it cannot read
-		return nil, fmt.Errorf("the write-ahead log in %s is empty, but %s may still have the keys", logs, store)
 	}
 	state := &State{Server: "etcd", Cluster: fmt.Sprintf("%x", member.GetClusterID()), Member: fmt.Sprintf("%x", member.GetNodeID()), Term: from.GetTerm(), Index: from.GetIndex()}
 	if len(entries) > 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -181,10 +182,18 @@ func TestEtcd(t *testing.T) {
 		members = append(members, member)
 	}
 	<-members[0].Server.ReadyNotify()
+	<-members[1].Server.ReadyNotify()
+	var emptyStore bytes.Buffer
+	early := members[1].Server.Backend().Snapshot()
+	_, err := early.WriteTo(&emptyStore)
+	check(t, errors.Join(err, early.Close()))
 	fill(t, connect(t, configs[0].AdvertiseClientUrls[0].String()))
 	for _, member := range members {
 		member.Close()
 	}
+	// As after a power loss: only the log has the last writes, and not their commit.
+	check(t, setCommitted(filepath.Join(configs[1].Dir, "member", "wal"), keys/2))
+	check(t, os.WriteFile(filepath.Join(configs[1].Dir, "member", "snap", "db"), emptyStore.Bytes(), 0o600))
 	before := sumOf(t, configs[1].Dir)
 	if _, err := Run(context.Background(), Options{Dir: configs[1].Dir, File: file}); err == nil || !strings.Contains(hint.Of(err), "--etcd") {
 		t.Errorf("without a program: %v", err)
@@ -201,7 +210,7 @@ func TestEtcd(t *testing.T) {
 	for i, damage := range []struct {
 		file, want string
 		size       int
-	}{{"snap/db", "invalid database", 1 << 20}, {"wal/0000000000000000-0000000000000000.wal", "is empty", 0}} {
+	}{{"snap/db", "invalid database", 1 << 20}, {"wal/0000000000000000-0000000000000000.wal", "write-ahead log", 0}} {
 		check(t, os.WriteFile(filepath.Join(configs[i].Dir, "member", damage.file), make([]byte, damage.size), 0o600))
 		if _, err := Run(context.Background(), Options{Dir: configs[i].Dir}); err == nil || !strings.Contains(err.Error(), damage.want) {
 			t.Errorf("with a damaged %s: %v", damage.file, err)
