@@ -143,9 +143,7 @@ func (c Caller) examine(ctx context.Context, host *remote.Host, owner ControlPla
 	if err != nil || !p.Supervised() {
 		return err
 	}
-	if p.PID != "" && !a.Fails && timeout.MatchString(a.NotReady) {
-		a.Restart = restartCommand(p.Unit, p.PID)
-	}
+	p.noteHang(a)
 	works := a.Stopped == "" && a.NotReady == "" && !a.NoStore
 	if !works || time.Since(p.Started) < diagnosis.CrashWindow {
 		// A failure is known without the log. Repeated crashes of one that works now are not.
@@ -162,6 +160,17 @@ func (p Component) lastRun(ctx context.Context, host *remote.Host, works bool) (
 		return readRun(ctx, host, "pod:"+APIServer, works)
 	}
 	return readRun(ctx, host, "unit:"+p.Unit, works)
+}
+
+// noteHang offers a restart for a kube-apiserver that does not answer. Its port is open long before its start is complete.
+func (p Component) noteHang(a *diagnosis.APIServer) {
+	switch {
+	case p.PID == "" || a.Fails || !timeout.MatchString(a.NotReady):
+	case time.Since(p.Started).Abs() < startTime:
+		a.NotReady += "; it has just started, and may need a minute"
+	default:
+		a.Restart = restartCommand(p.Unit, p.PID)
+	}
 }
 
 // restartCommand is for a process that hangs. The kubelet starts one again that has no unit.

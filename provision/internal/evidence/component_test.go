@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 )
 
@@ -66,6 +67,16 @@ func TestOwnProcesses(t *testing.T) {
 		own, err := ControlPlane{Cluster: cluster, PKI: pki.Open(t.TempDir(), pki.Keys{})}.own("a", []Component{server, {Name: ControllerManager}})
 		if err != nil || len(own) != c.own {
 			t.Errorf("%+v: got %+v, %v", c, own, err)
+		}
+	}
+}
+
+func TestStartingAPIServerIsNotKilled(t *testing.T) {
+	for age, want := range map[time.Duration]string{0: "", time.Hour: "kill -KILL 7"} {
+		a := diagnosis.APIServer{NotReady: "no answer within 5s"}
+		Component{PID: "7", Pod: true, Started: time.Now().Add(-age)}.noteHang(&a)
+		if a.Restart != want {
+			t.Errorf("%v after its start: %q", age, a.Restart)
 		}
 	}
 }
