@@ -104,6 +104,7 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 		return nil, wireError(err)
 	}
 	if !machine.TxnIsReadOnly(r) {
+		s.load.SlowBulk(ctx, max(len(r.GetSuccess()), len(r.GetFailure())))
 		return write[*pb.TxnResponse](ctx, s.api, &pb.InternalRaftRequest{Txn: r})
 	}
 	if err := s.awaitRelayableRead(ctx, machine.TxnIsSerializable(r)); err != nil {

@@ -120,13 +120,12 @@ func (u *upkeep) removeHistory(ctx context.Context) {
 	u.tasks.Go(func() { u.reclaim(ctx, caughtUp) })
 	for range beat.Every(ctx.Done(), u.interval()) {
 		compacted := u.machine.CompactedRevision()
-		pause := u.config.Load.PartTime(func() bool {
-			behind := u.machine.CompactedRevision() > compacted
-			return behind || u.config.Load.NearQuota(u.machine.Space().InUse())
-		})
+		behind := func() bool { return u.machine.CompactedRevision() > compacted }
+		pause := u.config.Load.PartTime(func() bool { return behind() || u.config.Load.NearQuota(u.machine.Space().InUse()) })
 		for done := false; !done && ctx.Err() == nil; pause() {
 			var err error
 			done, err = u.machine.Space().ScrubStep(mvcc.WithPauses(ctx, pause), removalBatch)
+			u.config.Load.SetBehind(err == nil && !done && behind())
 			if err != nil {
 				if ctx.Err() == nil {
 					u.fail(fmt.Errorf("remove compacted history: %w", err))

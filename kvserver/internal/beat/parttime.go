@@ -19,7 +19,8 @@ type Load struct {
 	// Quota is in bytes; a value below 1 means no quota.
 	Quota int64
 
-	waiting atomic.Int32
+	waiting  atomic.Int32
+	caughtUp atomic.Pointer[chan struct{}] // nil unless the removal of history is behind
 }
 
 // Hurry ends all pauses until done is called. It is for a request that waits for background work, or for its lock.

@@ -1,0 +1,44 @@
+package beat
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// bulkOperations is far more than a transaction of Kubernetes has.
+	bulkOperations = 16
+	// While the removal of history is behind, such a transaction waits for each of its operations.
+	operationWait, longestWait = 10 * time.Millisecond, time.Second
+)
+
+// SetBehind says whether history is written faster than it is removed. It is for one goroutine.
+func (l *Load) SetBehind(behind bool) {
+	switch {
+	case l == nil:
+	case behind:
+		l.caughtUp.CompareAndSwap(nil, new(make(chan struct{})))
+	case l.caughtUp.Load() != nil:
+		close(*l.caughtUp.Swap(nil))
+	}
+}
+
+// SlowBulk delays a transaction with many operations while the removal of history is behind.
+func (l *Load) SlowBulk(ctx context.Context, operations int) {
+	if l == nil || operations < bulkOperations {
+		return
+	}
+	caughtUp := l.caughtUp.Load()
+	if caughtUp == nil {
+		return
+	}
+	wait := min(time.Duration(operations)*operationWait, longestWait)
+	if deadline, limited := ctx.Deadline(); limited { // the request must not fail for this
+		wait = min(wait, time.Until(deadline)/4)
+	}
+	select {
+	case <-*caughtUp:
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+}
