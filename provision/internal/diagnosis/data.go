@@ -100,7 +100,10 @@ func dataOf(h Host) data {
 // uncodedDamage has the words for data that is of no use to its member: those of etcd, and of musterd before 0.8.0.
 var uncodedDamage = regexp.MustCompile(`object size mismatch|invalid database|checksum error|crc mismatch|\bwal: |failed to (open|read) WAL|` +
 	`failed to recover v3 backend|failed to find database snapshot|raft log corrupted|has already been bootstrapped|` +
-	`database file \(.*\) of the backend is missing|permanently removed from the cluster|\.wal\.broken`)
+	`database file \(.*\) of the backend is missing|permanently removed from the cluster|\.wal\.broken|` +
+	// bbolt panics at a wrong page, and reading beyond the end of its mapped file is a bus error.
+	`Page expected to be|unexpected type/flags|invalid page type|invalid freelist page|freepages: failed|page \d+ already freed|` +
+	`file size too small|signal SIGBUS`)
 
 func showsDamage(line string) bool {
 	return report.ReasonIn(line) == report.Damaged || (uncodedDamage.MatchString(line) && !ofMachine.MatchString(line))

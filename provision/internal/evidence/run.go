@@ -31,8 +31,8 @@ type run struct {
 const (
 	servingLines  = `Serving securely on|ready to serve client requests`
 	stoppingLines = `Stopped listening on|Shutting down kubernetes service endpoint|received signal; shutting down|"stopping","error":null`
-	// phaseLines is also a pattern for grep -E.
-	phaseLines  = servingLines + `|` + stoppingLines + `|systemd\[[0-9]+\]: `
+	// phaseLines is also a pattern for grep -E. It has the first lines of a crash, which a long stack trace follows.
+	phaseLines  = servingLines + `|` + stoppingLines + `|systemd\[[0-9]+\]: | fatal error: | \[signal SIGBUS`
 	outOfMemory = diagnosis.Killed + " for lack of memory"
 )
 
@@ -136,7 +136,7 @@ var (
 	// fatalLine matches what has ended a program or a job of systemd, and complaint what a program survives.
 	fatalLine = regexp.MustCompile(`^(Error|error|panic|fatal error|mount): |^F\d{4} |"command failed"|"level":"(fatal|panic)"| C \| |` +
 		`"msg":"stopped"|^flag provided but|^invalid value|verify(ing)? flags|Failed at step|: Failed to (locate|load|parse)|` +
-		`^Dependency failed|^Timed out waiting`)
+		`^Dependency failed|^Timed out waiting|^\[signal SIGBUS`)
 	complaint = regexp.MustCompile(`^E\d{4} |^W\d{4} .*(Err: |failed to)|"level":"(warn|error)"| [WE] \| |\t(warn|error)\t`)
 	// sideEffect matches what Kubernetes logs about every failure, whatever its cause.
 	sideEffect = regexp.MustCompile(`CrashLoopBackOff|mirror pod|Unable to write event|get status for pod|operation was canceled|` +

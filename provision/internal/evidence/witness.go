@@ -114,6 +114,11 @@ func (r runs) last(works bool) diagnosis.Run {
 		result.End = last.end
 	}
 	source, quoted := r.name, last.quote(r.now)
+	for _, longer := range r.phases {
+		if quoted.text == "" && last.failed() && longer.failed() && longer.lastTime().Sub(last.lastTime()).Abs() < time.Second {
+			quoted = longer.quote(r.now)
+		}
+	}
 	if told := r.kubelet.complaintAfter(last.lastTime()); quoted.text == "" && !works {
 		source, quoted = "the kubelet", told
 	}

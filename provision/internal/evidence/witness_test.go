@@ -91,3 +91,13 @@ func TestBrokenLogOfEtcdExplainsOnlyACrashAtTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestCrashIsQuotedFromBeforeALongStackTrace(t *testing.T) {
+	const cause = "[signal SIGBUS: bus error code=0x2]"
+	const at = "2027-01-02T10:00:00+00:00 host "
+	const exit = "systemd[1]: musterd.service: Main process exited, code=exited, status=2/INVALIDARGUMENT\n"
+	journal := []part{{"phases", at + "musterd[7]: " + cause + "\n" + at + exit}, {"journal", at + "musterd[7]: goroutine 9\n" + at + exit}}
+	if got := parseRuns(journal).last(false).Quote.Line; got != cause {
+		t.Errorf("the quote is %q", got)
+	}
+}
