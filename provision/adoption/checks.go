@@ -164,12 +164,13 @@ func (a examination) checkIdentity(e *preflight.Exam) error {
 // checkMembers examines the cluster as a whole.
 func (a examination) checkMembers(problems *preflight.Error) {
 	for _, l := range a.Roster.Members {
+		name := cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")) // a member that has never started has no name
 		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.oldCluster().isMember(h, l) }) {
-			problems.Add(l.Name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")),
+			problems.Add(name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")),
 				"add it to the inventory; if its machine is lost, first remove the member "+a.removal(l.ID))
 		}
 		if l.Learner {
-			problems.Add(cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")), "is a learner", "promote or remove it first")
+			problems.Add(name, "is a learner", "promote or remove it first")
 		}
 	}
 }
