@@ -85,7 +85,8 @@ func TestOnlyAnAnswerOfMusterdDecidesATrial(t *testing.T) {
 
 func TestBrokenLogOfEtcdExplainsOnlyACrashAtTheStart(t *testing.T) {
 	const broken, crash = `{"level":"warn","msg":"ignored file in WAL directory","path":"0-0.wal.broken"}`, "panic: runtime error: nil"
-	for after, want := range map[string]string{crash: broken, "ready to serve client requests\n" + crash: crash, "error: a flag": "error: a flag"} {
+	const served = "ready to serve client requests\n"
+	for after, want := range map[string]string{crash: broken, served + crash: crash, "error: a flag": "error: a flag"} {
 		if got := runOfContainer(broken + "\n" + after).quote(time.Now()).text; got != want {
 			t.Errorf("before %q: the quote is %q", after, got)
 		}
