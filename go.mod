@@ -15,7 +15,7 @@ require (
 	github.com/coreos/go-systemd/v22 v22.7.0 // writes and reads units, notifies systemd
 	github.com/cyphar/filepath-securejoin v0.7.0 // keeps a simulated host's paths inside its directory
 	github.com/dustin/go-humanize v1.0.1 // sizes as people write them
-	github.com/fxamacker/cbor/v2 v2.9.1 // reads custom resources in CBOR, which Kubernetes writes with it
+	github.com/fxamacker/cbor/v2 v2.10.0 // reads custom resources in CBOR, which Kubernetes writes with it
 	github.com/golang-jwt/jwt/v5 v5.3.1 // web tokens of users, by the library that etcd signs them with
 	github.com/google/go-cmp v0.7.0 // shows where two answers differ
 	github.com/google/go-containerregistry v0.22.1 // the container image, without a container engine
@@ -55,7 +55,7 @@ require (
 	go.etcd.io/raft/v3 v3.7.0 // messages in etcd's snapshots and logs
 	go.uber.org/goleak v1.3.0 // finds goroutines that outlive a member
 	go.uber.org/zap v1.27.1 // the logger that etcd's client wants, silenced
-	go.yaml.in/yaml/v2 v2.4.4 // reads scalars of the configuration file as etcd does
+	go.yaml.in/yaml/v2 v2.4.5 // reads scalars of the configuration file as etcd does
 	golang.org/x/crypto v0.62.0 // SSH, both ends; bcrypt for passwords
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261030153154-30a33513ff6d // root certificates for a container that has none
 	golang.org/x/net v0.65.0 // reads HTTP/2 frames where gRPC and HTTPS share a port
@@ -68,7 +68,7 @@ require (
 	gopkg.in/ini.v1 v1.67.3 // reads ~/.aws/credentials; minio-go uses it too
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // rotates the log of musterd, and the journal of a simulated host
 	gopkg.in/yaml.v3 v3.0.1 // YAML with the line and column of every node
-	mvdan.cc/sh/v3 v3.14.1 // the shell of simulated hosts and of the container image
+	mvdan.cc/sh/v3 v3.15.0 // the shell of simulated hosts and of the container image
 )
 
 require (
