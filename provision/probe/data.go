@@ -1,13 +1,14 @@
 package probe
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
 	"os"
 	"time"
+
+	"muster/provision/internal/pathprobe"
 )
 
 // Delivery says whether full packets have reached an address. It is empty if that is unknown.
@@ -20,55 +21,37 @@ const (
 	Lost Delivery = "lost"
 )
 
-// deliveryLimit is well below the 10 s after which a member closes a silent connection.
-const deliveryLimit = 4 * time.Second
-
-// unfinishedHello is the first 48 KiB of a longer TLS ClientHello. Any TLS server reads them, answers
-// nothing, and closes the connection at their end. So the test needs no certificate, works with etcd,
-// and has large packets in only one direction.
-func unfinishedHello() []byte {
-	const handshake, clientHello, size = 22, 1, 16 << 10
-	record := append([]byte{handshake, 3, 1, size >> 8, 0}, make([]byte, size)...)
-	data := bytes.Repeat(record, 3)
-	copy(data[5:], []byte{clientHello, 0, 0xff, 0xff})
-	return data
-}
-
-// deliver tests the way to an address. A connection without data tells a network that loses packets
-// from a process that does not read, and the second attempt from a process that has paused.
+// deliver tests the way to an address, with the same handshake as apply and status. A connection without data tells
+// a network that loses packets from a process that does not read, and the second attempt from a process that has paused.
 func deliver(ctx context.Context, dialer *net.Dialer, address string, limit time.Duration) Delivery {
-	err := send(ctx, dialer, address, unfinishedHello(), limit)
-	if errors.Is(err, errNotRead) && send(ctx, dialer, address, nil, limit) == nil {
-		if err = send(ctx, dialer, address, unfinishedHello(), limit); errors.Is(err, errNotRead) {
-			return Lost
+	for attempt := range 2 {
+		if attempt > 0 && !closesInTurn(ctx, dialer, address, limit) {
+			return ""
+		}
+		conn, err := dialer.DialContext(ctx, "tcp", address)
+		if err != nil {
+			return ""
+		}
+		if result := (pathprobe.Try{Handshake: true}).Exchange(ctx, conn, limit); result.Outcome == pathprobe.Works {
+			return Delivered
 		}
 	}
-	if err != nil {
+	if ctx.Err() != nil {
 		return ""
 	}
-	return Delivered
+	return Lost
 }
 
-var errNotRead = errors.New("the other side has not closed the connection")
-
-// send writes data, and waits until the other side closes or resets the connection.
-func send(ctx context.Context, dialer *net.Dialer, address string, data []byte, limit time.Duration) error {
+// closesInTurn ends a connection without data, and reports whether the other side closes or resets it.
+func closesInTurn(ctx context.Context, dialer *net.Dialer, address string, limit time.Duration) bool {
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return err
+		return false
 	}
 	defer conn.Close() //nolint:errcheck // the result is known by then
-	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
-		return err
+	if conn.SetDeadline(time.Now().Add(limit)) != nil || conn.(*net.TCPConn).CloseWrite() != nil {
+		return false
 	}
-	if _, err = conn.Write(data); err == nil {
-		err = conn.(*net.TCPConn).CloseWrite()
-	}
-	if err == nil {
-		_, err = io.Copy(io.Discard, conn)
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return errNotRead
-	}
-	return nil
+	_, err = io.Copy(io.Discard, conn)
+	return !errors.Is(err, os.ErrDeadlineExceeded)
 }

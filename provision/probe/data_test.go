@@ -5,19 +5,24 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http/httptest"
+	"sync"
 	"testing"
 	"time"
 )
 
 func TestDeliver(t *testing.T) {
+	withCertificate := httptest.NewTLSServer(nil)
+	defer withCertificate.Close()
+	member := &tls.Config{Certificates: withCertificate.TLS.Certificates, ClientAuth: tls.RequireAnyClientCert}
 	for name, test := range map[string]struct {
 		serve func(*testing.T, net.Conn)
 		limit time.Duration
 		want  Delivery
 	}{
 		"a TLS server": {limit: time.Minute, want: Delivered, serve: func(t *testing.T, conn net.Conn) {
-			// With another error, the server has not read all data, and musterd logs a warning.
-			if err := tls.Server(conn, &tls.Config{}).Handshake(); !errors.Is(err, io.EOF) {
+			// With another error, musterd logs a warning.
+			if err := tls.Server(conn, member).Handshake(); !errors.Is(err, io.EOF) {
 				t.Errorf("the handshake ends with %v", err)
 			}
 		}},
@@ -34,14 +39,16 @@ func TestDeliver(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer l.Close()
-			go func() {
+			var serving sync.WaitGroup
+			t.Cleanup(serving.Wait)
+			serving.Go(func() {
 				for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-					go func() {
+					serving.Go(func() {
 						defer conn.Close()
 						test.serve(t, conn)
-					}()
+					})
 				}
-			}()
+			})
 			if got := deliver(t.Context(), new(net.Dialer), l.Addr().String(), test.limit); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}

@@ -9,6 +9,7 @@ package probe
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -158,7 +159,7 @@ func accept(l net.Listener) {
 			return
 		}
 		go func() {
-			_, _ = io.Copy(io.Discard, conn) // the sender judges
+			_ = tls.Server(conn, &tls.Config{}).Handshake() // reads the large first message, and fails without a certificate
 			_ = conn.Close()
 		}()
 	}
@@ -204,7 +205,7 @@ func trip(ctx context.Context, path pathprobe.Try) Trip {
 		_ = conn.Close() // that it was opened is all
 	}
 	slices.Sort(took)
-	t := Trip{Median: took[len(took)/2], Worst: took[len(took)-1], Data: deliver(ctx, dialer, address, deliveryLimit)}
+	t := Trip{Median: took[len(took)/2], Worst: took[len(took)-1], Data: deliver(ctx, dialer, address, pathprobe.Patience)}
 	if t.Data == Lost {
 		t.Error = "large packets are lost"
 	}

@@ -178,7 +178,11 @@ func largeHandshake(conn net.Conn, inTime func() bool) Result {
 		result.Certificate = state.PeerCertificates[0].Raw
 		return nil
 	}
-	_ = tls.Client(conn, config).Handshake() // the member refuses a client without a certificate
+	// A member logs a warning for a client without a certificate, but not for one that leaves.
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return nil, errors.Join(net.ErrClosed, conn.Close())
+	}
+	_ = tls.Client(conn, config).Handshake() // any answer shows that the message has arrived
 	if !inTime() {
 		result.Outcome = Stalled
 	}
