@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/johannesboyne/gofakes3"
@@ -26,13 +25,10 @@ const (
 // bucket is an S3 store that accepts only keys that expire. Their session token is the time of their end.
 type bucket struct {
 	life *life
-	// lasting is set while the last release runs, whose backup stops when it renews its keys.
-	lasting atomic.Bool
 }
 
 func startBucket(l *life) *bucket {
 	b, objects := &bucket{life: l}, s3mem.New()
-	b.lasting.Store(l.released)
 	l.check(objects.CreateBucket("backups"))
 	store := gofakes3.New(objects).Server()
 	listen := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
@@ -57,7 +53,7 @@ func (b *bucket) serve(listen func(string) (net.Listener, error), address string
 }
 
 func (b *bucket) issueKeys(w http.ResponseWriter, _ *http.Request) {
-	end := time.Now().Add(map[bool]time.Duration{true: time.Hour, false: keyLifetime}[b.lasting.Load()])
+	end := time.Now().Add(keyLifetime)
 	fmt.Fprintf(w, `{"AccessKeyId": "id", "SecretAccessKey": "secret", "Token": %q, "Expiration": %[1]q}`, end.UTC().Format(time.RFC3339))
 }
 

@@ -182,19 +182,12 @@ func (l *life) changeQuota() {
 
 // upgrade installs the programs under test. If the members have them, a changed copy is the next release.
 func (l *life) upgrade() {
-	wasReleased := l.released
 	if l.released {
 		l.usePrograms(*programs)
 		l.released = false
 	}
-	if l.bucket {
-		l.store.lasting.Store(false)
-	}
 	l.Must("echo next release >>bin/musterd")
 	l.changes(onMembers("tail -c 4096 /proc/$pid/exe | cksum"), "apply --yes")
-	if wasReleased {
-		l.addWhatIsNew(l.machines...)
-	}
 }
 
 func (l *life) verify() {

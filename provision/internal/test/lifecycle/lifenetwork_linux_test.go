@@ -48,16 +48,6 @@ func (l *life) limitMTU(n int) {
 	}
 }
 
-// addWhatIsNew gives machines that run what the last release cannot work with: another source address, and a password.
-func (l *life) addWhatIsNew(machines ...*realhost.Host) {
-	for _, m := range machines {
-		l.addExtra(numberOf(m), l.twoInterfaces)
-		if l.password {
-			askForPassword(m)
-		}
-	}
-}
-
 // memberAddress is where the other machines reach the members on a controller.
 func (l *life) memberAddress(m *realhost.Host) string {
 	switch n := numberOf(m); {

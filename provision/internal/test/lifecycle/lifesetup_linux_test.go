@@ -129,8 +129,9 @@ func (l *life) newMachine(name string, forKubernetes bool) *realhost.Host {
 		l.check(os.Symlink("/dev/null", m.Path("/etc/systemd/system/containerd.service")))
 		m.Boot()
 	}
-	if !l.released {
-		l.addWhatIsNew(m)
+	l.addExtra(number, l.twoInterfaces)
+	if l.password {
+		askForPassword(m)
 	}
 	return m
 }
