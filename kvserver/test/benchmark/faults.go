@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// downTime is how long a killed leader stays away.
+	// downTime is the shortest absence of a leader.
 	downTime = 1500 * time.Millisecond
 	lossTime = time.Second
 	// recoverTimeout bounds the wait for a cluster after a fault.
@@ -52,7 +52,14 @@ func measureFaults(ctx context.Context, t tools, kind kind, kills int, results t
 		return err
 	}
 	defer l.stop()
-	if err := c.killLeaders(ctx, l, kills, results); err != nil {
+	kill := func(m *member) (func() error, error) {
+		return func() error { <-m.exited; return c.run(m) }, m.process.Process.Kill()
+	}
+	if err := c.loseLeaders(ctx, l, "leader killed", kill, kills, results); err != nil {
+		return err
+	}
+	silence := func(m *member) (func() error, error) { return n.lose(ctx, slices.Index(c.members, m), 1) }
+	if err := c.loseLeaders(ctx, l, "leader's host silent", silence, kills, results); err != nil {
 		return err
 	}
 	for range allKills {
@@ -99,10 +106,13 @@ func (c *cluster) startWatched(ctx context.Context) (ended int64, err error) {
 	return 0, c.start(ctx)
 }
 
-// killLeaders kills the leader again and again, and starts it after a moment.
-func (c *cluster) killLeaders(ctx context.Context, l *writers, kills int, results table) error {
+// outage makes a member unavailable until end is called.
+type outage func(*member) (end func() error, err error)
+
+// loseLeaders takes the leader away again and again, and brings it back when the others accept writes.
+func (c *cluster) loseLeaders(ctx context.Context, l *writers, name string, begin outage, times int, results table) error {
 	var pauses []float64
-	for range kills {
+	for range times {
 		if err := l.awaitWrite(ctx); err != nil {
 			return err
 		}
@@ -111,17 +121,17 @@ func (c *cluster) killLeaders(ctx context.Context, l *writers, kills int, result
 			return err
 		}
 		at := time.Now()
-		if err := leader.process.Process.Kill(); err != nil {
+		end, err := begin(leader)
+		if err != nil {
 			return err
 		}
-		<-leader.exited
-		if err := errors.Join(wait(ctx, downTime), l.awaitWrite(ctx), c.run(leader), leader.await(ctx)); err != nil {
+		if err := errors.Join(wait(ctx, downTime), l.awaitWrite(ctx), end(), awaitRead(ctx, leader.clientURL)); err != nil {
 			return err
 		}
 		pauses = append(pauses, l.pause(at).Seconds())
 	}
 	slices.Sort(pauses)
-	name := fmt.Sprintf("leader killed %d times: writes pause, ", kills)
+	name += fmt.Sprintf(" %d times: writes pause, ", times)
 	results.add(name+"median", "s", lowerIsBetter, c.kind.name, median(pauses))
 	results.add(name+"p99", "s", lowerIsBetter, c.kind.name, pauses[(len(pauses)*99+99)/100-1])
 	return nil
@@ -130,7 +140,7 @@ func (c *cluster) killLeaders(ctx context.Context, l *writers, kills int, result
 // losePackets measures how soon every member answers after half of the packets of one were lost.
 func (c *cluster) losePackets(ctx context.Context, n *network, results table) error {
 	for i := range losses {
-		end, err := n.lose(ctx, i%len(c.members))
+		end, err := n.lose(ctx, i%len(c.members), 0.5)
 		if err != nil {
 			return err
 		}

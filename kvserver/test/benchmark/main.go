@@ -68,7 +68,7 @@ func main() {
 	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
 	flag.StringVar(&o.only, "only", "", "measure only etcd or only musterd")
-	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader")
+	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader, and how often it cuts its host off")
 	flag.StringVar(&o.sick, "sick", "", "measure only the faults of the part sick that have this text in their name")
 	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its three phases")

@@ -65,11 +65,11 @@ func forwarding(action string) []string {
 	return []string{"iptables", "-w", action, "FORWARD", "-i", bridge, "-o", bridge, "-j", "ACCEPT"}
 }
 
-// lose drops half of the packets from and to a member until the returned function is called.
-func (n *network) lose(ctx context.Context, member int) (end func() error, err error) {
+// lose drops a share of the packets from and to a member until the returned function is called.
+func (n *network) lose(ctx context.Context, member int, share float64) (end func() error, err error) {
 	rule := func(action, chain string) error {
 		return do(ctx, append(append([]string{}, n.places[member].enter...),
-			"iptables", "-w", action, chain, "-m", "statistic", "--mode", "random", "--probability", "0.5", "-j", "DROP")...)
+			"iptables", "-w", action, chain, "-m", "statistic", "--mode", "random", "--probability", fmt.Sprint(share), "-j", "DROP")...)
 	}
 	err = errors.Join(rule("-A", "INPUT"), rule("-A", "OUTPUT"))
 	return func() error { return errors.Join(rule("-D", "INPUT"), rule("-D", "OUTPUT")) }, err
