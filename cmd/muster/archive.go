@@ -71,7 +71,7 @@ func (a *app) chooseHistory(ctx context.Context, cluster *inventory.Cluster, sta
 
 func historiesText(cluster *inventory.Cluster, states []provision.ArchivedState) string {
 	var b strings.Builder
-	b.WriteString("the backup has several histories, and none of them continues the others:\n")
+	b.WriteString("the backup has several histories, and none of them is known to replace the others:\n")
 	for i, s := range states {
 		last := archive.Span{Cluster: s.Cluster, History: s.History}
 		if len(s.Spans) > 0 {

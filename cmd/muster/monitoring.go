@@ -92,7 +92,8 @@ func (a *app) monitoring(ctx context.Context, dir string) error {
 		}
 	}
 	fmt.Fprintf(a.out, "wrote prometheus.yml, alerts.yml and dashboard.json to %s, for %s\nnext: copy the directory to the Prometheus server, and import dashboard.json into Grafana\n", dir, count(len(clusters), "cluster"))
-	fmt.Fprintln(a.err, "note: only if you ran this command with a muster before 0.3.0: that key has full access; to retire it, run muster certs rotate-ca and then this command again")
+	fmt.Fprintln(a.err, "note: a key that this command wrote before muster 0.3.0 has full access; "+
+		"if you have one, run muster certs rotate-ca and then this command again")
 	return nil
 }
 

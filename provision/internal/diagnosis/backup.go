@@ -36,7 +36,7 @@ func (d *diagnosis) backups() {
 		if b.Error == "" {
 			broken(what, warning)
 		} else {
-			add(what+": "+b.Error, cmp.Or(b.Hint, "check the store"), warning)
+			add(what+": "+b.Error, cmp.Or(b.Hint, "check the store; muster doctor tests it from each host"), warning)
 		}
 	}
 	late := func(since time.Time) bool { return d.Now.Sub(since) > min(lateBackup*b.Every, 2*b.Every+lateMargin) }
