@@ -15,6 +15,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // clockTicks per second is what Linux reports CPU times in, on every
@@ -139,7 +142,7 @@ func (c *cluster) run(m *member) error {
 	return nil
 }
 
-// await returns when the member has answered a linearizable read.
+// await returns when the member has answered a linearizable read, and has caught up.
 func (m *member) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -160,8 +163,36 @@ func (m *member) await(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	_, err = client.Get(ctx, "none")
-	return err
+	for !isCurrent(ctx, client) {
+		select {
+		case <-m.exited:
+			return errMemberDied
+		case <-ctx.Done():
+			return fmt.Errorf("%s has not caught up: %w", m.name, ctx.Err())
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// isCurrent reports whether the store of a member is less than a second behind. A read does not
+// show that, because musterd relays it to another member until then.
+func isCurrent(ctx context.Context, client *clientv3.Client) bool {
+	read, err := client.Get(ctx, "none")
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for {
+		own, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+		if err == nil && own.Header.Revision >= read.Header.Revision {
+			return true
+		}
+		if wait(ctx, 100*time.Millisecond) != nil {
+			return false
+		}
+	}
 }
 
 func (c *cluster) endpoints() []string {
