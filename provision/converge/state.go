@@ -71,7 +71,7 @@ func New(r *engine.Run, store *pki.Store, programs install.Source, timeout time.
 	r.AddHosts()
 	s := &State{
 		Run: r, PKI: store, Programs: install.Programs{Source: programs},
-		Members: &membership.Cluster{Run: r, Ready: service.Readiness{Timeout: timeout}},
+		Members: &membership.Cluster{Run: r, Ready: service.Readiness{Timeout: timeout, Run: r}},
 		Bundle:  pki.Bundle{Hosts: map[string]pki.HostPairs{}},
 	}
 	for _, h := range r.Cluster.Hosts {

@@ -28,6 +28,8 @@ const (
 	unitPoll = time.Second
 	// crashLimit is the number of restarts after which a member is taken as failed.
 	crashLimit = 3
+	// catchUpLooks is how often the applied index is read within the timeout.
+	catchUpLooks = 6
 )
 
 // Readiness says how to wait for members.
@@ -35,6 +37,8 @@ type Readiness struct {
 	Timeout time.Duration
 	// Blocked is set while muster blocks writes on all members.
 	Blocked bool
+	// Run, unless nil, has the members with which a member catches up.
+	Run *engine.Run
 }
 
 // Await waits until the member is ready. A member that keeps crashing ends the wait at once.
@@ -49,6 +53,7 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 	tick := time.NewTicker(Poll)
 	defer tick.Stop()
 	nextLook, data := time.Now().Add(unitPoll), loading{host: h}
+	indexRead, missed := time.Now(), catchUp{}
 	for {
 		err := r.ask(ctx, client, h)
 		if err == nil {
@@ -63,6 +68,10 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 				return err
 			}
 			data.read(Journal(ctx, h))
+		}
+		if r.Run != nil && time.Since(indexRead) > r.Timeout/catchUpLooks {
+			missed.read(ctx, r.Run, h)
+			indexRead = time.Now()
 		}
 		select {
 		case <-h.Remote.Lost():
@@ -103,36 +112,36 @@ func (r Readiness) ask(ctx context.Context, client *http.Client, h *engine.Host)
 	if r.Blocked {
 		path, older = blockedPath, older+"&exclude=CORRUPT"
 	}
-	err := get(ctx, client, h, path)
+	_, err := get(ctx, client, h.Serving.MetricsURL+path)
 	if errors.Is(err, errNoRoute) {
-		return get(ctx, client, h, older)
+		_, err = get(ctx, client, h.Serving.MetricsURL+older)
 	}
 	return err
 }
 
 var errNoRoute = errors.New("404 Not Found")
 
-func get(ctx context.Context, client *http.Client, h *engine.Host, path string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, h.Serving.MetricsURL+path, nil)
+func get(ctx context.Context, client *http.Client, url string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	response, err := client.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer response.Body.Close() //nolint:errcheck // nothing is lost
-	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))
+	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<20))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if response.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%s returned %w", request.URL.Path, errNoRoute)
+		return nil, fmt.Errorf("%s returned %w", request.URL.Path, errNoRoute)
 	}
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s returned %s: %s", request.URL.Path, response.Status, strings.Join(strings.Fields(string(body)), " "))
+		return nil, fmt.Errorf("%s returned %s: %.4096s", request.URL.Path, response.Status, strings.Join(strings.Fields(string(body)), " "))
 	}
-	return nil
+	return body, nil
 }
 
 // checkUnit returns an error when the unit has failed or keeps crashing.
