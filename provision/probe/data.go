@@ -32,7 +32,8 @@ func deliver(ctx context.Context, dialer *net.Dialer, address string, limit time
 		if err != nil {
 			return ""
 		}
-		if result := (pathprobe.Try{Handshake: true}).Exchange(ctx, conn, limit); result.Outcome == pathprobe.Works {
+		result := pathprobe.Try{Handshake: true}.Exchange(ctx, oneMessage{conn.(*net.TCPConn)}, limit)
+		if result.Outcome == pathprobe.Works {
 			return Delivered
 		}
 	}
@@ -40,6 +41,14 @@ func deliver(ctx context.Context, dialer *net.Dialer, address string, limit time
 		return ""
 	}
 	return Lost
+}
+
+// oneMessage ends its direction after the first write. A listener without TLS then answers, too, by closing.
+type oneMessage struct{ *net.TCPConn }
+
+func (c oneMessage) Write(p []byte) (int, error) {
+	n, err := c.TCPConn.Write(p)
+	return n, errors.Join(err, c.CloseWrite())
 }
 
 // closesInTurn ends a connection without data, and reports whether the other side closes or resets it.

@@ -26,6 +26,9 @@ func TestDeliver(t *testing.T) {
 				t.Errorf("the handshake ends with %v", err)
 			}
 		}},
+		"a listener without TLS": {limit: 20 * time.Second, want: Delivered, serve: func(_ *testing.T, conn net.Conn) {
+			_, _ = io.Copy(io.Discard, conn)
+		}},
 		"data never arrives": {limit: time.Second, want: Lost, serve: func(t *testing.T, conn net.Conn) {
 			if n, _ := io.Copy(io.Discard, conn); n > 1400 {
 				<-t.Context().Done()

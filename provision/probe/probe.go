@@ -9,7 +9,6 @@ package probe
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -159,7 +158,7 @@ func accept(l net.Listener) {
 			return
 		}
 		go func() {
-			_ = tls.Server(conn, &tls.Config{}).Handshake() // reads the large first message, and fails without a certificate
+			_, _ = io.Copy(io.Discard, conn) // the sender judges
 			_ = conn.Close()
 		}()
 	}
