@@ -2,7 +2,10 @@ package pathprobe
 
 import (
 	"bytes"
+	"crypto/tls"
+	"errors"
 	"io"
+	"net"
 	"net/http/httptest"
 	"net/netip"
 	"strings"
@@ -62,5 +65,18 @@ func TestProgramThatDoesNotRunGivesNoResult(t *testing.T) {
 	_, err := NewClient(io.Discard, strings.NewReader("sh: Permission denied\n")).Try(t.Context(), Try{})
 	if err == nil || err.Error() != "sh: Permission denied" {
 		t.Errorf("error %v", err)
+	}
+}
+
+// With another error, musterd logs a warning.
+func TestHandshakeEndsForTheMemberWithEOF(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	near, far := net.Pipe()
+	defer far.Close()
+	go Try{Handshake: true}.Exchange(t.Context(), near, time.Minute)
+	member := tls.Server(far, &tls.Config{Certificates: server.TLS.Certificates, ClientAuth: tls.RequireAnyClientCert})
+	if err := member.Handshake(); !errors.Is(err, io.EOF) {
+		t.Errorf("the handshake ends with %v", err)
 	}
 }
