@@ -173,7 +173,7 @@ func (p *purger) remove(key []byte, rev Revision, valueLen int) error {
 func (p *purger) commit(state purgeState) error {
 	slices.SortFunc(p.removed, compareRevisions) // ordered keys are faster to insert
 	for _, rev := range p.removed {
-		p.store.sumUpkeep.notePurged(rev.Main)
+		p.store.sumUpkeep.notePurged(rev)
 		p.buffer = appendHistoryKey(p.buffer[:0], rev)
 		if err := p.batch.Delete(p.buffer, nil); err != nil {
 			return err

@@ -127,7 +127,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		tally:  tally{db: db, split: tallySplit, merge: tallyMerge},
 		slack:  reclaimSlack,
 
-		sumUpkeep:   sumUpkeep{turn: make(chan struct{}, 1)},
+		sumUpkeep:   sumUpkeep{turn: make(chan struct{}, 1), lost: map[Revision]int{}},
 		spanLimits:  spanLimits{spanRecords, refreshedSpans},
 		readOnly:    opts.ReadOnly,
 		stepBytes:   cmp.Or(opts.StepBytes, maxStepBytes),

@@ -99,6 +99,24 @@ func TestSumsOfPurgedVersionsAreRemoved(t *testing.T) {
 	}
 }
 
+func TestSmallRemovalsOfSumsAddUp(t *testing.T) {
+	// With few keys, most versions are purged before their page is stored.
+	for _, keys := range []int{5, 600} {
+		s := openStore(t, vfs.NewMem())
+		for i := range 5000 {
+			change(t, s, fmt.Sprintf("put k%d v", i%keys))
+			if i%10 == 0 {
+				change(t, s, fmt.Sprint("compact ", s.Head().Current))
+				purgeAll(t, s)
+			}
+		}
+		if sums, counted := len(storedSums(t, s)), len(s.sumUpkeep.lost); sums > 3*keys || counted > 2 {
+			t.Errorf("%d keys have left %d sums, and counts for %d pages", keys, sums, counted)
+		}
+		closeStore(t, s)
+	}
+}
+
 // etcdutl leaves such a put each time that it raises the revision.
 func TestOnlyTheLastBumpIsKept(t *testing.T) {
 	hashOf := func(bumps ...int64) KVHash {

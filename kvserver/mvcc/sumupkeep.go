@@ -17,16 +17,22 @@ type sumUpkeep struct {
 	// opened is the current revision at the time of Open. Every later put has a sum.
 	opened   int64
 	complete atomic.Bool // so have the earlier ones
-	// purged has the revisions whose pages tidyPurged has to look at. It belongs to ScrubStep.
-	purged []int64
+	// purged has the versions that tidyPurged has not counted yet. It belongs to ScrubStep.
+	purged []Revision
+	// lost counts the purged versions of a page since its last walk, by its last revision. It needs the turn.
+	lost map[Revision]int
 }
 
-// mostPurged is the number of revisions from which all pages are looked at.
-const mostPurged = 1 << 19
+const (
+	// mostPurged is the number of versions from which all pages are walked.
+	mostPurged = 1 << 19
+	// A page is walked when it has lost one of so many versions, because a walk reads the history of all of them.
+	versionsPerLoss = 8
+)
 
-func (u *sumUpkeep) notePurged(main int64) {
-	if n := len(u.purged); n == 0 || n < mostPurged && u.purged[n-1] != main {
-		u.purged = append(u.purged, main)
+func (u *sumUpkeep) notePurged(rev Revision) {
+	if len(u.purged) < mostPurged {
+		u.purged = append(u.purged, rev)
 	}
 }
 
@@ -38,18 +44,20 @@ func (s *Store) completeSums(ctx context.Context) error {
 	return s.tidySums(ctx, (*sumTidier).all)
 }
 
-// tidyPurged walks the pages that have lost versions.
+// tidyPurged walks the pages that have lost many versions.
 func (s *Store) tidyPurged(ctx context.Context) error {
 	purged := s.sumUpkeep.purged
-	slices.Sort(purged)
-	err := s.tidySums(ctx, func(t *sumTidier) error {
+	slices.SortFunc(purged, compareRevisions)
+	var unstored []Revision
+	err := s.tidySums(ctx, func(t *sumTidier) (err error) {
 		if len(purged) == mostPurged {
 			return t.all()
 		}
-		return t.pagesOf(purged)
+		unstored, err = t.countLosses(purged)
+		return err
 	})
 	if err == nil {
-		s.sumUpkeep.purged = nil
+		s.sumUpkeep.purged = append([]Revision(nil), unstored...)
 	}
 	return err
 }
@@ -79,28 +87,28 @@ func (s *Store) tidySums(ctx context.Context, walk func(*sumTidier) error) (err 
 	return walk(&sumTidier{db: s.db, sums: sums, history: history, upkeep: &s.sumUpkeep})
 }
 
-// pagesOf walks the pages of ascending revisions.
-func (t *sumTidier) pagesOf(revisions []int64) error {
-	for i, main := range revisions {
-		if i == 0 || t.page[len(t.page)-1].rev.Main < main {
-			if err := t.load(t.sums.pages.SeekGE(sumPageKey(Revision{Main: main}))); err != nil {
-				return err
-			}
+// countLosses counts ascending versions for their pages. It returns those whose page is not stored yet.
+func (t *sumTidier) countLosses(purged []Revision) (unstored []Revision, _ error) {
+	for len(purged) > 0 {
+		if err := t.load(t.sums.pages.SeekGE(sumPageKey(purged[0]))); err != nil || len(t.page) == 0 {
+			return purged, err
 		}
-		for len(t.page) > 0 && t.page[0].rev.Main <= main {
-			t.history.between(t.page[0].rev, t.page[len(t.page)-1].rev)
-			if err := t.history.each(t.add); err != nil {
-				return err
-			}
-			if err := t.endPage(); err != nil {
-				return err
-			}
+		last := t.page[len(t.page)-1].rev
+		others, _ := slices.BinarySearchFunc(purged[1:], last.next(), compareRevisions)
+		t.upkeep.lost[last] += 1 + others
+		purged = purged[1+others:]
+		if t.upkeep.lost[last]*versionsPerLoss < len(t.page) {
+			continue
 		}
-		if len(t.page) == 0 {
-			break
+		t.history.between(t.page[0].rev, last)
+		if err := t.history.each(t.add); err != nil {
+			return nil, err
+		}
+		if err := t.endPage(); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 func (t *sumTidier) all() error {
@@ -176,6 +184,7 @@ func (t *sumTidier) endPage() error {
 	if err := t.missing.flush(t.db); err != nil {
 		return err
 	}
+	delete(t.upkeep.lost, t.page[len(t.page)-1].rev)
 	if 2*len(t.live) <= len(t.page) {
 		var rest sumPage
 		for _, sum := range t.live {
