@@ -93,6 +93,11 @@ func (c *cluster) loadInTurns(ctx context.Context, keys, turnKeys int, pass func
 
 // measureLoaded measures a member right after its load.
 func (c *cluster) measureLoaded(ctx context.Context, name string, results table) error {
+	peak, err := c.peakMemory()
+	if err != nil {
+		return err
+	}
+	results.add(name+"peak memory during the load", "MiB", lowerIsBetter, c.kind.name, peak/(1<<20))
 	for _, restart := range []struct {
 		name   string
 		signal syscall.Signal
