@@ -64,8 +64,6 @@ func (r *Replica) SlowAlone() bool {
 }
 
 // Starved reports whether this member keeps waiting for a processor, and not mainly for its disk.
-//
-// Deprecated: musterd uses only Slow.
 func (r *Replica) Starved() bool {
 	return starved(&r.survey.starvation.Operations, &r.log.Writes, time.Now())
 }

@@ -40,7 +40,9 @@ func (e *events) addSomePrevious(ctx context.Context, lacking []*mvccpb.Event) (
 	for {
 		route, rev := e.relay.Route(), lacking[0].Kv.ModRevision
 		ownHasIt := e.local.Revision() >= rev
-		if route.Relays() { // also if the own store has it, whose reads may hang
+		// Reads of the own store may hang. But without processor time, a round trip for each response is too slow.
+		ownIsFaster := route.Relays() && ownHasIt && e.relay.member.Starved()
+		if route.Relays() && !ownIsFaster {
 			done, compacted, err = route.addPrevious(ctx, lacking)
 			onlyOwnHasIt := ownHasIt && rev <= compacted
 			if err == nil && done > 0 && !onlyOwnHasIt {

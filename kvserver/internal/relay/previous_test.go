@@ -126,3 +126,29 @@ func TestPreviousValuesTakeLinearTime(t *testing.T) {
 		}
 	}
 }
+
+type slowMember struct {
+	Member
+	starved bool
+}
+
+func (m slowMember) Starved() bool { return m.starved }
+
+func TestOnlyAStarvedMemberReadsItsOwnPreviousValues(t *testing.T) {
+	for name, c := range map[string]struct {
+		starved           bool
+		revision, relayed int64
+	}{
+		"a slow disk":        {revision: deletedAt, relayed: deletedKeys},
+		"starved":            {starved: true, revision: deletedAt},
+		"starved and behind": {starved: true, revision: deletedAt - 1, relayed: deletedKeys},
+	} {
+		healthy, all := &deletion{revision: deletedAt}, deletions()
+		e := relayedTo(t, healthy, false)
+		e.relay.member, e.local = slowMember{starved: c.starved}, &deletion{revision: c.revision}
+		err := e.AddAllPrevious(t.Context(), all)
+		if err != nil || withPrevious(all) != deletedKeys || healthy.values.Load() != c.relayed {
+			t.Errorf("%s: %d values, of which %d were relayed, want %d (%v)", name, withPrevious(all), healthy.values.Load(), c.relayed, err)
+		}
+	}
+}

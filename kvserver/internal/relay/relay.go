@@ -33,6 +33,7 @@ const (
 // Member is the member that relays; see replica.Replica.
 type Member interface {
 	Slow() bool
+	Starved() bool
 	Healthy() []uint64
 	DialRelay(ctx context.Context, member uint64) (net.Conn, error)
 	LinearizeUnless(ctx context.Context, interrupt <-chan struct{}) error
