@@ -1,6 +1,9 @@
 package mvcc
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 type pauseKey struct{}
 
@@ -16,4 +19,16 @@ func pausesOf(ctx context.Context) func() {
 		return pause
 	}
 	return func() {}
+}
+
+// sortWithPauses is slices.SortFunc for background work.
+func sortWithPauses[T any](items []T, pause func(), compare func(a, b T) int) {
+	const comparisonsPerPause = 4096
+	var comparisons int
+	slices.SortFunc(items, func(a, b T) int {
+		if comparisons++; comparisons%comparisonsPerPause == 0 {
+			pause()
+		}
+		return compare(a, b)
+	})
 }

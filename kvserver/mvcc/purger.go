@@ -50,7 +50,7 @@ func (s *Store) readChanges(state purgeState, limit int, pause func()) (changes 
 		keys = append(keys, key...)
 		changes = append(changes, historyRecord{rev, kind, keys[len(keys)-len(key):]})
 	}
-	slices.SortFunc(changes, func(a, b historyRecord) int {
+	sortWithPauses(changes, pause, func(a, b historyRecord) int {
 		return cmp.Or(bytes.Compare(a.key, b.key), compareRevisions(b.rev, a.rev))
 	})
 	return changes, next, nil

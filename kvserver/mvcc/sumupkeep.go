@@ -46,8 +46,8 @@ func (s *Store) completeSums(ctx context.Context) error {
 
 // tidyPurged walks the pages that have lost many versions.
 func (s *Store) tidyPurged(ctx context.Context) error {
-	purged := s.sumUpkeep.purged
-	slices.SortFunc(purged, compareRevisions)
+	purged, pause := s.sumUpkeep.purged, pausesOf(ctx)
+	sortWithPauses(purged, pause, compareRevisions)
 	var unstored []Revision
 	err := s.tidySums(ctx, func(t *sumTidier) (err error) {
 		if len(purged) == mostPurged {
@@ -84,7 +84,7 @@ func (s *Store) tidySums(ctx context.Context, walk func(*sumTidier) error) (err 
 		return err
 	}
 	defer func() { err = closeIter(history.it, err) }()
-	return walk(&sumTidier{db: s.db, sums: sums, history: history, upkeep: &s.sumUpkeep})
+	return walk(&sumTidier{db: s.db, sums: sums, history: history, upkeep: &s.sumUpkeep, pause: pausesOf(ctx)})
 }
 
 // countLosses counts ascending versions for their pages. It returns those whose page is not stored yet.
@@ -136,12 +136,14 @@ type sumTidier struct {
 	sums    *sumReader
 	history *historyReader
 	upkeep  *sumUpkeep
+	pause   func() // is called for each page
 	// page is the stored page at the iterator, empty after the last one. live are those of its sums whose versions exist.
 	page, live []versionSum
 	missing    sumPage
 }
 
 func (t *sumTidier) load(valid bool) error {
+	t.pause()
 	t.page, t.live = t.page[:0], t.live[:0]
 	if !valid {
 		return t.sums.pages.Error()

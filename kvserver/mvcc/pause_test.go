@@ -1,0 +1,44 @@
+package mvcc
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Sorting and the removal of sums read no history, so they need pauses of their own.
+func TestRemovalPausesInEachPhase(t *testing.T) {
+	const keys = 10_000
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	putScattered(t, s, keys, 10)
+	w := s.NewWriter()
+	_, err := w.Delete(t.Context(), []byte{0}, []byte{0xff}, nil)
+	must(t, err)
+	w.EndTxn()
+	must(t, s.Commit(w))
+	change(t, s, "put a 1")
+	rev := s.Head().Current
+	change(t, s, fmt.Sprint("compact ", rev))
+
+	var pauses int
+	changes, _, err := s.readChanges(purgeState{target: rev}, keys, func() { pauses++ })
+	must(t, err)
+	if whileReading := len(changes)/ctxCheckInterval + 1; pauses <= whileReading {
+		t.Error("the changes were sorted without a pause")
+	}
+
+	before, left := len(storedSums(t, s)), map[int]int{} // pauses by the number of sums
+	finishPurge(WithPauses(t.Context(), func() {
+		if s.purged.Load() == rev {
+			left[len(storedSums(t, s))]++
+		}
+	}), t, s)
+	if left[before] <= 1 { // one is for the first page
+		t.Error("the purged versions were sorted without a pause")
+	}
+	if len(left) < 3 {
+		t.Errorf("the removal of %d sums has paused only at %v", before, left)
+	}
+}
