@@ -6,8 +6,8 @@
 //     segments. After a stop in between raft-wal refuses every write.
 //   - After a torn write raft-wal continues over the remains of it. The next
 //     recovery can take these remains for entries.
-//   - raft-wal takes a last write with a wrong checksum for torn, also when the
-//     file was damaged later.
+//   - raft-wal ends the log at the first frame that it cannot read, and at a last
+//     write with a wrong checksum, also when the file was damaged later.
 package walrepair
 
 import (
@@ -31,6 +31,21 @@ import (
 // Everything that Repair relies on is synced when it returns. The error is
 // disk.ErrDamaged for a file whose content changed after it was written.
 func Repair(dir string, files types.VFS, state types.PersistentState) (repaired types.PersistentState, changed bool, err error) {
+	return RepairAndReport(dir, files, state, func(Cut) {})
+}
+
+// Cut is an incomplete write that was removed from the end of the log.
+type Cut struct {
+	File          string
+	Offset, Bytes int64
+	// Index is that of its first entry.
+	Index uint64
+}
+
+// RepairAndReport is Repair, and calls report before it removes an incomplete write.
+func RepairAndReport(
+	dir string, files types.VFS, state types.PersistentState, report func(Cut),
+) (repaired types.PersistentState, changed bool, err error) {
 	if len(state.Segments) == 0 || !state.Segments[len(state.Segments)-1].SealTime.IsZero() {
 		return state, false, nil
 	}
@@ -44,7 +59,7 @@ func Repair(dir string, files types.VFS, state types.PersistentState) (repaired 
 		return state, false, fmt.Errorf("open the raft log: %w", err)
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	found, err := clean(file)
+	found, err := clean(file, tail, report)
 	if errors.Is(err, errChanged) {
 		return state, false, disk.Damaged(filepath.Join(dir, name), err)
 	}
@@ -57,13 +72,9 @@ func Repair(dir string, files types.VFS, state types.PersistentState) (repaired 
 	return rotate(state, found), true, nil
 }
 
-// errChanged is returned for a write that is complete and has another content
-// than was written.
-var errChanged = errors.New("the checksum of the last write does not match")
-
 // clean removes what follows the last complete write, and returns what the
-// segment holds.
-func clean(file types.WritableFile) (content, error) {
+// segment holds. It leaves a damaged file as it is.
+func clean(file types.WritableFile, info types.SegmentInfo, report func(Cut)) (content, error) {
 	found, err := scan(file)
 	if err != nil {
 		return content{}, err
@@ -71,26 +82,52 @@ func clean(file types.WritableFile) (content, error) {
 	if found.entries == 0 {
 		found = content{} // raft-wal writes an empty segment from its start
 	}
-	end, err := lastNonZero(file, found.end)
+	end, size, err := lastNonZero(file, found.end)
 	if err != nil {
 		return content{}, err
 	}
+	short := size < int64(info.SizeLimit)
+	if short && wasTruncated(found, end, size) {
+		return content{}, fmt.Errorf("%w: it has %d of %d bytes", errChanged, size, info.SizeLimit)
+	}
 	if end > found.end {
-		torn, err := isTorn(file, found.end, end)
-		if err != nil {
+		if err := removeTorn(file, info, found, end, report); err != nil {
 			return content{}, err
 		}
-		if !torn {
-			return content{}, errChanged
-		}
-		if err := clearRange(file, found.end, end); err != nil {
-			return content{}, fmt.Errorf("remove an incomplete write: %w", err)
+	}
+	if short { // a stop or a full disk has interrupted its creation
+		if err := clearRange(file, int64(info.SizeLimit)-1, int64(info.SizeLimit)); err != nil {
+			return content{}, fmt.Errorf("extend the segment: %w", err)
 		}
 	}
 	if err := writeAgain(file, found.last, found.end); err != nil {
 		return content{}, fmt.Errorf("write the last entries again: %w", err)
 	}
 	return found, file.Sync()
+}
+
+// wasTruncated judges a file that is smaller than a new segment, and has data up to end. The sync of the first
+// write has made the size durable. Releases before 0.9.0 also appended to a file whose creation was interrupted,
+// which then ends with a complete write, and hardly ever with a block.
+func wasTruncated(found content, end, size int64) bool {
+	endsWithABlock := end == size && size%blockBytes == 0
+	return found.entries > 0 && (end > found.end || endsWithABlock)
+}
+
+// removeTorn clears the file from the last complete write to end, if a torn write explains what is there.
+func removeTorn(file types.WritableFile, info types.SegmentInfo, found content, end int64, report func(Cut)) error {
+	r := remains{data: make([]byte, end-found.end), start: found.end, next: info.BaseIndex + uint64(found.entries)}
+	if _, err := readAt(file, r.data, r.start); err != nil {
+		return err
+	}
+	if err := r.requireTorn(); err != nil {
+		return err
+	}
+	report(Cut{File: segment.FileName(info), Offset: r.start, Bytes: end - r.start, Index: r.next})
+	if err := clearRange(file, r.start, end); err != nil {
+		return fmt.Errorf("remove an incomplete write: %w", err)
+	}
+	return nil
 }
 
 // writeAgain writes what a part of the file has. When a sync failed, Linux keeps
@@ -130,55 +167,30 @@ func rotate(state types.PersistentState, found content) types.PersistentState {
 }
 
 const (
-	// sectorBytes is the smallest unit that a disk writes as a whole.
-	sectorBytes = 512
-	chunkBytes  = 1 << 20
+	// blockBytes is the usual unit of a file system.
+	blockBytes = 4096
+	chunkBytes = 1 << 20
 )
 
 var zeros [chunkBytes]byte
 
-// isTorn tells whether a part of the write from start to end did not reach the
-// disk. A new segment is filled with zeros, so a torn write lacks its commit
-// frame at the end, or has a sector of zeros.
-func isTorn(file types.ReadableFile, start, end int64) (bool, error) {
-	var last [frameHeaderBytes]byte
-	if _, err := readAt(file, last[:], end-frameHeaderBytes); err != nil {
-		return false, err
-	}
-	if !bytes.Equal(last[:4], []byte{segment.FrameCommit, 0, 0, 0}) {
-		return true, nil
-	}
-	sector := make([]byte, sectorBytes)
-	for at := start; at < end; {
-		next := min(at/sectorBytes*sectorBytes+sectorBytes, end)
-		part := sector[:next-at]
-		if _, err := readAt(file, part, at); err != nil {
-			return false, err
-		}
-		if isZero(part) {
-			return true, nil
-		}
-		at = next
-	}
-	return false, nil
-}
-
 // lastNonZero returns the offset behind the last frame header's worth of bytes
 // that are not all zero, at least start. Frames begin at multiples of that.
-func lastNonZero(file types.ReadableFile, start int64) (int64, error) {
+// It also returns the size of the file.
+func lastNonZero(file types.ReadableFile, start int64) (last, size int64, err error) {
 	chunk := make([]byte, chunkBytes)
-	last := start
+	last = start
 	for at := start; ; at += chunkBytes {
 		n, err := readAt(file, chunk, at)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if !isZero(chunk[:n]) {
 			used := len(bytes.TrimRight(chunk[:n], "\x00"))
 			last = at + int64(used+frameHeaderBytes-1)/frameHeaderBytes*frameHeaderBytes
 		}
 		if n < len(chunk) {
-			return last, nil
+			return last, at + int64(n), nil
 		}
 	}
 }

@@ -78,7 +78,7 @@ func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail fun
 	l.list = files.SegmentList().(List)
 	w, err := wal.Open(dir, wal.WithLogger(logger), wal.WithSegmentSize(segmentBytes()),
 		wal.WithSegmentFiler(segment.NewFiler(dir, lateFS{files, &l.late, l.fail})),
-		wal.WithMetaStore(segmentList{l.list, files, &l.late, l.fail, had}))
+		wal.WithMetaStore(segmentList{l.list, files, &l.late, l.fail, had, logger}))
 	if err != nil {
 		l.closeFiles()
 		return nil, fmt.Errorf("open the raft log in %s: %w", dir, err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/go-hclog"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
@@ -45,6 +46,7 @@ type segmentList struct {
 	late   *lateSync
 	failed func(error) error // see lateFS
 	had    uint64            // see Reopen
+	logger hclog.Logger
 }
 
 // ErrFileMissing is wrapped when a file that had entries of the log was deleted.
@@ -94,7 +96,11 @@ func (l segmentList) load(dir string) (types.PersistentState, error) {
 	if plant.SealedSegment {
 		return state, nil
 	}
-	state, changed, err := walrepair.Repair(dir, l.files, state)
+	state, changed, err := walrepair.RepairAndReport(dir, l.files, state, func(cut walrepair.Cut) {
+		// The member's log shows the errors of raft's libraries as warnings.
+		l.logger.Error("removing an incomplete write from the end of the raft log",
+			"file", filepath.Join(dir, cut.File), "offset", cut.Offset, "bytes", cut.Bytes, "index", cut.Index)
+	})
 	if err == nil && changed {
 		err = l.MetaStore.CommitState(state)
 	}
