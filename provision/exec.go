@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"sync"
 
 	"muster/provision/desired"
@@ -22,6 +23,9 @@ type ExecOptions struct {
 	AsLogin bool
 	// Stdin is the standard input of the command on every host.
 	Stdin []byte
+	// Stdout, unless it is nil, gets the whole standard output as it comes, beyond the limit of an ExecResult.
+	// It is for one host. Its errors are ignored, and ExecRolling does not use it.
+	Stdout io.Writer
 }
 
 func (e ExecOptions) command() remote.Command {
@@ -70,7 +74,9 @@ func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecO
 	for _, h := range r.Hosts {
 		wg.Go(func() {
 			slots <- struct{}{}
-			result := execOn(ctx, h, exec.command())
+			command := exec.command()
+			command.Stdout = exec.Stdout
+			result := execOn(ctx, h, command)
 			<-slots
 			telling.Lock()
 			defer telling.Unlock()

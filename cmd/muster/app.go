@@ -65,6 +65,8 @@ type app struct {
 	// eventsFile receives the events, "-" for standard output.
 	eventsFile     string
 	connectTimeout time.Duration
+	// awaitsBoot is set for the commands that meet new machines.
+	awaitsBoot bool
 	// caIdentity is the identity file that decrypts the keys in the certificate directory.
 	caIdentity string
 	// identityPassphrases has a function for each SSH key that asks for its passphrase once.
@@ -100,6 +102,7 @@ func (a *app) start(command string) error {
 	if a.connectTimeout <= 0 {
 		return usage.Error(fmt.Errorf("invalid --connect-timeout %v", a.connectTimeout), "use a positive duration, for example 5s")
 	}
+	a.awaitsBoot = meetsNewMachines(command)
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(a.logLevel)); err != nil {
 		return usage.Error(fmt.Errorf("invalid --log-level %q", a.logLevel), "use debug, info, warn or error")
@@ -124,6 +127,12 @@ func (a *app) start(command string) error {
 	}
 	a.started = true
 	return nil
+}
+
+// meetsNewMachines is false for the commands that have to answer quickly although a host is down.
+func meetsNewMachines(command string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(command, "muster "), " ")
+	return slices.Contains([]string{"apply", "doctor", "exec", "kubeadm", "plan", "recover", "replace", "restore", "trust"}, name)
 }
 
 func (a *app) close() {

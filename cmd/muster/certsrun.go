@@ -39,7 +39,7 @@ func (a *app) caKeys(ctx context.Context) pki.Keys {
 	keys.IdentityFile = a.pipes.path(keys.IdentityFile)
 	if given := os.Getenv(passphraseVariable); given != "" {
 		keys.Passphrase = func(string) ([]byte, error) { return []byte(given), nil }
-	} else if a.canPrompt() {
+	} else if a.canAskSecret() {
 		var typed []byte
 		keys.Passphrase = func(question string) (_ []byte, err error) {
 			if typed == nil {
@@ -56,7 +56,7 @@ func (a *app) identityPassphrase(ctx context.Context) func(string) ([]byte, erro
 	if given := os.Getenv(userkey.PassphraseVariable); given != "" {
 		return func(string) ([]byte, error) { return []byte(given), nil }
 	}
-	if !a.canPrompt() {
+	if !a.canAskSecret() {
 		return nil
 	}
 	return func(file string) ([]byte, error) {

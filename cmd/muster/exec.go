@@ -69,7 +69,7 @@ Clusters of one file with the same pki.dir are taken together.`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&exec.AsLogin, "as-login", false, "run the command as the SSH user instead of root")
-	f.BoolVar(&exec.raw, "raw", false, "print the standard output without the name of the host")
+	f.BoolVar(&exec.raw, "raw", false, "print the standard output without the name of the host; into a file or pipe, byte for byte")
 	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
 	f.BoolVar(&exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
 	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
@@ -101,14 +101,23 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	names := hostNames(cluster)
 	width := longest(names)
 	results := make([]provision.ExecResult, len(names))
+	copied := a.newRawCopy(exec)
+	if copied != nil && len(names) == 1 {
+		exec.Stdout = copied
+	}
 	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, func(r provision.ExecResult) {
 		a.question.RLock() // another host may be asking
 		defer a.question.RUnlock()
 		results[slices.Index(names, r.Host)] = r
 		_ = a.print.Line(nil, func(w io.Writer) {
-			if exec.raw {
+			switch {
+			case exec.Stdout != nil:
+				r.Lost -= copied.bytes - int64(len(r.Stdout))
+			case copied != nil:
+				copied.add(r)
+			case exec.raw:
 				fmt.Fprint(w, r.Stdout)
-			} else {
+			default:
 				printPrefixed(w, r.Host, width, r.Stdout)
 			}
 		})
@@ -129,7 +138,7 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	if len(failed) > 0 {
 		return fmt.Errorf("%w on %s", errExecFailed, strings.Join(failed, ", "))
 	}
-	return nil
+	return copied.problem()
 }
 
 func (e *execFlags) readStdin(in io.Reader) (err error) {

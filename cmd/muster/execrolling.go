@@ -60,6 +60,7 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	var stdout, stderr lineWriter
 	cluster, width := clusters[0], longest(names)
 	how := provision.RollingOptions{Hosts: hosts, Siblings: len(clusters) > 1, ReturnTimeout: exec.returnTimeout}
+	copied := a.newRawCopy(exec)
 	how.Output = func(host string) (io.Writer, io.Writer) {
 		stdout.print = func(text string) {
 			_ = a.print.Line(nil, func(w io.Writer) {
@@ -71,6 +72,9 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 			})
 		}
 		stderr.print = func(text string) { _ = a.print.Notice(nil, func(w io.Writer) { printPrefixed(w, host, width, text) }) }
+		if copied != nil {
+			return copied, &stderr
+		}
 		return &stdout, &stderr
 	}
 	how.ConfirmPause = func(name string, voters int) (bool, error) {
@@ -106,7 +110,7 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	case errors.Is(err, errNoTerminal):
 		return usage.Error(errors.Unwrap(err), "run it on a terminal, or pass --yes")
 	case err == nil:
-		return a.print.Document(results, nil)
+		return errors.Join(copied.problem(), a.print.Document(results, nil))
 	case len(results) > 0:
 		err = errors.Join(err, a.print.Document(results, nil))
 	}

@@ -52,7 +52,7 @@ func printWarnings(w io.Writer, warnings []inventory.Warning) {
 
 func (a *app) readInventories(opts ...inventory.Option) ([]*inventory.Cluster, []inventory.Warning, error) {
 	opts = append(opts, inventory.CheckFlags(), inventory.CheckFiles(), inventory.OptionalStoreKeys())
-	if a.canPrompt() {
+	if a.canAskSecret() {
 		opts = append(opts, inventory.CanPrompt())
 	}
 	return inventories.Source{Files: a.files, Selected: a.selected, Stdin: a.in}.Read(opts...)

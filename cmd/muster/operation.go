@@ -111,13 +111,14 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		Reporter:       a.reporter(r),
 		Log:            a.log,
 	}
+	o.SSH.AwaitBoot = a.awaitsBoot
 	if dir, err := os.UserCacheDir(); err == nil {
 		o.SSH.CacheDir = filepath.Join(dir, "muster")
 	}
 	if o.Reporter != nil {
 		o.Reporter = patientReporter{&a.question, adviceReporter{a.advice, o.Reporter}}
 	}
-	if a.canPrompt() {
+	if a.canAskSecret() {
 		o.SSH.Prompt = func(question string) ([]byte, error) { return a.askSecret(ctx, question) }
 	}
 	return o

@@ -19,7 +19,7 @@ func (a *app) sudoPassword(ctx context.Context) *remote.Sudo {
 	a.sudoOnce.Do(func() {
 		if program := os.Getenv(askpassVariable); program != "" {
 			a.sudo = &remote.Sudo{Ask: func(login string) ([]byte, error) { return askpass(ctx, program, "sudo password of "+login+": ") }}
-		} else if a.canPrompt() {
+		} else if a.canAskSecret() {
 			a.sudo = &remote.Sudo{Ask: func(login string) ([]byte, error) {
 				return a.askSecret(ctx, "sudo password of "+login+", for all hosts (empty for none)")
 			}}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -92,4 +93,22 @@ func terminalHeight(stream io.Writer) int {
 // colorsOn reports whether to color a stream. It follows the convention of no-color.org.
 func (a *app) colorsOn(stream io.Writer) bool {
 	return isTerminal(stream) && !a.noColor && os.Getenv("NO_COLOR") == ""
+}
+
+// canAskSecret reports whether askSecret reaches a person. It uses the terminal itself, as ssh does, so the
+// standard input may be a file or a pipe. A run with no stream on the terminal, or in the background, is unattended.
+func (a *app) canAskSecret() bool {
+	if a.canPrompt() {
+		return true
+	}
+	if !isTerminal(a.err) && !isTerminal(a.out) {
+		return false
+	}
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	defer tty.Close()
+	foreground, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
+	return err == nil && foreground == unix.Getpgrp()
 }

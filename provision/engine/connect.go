@@ -31,7 +31,7 @@ func (h *Host) Dial(ctx context.Context) (*remote.Host, error) {
 	}
 	target := Target(h.Host)
 	target.BastionIdentityFile = h.run.Cluster.SSH.IdentityFile
-	conn, err := h.run.Dialer.Dial(ctx, target)
+	conn, err := h.run.Dialer.DialAndTell(ctx, target, h.Note)
 	if err != nil {
 		return nil, err
 	}

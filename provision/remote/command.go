@@ -116,10 +116,25 @@ func (c Command) line(become []string) string {
 		for n < len(script) && !utf8.RuneStart(script[n]) { // a login shell may check the encoding of a word
 			n++
 		}
-		words = append(words, quoteAny(strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(script[:n])))
+		words = append(words, quoteAny(oneLine(script[:n])))
 		script = script[n:]
 	}
 	return strings.Join(words, " ")
+}
+
+// oneLine escapes a text for printf %b.
+func oneLine(text string) string { return strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(text) }
+
+const (
+	// longestLine is below the 9,000 bytes at which Dropbear ends the connection.
+	longestLine = 8000
+	// readScript runs the script in the first line of its input. The shell reads no further, so the script gets the rest.
+	readScript = `IFS= read -r muster_script || exit; exec sh -c "$(printf %b "$muster_script")" muster`
+)
+
+// onInput returns a short command that does the same if its input begins with first.
+func (c Command) onInput() (short Command, first string) {
+	return Command{Script: readScript, AsLogin: c.AsLogin}, oneLine(c.body()) + "\n"
 }
 
 // body is the script with its arguments and functions.

@@ -39,7 +39,7 @@ type connections struct {
 	link    link
 	// spare offers a session that was opened in advance, which saves a command one of its two round trips.
 	spare chan *ssh.Session
-	// preparing is set while a spare is opened or offered. scarce is set once sshd has refused a session.
+	// preparing is set while a spare is opened or offered. scarce is set once sshd has refused or closed a session.
 	preparing, scarce atomic.Bool
 
 	mu      sync.Mutex

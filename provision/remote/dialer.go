@@ -46,6 +46,9 @@ type Options struct {
 	HandshakeTimeout time.Duration
 	// RetryFor is the time to retry a host that refuses connections. Default 5 s.
 	RetryFor time.Duration
+	// AwaitBoot extends the first connection to a host that is still starting: it is repeated for
+	// ConnectTimeout, or for as many seconds as the SSH configuration has ConnectionAttempts.
+	AwaitBoot bool
 	// KeepAlive is the interval of keepalive requests; a connection that
 	// receives nothing for three intervals is closed. Default 15 s.
 	KeepAlive time.Duration
@@ -121,7 +124,21 @@ func NewDialer(opts Options) (*Dialer, error) {
 // Dial connects and logs in to one host and finds out how to become root
 // there. The context limits only this call.
 func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
-	route, err := d.route(ctx, t)
+	return d.DialAndTell(ctx, t, d.logWait)
+}
+
+func (d *Dialer) logWait(text string) { d.opts.Log.Warn(text) }
+
+// warnOnce logs a warning that several logins of a command have a reason for.
+func (d *Dialer) warnOnce(text string, args ...any) {
+	if _, repeated := d.masters.warned.LoadOrStore(text, true); !repeated {
+		d.opts.Log.Warn(text, args...)
+	}
+}
+
+// DialAndTell is Dial. It calls tell with a line for the user when it begins to wait for a host; see Options.AwaitBoot.
+func (d *Dialer) DialAndTell(ctx context.Context, t Target, tell func(text string)) (*Host, error) {
+	route, err := d.patientRoute(ctx, t, tell)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +157,7 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (*Host, error) {
 	}
 	h := newHost(t.Name, last.host, client, login, d.opts.Log)
 	h.kept, h.keptAs, h.way = d.opts.Kept, key, way
-	if err = h.examine(ctx); err == nil && d.opts.Sudo != nil && needsPassword(h.privilege) {
+	if err = examineWhenOpen(ctx, h, last); err == nil && d.opts.Sudo != nil && needsPassword(h.privilege) {
 		err = d.opts.Sudo.try(ctx, h, last.user+"@"+last.address())
 	}
 	if err != nil {
@@ -248,8 +265,12 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 		if err == nil {
 			return client, nil
 		}
+		pause, cause := l.whileStarting(err)
 		switch {
 		case errors.Is(err, ErrHostKey):
+			if isRevoked(err) { // it is the pinned key, so the search is over
+				return nil, err
+			}
 			if refused == nil {
 				if refused = err; check.wasRefused(err) {
 					return nil, err
@@ -257,7 +278,9 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 			}
 			i++
 		case l.closedEarly(err) && len(l.tried) > tried:
-		case worthRetry(err) && time.Now().Before(deadline) && ctx.Err() == nil:
+		case h.patience.wait(ctx, h, pause, cause):
+			l = &login{hop: h, tried: map[string]bool{}}
+		case worthRetry(err) && h.tunnel == nil && time.Now().Before(deadline) && ctx.Err() == nil:
 			select {
 			case <-ctx.Done():
 			case <-time.After(retryPause):
@@ -307,9 +330,13 @@ func (d *Dialer) attempt(ctx context.Context, via *ssh.Client, l *login, check *
 		HostKeyCallback: func(_ string, addr net.Addr, key ssh.PublicKey) error {
 			mistrust = check.verify(addr, key)
 			if mistrust == nil {
-				l.hostKeyType = plainType(key.Type())
+				l.hostKeyType, l.hostKey = plainType(key.Type()), ssh.FingerprintSHA256(plainKey(key))
 			}
 			return mistrust
+		},
+		BannerCallback: func(text string) error {
+			l.banner = text
+			return nil
 		},
 		ClientVersion: "SSH-2.0-muster",
 	})
@@ -355,10 +382,13 @@ func (d *Dialer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 
 func (d *Dialer) dialHop(ctx context.Context, via *ssh.Client, h hop) (net.Conn, error) {
 	if via == nil && h.proxyCommand != "" {
-		return startProxy(h.proxyCommand, d.proxyQuestions(ctx, h))
+		return d.dialByProxy(ctx, h)
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.opts.ConnectTimeout)
 	defer cancel()
+	if h.tunnel != nil {
+		return h.tunnel(ctx)
+	}
 	if via != nil {
 		return via.DialContext(ctx, "tcp", h.address())
 	}
@@ -388,6 +418,10 @@ func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 	case errors.Is(err, openssh.ErrNotForwarded):
 		return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err),
 			"check the address, the port, that sshd is running, and that the bastion allows forwarding")
+	case l.endedAfterKey(err):
+		return hint.Add(fmt.Errorf("%s: log in as %s: the host accepts the key and ends the login%s (%w)",
+			l.hop.title(), l.hop.user, l.lastWords(), err),
+			"if the host is still starting, pass --connect-timeout 2m to wait for it; otherwise check /run/nologin and the account there")
 	case errors.As(err, &known):
 		return fmt.Errorf("%s: connect: %w", l.hop.title(), err)
 	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):

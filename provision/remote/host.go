@@ -103,13 +103,41 @@ func (h *Host) close() error {
 // When the context ends first, the session is closed; the command may or may
 // not have finished.
 func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
-	begin := time.Now()
 	select {
 	case h.sessions <- struct{}{}:
 		defer func() { <-h.sessions }()
 	case <-ctx.Done():
 		return Result{}, h.commandError(ctx, c, ctx.Err(), "", "")
 	}
+	return untilStarted(h, func() (Result, error) { return h.runInSession(ctx, c) })
+}
+
+// unstartedError is a session that the server has closed before it accepted the command.
+type unstartedError struct{ error }
+
+func (e unstartedError) Unwrap() error { return e.error }
+
+func startCommand(session *ssh.Session, line string) error {
+	err := session.Start(line)
+	if errors.Is(err, io.EOF) {
+		return unstartedError{err}
+	}
+	return err
+}
+
+// untilStarted repeats a command that has not started. Dropbear closes the sessions without a command whenever another command ends.
+func untilStarted[T any](h *Host, try func() (T, error)) (T, error) {
+	const attempts = 20
+	result, err := try()
+	for i := 1; i < attempts && errors.As(err, new(unstartedError)) && h.conns.alive.Err() == nil; i++ {
+		h.conns.scarce.Store(true) // a spare session would end in the same way
+		result, err = try()
+	}
+	return result, err
+}
+
+func (h *Host) runInSession(ctx context.Context, c Command) (Result, error) {
+	begin := time.Now()
 	session, err := h.conns.session(ctx)
 	if err != nil {
 		return Result{}, h.commandError(ctx, c, err, "", "")
@@ -119,15 +147,21 @@ func (h *Host) Run(ctx context.Context, c Command) (Result, error) {
 	defer stop()
 
 	stdout, stderr := output{live: c.Stdout}, output{live: c.Stderr}
-	session.Stdin, session.Stdout, session.Stderr = c.Stdin, &stdout, &stderr
-	line, dialog := h.elevate(c)
-	if dialog != nil {
-		defer dialog.end()
-		session.Stderr = io.MultiWriter(&stderr, dialog)
-		session.Stdin = io.MultiReader(dialog.opening(), cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
+	l := h.launch(c)
+	session.Stdin = io.MultiReader(l.opening, cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
+	session.Stdout, session.Stderr = &stdout, &stderr
+	if l.dialog != nil {
+		defer l.dialog.end()
+		session.Stderr = io.MultiWriter(&stderr, l.dialog)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- session.Run(line) }()
+	go func() {
+		err := startCommand(session, l.line)
+		if err == nil {
+			err = session.Wait()
+		}
+		ended <- err
+	}()
 	select {
 	case err = <-ended:
 	case <-ctx.Done():
@@ -165,6 +199,10 @@ type Process struct {
 // Start begins a command that runs until its Process, or the connection, is
 // closed.
 func (h *Host) Start(c Command) (*Process, error) {
+	return untilStarted(h, func() (*Process, error) { return h.startInSession(c) })
+}
+
+func (h *Host) startInSession(c Command) (*Process, error) {
 	ctx := context.Background()
 	session, err := h.conns.session(h.conns.alive)
 	if err != nil {
@@ -175,7 +213,7 @@ func (h *Host) Start(c Command) (*Process, error) {
 		var stdout io.Reader
 		if stdout, err = session.StdoutPipe(); err == nil {
 			p.Stdout = &outputReader{r: bufio.NewReader(stdout)}
-			err = p.start(h.elevate(c))
+			err = p.start(h.launch(c))
 		}
 	}
 	if err != nil {
@@ -185,22 +223,21 @@ func (h *Host) Start(c Command) (*Process, error) {
 	return p, nil
 }
 
-func (p *Process) start(line string, dialog *sudoDialog) error {
-	if dialog == nil {
-		return p.session.Start(line)
+func (p *Process) start(l launch) error {
+	if l.dialog != nil {
+		stderr, err := p.session.StderrPipe()
+		if err != nil {
+			return err
+		}
+		go func() {
+			defer l.dialog.end()
+			_, _ = io.Copy(l.dialog, stderr)
+		}()
 	}
-	stderr, err := p.session.StderrPipe()
-	if err != nil {
+	if err := startCommand(p.session, l.line); err != nil {
 		return err
 	}
-	go func() {
-		defer dialog.end()
-		_, _ = io.Copy(dialog, stderr)
-	}()
-	if err := p.session.Start(line); err != nil {
-		return err
-	}
-	_, err = io.Copy(p.Stdin, dialog.opening())
+	_, err := io.Copy(p.Stdin, l.opening)
 	return err
 }
 

@@ -34,6 +34,7 @@ type HostKeyError struct {
 	// is revoked is not unknown.
 	Unknown bool
 	hint    string
+	revoked bool
 }
 
 func (e *HostKeyError) Error() string {
@@ -55,7 +56,7 @@ func (e *HostKeyError) Is(target error) bool { return target == ErrHostKey }
 
 // trust is what the configuration says about the host key of one hop.
 type trust struct {
-	fingerprint string // pinned in the inventory; the rest is ignored then
+	fingerprint string // pinned in the inventory; only revoked keys of the rest count then
 	userFiles   []string
 	globalFiles []string
 	revoked     string   // file of revoked keys
@@ -82,6 +83,8 @@ type hostKeyCheck struct {
 	// the right key is presented.
 	offers [][]string
 	verify func(addr net.Addr, key ssh.PublicKey) error
+	// passedChanged is set when StrictHostKeyChecking has let a changed key through.
+	passedChanged bool
 }
 
 func (d *Dialer) newHostKeyCheck(ctx context.Context, h hop) *hostKeyCheck {
@@ -107,7 +110,7 @@ func (d *Dialer) newHostKeyCheck(ctx context.Context, h hop) *hostKeyCheck {
 			}
 		}
 		c.offerOnly(c.cached())
-		c.verify = c.verifyPinned
+		c.verify = func(_ net.Addr, key ssh.PublicKey) error { return c.verifyPinned(ctx, key) }
 		return c
 	}
 	c.offers = [][]string{c.order(ctx)}
@@ -115,15 +118,49 @@ func (d *Dialer) newHostKeyCheck(ctx context.Context, h hop) *hostKeyCheck {
 	return c
 }
 
-func (c *hostKeyCheck) verifyPinned(_ net.Addr, key ssh.PublicKey) error {
+func (c *hostKeyCheck) verifyPinned(ctx context.Context, key ssh.PublicKey) error {
+	plain := plainKey(key)
+	if ssh.FingerprintSHA256(plain) != c.hop.trust.fingerprint {
+		return c.notPinned(present(plain))
+	}
+	if c.hop.trust.revoked != "" {
+		if err := c.checkRevoked(ctx, key); err != nil {
+			return err
+		}
+	}
+	known := c.known(ctx, c.name(), "HOSTNAME", key)
+	for _, k := range []ssh.PublicKey{key, plain} {
+		if result, stored := judge(known, k); result == keyRevoked {
+			return c.revokedBy(present(plain), stored[0].place)
+		}
+	}
+	c.cache(plain.Type())
+	return nil
+}
+
+// plainKey returns the key of a certificate, and any other key as it is.
+func plainKey(key ssh.PublicKey) ssh.PublicKey {
 	if cert, ok := key.(*ssh.Certificate); ok {
-		key = cert.Key
+		return cert.Key
 	}
-	if ssh.FingerprintSHA256(key) == c.hop.trust.fingerprint {
-		c.cache(key.Type())
-		return nil
-	}
-	return c.notPinned(present(key))
+	return key
+}
+
+func (c *hostKeyCheck) revokedBy(key presented, place string) error {
+	refused := c.refuse(key, "host key is revoked by "+place, revokedHint)
+	refused.revoked = true
+	return refused
+}
+
+func isRevoked(err error) bool {
+	var refused *HostKeyError
+	return errors.As(err, &refused) && refused.revoked
+}
+
+// warnChanged tells of a changed key that StrictHostKeyChecking lets through.
+func (c *hostKeyCheck) warnChanged(fingerprint string) {
+	c.passedChanged = true
+	c.dial.warnOnce(c.hop.title()+": host key has changed; muster connects because StrictHostKeyChecking is off", "key", fingerprint)
 }
 
 // presented is a host key in messages.
@@ -274,10 +311,10 @@ func (c *hostKeyCheck) verifyKnown(ctx context.Context, addr net.Addr, key ssh.P
 		c.remember(key)
 		return nil
 	case t.policy == acceptAll && !c.hop.bastion: // ssh, too, connects to nothing behind such a host
-		c.dial.opts.Log.Warn(fmt.Sprintf("%s: host key has changed; muster connects because StrictHostKeyChecking is off", c.hop.title()), "key", ssh.FingerprintSHA256(key))
+		c.warnChanged(ssh.FingerprintSHA256(key))
 		return nil
 	case result == keyRevoked:
-		return c.refuse(present(key), "host key is revoked by "+stored[0].place, revokedHint)
+		return c.revokedBy(present(key), stored[0].place)
 	case result == keyChanged:
 		return c.changed(present(key), list(stored))
 	case knownByDSA(c.hop, known):
@@ -325,7 +362,7 @@ func (c *hostKeyCheck) checkRevoked(ctx context.Context, key ssh.PublicKey) erro
 		cmd := exec.CommandContext(ctx, "ssh-keygen", "-Q", "-f", file, "/dev/stdin")
 		cmd.Stdin = bytes.NewReader(ssh.MarshalAuthorizedKey(key))
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return c.refuse(present(key), fmt.Sprintf("host key is revoked by %s: %s", file, lastLines(string(out), 1)), revokedHint)
+			return c.revokedBy(present(key), file+": "+lastLines(string(out), 1))
 		}
 		return nil
 	}
@@ -333,7 +370,7 @@ func (c *hostKeyCheck) checkRevoked(ctx context.Context, key ssh.PublicKey) erro
 	for line := range bytes.Lines(text) {
 		revoked, _, _, _, err := ssh.ParseAuthorizedKey(line)
 		if err == nil && (sameKey(revoked, key) || cert != nil && (sameKey(revoked, cert.Key) || sameKey(revoked, cert.SignatureKey))) {
-			return c.refuse(present(key), "host key is revoked by "+file, revokedHint)
+			return c.revokedBy(present(key), file)
 		}
 	}
 	return nil

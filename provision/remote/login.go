@@ -24,6 +24,9 @@ type login struct {
 	files    []string        // identity files among them
 	signing  error           // the first failure to sign with an accepted key
 
+	signed      bool     // the server has accepted a key, and has got its signature
+	banner      string   // the last one
+	hostKey     string   // fingerprint of the verified host key
 	hostKeyType string   // of the verified host key
 	methods     []string // with which the server lets the login go on
 	partial     bool     // the server has accepted one factor
@@ -54,7 +57,7 @@ func (l *login) next(server *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
 			l.files = append(l.files, o.name)
 		}
 		if algorithms, ok := signer.(ssh.AlgorithmSigner); ok {
-			signer = &watchedSigner{AlgorithmSigner: algorithms, failed: l.failed}
+			signer = &watchedSigner{AlgorithmSigner: algorithms, login: l}
 		}
 		return ssh.PublicKeys(signer), nil
 	}
@@ -70,7 +73,7 @@ func (l *login) failed(err error) {
 // watchedSigner reports failures, which the handshake treats like a refused key.
 type watchedSigner struct {
 	ssh.AlgorithmSigner
-	failed func(error)
+	login *login
 }
 
 func (w *watchedSigner) Sign(rand io.Reader, data []byte) (*ssh.Signature, error) {
@@ -80,8 +83,9 @@ func (w *watchedSigner) Sign(rand io.Reader, data []byte) (*ssh.Signature, error
 func (w *watchedSigner) SignWithAlgorithm(rand io.Reader, data []byte, algorithm string) (*ssh.Signature, error) {
 	signature, err := w.AlgorithmSigner.SignWithAlgorithm(rand, data, algorithm)
 	if err != nil {
-		w.failed(err)
+		w.login.failed(err)
 	}
+	w.login.signed = err == nil
 	return signature, err
 }
 
@@ -107,7 +111,7 @@ func tooManyKeys(err error) bool {
 // offered. Some servers do so without a reason; then the answer to the last key is
 // missing, and the key is offered again.
 func (l *login) closedEarly(err error) bool {
-	if len(l.offers) == 0 {
+	if len(l.offers) == 0 || l.endedAfterKey(err) {
 		return false
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
@@ -115,6 +119,19 @@ func (l *login) closedEarly(err error) bool {
 		return true
 	}
 	return tooManyKeys(err)
+}
+
+// endedAfterKey is true if the server has closed the connection on a right key, as it does when PAM refuses the account.
+func (l *login) endedAfterKey(err error) bool {
+	return l.signed && !l.partial && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+}
+
+// lastWords is the end of the banner, as an addition to a message. It has the text of /run/nologin.
+func (l *login) lastWords() string {
+	if line := lastLines(l.banner, 1); line != "" {
+		return fmt.Sprintf(": %q", line)
+	}
+	return ""
 }
 
 // refused says why no key was accepted. A problem with the identity file of the
@@ -181,7 +198,7 @@ func (l *login) isRefusal(err error) bool {
 
 // asObstacle adds to the explanation of a failure what ssh could do about its cause.
 func (d *Dialer) asObstacle(l *login, cause, explained error) error {
-	o, s := &obstacle{error: explained, seen: seen{HostKeyType: l.hostKeyType}}, l.hop.settings
+	o, s := &obstacle{error: explained, seen: seen{HostKeyType: l.hostKeyType, HostKey: l.hostKey}}, l.hop.settings
 	usable := func(method, keyword string) bool {
 		preferred := s.get("preferredauthentications")
 		return slices.Contains(l.methods, method) && !s.is(keyword, "no") && (preferred == "" || strings.Contains(preferred, method))

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,12 @@ import (
 // a code only once. The zero value is empty.
 type Masters struct {
 	asking sync.Mutex // one question at a time
+	// A server limits the time from the connection to the login (LoginGraceTime), so a login that may ask
+	// connects only when the one before has its answers. These are for new masters, and for ProxyCommands.
+	masterTurn, proxyTurn turn
+	// quietProxy is set once a ProxyCommand has connected without a question.
+	quietProxy atomic.Bool
+	warned     sync.Map
 
 	mu      sync.Mutex
 	servers map[string]*serverLogins // by route
@@ -25,7 +32,7 @@ const refusalPause = 30 * time.Second
 
 // serverLogins is what a command knows about the logins to one server.
 type serverLogins struct {
-	starting chan struct{} // holds a value while a master is added
+	starting turn // taken while a master is added
 	// ownWorked is set once the own client has logged in.
 	ownWorked atomic.Bool
 
@@ -33,6 +40,24 @@ type serverLogins struct {
 	masters   []*openssh.Master
 	refusal   error
 	refusedAt time.Time
+	triedAt   time.Time
+}
+
+// turn is a mutex for which a caller waits only as long as its context lasts.
+type turn struct {
+	once  sync.Once
+	taken chan struct{}
+}
+
+// take returns the function that ends the turn. That may be called several times.
+func (t *turn) take(ctx context.Context) (end func(), err error) {
+	t.once.Do(func() { t.taken = make(chan struct{}, 1) })
+	select {
+	case t.taken <- struct{}{}:
+		return sync.OnceFunc(func() { <-t.taken }), nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 func (m *Masters) of(route []hop) *serverLogins {
@@ -43,7 +68,7 @@ func (m *Masters) of(route []hop) *serverLogins {
 	}
 	key := routeKey(route)
 	if m.servers[key] == nil {
-		m.servers[key] = &serverLogins{starting: make(chan struct{}, 1)}
+		m.servers[key] = &serverLogins{}
 	}
 	return m.servers[key]
 }
@@ -111,4 +136,14 @@ func (s *serverLogins) hadMaster() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.masters) > 0
+}
+
+// firstAttempt returns the time of its first call.
+func (s *serverLogins) firstAttempt() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.triedAt.IsZero() {
+		s.triedAt = time.Now()
+	}
+	return s.triedAt
 }

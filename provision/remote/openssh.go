@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
@@ -33,6 +34,16 @@ func (d *Dialer) startMaster(ctx context.Context, via *ssh.Client, h hop, o *obs
 	}
 	defer remove()
 	dialog := &sshDialog{check: hostKeyCheck{hop: h, dial: d}, prompt: d.prompter(ctx, h)}
+	if h.trust.fingerprint != "" {
+		dialog.known = dialog.check.known(ctx, dialog.check.name(), "ORDER", nil)
+	}
+	if dialog.prompt != nil {
+		endTurn, err := d.masters.masterTurn.take(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("%s: connect: %w", h.title(), err)
+		}
+		defer endTurn()
+	}
 	l := openssh.Login{
 		Program: d.config.program, Destination: h.destination, Ask: dialog.answer, Timeout: d.opts.ConnectTimeout + d.opts.HandshakeTimeout,
 		Options: slices.Concat(more, files, d.sshOptions(h, o.seen), trustOptions(h, o.seen)),
@@ -40,7 +51,7 @@ func (d *Dialer) startMaster(ctx context.Context, via *ssh.Client, h hop, o *obs
 	if h.identityGiven || h.identityLent || d.config.home != d.config.passwdHome { // otherwise ssh finds the same files
 		l.IdentityFiles = slices.DeleteFunc(slices.Clone(h.identityFiles), func(file string) bool { return !exists(file) })
 	}
-	if via != nil || h.proxyCommand != "" && !h.passesDescriptor() {
+	if via != nil || h.tunnel != nil || h.proxyCommand != "" && !h.passesDescriptor() {
 		l.Transport, err = d.dialHop(ctx, via, h)
 		if err != nil {
 			return nil, d.loginError(ctx, &login{hop: h}, err)
@@ -50,6 +61,7 @@ func (d *Dialer) startMaster(ctx context.Context, via *ssh.Client, h hop, o *obs
 	if err != nil {
 		return nil, dialog.explain(o, err)
 	}
+	dialog.noticeChangedKey(master.Printed())
 	if err := dialog.requirePin(); err != nil {
 		master.Close()
 		return nil, err
@@ -69,6 +81,9 @@ func (d *Dialer) sshOptions(h hop, s seen) []string {
 	}
 	if ciphers := h.settings.get("ciphers"); strings.HasPrefix(ciphers, "chacha20") && strings.Contains(ciphers, ssh.CipherAES256GCM) {
 		options = append(options, "-c", ssh.CipherAES256GCM+","+ciphers) // processors accelerate it, which shortens uploads
+	}
+	if askpassProgram() != "" { // it would give the same answer again, and an account is locked after a few
+		options = append(options, "-oNumberOfPasswordPrompts=1")
 	}
 	if s.keysRefused {
 		options = append(options, "-oPubkeyAuthentication=no")
@@ -122,10 +137,18 @@ func configPaths(paths ...string) string {
 	return strings.Join(words, " ")
 }
 
+// askpassProgram answers in place of a person. It is empty if there is none.
+func askpassProgram() string {
+	if os.Getenv("SSH_ASKPASS_REQUIRE") != "force" {
+		return ""
+	}
+	return os.Getenv("SSH_ASKPASS")
+}
+
 // prompter returns the Prompt that answers the questions of ssh, one at a time, or nil.
 func (d *Dialer) prompter(ctx context.Context, h hop) Prompt {
 	prompt := d.opts.Prompt
-	if program := os.Getenv("SSH_ASKPASS"); program != "" && os.Getenv("SSH_ASKPASS_REQUIRE") == "force" {
+	if program := askpassProgram(); program != "" {
 		prompt = func(question string) ([]byte, error) {
 			out, err := exec.CommandContext(ctx, program, question+": ").Output()
 			if err != nil {
@@ -154,9 +177,14 @@ func (d *Dialer) prompter(ctx context.Context, h hop) Prompt {
 type sshDialog struct {
 	check   hostKeyCheck
 	prompt  Prompt
+	known   []knownKey // only with a pin, for its revoked keys
 	pinSeen bool
 	asked   bool
+	// lastPassword is the hash of the last answer, if that was a password.
+	lastPassword [sha256.Size]byte
 }
+
+var errSamePassword = errors.New("the host refuses the password")
 
 var (
 	unknownKeyQuestion = regexp.MustCompile(`(?sm)\AThe authenticity of host .*?^(\S+) key fingerprint is:? (SHA256:[A-Za-z0-9+/]{43})`)
@@ -171,18 +199,9 @@ func shownKey(match []string) presented {
 
 func (s *sshDialog) answer(q openssh.Question, printed string) ([]byte, error) {
 	h := s.check.hop
+	s.noticeChangedKey(printed)
 	if match := unknownKeyQuestion.FindStringSubmatch(q.Text); match != nil {
-		switch key := shownKey(match); {
-		case key.fingerprint == h.trust.fingerprint:
-			s.pinSeen = true
-			return []byte("yes"), nil
-		case h.trust.fingerprint != "":
-			return nil, s.check.notPinned(key)
-		case strings.Contains(q.Text, "keys of different type"):
-			return nil, s.check.changed(key, "a key of another type")
-		default:
-			return nil, s.check.unknown(key)
-		}
+		return []byte("yes"), s.verify(shownKey(match), q.Text)
 	}
 	if strings.Contains(q.Text, "continue connecting") {
 		return nil, s.mistrust(q.Text)
@@ -202,10 +221,54 @@ func (s *sshDialog) answer(q openssh.Question, printed string) ([]byte, error) {
 		q.Text = h.name + ": " + q.Text
 	}
 	answer, err := s.prompt(strings.TrimSpace(printed + "\n" + q.Text))
-	if err == nil && len(answer) == 0 && strings.HasSuffix(strings.ToLower(q.Text), "password") {
-		err = errors.New("no password was given")
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+	return answer, s.checkPassword(q.Text, answer)
+}
+
+// verify judges a host key that ssh does not know.
+func (s *sshDialog) verify(key presented, question string) error {
+	pin := s.check.hop.trust.fingerprint
+	revoked := slices.IndexFunc(s.known, func(k knownKey) bool { return k.marker == "@revoked" && ssh.FingerprintSHA256(k.key) == pin })
+	switch {
+	case key.fingerprint == pin && revoked >= 0:
+		return s.check.revokedBy(key, s.known[revoked].place)
+	case key.fingerprint == pin:
+		s.pinSeen = true
+		return nil
+	case pin != "":
+		return s.check.notPinned(key)
+	case strings.Contains(question, "keys of different type"):
+		return s.check.changed(key, "a key of another type")
+	}
+	return s.check.unknown(key)
+}
+
+// checkPassword keeps ssh from sending an empty password, or one that the host has just refused. Each would count as a failed login.
+func (s *sshDialog) checkPassword(question string, answer []byte) error {
+	previous := s.lastPassword
+	s.lastPassword = [sha256.Size]byte{}
+	if !strings.HasSuffix(strings.ToLower(question), "password") {
+		return nil
+	}
+	s.lastPassword = sha256.Sum256(answer)
+	// PAM may want the same password for two modules. ssh's own question follows only on a refusal.
+	ofSSH := strings.HasSuffix(question, "'s password")
+	switch {
+	case len(answer) == 0:
+		return errors.New("no password was given")
+	case ofSSH && s.lastPassword == previous:
+		return errSamePassword
+	}
+	return nil
+}
+
+// noticeChangedKey passes on the warning of an ssh that goes on in spite of it.
+func (s *sshDialog) noticeChangedKey(printed string) {
+	if match := changedKeyWarning.FindStringSubmatch(printed); match != nil {
+		s.check.warnChanged(match[2])
+	}
 }
 
 // requirePin does not rely on the options, in case a later ssh has another source of trust.
@@ -279,7 +342,7 @@ func (h hop) questionHint() string {
 	}
 	fix += " (a script can set SSH_ASKPASS and SSH_ASKPASS_REQUIRE=force)"
 	if h.trust.fingerprint != "" && exists(h.controlPath()) {
-		return fix + "; it uses your open ssh master only if known_hosts has the key of hostKey"
+		return fix + "; it uses your open ssh master only if the machine behind it shows the key of hostKey"
 	}
 	return fix + ", or set ControlMaster, ControlPath and ControlPersist in ~/.ssh/config and log in first: " + h.sshCommand()
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,14 +29,49 @@ type proxyConn struct {
 	ended     chan struct{}
 	once      sync.Once
 	questions *openssh.Questions // nil for none
+	// settled, unless it is nil, is called when the command has connected or ended.
+	settled func()
+}
+
+func (p *proxyConn) Read(data []byte) (int, error) {
+	n, err := p.Reader.Read(data)
+	if p.settled != nil {
+		p.settled()
+	}
+	return n, err
+}
+
+// quietProxyTime is how long a ProxyCommand that neither asks nor connects holds up the others.
+const quietProxyTime = 3 * time.Second
+
+// dialByProxy starts the ProxyCommand of a hop. Commands that ask start one after the other.
+func (d *Dialer) dialByProxy(ctx context.Context, h hop) (net.Conn, error) {
+	prompt := d.prompter(ctx, h)
+	if prompt == nil || os.Getenv("SSH_ASKPASS_REQUIRE") != "" {
+		return startProxy(h.proxyCommand, nil, nil)
+	}
+	endTurn, err := d.masters.proxyTurn.take(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if d.masters.quietProxy.Load() {
+		endTurn()
+	}
+	silence := time.AfterFunc(quietProxyTime, endTurn)
+	var asked atomic.Bool
+	questions := d.proxyQuestions(h, func(question string) ([]byte, error) {
+		asked.Store(true)
+		silence.Stop()
+		return prompt(question)
+	})
+	return startProxy(h.proxyCommand, questions, sync.OnceFunc(func() {
+		d.masters.quietProxy.Store(!asked.Load())
+		endTurn()
+	}))
 }
 
 // proxyQuestions keeps the ssh of several ProxyCommands from asking on the terminal at once. With nil they do.
-func (d *Dialer) proxyQuestions(ctx context.Context, h hop) *openssh.Questions {
-	prompt := d.prompter(ctx, h)
-	if prompt == nil || os.Getenv("SSH_ASKPASS_REQUIRE") != "" {
-		return nil
-	}
+func (d *Dialer) proxyQuestions(h hop, prompt Prompt) *openssh.Questions {
 	questions, err := openssh.NewQuestions()
 	if err != nil {
 		d.opts.Log.Debug("ProxyCommand asks on the terminal", "reason", err)
@@ -60,12 +96,12 @@ func (d *Dialer) proxyQuestions(ctx context.Context, h hop) *openssh.Questions {
 
 // startProxy runs a command in the user's shell, as ssh does. An interrupt at the
 // terminal does not end it, because muster needs the connection to finish its work.
-func startProxy(command string, questions *openssh.Questions) (_ net.Conn, err error) {
+func startProxy(command string, questions *openssh.Questions, settled func()) (_ net.Conn, err error) {
 	shell := os.Getenv("SHELL")
 	if shell == "" {
 		shell = "/bin/sh"
 	}
-	p := &proxyConn{command: command, questions: questions, ended: make(chan struct{}), stderr: output{begun: true}}
+	p := &proxyConn{command: command, questions: questions, settled: settled, ended: make(chan struct{}), stderr: output{begun: true}}
 	p.cmd = exec.Command("/bin/sh", "-c", `trap "" INT; exec "$0" -c "$1"`, shell, "exec "+command)
 	if questions != nil {
 		p.cmd.Env = questions.Environ()

@@ -274,9 +274,9 @@ func (c clientConfig) parse() []*ssh_config.Config {
 func (c clientConfig) read(t Target, defaultUser string) settings {
 	s := settings{}
 	for _, keyword := range []string{
-		"AddressFamily", "BindAddress", "CertificateFile", "GlobalKnownHostsFile", "HostKeyAlias", "HostKeyAlgorithms", "HostName",
-		"IdentitiesOnly", "IdentityAgent", "IdentityFile", "Port", "ProxyCommand", "ProxyJump", "RevokedHostKeys", "StrictHostKeyChecking",
-		"User", "UserKnownHostsFile",
+		"AddressFamily", "BindAddress", "CertificateFile", "ConnectionAttempts", "GlobalKnownHostsFile", "HostKeyAlias", "HostKeyAlgorithms",
+		"HostName", "IdentitiesOnly", "IdentityAgent", "IdentityFile", "Port", "ProxyCommand", "ProxyJump", "RevokedHostKeys",
+		"StrictHostKeyChecking", "User", "UserKnownHostsFile",
 	} {
 		for _, config := range c.parsed() {
 			if values, err := config.GetAll(t.Address, keyword); err == nil {

@@ -32,6 +32,13 @@ func TestLoginShells(t *testing.T) {
 			for range 10 {
 				args = append(args, randomText(random, 1+random.IntN(3000)))
 			}
+			// Few arguments are in the command line, which the login shell reads. All of them together need the input.
+			for _, arg := range args {
+				c := Command{Script: `printf %s "$1"`, Args: []string{arg}, AsLogin: true}
+				if result, err := h.Run(testContext(t), c); err != nil || result.Stdout != arg {
+					t.Errorf("stdout %q, %v, want %q", result.Stdout, err, arg)
+				}
+			}
 			want := strings.Join(args, "\x01") + "\x01"
 			c := Command{Label: "test", Script: `printf '%s\001' "$@"; printf 'done\n' >&2`, Args: args, AsLogin: true}
 			result, err := h.Run(testContext(t), c)

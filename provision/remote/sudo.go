@@ -101,11 +101,25 @@ func (h *Host) trySudo(ctx context.Context, password []byte) error {
 	return err
 }
 
-// elevate returns the command line, and a dialog if sudo needs the password for it.
-func (h *Host) elevate(c Command) (line string, dialog *sudoDialog) {
-	if h.password == nil || c.AsLogin {
-		return c.line(h.privilege.Become), nil
+// launch is how a command is started.
+type launch struct {
+	line   string
+	dialog *sudoDialog // nil unless sudo needs the password
+	// opening goes before the input of the command.
+	opening io.Reader
+}
+
+func (h *Host) launch(c Command) launch {
+	var script string
+	if len(c.line(h.privilege.Become)) > longestLine {
+		c, script = c.onInput()
 	}
-	c.Functions = skipPassword + c.Functions
-	return c.line(h.privilege.Become), newSudoDialog(h.password, h.Limit(sudoLimit))
+	l := launch{opening: strings.NewReader(script)}
+	if h.password != nil && !c.AsLogin {
+		c.Functions = skipPassword + c.Functions
+		l.dialog = newSudoDialog(h.password, h.Limit(sudoLimit))
+		l.opening = io.MultiReader(l.dialog.opening(), l.opening)
+	}
+	l.line = c.line(h.privilege.Become)
+	return l
 }

@@ -70,6 +70,10 @@ func testSudoPassword(t *testing.T, name string) {
 		if result, err := h.Run(testContext(t), Command{Script: "cat", Stdin: strings.NewReader("data")}); err != nil || result.Stdout != "data" {
 			t.Errorf("%s: the script has read %q, %v", state, result.Stdout, err)
 		}
+		long := ": " + strings.Repeat("x", longestLine) + "\n"
+		if result, err := h.Run(testContext(t), Command{Script: long + "cat", Stdin: strings.NewReader("data")}); result.Stdout != "data" {
+			t.Errorf("%s: a long script has read %q, %v", state, result.Stdout, err)
+		}
 		p, err := h.Start(Command{Script: "head -n 1"})
 		if err != nil {
 			t.Fatal(err)

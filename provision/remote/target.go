@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"net"
 	"strconv"
 	"strings"
@@ -59,6 +60,10 @@ type hop struct {
 	network       string // "tcp", "tcp4" or "tcp6"
 	bindAddress   string
 	algorithms    ssh.Config
+
+	// tunnel, unless it is nil, replaces every other way to the server.
+	tunnel   func(context.Context) (net.Conn, error)
+	patience *patience // nil for none
 }
 
 func (h hop) address() string { return net.JoinHostPort(h.host, strconv.Itoa(h.port)) }

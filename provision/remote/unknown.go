@@ -40,7 +40,7 @@ func (d *Dialer) UnknownHostKeys(ctx context.Context, targets []Target) ([]*Host
 }
 
 func (d *Dialer) checkHostKey(ctx context.Context, t Target) error {
-	route, err := d.route(ctx, t)
+	route, err := d.patientRoute(ctx, t, d.logWait)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,11 @@ func (d *Dialer) checkHostKey(ctx context.Context, t Target) error {
 	if err != nil {
 		return err
 	}
-	last := route[len(route)-1]
+	return d.verifyHostKey(ctx, via, route[len(route)-1])
+}
+
+// verifyHostKey ends the connection before the login.
+func (d *Dialer) verifyHostKey(ctx context.Context, via *ssh.Client, last hop) error {
 	check := d.newHostKeyCheck(ctx, last)
 	verify := check.verify
 	check.verify = func(addr net.Addr, key ssh.PublicKey) error {
@@ -57,7 +61,8 @@ func (d *Dialer) checkHostKey(ctx context.Context, t Target) error {
 		}
 		return errTrusted
 	}
-	if _, err = d.connect(ctx, via, last, check); errors.Is(err, errTrusted) {
+	_, err := d.connect(ctx, via, last, check)
+	if errors.Is(err, errTrusted) {
 		return nil
 	}
 	var failed *obstacle

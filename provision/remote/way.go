@@ -45,8 +45,8 @@ func (o *obstacle) Unwrap() error { return o.error }
 
 // seen is what the own client has found out about a server.
 type seen struct {
-	// HostKeyType is empty unless the host key was verified.
-	HostKeyType string
+	// HostKeyType and the fingerprint HostKey are empty unless the host key was verified.
+	HostKeyType, HostKey string
 	// FileAccepted is set if the identity file of the inventory is the first of several factors.
 	FileAccepted bool
 	// keysRefused is set if ssh would only offer the refused keys again.
@@ -63,7 +63,7 @@ func (d *Dialer) reach(ctx context.Context, t Target, route []hop, used []*opens
 			silent[i].startsNoMaster = true
 		}
 		if _, _, err := d.approach(ctx, t, silent); errors.As(err, new(*obstacle)) {
-			if master := d.borrow(route); master != nil {
+			if master := d.borrow(ctx, route, seen{}); master != nil {
 				client = master.Client()
 				return client, wayOf(client), nil
 			}
@@ -109,7 +109,7 @@ func (d *Dialer) logIn(ctx context.Context, via *ssh.Client, route []hop, used [
 	if logins.ownWorked.Load() || !errors.As(err, &failed) {
 		return client, err
 	}
-	if client, err = d.throughOpenSSH(ctx, via, route, used, failed); err == nil {
+	if client, err = d.throughOpenSSH(ctx, via, route, used, failed); err == nil && !check.passedChanged { // the next command has to warn, too
 		check.rememberObstacle(route, failed)
 	}
 	return client, err
@@ -118,18 +118,17 @@ func (d *Dialer) logIn(ctx context.Context, via *ssh.Client, route []hop, used [
 // throughOpenSSH returns the obstacle as its error if ssh cannot get past it either.
 func (d *Dialer) throughOpenSSH(ctx context.Context, via *ssh.Client, route []hop, used []*openssh.Master, o *obstacle) (*ssh.Client, error) {
 	h, logins := route[len(route)-1], d.masters.of(route)
-	select {
-	case logins.starting <- struct{}{}:
-		defer func() { <-logins.starting }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%s: connect: %w", h.title(), context.Cause(ctx))
+	end, err := logins.starting.take(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%s: connect: %w", h.title(), err)
 	}
+	defer end()
 	master, err := logins.existing(used)
 	if err != nil {
 		return nil, err
 	}
 	if master == nil && !slices.ContainsFunc(used, (*openssh.Master).Borrowed) && d.mayBorrow(ctx, h, o.seen) {
-		master = d.borrow(route)
+		master = d.borrow(ctx, route, o.seen)
 	}
 	if master != nil {
 		return master.Client(), nil
@@ -154,44 +153,6 @@ func (d *Dialer) throughOpenSSH(ctx context.Context, via *ssh.Client, route []ho
 		d.masters.addCarrier(d)
 	}
 	return master.Client(), nil
-}
-
-// mayBorrow reports whether the user has a master that leads to the right machine. A master does not tell its
-// host key; ssh has compared that with known_hosts.
-func (d *Dialer) mayBorrow(ctx context.Context, h hop, s seen) bool {
-	if !exists(h.controlPath()) {
-		return false
-	}
-	check, verified := &hostKeyCheck{hop: h, dial: d}, s.HostKeyType != ""
-	known := check.known(ctx, check.name(), "ORDER", nil)
-	if h.trust.fingerprint != "" {
-		vouches := func(k knownKey) bool {
-			if k.marker == "@cert-authority" {
-				return verified
-			}
-			return k.marker == "" && ssh.FingerprintSHA256(k.key) == h.trust.fingerprint
-		}
-		return slices.ContainsFunc(known, vouches) && (verified || h.trust.policy != acceptAll)
-	}
-	if h.jumps != "" { // ssh does not know the bastion, and the address may be another machine without it
-		return verified && h.trust.policy != acceptAll
-	}
-	return verified || len(known) > 0 || h.trust.policy == acceptAll
-}
-
-// borrow returns nil if the user's master has ended.
-func (d *Dialer) borrow(route []hop) *openssh.Master {
-	h, logins := route[len(route)-1], d.masters.of(route)
-	if master, _ := logins.existing(nil); master != nil && master.Borrowed() {
-		return master
-	}
-	master, err := openssh.Borrow(h.controlPath(), d.opts.KeepAlive)
-	if err != nil {
-		d.opts.Log.Debug("the master of ssh is not usable", "host", h.name, "reason", err)
-		return nil
-	}
-	logins.add(master)
-	return master
 }
 
 // obstacleTime is how long the own client is not tried again where ssh has got in. sshd 9.8 adds five seconds of penalty

@@ -1,6 +1,7 @@
 package openssh
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/binary"
@@ -33,8 +34,8 @@ const (
 )
 
 // readCommand takes the command line from its input, because a master opens a session and starts it in one request.
-// The subshell turns a signal into an exit status, which is all that a master reports.
-const readCommand = `exec sh -c 'IFS= read -r line || exit; (eval "$line"); exit $?'`
+// The empty line shows that the server has started it. The subshell turns a signal into an exit status, which is all that a master reports.
+const readCommand = `exec sh -c 'echo; IFS= read -r line || exit; (eval "$line"); exit $?'`
 
 // ErrNotForwarded is returned by a borrowed master, which does not say whether sshd or the address has refused.
 var ErrNotForwarded = errors.New("the open ssh master could not forward the connection")
@@ -42,6 +43,7 @@ var ErrNotForwarded = errors.New("the open ssh master could not forward the conn
 // borrowed is the user's master.
 type borrowed struct {
 	socket string
+	file   os.FileInfo // of the socket
 	alive  context.Context
 	end    context.CancelFunc
 	// silent counts the intervals without an answer or data from the server.
@@ -58,7 +60,7 @@ func Borrow(socket string, interval time.Duration) (*Master, error) {
 	if int(info.Sys().(*syscall.Stat_t).Uid) != os.Getuid() {
 		return nil, fmt.Errorf("%s belongs to another user", socket)
 	}
-	b := &borrowed{socket: socket}
+	b := &borrowed{socket: socket, file: info}
 	held, err := b.greet() // it shows the end of the master, and keeps ControlPersist from expiring
 	if err != nil {
 		return nil, err
@@ -101,6 +103,11 @@ func (b *borrowed) greet() (*net.UnixConn, error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: b.socket})
 	if err != nil {
 		return nil, err
+	}
+	// After "ssh -O stop" another master can take the path, and it may lead to another machine.
+	if now, err := os.Stat(b.socket); err != nil || !os.SameFile(now, b.file) {
+		_ = conn.Close()
+		return nil, errors.New("the ssh master was replaced")
 	}
 	_ = conn.SetDeadline(time.Now().Add(helloTime))
 	if err = send(conn, struct{ Kind, Version uint32 }{muxHello, muxVersion}); err == nil {
@@ -165,7 +172,7 @@ func (b *borrowed) request(message any, streams int, refusal error) (_ ssh.Chann
 		b.end()
 		return nil, nil, fmt.Errorf("%w: %w", net.ErrClosed, err)
 	}
-	c := &channel{control: control, silent: &b.silent}
+	c := &channel{control: control, silent: &b.silent, ended: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			_ = c.Close()
@@ -186,6 +193,7 @@ func (b *borrowed) request(message any, streams int, refusal error) (_ ssh.Chann
 			return nil, nil, err
 		}
 	}
+	c.output = bufio.NewReader(c.streams[1])
 	answer, _, err := receive(control)
 	if err != nil {
 		return nil, nil, err
@@ -203,18 +211,24 @@ type channel struct {
 	streams []*net.UnixConn // input, output, and the errors of a session
 	silent  *atomic.Int32
 	once    sync.Once
+	output  *bufio.Reader
+	// exited is set before ended is closed, if the master has reported an exit status.
+	exited bool
+	ended  chan struct{}
 }
 
 func (c *channel) exitStatus() <-chan *ssh.Request {
 	requests := make(chan *ssh.Request, 1)
 	go func() {
 		defer close(requests)
+		defer close(c.ended)
 		for {
 			kind, status, err := receive(c.control)
 			if err != nil {
 				return
 			}
 			if kind == muxExitMessage {
+				c.exited = true
 				requests <- &ssh.Request{Type: "exit-status", Payload: status}
 			}
 		}
@@ -223,7 +237,7 @@ func (c *channel) exitStatus() <-chan *ssh.Request {
 }
 
 func (c *channel) Read(p []byte) (int, error) {
-	n, err := c.streams[1].Read(p)
+	n, err := c.output.Read(p)
 	if n > 0 {
 		c.silent.Store(0)
 	}
@@ -258,6 +272,11 @@ func (c *channel) SendRequest(name string, _ bool, payload []byte) (bool, error)
 	var start struct{ Line string }
 	if name != "exec" || ssh.Unmarshal(payload, &start) != nil {
 		return false, errors.ErrUnsupported
+	}
+	if _, err := c.output.Peek(1); err != nil {
+		if <-c.ended; !c.exited { // the server has closed the session instead, which x/crypto's channels report in this way
+			return false, io.EOF
+		}
 	}
 	_, _ = io.WriteString(c, start.Line+"\n") // the exit status tells of a shell that has ended
 	return true, nil

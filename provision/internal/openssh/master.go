@@ -19,6 +19,7 @@ type Master struct {
 	alive    context.Context
 	stop     func()
 	borrowed bool
+	printed  string
 	clients  atomic.Int32
 }
 
@@ -27,6 +28,9 @@ func (m *Master) Alive() bool { return m.alive.Err() == nil }
 
 // Borrowed reports whether the master is the user's.
 func (m *Master) Borrowed() bool { return m.borrowed }
+
+// Printed returns what ssh has printed between its last question and the login.
+func (m *Master) Printed() string { return m.printed }
 
 // Shared reports whether others may have sessions on the master.
 func (m *Master) Shared() bool { return m.borrowed || m.clients.Load() > 1 }

@@ -86,13 +86,14 @@ func Start(ctx context.Context, l Login) (*Master, error) {
 		stop()
 		return nil, err
 	}
+	printed := p.printed()
 	alive, end := context.WithCancel(context.Background())
 	go func() {
 		_ = client.Wait()
 		end()
 		stop()
 	}()
-	return &Master{open: client.OpenChannel, alive: alive, stop: stop}, nil
+	return &Master{open: client.OpenChannel, alive: alive, stop: stop, printed: printed}, nil
 }
 
 func (p *process) closeAtEnd(c io.Closer) { p.undo = append(p.undo, func() { c.Close() }) }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 
 	"muster/provision/remote"
@@ -23,6 +24,14 @@ const (
 	dsaKeys    = "for k in dsa dsa2; do ssh-keygen -q -t dsa -N '' -f $k; done; "
 	dsaHost    = dsaKeys + "cp dsa host; cp dsa.pub host.pub; "
 	forgetHost = "sed -i /^host/d .ssh/known_hosts; "
+	revokeHost = `printf '\100revoked * %s\n' "$(cat host.pub)" >>.ssh/known_hosts; `
+	// certifyAll lets known_hosts trust the host and the machine of another site through one authority.
+	certifyAll = forgetHost + `ssh-keygen -q -s gate -h -I machine -n host host.pub other.pub
+printf '\100cert-authority * %s\n' "$(cat gate.pub)" >>.ssh/known_hosts`
+	usualCall = "muster exec -- 'echo $((6*7))in $MACHINE'"
+	onePath   = "ControlPath @/master\n"
+	// longCommand is beyond the limit of Dropbear, and reads its input.
+	longCommand = `"$(printf ': %09999d\n' 0); cat"`
 )
 
 func knownAs(key string) string {
@@ -40,11 +49,17 @@ type login struct {
 	prepare            string
 	pin                string // the file of the key
 	master             string // the server to which the user has one
-	kdc, noTerminal    bool
-	answer             string
-	hosts              int
+	// elsewhere is the settings of another machine, to which the user's master at the ControlPath of the host leads.
+	elsewhere       string
+	kdc, noTerminal bool
+	dropbear        bool // is the server of the host
+	// script replaces the usual call of muster, and has to print the same.
+	script string
+	answer string
+	hosts  int
 
 	refusal   string // empty if the login works
+	warning   string // that is printed once
 	questions int
 	// connections to the host and keys that it refuses; 0 for any number
 	connections, refusedKeys int
@@ -56,7 +71,11 @@ func (l login) setUp(t *testing.T) *site {
 	if l.kdc {
 		s.kdc()
 	}
-	s.sshd("host", l.host)
+	if l.dropbear {
+		s.dropbear()
+	} else {
+		s.sshd("host", l.host)
+	}
 	if strings.Contains(l.client, "gate") {
 		s.sshd("gate", l.gate)
 	}
@@ -82,6 +101,7 @@ func (l login) run(s *site, script string) (string, int, error) {
 
 func TestSameLoginsAsSSH(t *testing.T) {
 	const changed, notPinned = "host key has changed", "does not match the fingerprint"
+	const revoked, misled = "host key is revoked by", "it leads to a machine with the host key"
 	for _, l := range []login{
 		{name: "key", connections: 1},
 		{name: "refused key", prepare: noKey, refusal: "refuses the offered key", connections: 1, refusedKeys: 1},
@@ -120,14 +140,64 @@ func TestSameLoginsAsSSH(t *testing.T) {
 			name: "wrong DSA pin", host: allowDSA, prepare: dsaHost + knownAs("dsa"), master: "host0", pin: "dsa2", refusal: notPinned,
 			client: allowDSA + "StrictHostKeyChecking no\nKnownHostsCommand /bin/cat @/.ssh/known_hosts\n" + controlPath,
 		},
+		{name: "master, and only a pin", host: secondFactor, client: controlPath, master: "host0", pin: "host", script: forgetHost + usualCall},
+		{name: "master without forwarding", host: secondFactor + "DisableForwarding yes", client: controlPath, master: "host0", pin: "host"},
+		{
+			name: "master with a DSA pin", host: allowDSA + secondFactor, client: allowDSA + controlPath, prepare: dsaHost + knownAs("dsa"),
+			master: "host0", pin: "dsa",
+		},
+		{name: "master to another machine", host: secondFactor, client: onePath, elsewhere: "#", pin: "host", questions: 1, warning: misled},
+		{
+			name: "master to another machine, past a bastion", gate: secondFactor, client: jump + onePath, elsewhere: "DisableForwarding yes",
+			pin: "host", questions: 1, warning: misled,
+		},
+		{
+			name: "master to another machine of the authority", host: secondFactor + "HostCertificate @/host-cert.pub", client: onePath,
+			prepare: certifyAll, elsewhere: "HostCertificate @/other-cert.pub", pin: "host", questions: 1, warning: misled,
+		},
+		{
+			name: "master to another machine, without a terminal", host: secondFactor, client: onePath, elsewhere: "#", pin: "host",
+			noTerminal: true, refusal: "asks for a password or a code", warning: misled,
+		},
+		{name: "revoked pin", prepare: revokeHost, pin: "host", refusal: revoked, connections: 1},
+		{name: "pin in RevokedHostKeys", client: "RevokedHostKeys @/host.pub", pin: "host", refusal: revoked},
+		{name: "revoked DSA pin", host: allowDSA, client: allowDSA, prepare: dsaHost + revokeHost, pin: "dsa", refusal: revoked},
+		{
+			name: "revoked pin with a master", gate: secondFactor, client: jump + onePath, master: "host0", pin: "host",
+			script: revokeHost + usualCall, questions: 1, refusal: revoked,
+		},
+		{name: "changed key let through", client: "StrictHostKeyChecking no", prepare: knownAs("other"), warning: changed},
+		{
+			name: "changed key let through by ssh", host: allowDSA, client: allowDSA + "StrictHostKeyChecking no",
+			prepare: dsaHost + knownAs("dsa2"), warning: changed,
+		},
+		{name: "code with input from a pipe", host: secondFactor, script: "echo 42in host | muster exec --stdin -- cat", questions: 1},
+		{name: "code with the inventory as input", host: secondFactor, script: "muster -f - <muster.yaml" + strings.TrimPrefix(usualCall, "muster"), questions: 1},
+		{
+			name: "binary output", prepare: "head -c 5000000 /dev/urandom >file",
+			script: "muster exec --raw -- cat @/file >copy; cmp file copy; " + usualCall,
+		},
+		{name: "Dropbear", dropbear: true, pin: "host", script: "echo 42in host | muster exec --stdin -- " + longCommand},
+		{name: "Dropbear with a changed key", dropbear: true, prepare: knownAs("other"), refusal: changed},
+		{
+			name: "master of Dropbear", dropbear: true, gate: secondFactor, client: jump + onePath, master: "host0", pin: "host",
+			script: "echo 42in host | muster exec --stdin -- " + longCommand,
+		},
 	} {
 		t.Run(l.name, func(t *testing.T) {
 			s := l.setUp(t)
 			if l.master != "" {
 				defer s.sh(s.openMaster(l.master))
 			}
-			screen, questions, err := l.run(s, "muster exec -- 'echo $((6*7))in'")
-			if (err == nil) != (l.refusal == "") || !strings.Contains(screen, cmp.Or(l.refusal, "42in")) || questions != l.questions {
+			if l.elsewhere != "" {
+				s.sshd("other", l.elsewhere)
+				defer s.sh(s.openMaster(fmt.Sprint("-oProxyJump=none -oHostKeyAlias=other -oStrictHostKeyChecking=no -p ", s.port("other"), " host0")))
+			}
+			screen, questions, err := l.run(s, cmp.Or(l.script, usualCall))
+			if l.warning != "" && strings.Count(strings.Join(strings.Fields(screen), " "), l.warning) != 1 {
+				t.Errorf("want the warning %q once", l.warning)
+			}
+			if (err == nil) != (l.refusal == "") || !strings.Contains(screen, cmp.Or(l.refusal, "42in host")) || questions != l.questions {
 				t.Errorf("muster: %v after %d questions, want %q after %d", err, questions, l.refusal, l.questions)
 			}
 			t.Log(screen)
@@ -147,6 +217,96 @@ func TestSameLoginsAsSSH(t *testing.T) {
 				t.Errorf("ssh differs: %v\n%s", err, screen)
 			}
 		})
+	}
+}
+
+// A server counts LoginGraceTime from the connection on.
+func TestNoLoginWaitsBehindAQuestion(t *testing.T) {
+	for server, l := range map[string]login{
+		"host": {host: secondFactor},
+		"gate": {gate: secondFactor, client: "ProxyCommand ssh -F @/.ssh/config -W %h:%p gate"},
+	} {
+		t.Run(server, func(t *testing.T) {
+			s := l.setUp(t)
+			asked := 0
+			d, err := remote.NewDialer(remote.Options{SSHDir: s.expand("@/.ssh"), AgentSocket: "none", Prompt: func(string) ([]byte, error) {
+				asked++
+				waiting, _ := s.command("pgrep -cf '^[^ ]*ssh (-N .*@/|-F @/.ssh/config -W)'").Output()
+				if n := strings.TrimSpace(string(waiting)); n != fmt.Sprint(asked) {
+					t.Errorf("%s ssh run during question %d", n, asked)
+				}
+				return []byte(secret), nil
+			}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d.Close()
+			var all sync.WaitGroup
+			for i := range 3 {
+				all.Go(func() {
+					h, err := d.Dial(t.Context(), remote.Target{Name: "host", Address: "host0", User: []string{"root", "admin", "operator"}[i]})
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					t.Cleanup(func() { h.Close() })
+				})
+			}
+			if all.Wait(); asked != 3 {
+				t.Errorf("%d questions, want 3", asked)
+			}
+		})
+	}
+}
+
+// An account is locked after a few wrong passwords.
+func TestWrongPasswordOfAProgramIsTriedOnce(t *testing.T) {
+	s := login{host: password + "KbdInteractiveAuthentication yes", client: "NumberOfPasswordPrompts 3", prepare: noKey}.setUp(t)
+	s.write("ask", "#!/bin/sh\necho wrong")
+	out := s.sh("chmod +x ask; ! SSH_ASKPASS=@/ask SSH_ASKPASS_REQUIRE=force muster exec -- true")
+	if n := s.sh("grep -cE 'Failed (password|keyboard-interactive)' host.log"); n != "1" || !strings.Contains(out, "refuses the password") {
+		t.Errorf("%s attempts, want 1:\n%s", n, out)
+	}
+}
+
+func TestWaitForANewMachine(t *testing.T) {
+	const nologin = `mv pam/sshd pam/usual; { echo "account required pam_nologin.so file=@/nologin"; cat pam/usual; } >pam/sshd
+echo 'System is booting up.' >nologin`
+	for _, c := range []struct{ name, client, flags, prepare, cause string }{
+		{name: "timeout", flags: "--connect-timeout 2m", cause: "no SSH server listens yet"},
+		{name: "attempts", client: "ConnectionAttempts 120", cause: "no SSH server listens yet"},
+		{name: "nologin", client: "User guest", flags: "--connect-timeout 2m", prepare: nologin, cause: "System is booting up."},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSite(t)
+			s.configure(c.client)
+			s.write("muster.yaml", "cluster: prod\ncontrollers: [host0]\n")
+			if c.prepare != "" {
+				s.sh(c.prepare + "; chmod 755 @; chmod 644 authorized")
+				s.sshd("host", "")
+			}
+			if out := s.sh("! muster status " + c.flags); strings.Contains(out, "waiting up to") {
+				t.Errorf("status waits:\n%s", out)
+			}
+			muster := s.background("exec muster exec --as-login " + c.flags + " -- true >out 2>&1")
+			s.await("grep 'waiting up to.*" + c.cause + "' out")
+			if s.sh("rm -f nologin"); c.prepare == "" {
+				s.sshd("host", "")
+			}
+			if err := muster.Wait(); err != nil {
+				t.Errorf("%v\n%s", err, s.sh("cat out"))
+			}
+		})
+	}
+}
+
+func TestRawOutputIsWholeOrFails(t *testing.T) {
+	s := login{hosts: 2}.setUp(t)
+	s.sh(`printf '\033[2J\r\n\0\302\233' >file; muster exec --raw -- cat @/file >copy; cat file file | cmp - copy`)
+	s.sh("! muster exec --raw -- head -c 5000000 /dev/zero >copy")
+	s.sh("! muster exec --raw controller-0 -- cat @/file >/dev/full")
+	if screen, _, err := s.onTerminal("muster exec --raw controller-0 -- cat @/file", ""); err != nil || !strings.Contains(screen, `\u001b[2J`) {
+		t.Errorf("on a terminal: %q, %v", screen, err)
 	}
 }
 

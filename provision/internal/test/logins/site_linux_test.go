@@ -45,7 +45,8 @@ func newSite(t *testing.T) *site {
 	s := &site{T: t, dir: dir, muster: muster, ports: map[string]int{}}
 	s.write("pam/sshd", "auth required pam_unix.so nodelay\naccount required pam_permit.so\nsession required pam_permit.so\n")
 	s.sh(`mkdir .ssh tmp; for k in user other host gate; do ssh-keygen -q -t ed25519 -N '' -f $k; done; cp user.pub authorized
-printf 'root:%s:0:0::@:/bin/sh\nsshd:*:99:65534::/run/sshd:/bin/false\n' "$(openssl passwd -6 ` + secret + `)" >passwd
+hash=$(openssl passwd -6 ` + secret + `); for name in root admin operator; do echo "$name:$hash:0:0::@:/bin/sh"; done >passwd
+printf 'guest:*:1000:1000::/:/bin/sh\nsshd:*:99:65534::/run/sshd:/bin/false\n' >>passwd
 for k in host gate; do echo "$k $(cat $k.pub)"; done >.ssh/known_hosts`)
 	return s
 }
@@ -116,11 +117,12 @@ func (s *site) port(name string) int {
 	return s.ports[name]
 }
 
-// sshd starts the server host or gate.
+// sshd starts the server host, gate or other.
 func (s *site) sshd(name, settings string) {
 	s.write(name+".conf", settings+fmt.Sprintf(`
 ListenAddress 127.0.0.1:%d
 HostKey @/%s
+SetEnv MACHINE=%[2]s
 AuthorizedKeysFile @/authorized
 PidFile none
 StrictModes no
@@ -134,6 +136,15 @@ LogLevel VERBOSE
 	s.background(fmt.Sprintf(`exec unshare -m sh -ec 'mount --bind passwd /etc/passwd; mount --bind pam /etc/pam.d
 mount -t tmpfs -o mode=755 tmpfs /run; mkdir /run/sshd; exec "$(command -v sshd)" -D -f @/%s.conf -E @/%[1]s.log'`, name))
 	s.await("grep -q listening " + name + ".log")
+}
+
+// dropbear starts Dropbear as the server host.
+func (s *site) dropbear() {
+	testenv.Need(s, "dropbearconvert")
+	s.sh("dropbearconvert openssh dropbear host host.dropbear; cp authorized .ssh/authorized_keys")
+	s.background(fmt.Sprintf(`exec unshare -m sh -ec 'mount --bind passwd /etc/passwd
+exec dropbear -F -E -r host.dropbear -P @/host.pid -p 127.0.0.1:%d 2>host.log'`, s.port("host")))
+	s.await("grep -q 'Not backgrounding' host.log")
 }
 
 // configure writes the SSH configuration. The names host* lead to one server.
@@ -193,7 +204,7 @@ func (s *site) onTerminal(script, answer string) (screen string, questions int, 
 	if err != nil {
 		s.Fatal(err)
 	}
-	cmd := s.command("exec " + script)
+	cmd := s.command(script)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Setctty = tty, tty, tty, true
 	if err := cmd.Start(); err != nil {
 		s.Fatal(err)

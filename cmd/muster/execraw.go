@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/dustin/go-humanize"
+
+	"muster/provision"
+	"muster/provision/hint"
+	"muster/provision/remote"
+)
+
+// rawCopy is the output of exec --raw in a file or a pipe. It arrives byte for byte, or exec fails.
+type rawCopy struct {
+	out   io.Writer
+	bytes int64
+	err   error
+}
+
+// newRawCopy returns nil for JSON, and for a terminal, which control characters could change.
+func (a *app) newRawCopy(exec execFlags) *rawCopy {
+	if !exec.raw || a.output != outputText || isTerminal(a.out) {
+		return nil
+	}
+	return &rawCopy{out: raw(a.out)}
+}
+
+// Write implements io.Writer. The first error is kept for problem.
+func (c *rawCopy) Write(p []byte) (int, error) {
+	c.bytes += int64(len(p))
+	if c.err != nil {
+		return 0, c.err
+	}
+	n, err := c.out.Write(p)
+	if err != nil {
+		c.err = fmt.Errorf("write the output: %w", err)
+	}
+	return n, err
+}
+
+// add writes the output of one of several hosts, which was kept until its command had ended.
+func (c *rawCopy) add(r provision.ExecResult) {
+	_, _ = io.WriteString(c, r.Stdout) // problem has the error
+	if truncated := r.Lost > 0 && len(r.Stdout) == remote.OutputLimit; truncated && c.err == nil {
+		c.err = hint.Add(fmt.Errorf("the output of %s is truncated after %s", r.Host, humanize.IBytes(remote.OutputLimit)),
+			"name one host at a time; its output has no limit")
+	}
+}
+
+// problem says why the copy is incomplete.
+func (c *rawCopy) problem() error {
+	if c == nil {
+		return nil
+	}
+	return c.err
+}

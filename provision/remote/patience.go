@@ -1,0 +1,98 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// bootPause is the time between attempts that have not reached an SSH server. It is that of ConnectionAttempts.
+	bootPause = time.Second
+	// penaltyPause outlasts the five seconds for which sshd 9.8 counts a failed login against its source.
+	penaltyPause = 6 * time.Second
+	// nologinStatus ends a session of an sshd without PAM while /etc/nologin exists.
+	nologinStatus = 254
+)
+
+// patience is the wait for a machine that may still be starting. A command waits once for each machine.
+type patience struct {
+	until time.Time
+	tell  func(text string)
+	told  sync.Once
+}
+
+// patienceFor returns nil unless the user has allowed more time than each login gets, and the server has not been reached yet.
+func (d *Dialer) patienceFor(route []hop, tell func(string)) *patience {
+	h, logins := route[len(route)-1], d.masters.of(route)
+	attempts, _ := strconv.Atoi(h.settings.get("connectionattempts")) // ssh has checked it
+	allowed := max(d.opts.ConnectTimeout, time.Duration(attempts)*bootPause)
+	if !d.opts.AwaitBoot || allowed <= d.opts.RetryFor || logins.ownWorked.Load() || logins.hadMaster() {
+		return nil
+	}
+	return &patience{until: logins.firstAttempt().Add(allowed), tell: tell}
+}
+
+// wait pauses before another attempt. It returns false if there is to be none.
+func (p *patience) wait(ctx context.Context, h hop, pause time.Duration, cause string) bool {
+	if p == nil || pause == 0 || ctx.Err() != nil || !time.Now().Before(p.until) {
+		return false
+	}
+	left := time.Until(p.until)
+	p.told.Do(func() {
+		p.tell(fmt.Sprintf("waiting up to %v for %s: %s", left.Round(time.Second), h.address(), cause))
+	})
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(min(pause, left)):
+		return true
+	}
+}
+
+// whileStarting returns the pause after a failure that a starting machine causes, and the cause for a person. It is 0 for other failures.
+func (l *login) whileStarting(err error) (pause time.Duration, cause string) {
+	var slow net.Error
+	var name *net.DNSError
+	dropped := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	switch {
+	case worthRetry(err):
+		return bootPause, "no SSH server listens yet"
+	case errors.As(err, &name):
+		return bootPause, "the name is not known yet"
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH), errors.As(err, &slow) && slow.Timeout():
+		return bootPause, "it does not answer yet"
+	case l.endedAfterKey(err):
+		return penaltyPause, "it allows no login yet" + l.lastWords()
+	case dropped && !exists(l.hop.controlPath()): // with a master there is no need to wait
+		return penaltyPause, "it closes the connection"
+	}
+	return 0, ""
+}
+
+// examineWhenOpen is examine for a host that may let the user in, but run no command yet.
+func examineWhenOpen(ctx context.Context, h *Host, last hop) error {
+	for {
+		err := h.examine(ctx)
+		var failed *CommandError
+		closed := errors.As(err, &failed) && failed.ExitStatus == nologinStatus
+		if !closed || !last.patience.wait(ctx, last, bootPause, "it allows no login yet: "+lastLines(failed.Output(), 1)) {
+			return err
+		}
+	}
+}
+
+// patientRoute is route with the patience for each server.
+func (d *Dialer) patientRoute(ctx context.Context, t Target, tell func(string)) ([]hop, error) {
+	route, err := d.route(ctx, t)
+	for i := range route {
+		route[i].patience = d.patienceFor(route[:i+1], tell)
+	}
+	return route, err
+}
