@@ -23,6 +23,7 @@ import (
 	"muster/kvserver/httpapi"
 	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/clientcerts"
 	"muster/kvserver/internal/comparison"
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/internal/slowperiod"
@@ -70,7 +71,8 @@ type Server struct {
 	backup      *archive.Writer
 	relay       atomic.Pointer[relay.Relay] // holds nil if it is off
 	relayed     *grpc.Server                // for the requests of slow members
-	trackClient func(*tls.Conn)
+	reviewed    func(*tls.Conn)             // tells the review of connections of a client
+	clientCerts clientcerts.Clients
 	failed      chan error
 	serving     sync.WaitGroup
 	stop        context.CancelFunc // ends what Close does not end otherwise
@@ -104,7 +106,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Server{config: config, started: time.Now(), failed: make(chan error, 1), stop: stop, trackClient: loaded.trackClient}
+	s := &Server{config: config, started: time.Now(), failed: make(chan error, 1), stop: stop, reviewed: loaded.trackClient}
 	s.sockets = sockets.New(sockets.Options{ReusePort: config.SocketReusePort, Inherited: config.Inherited})
 	replicaConfig.Sockets = s.sockets.Listen
 	replicaConfig.Relays = func() bool { return s.relay.Load().Route().Relays() }

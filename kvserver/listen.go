@@ -112,3 +112,9 @@ func (s *Server) listenMetrics(raw string, clientTLS *tls.Config, handler http.H
 	s.serve("metrics", func() error { return server.Serve(listener) })
 	return nil
 }
+
+// trackClient is called with each connection of a client that has TLS, after the handshake.
+func (s *Server) trackClient(conn *tls.Conn) {
+	s.reviewed(conn)
+	s.clientCerts.Track(conn)
+}

@@ -58,6 +58,7 @@ func (s *Server) registerState(clientTLS *tls.Config) {
 	s.metrics.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "muster_watch_delay_seconds", Help: "Time for which the watch that is furthest behind has been waiting for events.",
 	}, func() float64 { return s.watches.Delay().Seconds() }))
+	s.metrics.registry.MustRegister(&s.clientCerts)
 	metrics.RegisterDisk(s.metrics.registry, s.config.DataDir)
 	metrics.RegisterState(s.metrics.registry, metrics.State{
 		Member:  s.replica.Member(),

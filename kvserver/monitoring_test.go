@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"muster/kvserver/peerport"
+	"muster/kvserver/report"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/tlsfiles"
 	"muster/pki"
@@ -115,5 +116,30 @@ func checkMonitoredPaths(t *testing.T, client *http.Client, base string) {
 		if err != nil || response.StatusCode != c.status || !strings.Contains(string(body), c.text) {
 			t.Errorf("%s %s: %s, %v: %.200s", response.Proto, c.path, response.Status, err, body)
 		}
+	}
+}
+
+func TestMemberReportsTheCertificateOfAClient(t *testing.T) {
+	t.Parallel()
+	files, prometheus := monitoredFiles(t)
+	config := single(t)
+	config.ClientTLS, config.ListenClientURLs = files, []string{"https://127.0.0.1:0"}
+	server := running(t, config)
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: prometheus}, Timeout: 20 * time.Second}
+	defer client.CloseIdleConnections()
+	response, err := client.Get("https://" + server.clients[0].Addr().String() + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	presented, _ := prometheus.GetClientCertificate(nil)
+	end := presented.Leaf.NotAfter
+	series := report.Series(body, "muster_client_certificate_expiry_timestamp_seconds")
+	if len(series) != 1 || series[0].Metric["client"] != pki.MonitoringUser || int64(series[0].Value) != end.Unix() {
+		t.Errorf("the certificate ends at %d, and the metric is %v", end.Unix(), series)
+	}
+	if got := server.condition().Clients; len(got) != 1 || !got[0].End.Equal(end) || got[0].Address != report.OwnMachine {
+		t.Errorf("the condition has %v", got)
 	}
 }

@@ -60,6 +60,11 @@ type Condition struct {
 	// check of the continuous backup. It tries both again.
 	CheckSkipped       string `json:"checkSkipped,omitempty"`
 	BackupCheckSkipped string `json:"backupCheckSkipped,omitempty"`
+
+	// Releases before 0.9.0 send none of the following fields.
+
+	// Clients has the certificate that ends first for each name of a client, and only the first ten of those.
+	Clients []ClientCertificate `json:"clients,omitempty"`
 }
 
 // PeerCondition is the leader's view of another member.
