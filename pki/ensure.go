@@ -275,6 +275,9 @@ func (r *issuing) unlock() error {
 
 // keep puts a pair on the disk.
 func (r *issuing) keep(want leaf, pair Pair, reason string) error {
+	if err := r.dir.keepUnrecorded(want); err != nil {
+		return err
+	}
 	// Killed between the two writes, the pair does not match: the next run
 	// sees that and makes another.
 	if err := r.dir.write(want.keyPath(), pair.Key, secretMode); err != nil {
