@@ -263,6 +263,8 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
+	observe.RememberKubernetes(s, s.Seen)
+	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	dropPreparations(ctx, s)
 	if err := incomplete(ctx, s); err != nil {
@@ -291,6 +293,16 @@ func warnOfOpenPoints(s *converge.State) {
 	}
 	for _, f := range openPoints(s) {
 		s.Report(engine.Warning, "verify", "", fmt.Sprintf("still open: %s: %s; %s", f.Code, f.What, f.Remedy))
+	}
+}
+
+// warnOfRivals names an etcd that a person has only stopped to make room for a member.
+func warnOfRivals(s *converge.State) {
+	for _, h := range s.Hosts {
+		for _, r := range evidence.Rivals(h.Facts, h.Want.Member) {
+			f := r.Finding(h.Name)
+			s.Report(engine.Warning, "verify", h.Name, f.What+"; "+f.Remedy)
+		}
 	}
 }
 

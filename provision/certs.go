@@ -2,6 +2,7 @@ package provision
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
 )
@@ -156,7 +158,9 @@ type CertificateReport struct {
 // member that does not load new files by itself is restarted, while the
 // others hold the quorum.
 func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal) (*CertificateReport, error) {
-	return certificates(ctx, "certs renew", cluster, o, func(r *rotation.Rotation) error {
+	begun := time.Now()
+	var found diagnosis.Findings
+	report, err := certificates(ctx, "certs renew", cluster, o, func(r *rotation.Rotation) error {
 		_, deliver := apiServerSteps(r.State)
 		steps := append(renewalSteps(r),
 			engine.Together("certificates", r.RenewCertificates(which.dueIn(cluster))),
@@ -171,10 +175,18 @@ func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 			noteShared(r.State)
 		}
 		if err == nil {
-			err = warnOfCA(r.State)
+			presentNewCertificate(ctx, r.State)
+			observe.RememberKubernetes(r.State, r.Seen)
 		}
+		found = r.Findings
 		return err
 	})
+	if err == nil || errors.As(err, new(*converge.IncompleteError)) {
+		if unread := warnAfterRenewal(cluster, o, found, begun); unread != nil {
+			return nil, errors.Join(err, unread)
+		}
+	}
+	return report, err
 }
 
 // RotateCA replaces the CA without a pause, in phases: every member learns to

@@ -58,7 +58,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	}
 	wg.Wait()
 	found := observe.Run(ctx, r, observe.Options{Unreachable: unreachable, Looked: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix})
-	status := doctor.Status{Result: *found, RenewalAdvice: RenewalAdvice(cluster)}
+	status := doctor.Status{Result: *found}
 	for _, m := range statusOf(r, found).Members {
 		status.Versions = append(status.Versions, doctor.Version{Etcd: m.Version, Release: m.ServerRelease})
 	}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/pki"
 	"muster/provision/desired"
@@ -40,7 +41,7 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 	if !cluster.Heal {
 		return nil, ErrHealOff
 	}
-	healing := &Healing{Replaced: []string{}}
+	begun, healing := time.Now(), &Healing{Replaced: []string{}}
 	for range cluster.Hosts {
 		damaged, err := findDamaged(ctx, cluster, o)
 		if err != nil {
@@ -72,7 +73,15 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 	if err != nil {
 		return nil, err
 	}
-	healing.Status = *status
+	if healing.Status = *status; !due { // a renewal has given these warnings
+		var found diagnosis.Findings
+		for _, f := range status.Findings {
+			found = append(found, diagnosis.Finding{Code: diagnosis.Code(f.Code), What: f.What, Remedy: f.Remedy})
+		}
+		if err := warnAfterRenewal(cluster, o, found, begun); err != nil {
+			return nil, err
+		}
+	}
 	return healing, nil
 }
 

@@ -1,18 +1,18 @@
 package provision
 
 import (
-	"path/filepath"
+	"context"
 	"strings"
 	"time"
 
 	"muster/pki"
+	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
-	"muster/provision/shellword"
 )
 
 func noteRenewalRun(cluster *inventory.Cluster, o Options) {
@@ -20,31 +20,40 @@ func noteRenewalRun(cluster *inventory.Cluster, o Options) {
 }
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.
-func RenewalAdvice(cluster *inventory.Cluster) string {
-	if cluster.PKI.External {
-		return "have your CA sign the requests of muster certs csr in time, and install the certificates with muster certs renew"
-	}
-	file := filepath.Join(cluster.Dir(), filepath.Base(cluster.File()))
-	how := "run this every day, from cron or a timer"
-	if len(cluster.PKI.Recipients) > 0 {
-		how += ", with the key of a recipient in MUSTER_CA_IDENTITY"
-	}
-	return how + ": " + shellword.Join("muster", "certs", "renew", "-f", file, "--cluster", cluster.Name)
-}
+func RenewalAdvice(cluster *inventory.Cluster) string { return workstation.RenewalAdvice(cluster) }
 
-// warnOfCA tells a scheduled renewal what it cannot repair: a CA that ends, or has no key.
-func warnOfCA(s *converge.State) error {
-	in, err := s.PKI.Inspect(desired.Certificates(s.Cluster))
+// warnAfterRenewal tells a scheduled renewal what it cannot repair: a CA that ends or has no key, a lost Kubernetes, and
+// the certificates of other clients. It comes after the hooks, which may have delivered those.
+func warnAfterRenewal(cluster *inventory.Cluster, o Options, found diagnosis.Findings, begun time.Time) error {
+	warn := func(text string) {
+		o.withDefaults().Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: "certificates", Text: text})
+	}
+	store := Certificates(cluster, o)
+	in, err := store.Inspect(desired.Certificates(cluster))
 	if err != nil {
 		return err
 	}
-	for _, f := range s.Findings.With(diagnosis.CAKeyMissing) {
-		s.Report(engine.Warning, "certificates", "", f.What+"; "+f.Remedy)
-	}
 	for _, c := range in.Certificates {
 		if c.Role == pki.CA && len(c.Problems) > 0 {
-			s.Report(engine.Warning, "certificates", "", c.Path+": "+strings.Join(c.Problems, "; "))
+			warn(c.Path + ": " + strings.Join(c.Problems, "; "))
 		}
 	}
-	return nil
+	copies, err := store.Copies(begun) // one that has become due since then is left to the next run
+	found = found.With(diagnosis.CAKeyMissing, diagnosis.ClientExpires, diagnosis.KubernetesLost)
+	for _, f := range append(found, diagnosis.OfCopies(copies, begun)...) {
+		warn(f.What + "; " + f.Remedy)
+	}
+	return err
+}
+
+// presentNewCertificate connects from each stacked node with the certificate of its kube-apiserver. That one keeps
+// its connections, so the members would go on reporting its former certificate.
+func presentNewCertificate(ctx context.Context, s *converge.State) {
+	if s.Cluster.Topology != inventory.Stacked {
+		return
+	}
+	_ = s.On(s.Hosts, func(h *engine.Host) error {
+		_, _ = apiserver.Reach(ctx, h, s.Hosts, s.Bundle) // a member that is not reached has no such connection
+		return nil
+	})
 }

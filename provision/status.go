@@ -152,7 +152,10 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	defer finish(s, o)
 	unreachable := reach(ctx, s.Run)
 	pictures := observe.StartPictures(ctx, s)
-	found := observe.Run(ctx, s, observe.Options{Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true, NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix})
+	found := observe.Run(ctx, s, observe.Options{
+		Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true,
+		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
+	})
 	// A host that does not answer may be installed.
 	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {

@@ -1,10 +1,13 @@
 package templates
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,17 +76,167 @@ func TestAlertsLinkToTheRunbook(t *testing.T) {
 			}
 		}
 	}
-	if err := yaml.Unmarshal(AlertRules, &file); err != nil || len(file.Groups) == 0 {
+	if err := yaml.Unmarshal(LinkRunbook(mixed.Alerts(), "https://example.com/runbook"), &file); err != nil || len(file.Groups) == 0 {
 		t.Fatalf("%d groups of rules: %v", len(file.Groups), err)
 	}
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
-			if got, want := rule.Annotations["runbook_url"], "docs/runbook.md#"+strings.ToLower(rule.Alert); got != want {
+			if rule.Alert == "" {
+				continue
+			}
+			if got, want := rule.Annotations["runbook_url"], "https://example.com/runbook#"+strings.ToLower(rule.Alert); got != want {
 				t.Errorf("%s links to %q, want %q", rule.Alert, got, want)
 			}
 			if !strings.Contains(string(runbook), "# "+rule.Alert+"\n") {
 				t.Errorf("the runbook has no section %s", rule.Alert)
 			}
+		}
+	}
+}
+
+var (
+	etcdCluster = MonitoredCluster{Name: "etcd", Etcd: true, CertificatesEnd: time.Unix(6*3600, 0), CertificateLifetime: 6 * time.Hour}
+	mixed       = Monitoring{Clusters: []MonitoredCluster{etcdCluster, {Name: "short", CertificateLifetime: 12 * time.Hour}, {Name: "year"}}}
+)
+
+func TestAlertsFollowTheLifetimeOfCertificates(t *testing.T) {
+	tier.Need(t, "promtool")
+	const test = `rule_files: [alerts.yml]
+evaluation_interval: 30m
+tests:
+- interval: 30m
+  input_series:
+  - {series: 'muster_certificate_expiry_timestamp_seconds{job="muster-short", cluster="short"}', values: 21600x12}
+  - {series: 'muster_certificate_expiry_timestamp_seconds{job="muster-year", cluster="year"}', values: 21600x12}
+  promql_expr_test:
+  - expr: count by (cluster) (ALERTS{alertname="MusterCertificateExpires"})
+    eval_time: 3h
+    exp_samples: [{labels: '{cluster="year"}', value: 1}]
+  - expr: count by (cluster) (ALERTS{alertname="MusterCertificateExpires", cluster!="year"})
+    eval_time: 4h30m
+    exp_samples: [{labels: '{cluster="short"}', value: 1}]
+  - expr: count(ALERTS{alertname="MusterCertificateExpires"})
+    eval_time: 6h
+    exp_samples: [{labels: '{}', value: 3}]
+`
+	dir := t.TempDir()
+	err := errors.Join(os.WriteFile(dir+"/alerts.yml", mixed.Alerts(), 0o600), os.WriteFile(dir+"/test.yml", []byte(test), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if output, err := exec.Command("promtool", "test", "rules", dir+"/test.yml").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, output)
+	}
+}
+
+func TestEtcdHasNoRuleOrPanelThatNeedsMusterd(t *testing.T) {
+	watched := Monitoring{Clusters: []MonitoredCluster{etcdCluster}}
+	var rules struct {
+		Groups []struct{ Rules []struct{ Expr string } }
+	}
+	if err := yaml.Unmarshal(watched.Alerts(), &rules); err != nil || len(rules.Groups) != 2 {
+		t.Fatalf("%d groups of rules: %v", len(rules.Groups), err)
+	}
+	queries := slices.Concat(rules.Groups[0].Rules, rules.Groups[1].Rules)
+	for _, p := range dashboardOf(t, watched).Panels {
+		queries = append(queries, struct{ Expr string }{p.Targets[0].Expr})
+	}
+	withEtcd := regexp.MustCompile(`\b(up\{|vector\(21600|etcd_|grpc_|process_|muster:(known_cert|last_snapshot|no_snapshot))`)
+	for _, q := range queries {
+		if !withEtcd.MatchString(q.Expr) {
+			t.Errorf("etcd has no metric of %s", q.Expr)
+		}
+	}
+}
+
+// grafanaDashboard has the fields of Grafana's JSON model, version 39, that muster uses.
+type grafanaDashboard struct {
+	Title, UID, Refresh string
+	Tags                []string
+	SchemaVersion       int
+	Editable            bool
+	Time                struct{ From, To string }
+	Templating          struct {
+		List []struct {
+			Name, Type, Query string
+			Datasource        grafanaSource
+			Refresh           int
+		}
+	}
+	Panels []grafanaPanel
+}
+
+type grafanaSource struct{ Type, UID string }
+
+type grafanaPanel struct {
+	ID          int
+	Type, Title string
+	Datasource  grafanaSource
+	GridPos     struct{ X, Y, W, H int }
+	Options     struct {
+		GraphMode     string
+		ReduceOptions struct{ Calcs []string }
+	}
+	FieldConfig struct {
+		Overrides []any
+		Defaults  struct {
+			Unit, NoValue string
+			Min           float64
+			Color         struct{ Mode string }
+			Thresholds    struct {
+				Mode  string
+				Steps []struct {
+					Color string
+					Value *float64
+				}
+			}
+			Mappings []struct {
+				Type    string
+				Options map[string]struct{ Text string }
+			}
+		}
+	}
+	Targets []struct {
+		RefID, Expr, LegendFormat string
+		Datasource                grafanaSource
+		Instant, Range            bool
+	}
+}
+
+func dashboardOf(t *testing.T, m Monitoring) (d grafanaDashboard) {
+	t.Helper()
+	text, err := m.Dashboard()
+	if err != nil {
+		t.Fatal(err)
+	}
+	decoder := json.NewDecoder(strings.NewReader(string(text)))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&d); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func TestDashboardFitsTheModelOfGrafana(t *testing.T) {
+	ids, cells := map[int]bool{}, map[[2]int]bool{}
+	for i, p := range dashboardOf(t, mixed).Panels {
+		at, steps := p.GridPos, p.FieldConfig.Defaults.Thresholds.Steps
+		if first := i < 5; first != (at.Y == 0) || first != (p.Type == "stat") || first != p.Targets[0].Instant {
+			t.Errorf("%s: the first row has the five present values, and nothing else: %+v", p.Title, p)
+		}
+		if p.Type == "stat" && (len(steps) == 0 || steps[0].Value != nil) {
+			t.Errorf("%s: the first threshold must be null", p.Title)
+		}
+		if ids[p.ID] || at.X+at.W > 24 || !slices.Contains([]string{"none", "s", "bytes", "reqps", "percentunit"}, p.FieldConfig.Defaults.Unit) {
+			t.Errorf("%s has a wrong ID, place or unit: %+v", p.Title, p)
+		}
+		ids[p.ID] = true
+		for n := range at.W * at.H {
+			cell := [2]int{at.X + n%at.W, at.Y + n/at.W}
+			if cells[cell] {
+				t.Fatalf("%s covers another panel", p.Title)
+			}
+			cells[cell] = true
 		}
 	}
 }

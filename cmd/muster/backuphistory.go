@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -80,7 +81,12 @@ func (a *app) keyChanges(ctx context.Context, source backups.Source, key, etcdPr
 			fmt.Fprintln(w, "note: the values are encrypted, so the start of a deletion is inferred from the order of the changes, once the key is gone")
 		}
 		if changes.BeforeDeletion != nil {
-			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, a.restoreArgs(source, changes, *changes.BeforeDeletion, changes.Restore.Flags())))
+			selection := changes.Restore.Flags()
+			if strings.HasSuffix(key, "/namespaces/kube-system") { // Kubernetes refuses to delete it, so all of Kubernetes was deleted
+				selection = nil
+			}
+			args := a.restoreArgs(source, changes, *changes.BeforeDeletion, selection)
+			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, args))
 		}
 		if changes.BeforeEdit != nil {
 			flags := append(partial.Selection{Keys: []string{key}, EtcdPrefix: etcdPrefix}.Flags(), "--overwrite")

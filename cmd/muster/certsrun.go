@@ -113,11 +113,15 @@ new certificates and verifies with a TLS handshake on every port that the member
 serves them before it continues with the next host.
 
 musterd reloads certificates without a restart. A server that does not is
-restarted while the others keep the quorum.`,
+restarted while the others keep the quorum.
+
+renew does not reach the files that certs export and monitoring have written. It
+warns when one is due, with the command that writes it again.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.renew(cmd.Context(), flags, which) },
 	}
 	certsFlags(cmd, &flags)
+	quietFlag(cmd, &flags)
 	cmd.Flags().BoolVar(&which.All, "all", false, "renew every certificate")
 	cmd.Flags().StringVar(&which.Host, "host", "", "renew only the certificates of this host")
 	lifetimeVar(cmd.Flags(), &which.Within, "within", "renew certificates that expire within this time, for example 60d")
@@ -140,9 +144,12 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	if which.Host != "" && which.Within == 0 {
 		which.All = true
 	}
-	r := c.newReporter(names)
+	r := c.newJobReporter(flags, names)
 	report, err := provision.RenewCertificates(ctx, cluster, c.options(ctx, flags, r), which)
 	r.stop(err == nil)
+	if job, quiet := r.(*jobReporter); quiet && err == nil {
+		return job.result()
+	}
 	return c.done(cluster, report, err)
 }
 
@@ -334,7 +341,9 @@ directory, or as a tar archive to standard output:
 
 --client creates a certificate for another client, with NAME as its common name.
 It is kept on this workstation in clients/, and renewed and replaced with all
-others. Keys are written in PKCS#8. export never overwrites a ca.crt of another CA.
+others. The exported files are not: status, certs check and certs renew say when
+to export them again. Keys are written in PKCS#8. export never overwrites a ca.crt
+of another CA.
 
 --for control-plane writes the keys of Kubernetes that apply has saved
 (kubernetes.saveKeys), for a new control plane. DIR must be new or empty.`,
@@ -385,12 +394,17 @@ func (c certs) export(ctx context.Context, purpose, client, to string, nameless 
 	if warning := provision.SavedKeysWarning(files); warning != "" {
 		fmt.Fprintln(c.err, "warning: "+warning)
 	}
+	var changed []string
 	if to == standardInput {
-		return certificates.WriteTar(raw(c.out), files)
+		err = certificates.WriteTar(raw(c.out), files)
+	} else if changed, err = store.Export(to, files); err != nil {
+		err = fmt.Errorf("export to %s: %w", to, err)
 	}
-	changed, err := store.Export(to, files)
-	if err != nil {
-		return fmt.Errorf("export to %s: %w", to, err)
+	if err == nil && purpose != controlPlane {
+		c.noteCopy(ctx, store, files, certificates.Destination(to, client, nameless))
+	}
+	if err != nil || to == standardInput {
+		return err
 	}
 	return c.print.Line(map[string]any{"directory": to, "changed": append([]string{}, changed...)}, func(w io.Writer) {
 		if len(changed) == 0 {
@@ -399,4 +413,11 @@ func (c certs) export(ctx context.Context, purpose, client, to string, nameless 
 		}
 		fmt.Fprintf(w, "wrote %s to %s\n", strings.Join(changed, ", "), to)
 	})
+}
+
+// noteCopy only warns of a failure, because the files are written.
+func (a *app) noteCopy(ctx context.Context, store *pki.Store, files []pki.File, to pki.Destination) {
+	if err := store.NoteCopy(ctx, files, to); err != nil {
+		fmt.Fprintf(a.err, "warning: muster cannot tell you when these files expire: %v\n", err)
+	}
 }

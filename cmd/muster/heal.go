@@ -47,6 +47,7 @@ healthy in the end.`,
 	set := cmd.Flags()
 	set.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	certsFlags(cmd, &flags)
+	quietFlag(cmd, &flags)
 	set.Var(newDuration(&every, 0), "every", "repeat after this time until interrupted, for example 1h")
 	return cmd
 }
@@ -107,11 +108,16 @@ func (a *app) healAll(ctx context.Context, flags operationFlags) error {
 }
 
 func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory.Cluster) error {
-	r := a.newReporter(hostNames(cluster))
+	r := a.newJobReporter(flags, hostNames(cluster))
 	healing, err := provision.Heal(ctx, cluster, a.options(ctx, flags, r))
 	r.stop(err == nil)
 	if err != nil {
 		return a.explain(err)
+	}
+	// The disk of a damaged member needs a look, so a replacement is told.
+	job, quiet := r.(*jobReporter)
+	if quiet && healing.Status.Healthy && len(healing.Replaced) == 0 {
+		return job.result()
 	}
 	result := struct {
 		Time time.Time `json:"time"`
@@ -126,6 +132,9 @@ func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory
 	})
 	if err == nil && !healing.Status.Healthy {
 		return a.unhealthy(&healing.Status)
+	}
+	if err == nil && quiet {
+		return job.result()
 	}
 	return err
 }

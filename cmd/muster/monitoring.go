@@ -7,15 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision/calendar"
@@ -28,7 +32,8 @@ import (
 const monitoringClient = "prometheus"
 
 func newMonitoringCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var runbook string
+	cmd := &cobra.Command{
 		Use:   "monitoring DIR",
 		Short: "write a Prometheus configuration, alert rules and a Grafana dashboard",
 		Long: `monitoring writes these files to DIR:
@@ -39,8 +44,8 @@ func newMonitoringCommand(a *app) *cobra.Command {
     CLUSTER/         the CA certificate, and a client certificate for Prometheus
 
 Copy the directory to the Prometheus server, and import dashboard.json into Grafana.
-Run the command again after you have added hosts, renewed certificates or changed the
-times of backups. It replaces these files.
+Run the command again after you have added hosts or changed the times of backups, and
+when status or certs renew says that its certificate is due. It replaces these files.
 
 The key of Prometheus gives access to metrics and health only. Members of older releases
 refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
@@ -54,47 +59,129 @@ muster certs rotate-ca, and then this command again.`,
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return a.monitoring(cmd.Context(), args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.monitoring(cmd.Context(), args[0], runbook) },
 	}
+	cmd.Flags().StringVar(&runbook, "runbook-url", "", "`URL` at which you publish docs/runbook.md; each alert then links to its section")
+	return cmd
 }
 
-func (a *app) monitoring(ctx context.Context, dir string) error {
+func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
+	if u, err := url.Parse(runbook); runbook != "" && (err != nil || u.Host == "" || strings.ContainsAny(runbook, "#{")) {
+		return usage.Error(fmt.Errorf("invalid --runbook-url %q", runbook), "pass the URL of a page, such as https://example.com/runbook")
+	}
 	clusters, err := a.loadInventories(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
 	var watched templates.Monitoring
 	for _, cluster := range clusters {
-		store, files, err := a.monitoringFiles(ctx, cluster)
+		m, err := a.exportToPrometheus(ctx, cluster, dir, a.monitoringArgs(dir, runbook, clusters))
 		if err != nil {
 			return err
 		}
-		if _, err := store.Export(filepath.Join(dir, cluster.Name), files); err != nil {
-			return fmt.Errorf("write the certificates for Prometheus: %w", err)
-		}
-		m := monitored(cluster)
-		if m.SnapshotEvery < 0 {
-			fmt.Fprintf(a.err, "warning: cluster %s has no alert for old snapshots, because muster cannot tell when one is overdue with the schedule %q\n", cluster.Name, cluster.Backup.Schedule)
-		}
 		watched.Clusters = append(watched.Clusters, m)
 	}
+	if err := writeMonitoring(dir, watched, runbook); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.out, "wrote prometheus.yml, alerts.yml and dashboard.json to %s, for %s\n", dir, count(len(clusters), "cluster"))
+	fmt.Fprintln(a.out, "next: copy the directory to the Prometheus server, and import dashboard.json into Grafana")
+	fmt.Fprintln(a.err, "note: a key that this command wrote before muster 0.3.0 has full access; "+
+		"if you have one, run muster certs rotate-ca and then this command again")
+	return nil
+}
+
+func writeMonitoring(dir string, watched templates.Monitoring, runbook string) error {
 	config, err := watched.ScrapeConfig()
 	if err != nil {
 		return err
 	}
-	dashboard, err := templates.Dashboard()
+	dashboard, err := watched.Dashboard()
 	if err != nil {
 		return err
 	}
-	for name, content := range map[string][]byte{"prometheus.yml": config, "alerts.yml": watched.Alerts(), "dashboard.json": dashboard} {
+	rules := watched.Alerts()
+	if runbook != "" {
+		rules = templates.LinkRunbook(rules, runbook)
+	}
+	for name, content := range map[string][]byte{"prometheus.yml": config, "alerts.yml": rules, "dashboard.json": dashboard} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
 			return fmt.Errorf("write the monitoring files: %w", err)
 		}
 	}
-	fmt.Fprintf(a.out, "wrote prometheus.yml, alerts.yml and dashboard.json to %s, for %s\nnext: copy the directory to the Prometheus server, and import dashboard.json into Grafana\n", dir, count(len(clusters), "cluster"))
-	fmt.Fprintln(a.err, "note: a key that this command wrote before muster 0.3.0 has full access; "+
-		"if you have one, run muster certs rotate-ca and then this command again")
 	return nil
+}
+
+// monitoringArgs returns the arguments that write the same files from any directory. A warning about
+// one cluster would otherwise name a command that drops the others from the files.
+func (a *app) monitoringArgs(dir, runbook string, clusters []*inventory.Cluster) []string {
+	args := []string{"monitoring", absolute(dir)}
+	if runbook != "" {
+		args = append(args, "--runbook-url", runbook)
+	}
+	if len(clusters) == 1 {
+		return args
+	}
+	for _, file := range a.files {
+		args = append(args, "-f", absolute(file))
+	}
+	return append(args, "--cluster", strings.Join(inventories.Names(clusters), ","))
+}
+
+func absolute(name string) string {
+	if full, err := filepath.Abs(name); err == nil && name != standardInput {
+		return full
+	}
+	return name
+}
+
+// exportToPrometheus writes the certificates of a cluster, and says what its alerts cannot see.
+func (a *app) exportToPrometheus(
+	ctx context.Context, cluster *inventory.Cluster, dir string, args []string,
+) (templates.MonitoredCluster, error) {
+	m := monitored(cluster)
+	store, files, err := a.monitoringFiles(ctx, cluster)
+	if err != nil {
+		return m, err
+	}
+	in, err := store.Inspect(desired.Certificates(cluster))
+	if err != nil {
+		return m, err
+	}
+	to := pki.Destination{Dir: absolute(filepath.Join(dir, cluster.Name)), Args: args}
+	if _, err := store.Export(to.Dir, files); err != nil {
+		return m, fmt.Errorf("write the certificates for Prometheus: %w", err)
+	}
+	first := firstToEnd(in.Certificates, m.Etcd)
+	m.CertificateLifetime = first.NotAfter.Sub(first.NotBefore)
+	if m.Etcd {
+		m.CertificatesEnd = first.NotAfter
+		if due := first.NotAfter.Add(-m.CertificateLifetime / 3); due.After(time.Now()) { // otherwise a new export would not help
+			to.RenewAt = due
+		}
+		fmt.Fprintf(a.err, "note: etcd has no metrics for these, so cluster %s has no alert and no panel for them: %s\n", cluster.Name, unwatched)
+	}
+	a.noteCopy(ctx, store, files, to)
+	if m.SnapshotEvery < 0 {
+		fmt.Fprintf(a.err, "warning: cluster %s has no alert for old snapshots, "+
+			"because muster cannot tell when one is overdue with the schedule %q\n", cluster.Name, cluster.Backup.Schedule)
+	}
+	return m, nil
+}
+
+// unwatched has the subjects of the rules that need musterd.
+const unwatched = "free disk space, the certificates of other clients, late watches, " +
+	"and members with other data unless they raise CORRUPT; before etcd 3.7 also slow writes, and before 3.6 the alarms"
+
+// firstToEnd returns a certificate of a member, or with etcd also that of Prometheus.
+func firstToEnd(all []pki.Certificate, etcd bool) (first pki.Certificate) {
+	for _, c := range all {
+		counts := c.Host != "" || etcd && c.Path == "clients/"+monitoringClient+".crt"
+		if counts && !c.NotAfter.IsZero() && (first.NotAfter.IsZero() || c.NotAfter.Before(first.NotAfter)) {
+			first = c
+		}
+	}
+	return first
 }
 
 // monitoringFiles returns the certificates for Prometheus, and warns where its key is not restricted.
@@ -113,14 +200,10 @@ func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (
 	if err != nil {
 		return nil, nil, err
 	}
-	bundle, _, err := store.Ensure(ctx, desired.Certificates(cluster))
-	if err != nil {
-		return nil, nil, err
-	}
 	if cluster.PKI.External {
 		fmt.Fprintf(a.err, "warning: members of cluster %s that run an older release give the key of Prometheus access to all data, because your CA has signed it\nhint: run muster apply before you hand out the key\n", cluster.Name)
 	}
-	return store, pki.ExportOf(bundle.CA, monitoringClient, pair), nil
+	return store, pki.ExportOf(store.Trusted(), monitoringClient, pair), nil
 }
 
 // runsAnotherServer reports whether the server of a host is known not to be musterd, or is unknown.
@@ -136,12 +219,14 @@ func monitored(cluster *inventory.Cluster) templates.MonitoredCluster {
 	m := templates.MonitoredCluster{
 		Name: cluster.Name, CA: cluster.Name + "/ca.crt",
 		Cert: cluster.Name + "/" + monitoringClient + ".crt", Key: cluster.Name + "/" + monitoringClient + ".key",
+		Hosts: map[string]string{}, Etcd: !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return !runsAnotherServer(h) }),
 	}
 	if b := cluster.Backup; b != nil {
 		m.SnapshotEvery, m.BackupEvery = cmp.Or(calendar.MaxGap(b.Schedule), -1), b.Every.Duration()
 	}
 	for _, h := range cluster.Hosts {
-		m.Targets = append(m.Targets, net.JoinHostPort(h.InternalAddress, strconv.Itoa(h.Server.ClientPort)))
+		target := net.JoinHostPort(h.InternalAddress, strconv.Itoa(h.Server.ClientPort))
+		m.Targets, m.Hosts[target] = append(m.Targets, target), h.Name
 	}
 	return m
 }

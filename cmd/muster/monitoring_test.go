@@ -33,7 +33,7 @@ func (w *workstation) monitored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(config, append([]byte("global: {scrape_interval: 1s}\n"), text...), 0o600); err != nil {
+	if err := os.WriteFile(config, append([]byte("global: {scrape_interval: 1s, evaluation_interval: 1s}\n"), text...), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -50,6 +50,10 @@ func (w *workstation) monitored(t *testing.T) {
 	defer server.Wait()
 	defer server.Process.Kill()
 	for _, panel := range templates.Panels() {
+		// These need a failure, requests or a backup. TestYear of the package lab has those.
+		if strings.Contains(panel.Title, "backup") || strings.Contains(panel.Query, "grpc_server_handled_total") {
+			continue
+		}
 		query := strings.ReplaceAll(panel.Query, "$cluster", "practice")
 		for deadline := time.Now().Add(time.Minute); !hasData(address, query); <-time.After(100 * time.Millisecond) {
 			if time.Now().After(deadline) {

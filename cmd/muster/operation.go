@@ -35,6 +35,8 @@ type operationFlags struct {
 	downgrade   bool
 	etcdPrefix  string
 	quick       bool
+	quiet       bool
+	newKube     bool
 	approved    string // the fingerprint of a plan
 	kept        *remote.Kept
 }
@@ -106,6 +108,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		ReadyTimeout:   f.timeout.Duration,
 		NewCluster:     f.newCluster,
 		AllowDowngrade: f.downgrade,
+		NewKubernetes:  f.newKube,
 		Quick:          f.quick,
 		EtcdPrefix:     f.etcdPrefix,
 		Reporter:       a.reporter(r),

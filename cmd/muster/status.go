@@ -38,7 +38,8 @@ status verifies that the members have the same history and the same keys,
 and changes nothing on the hosts. For each problem it prints the cause and the next
 command, and what has changed on the machine since it last worked. The exit code is 1
 unless every member is healthy, all agree, and the backups of the inventory work. It
-is also 1 if no kube-apiserver can store. VERSION is the release of musterd, or of etcd.
+is also 1 if no kube-apiserver can store, or Kubernetes has lost its objects.
+VERSION is the release of musterd, or of etcd.
 
 -o wide adds the IDs and endpoints of the members, the state of raft, and when each
 member has last read all of its values (VERIFIED). -o yaml has the same content as -o json.
@@ -60,6 +61,8 @@ inventory can have several.`,
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "repeat the query until interrupted")
 	cmd.Flags().Var(newDuration(&interval, 2*time.Second), "interval", "with --watch, time between two queries")
 	cmd.Flags().StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
+	cmd.Flags().BoolVar(&flags.newKube, "accept-new-kubernetes", false, "accept that the former objects of Kubernetes are gone")
+	cmd.MarkFlagsMutuallyExclusive("watch", "accept-new-kubernetes")
 	return cmd
 }
 

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"muster/provision/internal/workstation"
 )
 
 const (
@@ -66,7 +68,7 @@ func (r *Run) hook(ctx context.Context, moment string, h *Host, env ...string) e
 		cmd := exec.CommandContext(ctx, "sh", "-c", string(hook.Run))
 		cmd.Dir = r.Cluster.Dir()
 		cmd.Env = append(withoutPassphrases(os.Environ()), "MUSTER_HOOK="+moment, "MUSTER_OPERATION="+r.Operation, "MUSTER_CLUSTER="+r.Cluster.Name)
-		cmd.Env = append(cmd.Env, env...)
+		cmd.Env = append(append(cmd.Env, "MUSTER_PROGRAM="+workstation.Program()), env...)
 		cmd.WaitDelay = hookKill
 		output, err := cmd.CombinedOutput()
 		for line := range bytes.Lines(output[:min(len(output), hookOutput)]) {

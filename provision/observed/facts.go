@@ -42,6 +42,9 @@ type Facts struct {
 	// EarlierSockets is the same list a moment before, with the state of the
 	// unit read between the two.
 	EarlierSockets []Socket
+	// SocketUnits has the service of each other process at a port of the member, by its PID.
+	SocketUnits  map[int]string
+	EnabledEtcds []EnabledEtcd
 	// SocketsUnknown says that the host cannot tell its sockets.
 	SocketsUnknown bool
 	Files          map[string]FileFact
@@ -258,6 +261,8 @@ func (f *Facts) addText(kind, value string) {
 		if s, ok := parseSocket(value); ok {
 			f.Sockets = append(f.Sockets, s)
 		}
+	case "socket unit", "enabled etcd", "etcd listens":
+		f.addRival(kind, value)
 	case "earlier socket":
 		if s, ok := parseSocket(value); ok {
 			f.EarlierSockets = append(f.EarlierSockets, s)

@@ -24,6 +24,7 @@ import (
 // the host should have. The functions of package runner go before it.
 var script = strings.NewReplacer(
 	"@sayScript@\n", sayScript,
+	"@rivalsScript@\n", rivalsScript,
 	"@filesScript@\n", filesScript,
 	"@systemScript@\n", systemScript,
 	"@networkScript@\n", networkScript,
@@ -59,7 +60,7 @@ const syncProbes = "16"
 func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe bool) (Facts, error) {
 	tools, images, functions := requiredTools, "", runner.Functions(want)
 	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s' guard='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL), want.Paths.Guard)
-	functions += programVariables(want.Programs)
+	functions += programVariables(want.Programs) + "ports='" + strings.Join(portsOf(want.Member), " ") + "'\n"
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
 		functions += runner.ImageFunctions

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -41,16 +42,21 @@ func PortsExcept(closes func(observed.Socket) bool) Check {
 					continue
 				}
 				reported[s.Address] = true
-				by := s.Process
-				if by == "" {
-					by = "an unknown process"
-				}
-				e.coded(diagnosis.PortTaken, fmt.Sprintf("port %d on %s is used by %s", want.Port(), s.Address.Addr(), by),
-					"stop that process, or set another port for this host under server: in the inventory")
+				e.portTaken(s)
 			}
 		}
 		return nil
 	}
+}
+
+func (e *Exam) portTaken(s observed.Socket) {
+	const otherPort = "set another port for this host under server: in the inventory"
+	by, fix := cmp.Or(s.Process, "an unknown process"), "stop that process and keep it from starting at boot, or "+otherPort
+	if unit := e.Facts.SocketUnits[s.PID]; unit != "" {
+		by += " of " + unit
+		fix = otherPort + ", or stop that unit for good: " + diagnosis.DisableUnit(e.Name, unit).String()
+	}
+	e.coded(diagnosis.PortTaken, fmt.Sprintf("port %d on %s is used by %s", s.Address.Port(), s.Address.Addr(), by), fix)
 }
 
 // isOurs reports whether a socket belongs to the host's member.

@@ -20,8 +20,8 @@ tests:
           - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "a:2379", certificate: peer}
             exp_annotations:
               summary: The peer certificate of a:2379 expires in 10d 0h 0m 0s
-              description: Run muster certs renew.
-              runbook_url: docs/runbook.md#mustercertificateexpires
+              description: Run muster certs renew --cluster prod, and repair the job that should have done that.
+              runbook: docs/runbook.md#mustercertificateexpires
       - eval_time: 2d
         alertname: MusterBackupOld
       - eval_time: 5d
@@ -29,6 +29,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: prod}
             exp_annotations:
-              summary: The last backup of cluster prod is 4d 0h 0m 0s old
+              summary: Cluster prod has had no snapshot for 4d 0h 0m 0s
               description: Run muster backup, and check the schedule under backup in the inventory.
-              runbook_url: docs/runbook.md#musterbackupold
+              runbook: docs/runbook.md#musterbackupold

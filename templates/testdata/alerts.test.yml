@@ -2,36 +2,103 @@
 rule_files: [../alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: a quorum and its loss
+  - name: failed scrapes are no lost quorum
     interval: 1m
     input_series:
-      - series: up{job="muster-prod", cluster="prod", instance="a:2379"}
-        values: 1x20
-      - series: up{job="muster-prod", cluster="prod", instance="b:2379"}
+      - series: up{job="muster-prod", cluster="prod", instance="a:2379", host="a"}
+        values: 1x14 0x5
+      - series: etcd_server_has_leader{job="muster-prod", cluster="prod", instance="a:2379", host="a"}
+        values: 1x14 stale
+      - series: up{job="muster-prod", cluster="prod", instance="b:2379", host="b"}
         values: 1x4 0x15
-      - series: up{job="muster-prod", cluster="prod", instance="c:2379"}
+      - series: up{job="muster-prod", cluster="prod", instance="c:2379", host="c"}
         values: 1x9 0x10
       - series: up{job="other", instance="x"}
         values: 0x20
     alert_rule_test:
-      - eval_time: 7m
-        alertname: MusterQuorumLost
       - eval_time: 9m
         alertname: MusterMemberDown
         exp_alerts:
-          - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "b:2379"}
+          - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "b:2379", host: b}
             exp_annotations:
-              summary: Member b:2379 of cluster prod does not answer
-              description: Run muster status. If the host is lost, run muster replace HOST.
-              runbook_url: docs/runbook.md#mustermemberdown
+              summary: Member b of cluster prod does not answer
+              description: Run muster status. If the host is lost, run muster replace b --cluster prod.
+              runbook: docs/runbook.md#mustermemberdown
+      - {eval_time: 13m, alertname: MusterQuorumLost}
+      - {eval_time: 13m, alertname: MusterUnreachable}
+      - {eval_time: 19m, alertname: MusterQuorumLost}
+      - {eval_time: 19m, alertname: MusterMemberDown}
+      - eval_time: 19m
+        alertname: MusterUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod}
+            exp_annotations:
+              summary: Prometheus reaches no member of cluster prod
+              description: It is unknown whether the cluster serves, and no other alert can fire. Run muster status.
+              runbook: docs/runbook.md#musterunreachable
+  - name: closed peer ports
+    interval: 1m
+    input_series:
+      - series: up{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 1x20
+      - series: etcd_server_has_leader{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 1x4 0x15
+      - series: etcd_server_has_leader{job="muster-prod", cluster="prod", instance="b:2379"}
+        values: 1x9 0x10
+    alert_rule_test:
+      - {eval_time: 8m, alertname: MusterQuorumLost}
       - eval_time: 12m
         alertname: MusterQuorumLost
         exp_alerts:
           - exp_labels: {severity: critical, cluster: prod}
             exp_annotations:
-              summary: Cluster prod has no quorum and refuses writes
-              description: Only 1 members answer. Run muster status and muster logs.
-              runbook_url: docs/runbook.md#musterquorumlost
+              summary: Cluster prod has no quorum among the members that answer
+              description: None of them has a leader, so they refuse writes. Run muster status and muster logs.
+              runbook: docs/runbook.md#musterquorumlost
+  - name: the last snapshot outlasts a restart, and a start is no snapshot
+    interval: 1m
+    input_series:
+      - series: muster_build_info{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 1x30
+      - series: muster_last_snapshot_timestamp_seconds{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 0x4 290x9 890x15
+      - series: grpc_server_handled_total{job="muster-prod", cluster="prod", instance="a:2379", grpc_method="Snapshot", grpc_code="OK"}
+        values: 0x4 1x9 0x15
+      - series: grpc_server_handled_total{job="muster-etcd", cluster="etcd", instance="b:2379", grpc_method="Snapshot", grpc_code="OK"}
+        values: 0x4 1x9 0x15
+    promql_expr_test:
+      - {expr: "muster:last_snapshot:timestamp_seconds", eval_time: 3m, exp_samples: []}
+      - expr: floor(muster:last_snapshot:timestamp_seconds / 290)
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{job="muster-prod", cluster="prod"}', value: 1}
+          - {labels: '{job="muster-etcd", cluster="etcd"}', value: 1}
+  - name: a client gets a new certificate, and goes to another member
+    interval: 1m
+    input_series:
+      - series: muster_client_certificate_start_timestamp_seconds{job="muster-prod", cluster="prod", instance="a:2379", client="app"}
+        values: 0x70
+      - series: muster_client_certificate_expiry_timestamp_seconds{job="muster-prod", cluster="prod", instance="a:2379", client="app"}
+        values: 3600x70
+      - series: muster_client_certificate_seen_timestamp_seconds{job="muster-prod", cluster="prod", instance="a:2379", client="app"}
+        values: 0+60x55 3300x14
+      - series: muster_client_certificate_start_timestamp_seconds{job="muster-prod", cluster="prod", instance="b:2379", client="app"}
+        values: _x56 3300x14
+      - series: muster_client_certificate_expiry_timestamp_seconds{job="muster-prod", cluster="prod", instance="b:2379", client="app"}
+        values: _x56 6900x14
+      - series: muster_client_certificate_seen_timestamp_seconds{job="muster-prod", cluster="prod", instance="b:2379", client="app"}
+        values: _x56 3360+60x14
+    alert_rule_test:
+      - {eval_time: 45m, alertname: MusterClientCertificateExpires}
+      - eval_time: 55m
+        alertname: MusterClientCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: prod, client: app}
+            exp_annotations:
+              summary: The certificate of the client app of cluster prod expires in 5m 0s
+              description: Run muster status for its address, and for the command that writes a new one.
+              runbook: docs/runbook.md#musterclientcertificateexpires
+      - {eval_time: 59m, alertname: MusterClientCertificateExpires}
   - name: no leader
     interval: 1m
     input_series:
@@ -47,7 +114,7 @@ tests:
             exp_annotations:
               summary: Member a:2379 of cluster prod has no leader
               description: The member cannot serve writes. Run muster doctor.
-              runbook_url: docs/runbook.md#musternoleader
+              runbook: docs/runbook.md#musternoleader
   - name: many elections
     interval: 10m
     input_series:
@@ -63,7 +130,7 @@ tests:
             exp_annotations:
               summary: Cluster prod has elected a leader 11 times in an hour
               description: The disks or the network are too slow for the election timeout. Run muster doctor.
-              runbook_url: docs/runbook.md#musterleaderchanges
+              runbook: docs/runbook.md#musterleaderchanges
   - name: a slow disk and slow writes
     interval: 1m
     input_series:
@@ -87,7 +154,7 @@ tests:
             exp_annotations:
               summary: The disk of a:2379 in cluster prod is slow
               description: The 99th percentile of a sync is 1.019s. Every write waits for it.
-              runbook_url: docs/runbook.md#musterslowdisk
+              runbook: docs/runbook.md#musterslowdisk
   - name: free pages count only for etcd
     interval: 1m
     input_series:
@@ -113,7 +180,7 @@ tests:
             exp_annotations:
               summary: The database of cluster prod is 90% full
               description: At 100% the cluster refuses writes (NOSPACE). Run muster status.
-              runbook_url: docs/runbook.md#musterdatabasealmostfull
+              runbook: docs/runbook.md#musterdatabasealmostfull
   - name: an almost full database
     interval: 1m
     input_series:
@@ -129,7 +196,7 @@ tests:
             exp_annotations:
               summary: The database of cluster prod is 90% full
               description: At 100% the cluster refuses writes (NOSPACE). Run muster status.
-              runbook_url: docs/runbook.md#musterdatabasealmostfull
+              runbook: docs/runbook.md#musterdatabasealmostfull
   - interval: 1m
     input_series:
       - series: 'muster_backup_complete_timestamp_seconds{job="muster-prod",cluster="prod",instance="a:2379"}'
@@ -146,7 +213,7 @@ tests:
             exp_annotations:
               summary: The continuous backup of cluster prod lacks the newest writes
               description: Run muster status to see the error of the store.
-              runbook_url: docs/runbook.md#mustercontinuousbackupbehind
+              runbook: docs/runbook.md#mustercontinuousbackupbehind
   - interval: 1m
     input_series:
       - series: 'muster_backup_damaged{job="muster-prod",cluster="prod",instance="a:2379"}'
@@ -161,7 +228,7 @@ tests:
             exp_annotations:
               summary: The continuous backup of cluster prod cannot be restored
               description: The log of a member has the reason. Run muster logs.
-              runbook_url: docs/runbook.md#mustercontinuousbackupdamaged
+              runbook: docs/runbook.md#mustercontinuousbackupdamaged
   - name: alarms, which every member reports
     interval: 1m
     input_series:
@@ -179,7 +246,7 @@ tests:
             exp_annotations:
               summary: Cluster prod refuses writes (alarm NOSPACE)
               description: The quota or the disks are full. Run muster status.
-              runbook_url: docs/runbook.md#musternospacealarm
+              runbook: docs/runbook.md#musternospacealarm
       - eval_time: 3m
         alertname: MusterCorruptAlarm
       - eval_time: 8m
@@ -191,7 +258,7 @@ tests:
             exp_annotations:
               summary: Cluster prod refuses writes (alarm CORRUPT)
               description: The data of a member differs from that of the others. Run muster status.
-              runbook_url: docs/runbook.md#mustercorruptalarm
+              runbook: docs/runbook.md#mustercorruptalarm
   - name: wrong data
     interval: 1m
     input_series:
@@ -209,12 +276,12 @@ tests:
             exp_annotations:
               summary: The data of c in cluster prod is wrong
               description: Run muster status, and then muster replace c --cluster prod if status advises it.
-              runbook_url: docs/runbook.md#musterwrongdata
+              runbook: docs/runbook.md#musterwrongdata
           - exp_labels: {severity: critical, cluster: test}
             exp_annotations:
               summary: The data of a member in cluster test is wrong
               description: Run muster status.
-              runbook_url: docs/runbook.md#musterwrongdata
+              runbook: docs/runbook.md#musterwrongdata
   - name: noisy neighbours
     interval: 1m
     input_series:
@@ -230,7 +297,7 @@ tests:
             exp_annotations:
               summary: Cluster prod refuses the growth of /registry/events/
               description: Its new keys have almost filled the quota. Run muster top.
-              runbook_url: docs/runbook.md#mustergrowthlimited
+              runbook: docs/runbook.md#mustergrowthlimited
       - eval_time: 3m
         alertname: MusterWatchDelayed
       - eval_time: 5m
@@ -240,7 +307,7 @@ tests:
             exp_annotations:
               summary: A watch on a:2379 in cluster prod is 5s late
               description: A kube-apiserver with a late watch sends its lists to the store. Run muster top.
-              runbook_url: docs/runbook.md#musterwatchdelayed
+              runbook: docs/runbook.md#musterwatchdelayed
   - name: differing histories
     interval: 1m
     input_series:
@@ -260,7 +327,7 @@ tests:
             exp_annotations:
               summary: The members of cluster prod have different histories
               description: A disk was set back or copied, and acknowledged writes may be missing. Run muster status.
-              runbook_url: docs/runbook.md#musterhistoriesdiffer
+              runbook: docs/runbook.md#musterhistoriesdiffer
       - eval_time: 3m
         alertname: MusterClusterBehindBackup
         exp_alerts:
@@ -268,7 +335,7 @@ tests:
             exp_annotations:
               summary: Cluster prod lacks writes that its continuous backup has
               description: The cluster was set back by 40 revisions. Run muster status.
-              runbook_url: docs/runbook.md#musterclusterbehindbackup
+              runbook: docs/runbook.md#musterclusterbehindbackup
   - name: a disk fills up
     interval: 1m
     input_series:
@@ -286,4 +353,4 @@ tests:
             exp_annotations:
               summary: The disk of a:2379 in cluster prod has 5% free
               description: A member with a full disk stops. Run muster doctor.
-              runbook_url: docs/runbook.md#musterdiskalmostfull
+              runbook: docs/runbook.md#musterdiskalmostfull

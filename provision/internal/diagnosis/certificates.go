@@ -112,7 +112,7 @@ func (d *diagnosis) expiring() {
 	if len(hosts) > 0 {
 		first := slices.MinFunc(hosts, func(a, b host) int { return a.CertificatesExpire.Compare(b.CertificatesExpire) })
 		f.What = fmt.Sprintf("the certificates on %s expire %s", names(hosts, ", "), d.until(first.CertificatesExpire))
-		d.add(d.signed(f))
+		d.add(d.scheduled(d.signed(f)))
 	}
 	for _, a := range d.APIServers {
 		if d.endsSoon(a.Client) && (len(hosts) == 0 || !a.Delivered) {

@@ -32,6 +32,8 @@ const (
 	HostSnapshots     Topic = "the scheduled snapshots"
 	LocalSnapshots    Topic = "the snapshots on this workstation"
 	Certificates      Topic = "the certificates on this workstation"
+	HeldObjects       Topic = "whether the cluster still has its Kubernetes"
+	Copies            Topic = "the exported certificates"
 	Ledger            Topic = "the ledger of this workstation"
 	Store             Topic = "the continuous backup"
 	OtherMember       Topic = "a member that the inventory lacks"

@@ -82,6 +82,11 @@ const (
 
 	KubernetesKeysDiffer Code = "kubernetes-keys-differ"
 	NoKubernetesKeys     Code = "no-kubernetes-keys"
+
+	KubernetesLost Code = "kubernetes-lost"
+	RenewalOverdue Code = "renewal-overdue"
+	CopyOutdated   Code = "export-outdated"
+	ClientExpires  Code = "client-certificate-expires"
 )
 
 // table declares every kind of finding. Its order is the rank: the rules run, and the operator acts on
@@ -197,8 +202,8 @@ func table() []rule {
 				Cause: "The kubelet of a stacked member does not run. This is a warning while the member does.",
 				Fix:   "`exec`, to start it"},
 			{Code: PortTaken, Alerts: []string{"MusterMemberDown"},
-				Cause: "Another process listens at a port of the member.",
-				Fix:   "Stop that process."},
+				Cause: "Another process listens at a port of the member. A warning: an enabled etcd would take one at the next boot.",
+				Fix:   "Stop that process; for a unit `systemctl disable --now`."},
 			{Code: CannotStart, Alerts: []string{"MusterMemberDown"},
 				Cause: "The account of the member is gone, or a file that it needs is missing or closed to it.",
 				Fix:   "`apply`"},
@@ -272,6 +277,13 @@ func table() []rule {
 				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its events, or is not ready. This is a warning unless no kube-apiserver can store.",
 				Fix:   "Correct what the quoted error names."},
 		}},
+		{find: (*diagnosis).lostKubernetes, repair: true, kinds: []Kind{
+			{Code: KubernetesLost, Effects: ShowsChanges,
+				Cause: "The [Kubernetes that the cluster held](#all-objects-are-gone) was deleted, " +
+					"or a kube-apiserver has another `--etcd-prefix`.",
+				Fix: "`restore`, or correct the flag; `status --accept-new-kubernetes` if it is intended"},
+		}},
+		{find: (*diagnosis).rivals, repair: true},
 		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
 			{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
 				Cause: "The member runs, but its unit is disabled, it lacks its program, its account or a file, or a trial of its start fails. This is a warning. Do not reboot the host.",
@@ -366,6 +378,22 @@ func table() []rule {
 			{Code: NoRenewal, Effects: Ignorable,
 				Cause: "Nothing renews the certificates. `status` reports that only if they end over 30 days before that of a kube-apiserver, as after a plain `kubeadm upgrade`. This is a warning.",
 				Fix:   "`certs renew --all`, and [schedule the renewal](certificates.md#renew-unattended)."},
+		}},
+		{find: (*diagnosis).overdue, hiddenBy: append(noCertificates, CertificatesExpire, CAKeyMissing, NoRenewal), kinds: []Kind{
+			{Code: RenewalOverdue,
+				Cause: "The certificates of the members have been due for eight days, so no job renews them. This is a warning.",
+				Fix:   "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
+		}},
+		{find: (*diagnosis).copies, hiddenBy: noCertificates, kinds: []Kind{
+			{Code: CopyOutdated,
+				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change of the CA. " +
+					"This is a warning.",
+				Fix: "`certs export` or `monitoring`; give the files to the client."},
+		}},
+		{find: (*diagnosis).clientCertificates, hiddenBy: noCertificates, kinds: []Kind{
+			{Code: ClientExpires, Alerts: []string{"MusterClientCertificateExpires"},
+				Cause: "A client presents a certificate to musterd that [ends soon](certificates.md#check). This is a warning.",
+				Fix:   "Give it a new one."},
 		}},
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
 		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{

@@ -106,6 +106,9 @@ func (d *diagnosis) withKubernetes(v Verdict) Verdict {
 	}
 	// A kube-apiserver that only keeps its health private is no reason for doubt.
 	doubtful := d.has(APIServerNotReady, APIServerLockedOut) || slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Topic == KubeAPIServer })
+	if _, lost := d.found.With(KubernetesLost).First(); lost {
+		v.Text = "KUBERNETES LACKS ITS OBJECTS; " + v.Text
+	}
 	switch {
 	case v.Kubernetes == WritesFail && v.Writes == WritesWork:
 		v.Text = down + "; " + v.Text

@@ -19,6 +19,8 @@ type Observation struct {
 	// Use is read with the kube-apiservers. Partial reports that Kubernetes works without this cluster.
 	Use     Reading[StoreUse]
 	Partial bool
+	// Kubernetes is zero for such a cluster.
+	Kubernetes HeldKubernetes `json:",omitzero"`
 	// Stacked reports members on the nodes of the control plane.
 	Stacked bool
 	// Dependents are read only before a harmful step.
@@ -104,6 +106,11 @@ type Workstation struct {
 	KeyElsewhere bool
 	// NoSchedule reports that no renewal has run here for RenewalDays, and that the inventory expects none elsewhere.
 	NoSchedule bool
+	// RenewalAdvice says how to schedule it.
+	RenewalAdvice string `json:",omitzero"`
+	// Copies are the exported certificates. Delivers reports that muster itself gives the kube-apiservers theirs.
+	Copies   []pki.Copy `json:",omitzero"`
+	Delivers bool       `json:",omitzero"`
 	// Exposure says who else can read the keys.
 	Exposure pki.Exposure
 	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.
@@ -148,6 +155,8 @@ type Host struct {
 	Installed, Started, Running bool
 	// OtherEtcd reports that an etcd of another installer has the place of the member.
 	OtherEtcd bool
+	// Rivals are the units that would start one at the next boot.
+	Rivals []Rival `json:",omitzero"`
 	// ImageMissing reports that the container runtime does not list the image of the pod.
 	ImageMissing bool
 	// NeedsReload reports that systemd still uses an earlier version of the unit.
@@ -280,6 +289,8 @@ type Member struct {
 	Alarms        []Alarm
 	// GrowthLimits describe the resources whose growth it refuses.
 	GrowthLimits []string
+	// Clients are the certificates that it has seen in handshakes.
+	Clients []report.ClientCertificate `json:",omitzero"`
 
 	History string
 	// Conflicts are the IDs of the members whose history differs from that of this one.

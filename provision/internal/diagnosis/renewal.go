@@ -31,3 +31,29 @@ func (d *diagnosis) outlived() {
 	f.Remedy += "; kubeadm does not renew them, so upgrade with muster kubeadm upgrade, or schedule muster certs renew"
 	d.add(f)
 }
+
+// overdue needs only the certificates on the hosts, so every workstation notices a job that does not run.
+func (d *diagnosis) overdue() {
+	hosts := d.only(func(h host) bool {
+		lifetime := h.CertificatesExpire.Sub(h.CertificatesBegin)
+		late := h.CertificatesExpire.Sub(d.Now) < lifetime/3-min(RenewalDays*24*time.Hour, lifetime/12)
+		renewable := h.CertificatesExpire.Before(d.Workstation.Signer.End)
+		return !h.CertificatesBegin.IsZero() && late && renewable
+	})
+	if len(hosts) == 0 {
+		return
+	}
+	end := slices.MinFunc(hosts, func(a, b host) int { return a.CertificatesExpire.Compare(b.CertificatesExpire) }).CertificatesExpire
+	d.add(d.scheduled(d.signed(Finding{
+		Where: Cluster, Code: RenewalOverdue, Warning: true, Next: Command{Verb: RenewCerts},
+		What: fmt.Sprintf("no job has renewed the certificates on %s, which expire %s", names(hosts, ", "), d.until(end)),
+	})))
+}
+
+// scheduled adds the line for cron to a finding that a working job would have prevented.
+func (d *diagnosis) scheduled(f Finding) Finding {
+	if w := d.Workstation; w.RenewalAdvice != "" && f.Next.Verb == RenewCerts && !w.ExternalCA {
+		f.Remedy += "; then repair the job in cron, or " + w.RenewalAdvice
+	}
+	return f
+}

@@ -104,8 +104,14 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 		c.Findings = append(c.Findings, f.problems...)
 	}
 	c.runningAPIServers(ctx, r, w)
-	c.OK = len(c.Findings) == 0
 	now := time.Now()
+	copies, err := r.PKI.Copies(now)
+	if err != nil {
+		return nil, err
+	}
+	// A copy from before a new CA is only named: replacing the CA is also the way to revoke it.
+	c.OK = len(c.Findings) == 0 && !slices.ContainsFunc(copies, func(one pki.Copy) bool { return one.Due && !one.OldCA })
+	c.Findings = append(c.Findings, diagnosis.OfCopies(copies, now)...)
 	for i := range c.Certificates {
 		f := &c.Certificates[i]
 		if !f.NotAfter.IsZero() {

@@ -22,8 +22,6 @@ import (
 type Status struct {
 	evidence.Result
 	Versions []Version
-	// RenewalAdvice says how to schedule the renewal of certificates.
-	RenewalAdvice string
 }
 
 // Version is the version of etcd that a member shows, and its release of musterd. Both may be empty.

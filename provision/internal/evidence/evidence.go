@@ -21,6 +21,7 @@ type Evidence struct {
 	Hosts        []OfHost
 	Callers      []OfCaller                  `json:",omitzero"`
 	Certificates Reading[Certificates]       `json:",omitzero"`
+	Copies       Reading[[]pki.Copy]         `json:",omitzero"`
 	Ledger       Reading[workstation.Ledger] `json:",omitzero"`
 	Snapshots    Reading[[]Snapshot]         `json:",omitzero"`
 	Store        Reading[[]archive.Span]     `json:",omitzero"`
@@ -28,7 +29,8 @@ type Evidence struct {
 	Former       []Former                    `json:",omitzero"`
 	Original     Reading[diagnosis.Original] `json:",omitzero"`
 	// Use is read with the Callers.
-	Use Reading[diagnosis.StoreUse] `json:",omitzero"`
+	Use  Reading[diagnosis.StoreUse] `json:",omitzero"`
+	Held Reading[Held]               `json:",omitzero"`
 	// Dependents are read only before a harmful step.
 	Dependents diagnosis.Dependents `json:",omitzero"`
 	// Largest only completes the text of a finding.
@@ -40,6 +42,9 @@ type Setup struct {
 	PKIDir                   string
 	ExternalCA, KeyElsewhere bool `json:",omitzero"`
 	RenewedElsewhere         bool `json:",omitzero"`
+	// RenewalAdvice and Delivers are as in diagnosis.Workstation.
+	RenewalAdvice string `json:",omitzero"`
+	Delivers      bool   `json:",omitzero"`
 	// BackupTo is empty without a continuous backup.
 	BackupTo    string        `json:",omitzero"`
 	BackupEvery time.Duration `json:",omitzero"`
@@ -49,6 +54,7 @@ type Setup struct {
 	// Partial reports a cluster that stores only some resources, or a copy. Kubernetes works without it.
 	Partial   bool         `json:",omitzero"`
 	Stacked   bool         `json:",omitzero"`
+	Inspects  bool         `json:",omitzero"`
 	Undecided bool         `json:",omitzero"`
 	Exposure  pki.Exposure `json:",omitzero"`
 }

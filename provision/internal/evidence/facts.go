@@ -69,7 +69,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	}
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
-	to.OtherEtcd = runsOtherEtcd(h)
+	to.OtherEtcd, to.Rivals = runsOtherEtcd(h), Rivals(f, h.Want.Member)
 	to.Replaces, to.Restored = strings.Split(f.Record.Replaces, ","), f.Record.Restored
 	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, h.Want.Member.DataDir+"/")
 	if f.Guard.Refuses && path.Base(f.Guard.Target) == "member.json" {

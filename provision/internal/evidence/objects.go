@@ -10,22 +10,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/provision/internal/kube/kubekeys"
-	"muster/provision/internal/memberconn"
 )
 
 // readObjects asks a member what the kube-apiservers leave open: whether any of them stores, and
 // whether a changed EncryptionConfiguration still opens the Secrets.
 func (c *reader) readObjects(ctx context.Context) {
-	at := slices.IndexFunc(c.Hosts, func(h OfHost) bool { return h.Member.Value.Led() && h.Member.Value.OwnRoute && !h.Member.Value.Denied })
+	at := slices.IndexFunc(c.Hosts, OfHost.answersReads)
 	if at < 0 || c.Setup.Partial || len(c.Callers) == 0 {
 		return
 	}
-	h := c.hosts[at]
-	get := func(key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-		return ask(ctx, through(h), c.client, h.Serving.ClientURL, func(ctx context.Context, client *memberconn.Client) (*clientv3.GetResponse, error) {
-			return client.Get(ctx, key, append(options, clientv3.WithSerializable())...)
-		})
-	}
+	get := c.getFrom(ctx, c.hosts[at])
 	c.Use = c.leaseQuery().Read(ctx, get)
 	for i := range c.Callers {
 		caller := &c.Callers[i]

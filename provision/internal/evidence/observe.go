@@ -22,6 +22,7 @@ func (e Evidence) observe() *Result {
 		r.KubernetesKeys = append(r.KubernetesKeys, c.Keys.Value...)
 	}
 	r.useWorkstation()
+	r.useHeld()
 	r.listMembers()
 	r.useBackup()
 	r.useOtherMembers()
@@ -72,7 +73,11 @@ func (r *Result) listGaps() {
 		gap(r, c.Name, diagnosis.ControlPlaneKeys, c.Keys)
 	}
 	gap(r, diagnosis.Cluster, diagnosis.Certificates, e.Certificates)
+	gap(r, diagnosis.Cluster, diagnosis.Copies, e.Copies)
 	gap(r, diagnosis.Cluster, diagnosis.KubernetesObjects, e.Use)
+	if e.Ledger.Value.Kubernetes.Created != 0 {
+		gap(r, diagnosis.Cluster, diagnosis.HeldObjects, e.Held)
+	}
 	gap(r, diagnosis.Cluster, diagnosis.Ledger, e.Ledger)
 	gap(r, diagnosis.Cluster, diagnosis.LocalSnapshots, e.Snapshots)
 	gap(r, diagnosis.Cluster, diagnosis.Store, e.Store)
@@ -141,6 +146,7 @@ func (e Evidence) member(h OfHost) diagnosis.Member {
 	m.Condition = e.contact(cmp.Or(m.ID, e.listedID(h), h.Facts.Value.MemberID))
 	own := h.Condition.Value
 	m.Damage, m.Verified, m.CheckSkipped = own.Damage, own.Verified, own.CheckSkipped
+	m.Clients = own.Clients
 	m.Copied, m.Undecided = own.Copied || h.Condition.State == Failed, own.Undecided
 	if m.Pending = own.DiskPending; own.SyncSamples >= enoughSyncs {
 		m.Sync, m.ProcessorWait = own.Sync, own.ProcessorWait

@@ -54,6 +54,8 @@ type Options struct {
 	// is almost full. EtcdPrefix is as in keyusage.Options.
 	Thorough   bool
 	EtcdPrefix string
+	// Inspects is set for status and doctor. NewKubernetes gives up the Kubernetes in the ledger.
+	Inspects, NewKubernetes bool
 	// Hashes has the members hash their keys, which reads all of their data.
 	Hashes bool
 	// Tools read data directories and the backup store. Without them no source is chosen.
@@ -124,6 +126,7 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 	}
 	c.Callers = <-callers
 	c.readObjects(ctx)
+	c.readHeld(ctx)
 	return c.Result(), serving
 }
 

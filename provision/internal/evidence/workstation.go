@@ -48,17 +48,21 @@ func SparedPlace(cluster *inventory.Cluster) string {
 func (c *reader) readWorkstation(s Subject) {
 	c.Setup = Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
+		Inspects:         c.o.Inspects,
 		Stacked:          c.cluster.Topology == inventory.Stacked,
 		Partial:          c.o.IsCopy || len(c.cluster.Resources()) > 0,
 		Exposure:         c.o.PKI.Exposure(desired.Certificates(c.cluster)),
 		KeyElsewhere:     c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
 		RenewedElsewhere: c.cluster.Ignores(string(diagnosis.NoRenewal)),
+		RenewalAdvice:    workstation.RenewalAdvice(c.cluster),
+		Delivers:         c.cluster.Topology == inventory.Stacked || len(c.cluster.Callers()) > 0,
 		Spared:           c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
 	}
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
 	}
 	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
+	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
 	c.Ledger.Value.FindNewCluster(s.Records())
 }
 
@@ -109,6 +113,7 @@ func (r *Result) useWorkstation() {
 		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
 		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
 		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
+		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, Delivers: e.Setup.Delivers,
 	}
 	ours := slices.ContainsFunc(e.Hosts, func(h OfHost) bool { return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID })
 	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })

@@ -39,6 +39,8 @@ type Options struct {
 	Undecided bool
 	// APIServers also reads the kube-apiservers.
 	APIServers bool
+	// NewKubernetes accepts the Kubernetes that the cluster has now.
+	NewKubernetes bool
 	// Fitness also examines the hosts as apply does, for a command that has no preflight.
 	Fitness bool
 }
@@ -110,6 +112,7 @@ func examine(s *converge.State, cluster evidence.Subject) {
 func (o Options) forEvidence(s *converge.State, own *sources.Reader) evidence.Options {
 	read := evidence.Options{
 		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.SparesPlace(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
+		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes,
 		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
 		Note: func(text string) { s.Report(engine.Note, "compare keys", "", text) },
 	}

@@ -29,7 +29,26 @@ func Remember(s *converge.State, r *evidence.Result) {
 		told := r.Evidence.Hosts[best].History.Value
 		told.Revision = r.Hosts[best].Member.Revision
 		remember(s, r.Hosts[best].ClusterID, told)
+		RememberKubernetes(s, r)
 	}
+}
+
+// RememberKubernetes notes which Kubernetes a cluster holds, unless the ledger has one that is lost. The result may be nil.
+func RememberKubernetes(s *converge.State, r *evidence.Result) {
+	if r == nil || r.Evidence.Held.State != evidence.Present {
+		return
+	}
+	held := r.Evidence.Held.Value
+	lost := held.Known.Created != 0 && !held.Known.Is(held.Kubernetes)
+	nothingNew := held.Created == 0 && r.Evidence.Ledger.Value.Kubernetes.Created == 0
+	if lost || nothingNew {
+		return
+	}
+	s.Note(func(e *workstation.Ledger) {
+		if e.ClusterID == held.ClusterID {
+			e.Kubernetes = workstation.Kubernetes(held.Kubernetes)
+		}
+	})
 }
 
 // RememberVerified is Remember for a cluster that an operation has just verified. Members that

@@ -27,6 +27,9 @@ type Ledger struct {
 	Since   time.Time `json:"since,omitzero"`
 	Deleted time.Time `json:"deleted,omitzero"`
 
+	// Kubernetes is the one that the cluster holds. It ends with the cluster, so a restore starts without one.
+	Kubernetes Kubernetes `json:"kubernetes,omitzero"`
+
 	// Revision is the highest one of this cluster and of all that it has replaced.
 	Revision int64 `json:"revision,omitempty"`
 	// Replaced are the IDs of the clusters that were replaced or deleted, oldest first. A cluster
@@ -42,6 +45,16 @@ type Ledger struct {
 	RenewalRun time.Time `json:"renewalRun,omitzero"`
 	// Spares is the backup place of the original, in the ledger of a copy.
 	Spares string `json:"spares,omitempty"`
+}
+
+// Kubernetes has the fields of diagnosis.Kubernetes.
+type Kubernetes struct {
+	Prefix     string    `json:"prefix"`
+	UID        string    `json:"uid,omitempty"`
+	Created    int64     `json:"created"`
+	Seen       time.Time `json:"seen"`
+	Revision   int64     `json:"revision"`
+	Neighbours []string  `json:"neighbours,omitempty"`
 }
 
 // Member is a member of a cluster, and where its clients reach it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"muster/cmd/muster/internal/usage"
@@ -30,6 +31,8 @@ func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Sto
 	if err != nil {
 		return nil, err
 	}
+	// New certificates for the members would stay on the workstation.
+	spec.PostponeRenewal = client != ""
 	bundle, _, err := store.Ensure(ctx, spec)
 	if err != nil {
 		return nil, err
@@ -63,4 +66,20 @@ func WriteTar(out io.Writer, files []pki.File) error {
 		}
 	}
 	return w.Close()
+}
+
+// Destination describes an export of ClientFiles to a directory, or to "-".
+func Destination(to, client string, nameless bool) pki.Destination {
+	dir, err := filepath.Abs(to)
+	if err != nil || to == "-" {
+		return pki.Destination{}
+	}
+	args := []string{"certs", "export", "--client", client}
+	if client == "" {
+		args = []string{"certs", "export", "--for", "kube-apiserver"}
+	}
+	if nameless {
+		args = append(args, "--no-common-name")
+	}
+	return pki.Destination{Dir: dir, Args: append(args, dir)}
 }

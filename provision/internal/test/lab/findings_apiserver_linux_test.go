@@ -3,6 +3,7 @@ package lab
 import (
 	"flag"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"muster/kvserver/test/support/kubeapi"
@@ -48,6 +49,30 @@ func apiServerRows() []row {
 		},
 		says: "muster kubeadm upgrade",
 	}, {
+		code: "kubernetes-lost", name: "by another prefix", long: true, spends: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.awaitKubernetes()
+			s.restartAPIServer(s.endpoints() + " --etcd-prefix=/prod")
+		},
+		says: "set --etcd-prefix=/registry",
+		fix:  func(s *scene, _ provision.Finding) { s.restartAPIServer(s.endpoints()) },
+	}, {
+		code: "kubernetes-lost", name: "by a deletion", long: true, spends: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.awaitKubernetes()
+			s.put(0, "/registry/kept", "yes")
+			s.run("muster apply") // completes the backup
+			s.run("muster ctl -- del /registry/ --prefix")
+			s.restartAPIServer(s.endpoints())
+		},
+		says: "prints the command that restores",
+		fix: func(s *scene, f provision.Finding) {
+			s.run(regexp.MustCompile(`muster restore .*`).FindString(s.run(f.Next)))
+			s.sh("muster ctl -- get /registry/kept | grep yes")
+		},
+	}, {
 		code: "apiserver-locked-out", long: true, spends: true,
 		cause: func(s *scene) {
 			const name = "apiserver-etcd-client.crt"
@@ -69,6 +94,14 @@ func (s *scene) startAPIServer(endpoints string) {
 	kubeapi.WriteKeys(s.t, s.machines[0].Path("/root"))
 	s.row.Cleanup(func() { s.root(stopAPIServer, 0) })
 	s.restartAPIServer(endpoints)
+}
+
+// awaitKubernetes waits until the workstation remembers it.
+func (s *scene) awaitKubernetes() {
+	eventually(s.t, patience, "Kubernetes in the ledger", func() error {
+		_, err := s.workstation.Run(`muster status || true; grep '"uid"' lab-backups/ledger.json`)
+		return err
+	})
 }
 
 func (s *scene) saveKeys() {

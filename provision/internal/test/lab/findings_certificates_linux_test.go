@@ -35,6 +35,29 @@ func certificateRows() []row {
 		code:  "certificates-expire",
 		cause: func(s *scene) { s.age(1, 5*24*time.Hour) },
 	}, {
+		code:  "renewal-overdue",
+		cause: func(s *scene) { s.age(1, 100*24*time.Hour) },
+	}, {
+		code: "export-outdated",
+		cause: func(s *scene) {
+			s.exportForApp()
+			s.redate(100*24*time.Hour, filepath.Join(s.state, "app/app.crt"))
+		},
+	}, {
+		code: "client-certificate-expires",
+		cause: func(s *scene) {
+			s.exportForApp()
+			s.sh("cp -a app delivered")
+			s.redate(5*24*time.Hour, filepath.Join(s.state, "delivered/app.crt"))
+			s.connectAsApp()
+		},
+		says: "give it the files",
+		fix: func(s *scene, f provision.Finding) {
+			s.follow(f)
+			s.sh("cp app/* delivered")
+			s.connectAsApp()
+		},
+	}, {
 		code:  "certificates-expired",
 		cause: func(s *scene) { s.age(1, -time.Hour); s.whileStopped("true", 1) },
 	}, {
@@ -80,6 +103,16 @@ func certificateRows() []row {
 			s.follow(s.expectFirst("status", f.Code))
 		},
 	}}
+}
+
+// exportForApp gives the cluster a further client until the row ends.
+func (s *scene) exportForApp() {
+	s.row.Cleanup(func() { s.sh("rm -rf app delivered pki/clients") })
+	s.run("muster certs export --client app app")
+}
+
+func (s *scene) connectAsApp() {
+	s.sh(`cd delivered; etcdctl --endpoints "$1" --cacert ca.crt --cert app.crt --key app.key --command-timeout 1m get a`, s.endpoint(0))
 }
 
 // age lets the certificates of a member end after some time, on its host and on the workstation.

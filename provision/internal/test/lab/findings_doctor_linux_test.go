@@ -72,7 +72,10 @@ func doctorRows() []row {
 			s.run("muster reset --data")
 			s.edit("no-renewal", "no-renewal, ca-key-copy")
 		},
-		fix: runs("muster monitoring ./monitoring"),
+		fix: func(s *scene, f provision.Finding) {
+			s.row.Cleanup(func() { s.sh("rm -rf monitoring pki/clients") }) // a later row may replace the CA
+			runs("muster monitoring ./monitoring")(s, f)
+		},
 	}}
 }
 

@@ -46,8 +46,14 @@ func hostRows() []row {
 		cause: func(s *scene) {
 			s.whileStopped("systemd-run --collect -u other python3 -m http.server 2380; timeout 60 sh -c 'until ss -ltn | grep -q :2380; do sleep 0.1; done'", 1)
 		},
-		says: "stop",
+		says: "systemctl disable --now other.service",
 		fix:  fixOnHost(1, "systemctl stop other"),
+	}, {
+		code: "port-taken", name: "at the next boot",
+		cause: func(s *scene) {
+			s.machines[1].Write("/etc/systemd/system/etcd.service", "[Service]\nExecStart=/usr/bin/etcd\n[Install]\nWantedBy=multi-user.target\n")
+			s.root("systemctl enable etcd", 1)
+		},
 	}, {
 		// It is not in a sample, because status has to run within the first 30 s of the member.
 		code: "member-starting", long: true,

@@ -1,0 +1,56 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/pki"
+)
+
+func textsOf(found Findings) (text string) {
+	for _, f := range found {
+		text += f.Where + ": " + f.What + "; " + f.Remedy + "\n"
+	}
+	return text
+}
+
+func TestClientCertificates(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	cert := func(name string, left, ago time.Duration) report.ClientCertificate {
+		return report.ClientCertificate{Name: name, Address: "192.0.2.9", Begin: now.Add(left - 365*day), End: now.Add(left), Seen: now.Add(-ago)}
+	}
+	for name, c := range map[string]struct {
+		a, b report.ClientCertificate
+		want string
+	}{
+		"not yet":             {cert("app", 40*day, 0), cert("app", 40*day, 0), ""},
+		"unknown to muster":   {cert("app", 5*day, 0), cert("app", 300*day, 0), "app at 192.0.2.9 uses a certificate that expires on 2027-01-06"},
+		"exported":            {cert(pki.MonitoringUser, -day, 0), cert("app", 300*day, 0), "expired on 2026-12-31; run muster monitoring /m,"},
+		"has left one member": {cert("app", 5*day, time.Hour), cert("app", 300*day, 0), ""},
+		"muster's own":        {cert(pki.HealthcheckUser, 5*day, 0), cert(apiServerUser, 5*day, 0), ""},
+	} {
+		exported := pki.Copy{Path: "clients/monitoring/prometheus.crt", Destination: pki.Destination{Args: []string{"monitoring", "/m"}}}
+		d := newDiagnosis(Observation{Now: now, Workstation: Workstation{Delivers: true, Copies: []pki.Copy{exported}}, Hosts: []Host{
+			{Member: Member{Clients: []report.ClientCertificate{c.a}}}, {Member: Member{Clients: []report.ClientCertificate{c.b}}},
+		}})
+		d.clientCertificates()
+		if got := textsOf(d.found); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestKubeAPIServerWithAnotherPrefix(t *testing.T) {
+	held := Kubernetes{Prefix: "/registry", Created: 5, Neighbours: []string{"/second"}}
+	d := newDiagnosis(Observation{Kubernetes: HeldKubernetes{Known: held, Present: held}, APIServers: []APIServer{
+		{Machine: "default"}, {Machine: "same", Prefix: "registry/"},
+		{Machine: "neighbour", Prefix: "/second"}, {Machine: "changed", Prefix: "/prod"},
+	}})
+	d.lostKubernetes()
+	if len(d.found) != 1 || d.found[0].Where != "changed" || !strings.Contains(d.found[0].Remedy, "set --etcd-prefix=/registry") {
+		t.Errorf("got %s", textsOf(d.found))
+	}
+}

@@ -1,0 +1,23 @@
+package evidence
+
+import (
+	"fmt"
+	"testing"
+
+	"muster/provision/desired"
+	"muster/provision/observed"
+)
+
+func TestRivals(t *testing.T) {
+	member := desired.Member{ClientURL: "https://192.0.2.1:2379", PeerURL: "https://192.0.2.1:2380", MetricsURL: "http://127.0.0.1:2381"}
+	facts := observed.Facts{Adoption: observed.Adoption{Unit: "adopted"}, EnabledEtcds: []observed.EnabledEtcd{
+		{Unit: "defaults"},
+		{Unit: "adopted"},
+		{Unit: "peer", ClientPorts: []string{"4001"}},
+		{Unit: "apart", ClientPorts: []string{"4001"}, PeerPorts: []string{"7001"}},
+		{Unit: "metrics", ClientPorts: []string{"2381"}, PeerPorts: []string{"7001"}},
+	}}
+	if got, want := fmt.Sprint(Rivals(facts, member)), "[{defaults 2379} {peer 2380} {metrics 2381}]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
