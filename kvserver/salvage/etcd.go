@@ -8,9 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -45,7 +43,7 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 	if err := setCommitted(filepath.Join(work, "member", "wal"), math.MaxUint64); err != nil {
 		return nil, fmt.Errorf("commit the whole log in the copy of %s: %w", o.Dir, err)
 	}
-	if err := o.runEtcd(ctx, work); err != nil {
+	if err := o.runEtcd(ctx, work, state.Index); err != nil {
 		return nil, err
 	}
 	database, err := os.Open(filepath.Join(work, "member", "snap", "db"))
@@ -115,52 +113,7 @@ func etcdState(dir string) (*State, error) {
 	return state, nil
 }
 
-const (
-	// etcdPatience is how long etcd may take to apply its log.
-	etcdPatience = 10 * time.Minute
-	pollInterval = 100 * time.Millisecond
-)
-
-// runEtcd has etcd apply the log in a data directory and end. It serves nobody: its sockets are in
-// a directory that only this user can enter.
-func (o Options) runEtcd(ctx context.Context, dir string) error {
-	sockets, err := os.MkdirTemp("", "salvage-") // the path of a socket must be short
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(sockets) //nolint:errcheck // it is in the directory for temporary files
-	ctx, cancel := context.WithTimeout(ctx, etcdPatience)
-	defer cancel()
-	client := filepath.Join(sockets, "client")
-	etcd := exec.CommandContext(ctx, o.Etcd, "--data-dir", dir, "--force-new-cluster",
-		"--listen-client-urls", "unix://"+client, "--advertise-client-urls", "http://127.0.0.1:2379",
-		"--listen-peer-urls", "unix://"+filepath.Join(sockets, "peer"))
-	output := &tail{}
-	etcd.Stdout, etcd.Stderr, etcd.Env = output, output, []string{}
-	if err := etcd.Start(); err != nil {
-		return fmt.Errorf("start etcd: %w", err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- etcd.Wait() }()
-	for {
-		select {
-		case err := <-ended:
-			return fmt.Errorf("etcd cannot apply its log: %w: %s", err, output)
-		case <-time.After(pollInterval):
-		}
-		if isReady(ctx, client) {
-			break
-		}
-	}
-	if err := etcd.Process.Signal(syscall.SIGTERM); err != nil {
-		return fmt.Errorf("stop etcd: %w", err)
-	}
-	var signaled *exec.ExitError
-	if err := <-ended; err != nil && !errors.As(err, &signaled) {
-		return fmt.Errorf("stop etcd: %w", err)
-	}
-	return nil
-}
+const pollInterval = 100 * time.Millisecond
 
 // checkStore fails only for a file that etcd certainly refuses. A running etcd has it locked, and replaces a missing one.
 func checkStore(path string) error {
