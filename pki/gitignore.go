@@ -1,8 +1,6 @@
 package pki
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,7 +23,7 @@ const (
 )
 
 // KeepOutOfGit makes git ignore everything in a directory of secrets. A .gitignore that
-// exists is not changed.
+// has rules is not changed.
 func KeepOutOfGit(dir string) error { return createGitRules(dir, ignoreAll) }
 
 // keepKeysOutOfGit protects a directory that is about to get its first leaves or a CA key. One that
@@ -40,16 +38,17 @@ func (d directory) keepKeysOutOfGit(hasCA bool) error {
 	return nil
 }
 
+// createGitRules also fills an empty file, which a full disk leaves.
 func createGitRules(dir, rules string) error {
-	file, err := os.OpenFile(filepath.Join(dir, gitignore), os.O_CREATE|os.O_EXCL|os.O_WRONLY, publicMode)
-	if errors.Is(err, fs.ErrExist) {
+	name := filepath.Join(dir, gitignore)
+	if info, err := os.Lstat(name); err == nil && (info.Size() > 0 || !info.Mode().IsRegular()) {
 		return nil
 	}
-	if err != nil {
-		return err
+	err := os.WriteFile(name, []byte(rules), publicMode)
+	if err != nil { // a part of the rules would pass for those of a person
+		_ = os.Remove(name)
 	}
-	_, err = file.WriteString(rules)
-	return errors.Join(err, file.Close())
+	return err
 }
 
 func (d directory) gitRules() string {

@@ -37,3 +37,14 @@ func TestUsedDirectoryStaysInGit(t *testing.T) {
 		t.Errorf("there is a %s: %v", gitignore, err)
 	}
 }
+
+func TestEmptyGitRulesAreWrittenAgain(t *testing.T) {
+	for before, want := range map[string]string{"": ignoreAll, "*.db\n": "*.db\n"} {
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, gitignore), []byte(before), 0o600))
+		must(t, KeepOutOfGit(dir))
+		if got := contents(t, dir)[gitignore]; got != want {
+			t.Errorf("%q has become %q, want %q", before, got, want)
+		}
+	}
+}
