@@ -198,11 +198,14 @@ func (a *app) prepareUndo(ctx context.Context, cluster *inventory.Cluster, plan 
 		return nil, nil
 	}
 	result.Undo = journal.Path
-	args := []string{"restore", "--undo", journal.Path}
-	if strings.HasSuffix(result.Before, snapshot.EncryptedSuffix) {
-		args = append(args, "--identity", a.pipes.reusable(identity))
+	fmt.Fprintln(a.err, "to undo this restore:")
+	for _, file := range slices.DeleteFunc([]string{journal.Path, journal.Further}, func(file string) bool { return file == "" }) {
+		args := []string{"restore", "--undo", file}
+		if strings.HasSuffix(journal.Snapshot, snapshot.EncryptedSuffix) {
+			args = append(args, "--identity", a.pipes.reusable(identity))
+		}
+		fmt.Fprintf(a.err, "  %s\n", a.commandLine(cluster, args))
 	}
-	fmt.Fprintf(a.err, "to undo this restore:\n  %s\n", a.commandLine(cluster, args))
 	return journal, nil
 }
 

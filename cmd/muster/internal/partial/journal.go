@@ -1,6 +1,7 @@
 package partial
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -47,7 +48,13 @@ type Journal struct {
 	EtcdPrefix string `json:"etcdPrefix,omitempty"`
 	// Snapshot is the file beside the journal that has the earlier values; empty if keys were only created.
 	Snapshot string `json:"snapshot,omitempty"`
-	Path     string `json:"-"`
+	// Request identifies the selection, and Planned is the number of entries of a restore that has ended. Releases
+	// up to 0.8.0 and an undo record neither.
+	Request string `json:"request,omitempty"`
+	Planned int    `json:"planned,omitempty"`
+	Path    string `json:"-"`
+	// Further is the journal of an interrupted run whose resets this one does not undo; empty for none.
+	Further string `json:"-"`
 
 	entries []entry
 }
@@ -66,15 +73,68 @@ func NewJournal(p *Plan, dir, before string) (*Journal, error) {
 	}
 	old, _ := os.ReadDir(dir) // the next run prunes
 	old = slices.DeleteFunc(old, func(e os.DirEntry) bool { return !strings.HasSuffix(e.Name(), journalSuffix) })
+	j := &Journal{Format: journalFormat, ClusterID: p.clusterID, Layout: p.source.layout, EtcdPrefix: p.source.EtcdPrefix}
+	_, j.Snapshot = filepath.Split(before)
+	lines := []any{j}
+	if p.source.undone == nil {
+		j.Request = p.source.request()
+		for _, e := range j.inherit(p, dir, old) {
+			lines = append(lines, e)
+		}
+		j.Planned = len(lines) - 1 + len(p.Writes)
+	}
 	for _, e := range old[:max(0, len(old)+1-keptFiles)] {
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > keptTime {
 			_ = os.Remove(filepath.Join(dir, e.Name()))
 		}
 	}
-	j := &Journal{Format: journalFormat, ClusterID: p.clusterID, Layout: p.source.layout, EtcdPrefix: p.source.EtcdPrefix}
-	_, j.Snapshot = filepath.Split(before)
 	j.Path = filepath.Join(dir, time.Now().UTC().Format("20060102T150405.000000Z")+journalSuffix)
-	return j, j.append(os.O_CREATE|os.O_EXCL, []any{j})
+	return j, j.append(os.O_CREATE|os.O_EXCL, lines)
+}
+
+// request is the same for a command that is repeated.
+func (s *Source) request() string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", s.Namespaces, s.Prefixes, s.Keys)))
+}
+
+// inherit returns the entries of an interrupted run of the same restore. Without them, the undo of the run that
+// creates only the namespace would spare that namespace, because it contains the objects of the first run.
+func (j *Journal) inherit(p *Plan, dir string, old []os.DirEntry) (entries []entry) {
+	earlier := j.interrupted(dir, old)
+	if earlier == nil {
+		return nil
+	}
+	hasOwnSnapshot := j.Snapshot != ""
+	for _, e := range earlier.entries {
+		switch {
+		case p.wanted[string(e.Key)] != nil: // this run writes the key again
+		case e.Action == Create:
+			entries = append(entries, e)
+		case hasOwnSnapshot: // which has the value after the reset
+			j.Further = earlier.Path
+		default:
+			j.Snapshot, entries = earlier.Snapshot, append(entries, e)
+		}
+	}
+	return entries
+}
+
+// interrupted returns the latest journal of the same request, if it is young and lacks planned writes.
+func (j *Journal) interrupted(dir string, old []os.DirEntry) *Journal {
+	for _, file := range slices.Backward(old) {
+		if info, err := file.Info(); err != nil || time.Since(info.ModTime()) > keptTime {
+			continue
+		}
+		earlier, err := ReadJournal(filepath.Join(dir, file.Name()))
+		if err != nil || earlier.Request != j.Request || earlier.ClusterID != j.ClusterID {
+			continue
+		}
+		if len(earlier.entries) >= earlier.Planned {
+			return nil
+		}
+		return earlier
+	}
+	return nil
 }
 
 // append does nothing for a nil journal.

@@ -167,6 +167,32 @@ func TestUndo(t *testing.T) {
 	c.has(restored)
 }
 
+// The namespace is written last, so the second run has nothing else to do.
+func TestUndoOfARepeatedRestore(t *testing.T) {
+	t.Parallel()
+	c, dir := start(t, nil), t.TempDir()
+	c.change(keys{"namespaces/m": object("m"), "deployments/m/d": object("d")})
+	file := c.saveAndEmpty()
+	var journal *Journal
+	for range 2 {
+		p := c.mustPlan(file, Selection{Prefixes: []string{"/"}})
+		var err error
+		journal, err = NewJournal(p, dir, "")
+		check(t, err)
+		p.Writes = p.Writes[:1]
+		_, err = p.Apply(t.Context(), c.store, journal, 0)
+		check(t, err)
+	}
+	read, err := ReadJournal(journal.Path)
+	check(t, err)
+	source, err := read.Source(t.Context(), "", Refuse)
+	check(t, err)
+	undo, err := NewPlan(t.Context(), source, c.store)
+	check(t, err)
+	c.apply(undo)
+	c.has(keys{})
+}
+
 func TestOldJournalsArePruned(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 2 * keptFiles {
