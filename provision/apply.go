@@ -266,7 +266,9 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	observe.RememberKubernetes(s, s.Seen)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
-	dropPreparations(ctx, s)
+	if err := endRestore(ctx, s); err != nil {
+		return nil, s.Changes(), withJournals(ctx, s.Run, err)
+	}
 	if err := incomplete(ctx, s); err != nil {
 		observe.KeepPictures(ctx, s)
 		return nil, s.Changes(), err

@@ -14,11 +14,9 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/evidence"
-	"muster/provision/internal/hostdata"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
-	"muster/provision/internal/phase"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/standby"
 	"muster/provision/inventory"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
@@ -47,12 +45,15 @@ type RestoreOptions struct {
 	Confirm func(restore.Loss) (bool, error)
 }
 
-// restoreSteps returns what Restore does, in order. Everything that can fail for a
-// known reason comes before the members stop.
+// lockSteps begin an operation that rebuilds the cluster on every host.
+func lockSteps(s *converge.State) []engine.Step {
+	return []engine.Step{engine.EachHost("connect", connectAll), engine.Together("lock", s.Lock)}
+}
+
+// restoreSteps returns what Restore does on the locked hosts, in order. Everything that can fail for a
+// known reason comes before the members stop, with every server.
 func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *ControlPlane) []engine.Step {
 	steps := []engine.Step{
-		engine.EachHost("connect", connectAll),
-		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", func(ctx context.Context) error {
 			if how.File == "" {
@@ -97,12 +98,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.Together("build", s.Build),
 	)...)
 	steps = append(steps,
-		engine.EachHost("unit", func(ctx context.Context, h *engine.Host) error {
-			if isNew := !h.Facts.Unit.Loaded && !h.Unit().IsPod(); isNew { // a reboot would start an empty member
-				return nil
-			}
-			return install.Unit(ctx, h)
-		}),
+		engine.EachHost("unit", standby.TryUnit),
 		engine.Together("identify", s.Identify),
 		engine.Together("save", s.SavePresent),
 		engine.Together("remember", s.Remember),
@@ -118,20 +114,24 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
 		engine.Together("deliver", deliverIfPossible(s.State)),
-		// A component that fails must not leave the restore unfinished.
-		engine.Together(kube.Step, func(ctx context.Context) error {
-			plane := s.ControlPlane()
-			for _, url := range s.Moves().Gone {
-				plane.Members.Leaving = append(plane.Members.Leaving, evidence.HostAt("", url))
-			}
-			outcome := plane.DropCaches(ctx)
-			outcome.Left = append(restarts.Left, outcome.Left...)
-			*restarts = ControlPlane(outcome)
-			return ctx.Err()
-		}),
+		dropCachesStep(s, restarts),
 		engine.Together("save/replaced", s.SaveReplaced),
 	)
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
+}
+
+// dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
+func dropCachesStep(s *restore.Restore, restarts *ControlPlane) engine.Step {
+	return engine.Together(kube.Step, func(ctx context.Context) error {
+		plane := s.ControlPlane()
+		for _, url := range s.Moves().Gone {
+			plane.Members.Leaving = append(plane.Members.Leaving, evidence.HostAt("", url))
+		}
+		outcome := plane.DropCaches(ctx)
+		outcome.Left = append(restarts.Left, outcome.Left...)
+		*restarts = ControlPlane(outcome)
+		return ctx.Err()
+	})
 }
 
 // deliverIfPossible brings the kube-apiservers their files. Their machines may be lost as well,
@@ -189,24 +189,35 @@ func InterruptedRestore(ctx context.Context, cluster *inventory.Cluster, o Optio
 // that is there is moved aside and kept, and saved on the workstation if possible. A run that was
 // interrupted is repeated with the same file.
 func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions) (*RestoreReport, error) {
-	return runRestore(ctx, cluster, o.withDefaults(), how, &restore.Restore{})
-}
-
-func runRestore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) (_ *RestoreReport, err error) {
-	begun := time.Now()
-	defer s.RemoveScratch()
+	begun, s := time.Now(), &restore.Restore{}
+	o = o.withDefaults()
 	ctx = metered(ctx, o)
-	s.Source, s.CAKeyLost = how.Source, how.NewCA
-	s.Source.File = how.File
-	if how.File != "" && !isOnHost(cluster, how.File) {
-		if err := s.Read(ctx, how.Identity, o.Log); err != nil { // before any host is contacted
-			return nil, err
-		}
+	defer s.RemoveScratch()
+	err := readSource(ctx, cluster, o, how, s) // before any host is contacted
+	if err == nil {
+		s.State, err = begin("restore", cluster, o)
 	}
-	if s.State, err = begin("restore", cluster, o); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	defer finish(s.State, o)
+	if err := s.Do(ctx, lockSteps(s.State)...); err != nil {
+		return nil, withJournals(ctx, s.Run, err)
+	}
+	return runRestore(ctx, begun, o, how, s)
+}
+
+// readSource checks a snapshot that is on the workstation.
+func readSource(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) error {
+	s.Source, s.CAKeyLost = how.Source, how.NewCA
+	s.Source.File = how.File
+	if how.File == "" || isOnHost(cluster, how.File) {
+		return nil
+	}
+	return s.Read(ctx, how.Identity, o.Log)
+}
+
+func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOptions, s *restore.Restore) (*RestoreReport, error) {
 	defer tidy(ctx, s.State, s.TidyTools)
 	useClient(s.State)
 	var restarts ControlPlane
@@ -239,18 +250,4 @@ func useClient(s *converge.State) {
 func isOnHost(cluster *inventory.Cluster, name string) bool {
 	_, err := os.Stat(name)
 	return err != nil && slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return strings.HasPrefix(name, h.Name+":/") })
-}
-
-// dropPreparations deletes the working files of a restore that has ended before its switch. The hosts must be locked.
-func dropPreparations(ctx context.Context, s *converge.State) {
-	if len(s.Absent) > 0 || subject.Of(s.Run).Phase().Phase != phase.Preparing {
-		return
-	}
-	for _, h := range s.Only(func(h *engine.Host) bool { return h.Facts.WorkingBytes > 0 }) {
-		if _, err := h.Remote.Run(ctx, hostdata.RemoveWorking(h.Want.Member.DataDir)); err != nil {
-			h.Warn(fmt.Sprintf("the working files of an interrupted restore cannot be deleted: %v", err))
-		} else {
-			h.Note("deleted the working files of an interrupted restore")
-		}
-	}
 }

@@ -57,7 +57,9 @@ func TestNamesOfTheSteps(t *testing.T) {
 	}
 	var got strings.Builder
 	for _, operation := range [][]engine.Step{
-		applySteps(o, s), restoreSteps(&restore.Restore{State: s}, o, RestoreOptions{}, nil), resetSteps(ResetOptions{Data: true}, &removal.Removal{State: s}),
+		applySteps(o, s),
+		append(lockSteps(s), restoreSteps(&restore.Restore{State: s}, o, RestoreOptions{}, nil)...),
+		resetSteps(ResetOptions{Data: true}, &removal.Removal{State: s}),
 		adoptSteps(&adoption.Adoption{State: s}),
 	} {
 		for _, step := range operation {

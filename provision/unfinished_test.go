@@ -50,7 +50,9 @@ func TestSwitchedRestoreLetsAMemberBeReplaced(t *testing.T) {
 	if !strings.Contains(hint.Of(err), "muster replace controller-0") {
 		t.Fatalf("the same restore with a lost member: %v (%s)", err, hint.Of(err))
 	}
-	l.mustReplace("controller-0")
+	if _, err := Replace(l.context(), l.cluster, l.opts, "controller-0"); err != nil {
+		l.fatal(err)
+	}
 
 	// The last steps need no snapshot.
 	if err := os.Remove(saved.Path); err != nil {

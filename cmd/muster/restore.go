@@ -31,7 +31,7 @@ func newRestoreCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	var lose string
 	var bump int64
-	var newCA bool
+	var newCA, abort bool
 	var source backups.Source
 	var part partFlags
 	cmd := &cobra.Command{
@@ -65,7 +65,8 @@ hosts, in a directory with the suffix .before-restore- and the time. Delete it w
 no longer need it.
 
 If a run failed or was killed, run the same command again, or restore without an
-argument. It resumes with the same state.
+argument. It resumes with the same state. Until a new member has started, restore --abort
+gives it up instead: the old cluster comes back with all its writes.
 
 To change the cluster from etcd to musterd or back, change server.binary in the
 inventory before the restore.
@@ -99,6 +100,9 @@ deleted key.`,
 			if len(args) > 0 {
 				source.File = args[0]
 			}
+			if abort {
+				return a.abortRestore(cmd.Context(), cmd.Flags(), flags)
+			}
 			wanted, err := part.wanted(cmd.Flags())
 			if err != nil {
 				return err
@@ -115,6 +119,7 @@ deleted key.`,
 	f.StringVar(&source.Identity, "identity", "", identityUsage)
 	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose writes since the snapshot may be lost")
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
+	f.BoolVar(&abort, "abort", false, "give up an interrupted restore or recovery, and bring the old cluster back")
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")

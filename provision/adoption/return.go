@@ -116,7 +116,21 @@ var replaceDataScript = hostdata.MoveFunctions + replaceDataSource
 //go:embed scripts/replacedata.sh
 var replaceDataSource string
 
-// restoreOldData gives the old member the data of the snapshot. What it had when it
+// unpackOldData builds the data of the old member beside the running one.
+func (a transfer) unpackOldData(ctx context.Context, h *engine.Host) error {
+	adoption := h.Facts.Adoption
+	old, err := oldDataDir(ctx, h)
+	if err != nil {
+		return err
+	}
+	older, err := restore.OlderEtcd(adoption.Version)
+	if err != nil {
+		return fmt.Errorf("%s: read the version of the old member: %w", h.Name, err)
+	}
+	return a.toMove.Unpack(ctx, h, old.Sibling(hostdata.UnpackedSuffix), adoption.Owner, oldName(h), adoption.ReturnMembers, older)
+}
+
+// restoreOldData gives the old member the data that unpackOldData has built. What it had when it
 // was taken over, or the new member has where that is in the same directory, is
 // put aside.
 func (a transfer) restoreOldData(ctx context.Context, h *engine.Host) error {
@@ -127,13 +141,6 @@ func (a transfer) restoreOldData(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	unpacked := old.Sibling(hostdata.UnpackedSuffix)
-	older, err := restore.OlderEtcd(adoption.Version)
-	if err != nil {
-		return fmt.Errorf("%s: read the version of the old member: %w", h.Name, err)
-	}
-	if err := a.toMove.Unpack(ctx, h, unpacked, owner, oldName(h), adoption.ReturnMembers, older); err != nil {
-		return err
-	}
 	aside := old.Sibling(hostdata.RestoreMark + time.Now().UTC().Format(hostdata.TimeFormat))
 	if err := h.ChangeByScript(ctx, fmt.Sprintf("restored the data of the old member in %s; the previous content is in %s", dir, aside), remote.Command{
 		Label: "restore the data of the old member", Script: replaceDataScript, Args: []string{dir, unpacked, aside, owner, adoption.WALDir, h.Want.Member.DataDir},

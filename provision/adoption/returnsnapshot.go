@@ -12,13 +12,14 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/clock"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
 	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
 
-// prepareReturn records the return, blocks writes, and gives the hosts the snapshot. If a first run does not
+// prepareReturn records the return, blocks writes, and has the hosts unpack the snapshot. If a first run does not
 // get through these steps, the members accept writes again.
 func (a transfer) prepareReturn(ctx context.Context) error {
 	if a.earlier.Operation != phase.Return {
@@ -37,19 +38,28 @@ func (a transfer) prepareReturn(ctx context.Context) error {
 		return err
 	}
 	if err = a.returning(ctx); err == nil {
-		err = a.DoWithin(ctx, engine.EachHost("snapshot", func(ctx context.Context, h *engine.Host) error {
-			if !slices.Contains(awaited, h) {
-				return nil
+		ifAwaited := func(do func(context.Context, *engine.Host) error) func(context.Context, *engine.Host) error {
+			return func(ctx context.Context, h *engine.Host) error {
+				if !slices.Contains(awaited, h) {
+					return nil
+				}
+				return do(ctx, h)
 			}
-			return a.toMove.Upload(ctx, h)
-		}))
+		}
+		err = a.DoWithin(ctx, engine.EachHost("snapshot", ifAwaited(a.toMove.Upload)), engine.EachHost("build", ifAwaited(a.unpackOldData)))
 	}
 	if err = cmp.Or(err, ctx.Err()); err == nil || a.earlier.Operation == phase.Return {
 		return err
 	}
 	lasting, cancel := clock.Grace(ctx, a.Members.Ready.Timeout)
 	defer cancel()
-	return errors.Join(err, a.Unseal(lasting))
+	return errors.Join(err, a.Unseal(lasting), a.On(awaited, func(h *engine.Host) error { return dropUnpacked(lasting, h) }))
+}
+
+// dropUnpacked gives the members their disk space back. The old data directory may be on a disk of its own.
+func dropUnpacked(ctx context.Context, h *engine.Host) error {
+	_, err := h.Remote.Run(ctx, hostdata.RemoveWorking(h.Facts.Adoption.DataDir))
+	return err
 }
 
 // returnMembers returns the initial cluster of the old members. It must stay the same when a host is lost.

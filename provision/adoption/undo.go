@@ -15,6 +15,7 @@ import (
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/seal"
 	"muster/provision/internal/sources"
+	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/restore"
@@ -99,6 +100,11 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	if err := a.transfer().awaitOld(ctx, c); err != nil {
 		return err
 	}
+	for _, h := range c.LeaderLast(ctx, done) {
+		if err := a.transfer().undoDone(ctx, c, h); err != nil {
+			return engine.OnHost(h.Name, err)
+		}
+	}
 	if !a.InPlace() {
 		if err := a.transfer().forget(ctx); err != nil {
 			return err
@@ -112,7 +118,24 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	if err := a.On(a.Only(a.examination().onlyPrepared), func(h *engine.Host) error { return uninstall(ctx, h, a.oldCluster().adoption(h).Unit) }); err != nil {
 		return err
 	}
-	return a.On(begun, func(h *engine.Host) error { return leave(ctx, h) })
+	return a.On(slices.Concat(begun, done), func(h *engine.Host) error { return leave(ctx, h) })
+}
+
+// undoDone gives a serving member that has kept its data back to the old etcd, while the others have a quorum.
+func (a transfer) undoDone(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
+	if _, err := c.PrepareStop(ctx, h); err != nil {
+		return err
+	}
+	adoption := h.Facts.Adoption
+	adoption.Done = false // or a later adopt would leave out a member that this run has stopped
+	if err := writeAdoption(ctx, h, adoption, "recorded that the member goes back to the old etcd"); err != nil {
+		return err
+	}
+	if err := undo(ctx, h); err != nil {
+		return err
+	}
+	a.oldCluster().askOld()
+	return a.awaitOld(ctx, c)
 }
 
 // undo has the old member started again in place of the new one.

@@ -45,6 +45,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 			h.Role = engine.Rolls
 		}
 		s.planner().postponeRestart(h)
+		s.planner().planRestoreEnd(h)
 		p.Hosts = append(p.Hosts, h.Name)
 		p.Changes = append(p.Changes, h.Planned...)
 		if hasNewAddress(h) && len(h.Planned) > 0 {
@@ -184,6 +185,7 @@ func (s planner) record(h *engine.Host, ca string) observed.Record {
 		want.DataMount = ""
 	}
 	want.Copy, want.Spares = s.Copy.Is, s.Copy.Spares
+	want.Leaving = false // the operation keeps the host
 	want.Cluster, want.Token = s.Cluster.Name, s.Cluster.Token
 	want.Member, want.DataDir, want.CA = h.Name, h.Want.Member.DataDir, ca
 	return want

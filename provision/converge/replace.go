@@ -12,6 +12,7 @@ import (
 	"muster/provision/install"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/standby"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -67,6 +68,8 @@ func (s surveyor) markReplaced() error {
 			h.Warn(fmt.Sprintf("the member on %s is healthy (%x), so there is nothing to replace", h.Name, l.ID))
 		case listed && s.hadData(h, l) && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
+		case s.Seen.Of(h.Name).Facts.Value.Unfinished.Lost: // its restore has removed the IDs from the record
+			h.Role = engine.Replaced
 		case hasData && (record.MemberID != "" || listed && lost) || !hasData && record.ClusterID != "":
 			h.Role = engine.Replaced // the member of this data is not in the list any more
 		}
@@ -145,7 +148,13 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 	h.Take(plan.ClearIDs)
 	record := h.Facts.Record
 	record.ClusterID, record.MemberID = "", ""
-	return install.Record(ctx, h, record, "removed the cluster ID and the member ID from "+h.Want.Paths.Record)
+	if err := install.Record(ctx, h, record, "removed the cluster ID and the member ID from "+h.Want.Paths.Record); err != nil {
+		return err
+	}
+	if len(h.Take(plan.ForgetRestore)) == 0 {
+		return nil
+	}
+	return standby.Forget(ctx, h)
 }
 
 // aside returns where the data of a replaced member goes. A restore brings earlier member IDs back,

@@ -7,7 +7,9 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/memberconn"
+	"muster/provision/internal/subject"
 	"muster/provision/member"
 	"muster/provision/membership"
 	"muster/provision/observed"
@@ -55,7 +57,10 @@ func (s *State) ConnectMembers(ctx context.Context) {
 // askRunning asks the running members for the roster. The bundle lacks a client certificate that
 // is to be renewed, so it uses the one in the directory.
 func (s surveyor) askRunning(ctx context.Context) error {
-	running := s.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
+	running := s.Only(func(h *engine.Host) bool {
+		_, apart := s.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
+		return h.Facts.Unit.Running() && !apart
+	})
 	if len(running)+len(s.Members.Former) == 0 {
 		return nil
 	}
@@ -156,7 +161,8 @@ func (s surveyor) founds(h *engine.Host, founding desired.Bootstrap) bool {
 
 // isRestored reports whether the members come from a restore that has not ended.
 func (s surveyor) isRestored() bool {
-	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Snapshot != "" })
+	state := subject.Of(s.Run).Phase()
+	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Snapshot != "" && !state.IsOutdated(h.Facts) })
 }
 
 // hadData reports whether a listed member has had data. One that a restore has created has, even if it has never started.

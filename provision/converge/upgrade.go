@@ -11,7 +11,8 @@ import (
 	"muster/provision/hint"
 )
 
-const byRestore = "run muster backup s.db, and then muster restore s.db, which creates the cluster again with the server of the inventory"
+const byRestore = "set server.binary back; or run muster backup s.db, and then muster restore s.db, " +
+	"which creates the cluster again with the server of the inventory"
 
 // checkUpgrades refuses a server that cannot use the data of the one that is installed.
 func (s surveyor) checkUpgrades(ctx context.Context) error {

@@ -30,8 +30,10 @@ const (
 
 // hookState is what of a run its hooks have to know.
 type hookState struct {
-	begun bool  // the operation's own
-	err   error // how it ended
+	// begun is the operation whose own hooks have run. outer is the one before it, if the run has changed
+	// its Operation, as a recovery does when it goes on as a restore.
+	begun, outer string
+	err          error // how it ended
 }
 
 // hostHooks are the hooks before the first change, and before the first
@@ -99,10 +101,10 @@ func (r *Run) subject() string {
 
 // beforeOperation runs the operation's own hooks, the first time.
 func (r *Run) beforeOperation(ctx context.Context) error {
-	if r.hooks.begun {
+	if r.hooks.begun == r.Operation {
 		return nil
 	}
-	r.hooks.begun = true
+	r.hooks.outer, r.hooks.begun = r.hooks.begun, r.Operation
 	if err := r.hook(ctx, before+r.subject(), nil); err != nil {
 		return Errors{{Step: "hook", Err: err}}
 	}
@@ -130,7 +132,7 @@ func (h *Host) BeforeUpgrade(ctx context.Context) error {
 // before they are told again with the outcome. A failure is a warning: what it
 // comes after has happened.
 func (r *Run) AfterHooks() {
-	if !r.hooks.begun || len(r.Cluster.Hooks) == 0 {
+	if r.hooks.begun == "" || len(r.Cluster.Hooks) == 0 {
 		return
 	}
 	env := []string{"MUSTER_RESULT=ok", fmt.Sprintf("MUSTER_CHANGES=%d", r.Changes())}
@@ -161,4 +163,8 @@ func (r *Run) AfterHooks() {
 		}
 	}
 	run(after+r.subject(), nil)
+	if r.hooks.outer != "" {
+		r.Operation = r.hooks.outer
+		run(after+r.subject(), nil)
+	}
 }

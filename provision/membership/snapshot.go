@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -131,6 +132,7 @@ func (c *Cluster) keepOutOfGit(snapshot string) error {
 func (c *Cluster) sources(ctx context.Context) []*engine.Host {
 	var mu sync.Mutex
 	var followers, leader []*engine.Host
+	clusterOf, members := map[*engine.Host]uint64{}, map[uint64]int{}
 	var wg sync.WaitGroup
 	for _, h := range c.Hosts {
 		if h.Remote == nil {
@@ -143,16 +145,22 @@ func (c *Cluster) sources(ctx context.Context) []*engine.Host {
 			switch {
 			case err != nil || s.IsLearner || s.Leader == 0:
 				c.Log.Debug("not asked for a snapshot", "host", h.Name, "error", err)
+				return
 			case s.Leader == s.Header.MemberId:
 				leader = append(leader, h)
 			default:
 				followers = append(followers, h)
 			}
+			clusterOf[h] = s.Header.ClusterId
+			members[s.Header.ClusterId]++
 		})
 	}
 	wg.Wait()
 	slices.SortFunc(followers, func(a, b *engine.Host) int { return slices.Index(c.Hosts, a) - slices.Index(c.Hosts, b) })
-	return append(followers, leader...)
+	return slices.DeleteFunc(append(followers, leader...), func(h *engine.Host) bool {
+		// A member that was restored by hand would send the snapshot of another cluster.
+		return members[clusterOf[h]] < slices.Max(slices.Collect(maps.Values(members)))
+	})
 }
 
 func (c *Cluster) saveFrom(ctx context.Context, h *engine.Host, place snapshot.Place) (*snapshot.Saved, error) {

@@ -44,6 +44,10 @@ type Record struct {
 	// of that original, to which the members must not write.
 	Copy   bool   `json:"copy,omitempty"`
 	Spares string `json:"spares,omitempty"`
+	// Aborted identifies the last restore that was given up. A host that was away then still has its record.
+	Aborted string `json:"aborted,omitempty"`
+	// Leaving says that muster remove has begun to take the member out.
+	Leaving bool `json:"leaving,omitempty"`
 }
 
 // Reclaimed reports a record that was derived from the data, and is not on the host yet.

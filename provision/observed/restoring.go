@@ -38,6 +38,18 @@ type Restoring struct {
 	Unsaved string `json:"unsaved,omitempty"`
 	// NewCA says that the restore has created the CA.
 	NewCA bool `json:"newCA,omitempty"`
+
+	// Releases up to 0.8.0 record none of the following fields.
+
+	// Members is the initial cluster of the new members.
+	Members string `json:"members,omitempty"`
+	// Back is where the data of the last cluster that has served is kept. It differs from Aside if this
+	// restore has followed an interrupted one.
+	Back string `json:"back,omitempty"`
+	// Served says that this cluster had a quorum when the restore began.
+	Served bool `json:"served,omitempty"`
+	// Aborting says that restore --abort has begun to bring that cluster back.
+	Aborting bool `json:"aborting,omitempty"`
 }
 
 // Of says whether the host is being restored from this snapshot.

@@ -48,6 +48,10 @@ const (
 	WriteBeforeMove
 	// WriteAfterMove gives it the one without the former address, when the cluster has been verified.
 	WriteAfterMove
+	// EndRestore takes the last steps of a restore that has started its members.
+	EndRestore
+	// ForgetRestore removes the record of a restore that the cluster has outlived.
+	ForgetRestore
 )
 
 // IsOneOf reports whether the change has one of the tasks.

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -67,7 +66,7 @@ func Interrupted(e *Exam) error {
 		e.coded(diagnosis.Interrupted, "the adoption of the etcd on this host was interrupted", "run muster adopt again, or muster adopt --undo")
 	case r.Of(state.Record.Snapshot):
 		e.coded(diagnosis.Interrupted, fmt.Sprintf("a restore that started at %s was interrupted", r.Begun.Format(time.RFC3339)),
-			fmt.Sprintf("run muster restore again with the same file (SHA-256 %.16s...) and --bump-revision %d, or without an argument", cmp.Or(r.Saved, r.Snapshot), r.Bump))
+			diagnosis.WaysOn(state.CanAbort, state.Record.Aborting))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"muster/provision/engine"
 	"muster/provision/hint"
@@ -18,20 +19,23 @@ import (
 	"muster/provision/snapshot"
 )
 
-// Resume finds the snapshot of an earlier run that has begun to rebuild the cluster. That snapshot is
+// Resume finds the snapshot of an earlier recovery that has begun to rebuild the cluster. That snapshot is
 // outdated once the old or the new members may have taken writes.
 func (r *Recovery) Resume(ctx context.Context) error {
 	state := subject.Of(r.Run).Phase()
 	switch {
 	case state.Operation != phase.Restore:
 		return nil
-	case state.Phase == phase.Switched && r.From != "" && !state.Record.Recovers:
+	case state.Phase == phase.Switched && !phase.IsRecovery(state.Record): // an ordinary cluster
 		return nil
+	case !phase.IsRecovery(state.Record) || state.Record.Aborting: // its snapshot may be the wrong one
+		cause := fmt.Errorf("the restore that started at %s has ended in its switch", state.Record.Begun.Local().Format(time.DateTime))
+		return engine.Local(hint.Add(cause, diagnosis.WaysOn(state.CanAbort, state.Record.Aborting)))
 	case state.Phase == phase.Switched && observe.DamageSince(ctx, r.State, state) != nil:
 		return ctx.Err()
 	case state.Phase != phase.Switched && r.formerServes(ctx, state):
-		cause := errors.New("the former members serve again since a restore or a recovery was interrupted, and may have taken writes")
-		return engine.Local(hint.Add(cause, "run muster restore: it shows what its snapshot lacks before it asks, and saves the replaced state"))
+		cause := errors.New("the former members serve again since the recovery was interrupted, and may have taken writes")
+		return engine.Local(hint.Add(cause, "run muster restore --abort to keep them, and then muster status"))
 	}
 	begun, err := restore.FindInterrupted(ctx, r.State, func(string) bool { return true })
 	if begun != nil {
@@ -78,7 +82,7 @@ func (r *Recovery) Save(ctx context.Context) error {
 		if r.asGood(r.chosen.Copies[1], used) {
 			r.chosen.Copies = r.chosen.Copies[1:]
 		} else if err := r.Choose(r.ask)(ctx); errors.Is(err, engine.ErrDeclined) {
-			return hint.Add(errors.New("the next copy was not accepted, and the members are stopped"), "run muster recover again, or muster restore")
+			return hint.Add(errors.New("the next copy was not accepted"), "run muster recover again, or muster restore")
 		} else if err != nil {
 			return err
 		}

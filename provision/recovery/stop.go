@@ -3,15 +3,20 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/pki"
+	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/hostdata"
 	"muster/provision/internal/seal"
 	"muster/provision/internal/workstation"
 	"muster/provision/membership"
+	"muster/provision/remote"
 	"muster/provision/rotation"
 	"muster/provision/service"
 	"muster/provision/snapshot"
@@ -24,8 +29,11 @@ const sealTimeout = 20 * time.Second
 // member were deleted, it also saves its data. After a failure it allows writes again.
 func (r *Recovery) Stop(ctx context.Context) (err error) {
 	chosen := r.Only(func(h *engine.Host) bool { return h.Name == r.chosen.Copies[0].Host })
+	if err := markBegin(ctx, chosen[0]); err != nil {
+		chosen[0].Warn(fmt.Sprintf("muster status will not show that this recovery has begun: %v", err))
+	}
 	defer func() {
-		if err != nil && r.blocked {
+		if err != nil && r.blocked && r.stopped == "" {
 			r.allowWrites(context.WithoutCancel(ctx))
 		}
 	}()
@@ -40,12 +48,45 @@ func (r *Recovery) Stop(ctx context.Context) (err error) {
 			r.warnNotBlocked(chosen[0], err)
 		}
 	}
+	if !r.inMemory { // otherwise they would not start again
+		r.stopped = strings.Join(engine.Names(r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })), "\n")
+	}
 	// If writes are not blocked, the others could acknowledge them without the chosen member.
 	stop := func(h *engine.Host) error { return service.Stop(ctx, h) }
 	if err := r.On(r.Only(func(h *engine.Host) bool { return h != chosen[0] }), stop); err != nil {
 		return err
 	}
 	return r.On(chosen, stop)
+}
+
+// markBegin leaves a working file, by which status knows of a recovery that ends before its switch.
+func markBegin(ctx context.Context, h *engine.Host) error {
+	_, err := h.Remote.Run(ctx, remote.Command{
+		Label: "record the recovery", Script: `echo "muster recover has begun" >"$1"`,
+		Args: []string{h.DataDir().Sibling(hostdata.RecoverySuffix)},
+	})
+	return err
+}
+
+// StartAgain undoes Stop after a failure, unless the switch has begun. It also works after the operator has interrupted.
+func (r *Recovery) StartAgain(ctx context.Context) {
+	hosts := r.Only(func(h *engine.Host) bool { return slices.Contains(strings.Split(r.stopped, "\n"), h.Name) })
+	if len(hosts) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Members.Ready.Timeout)
+	defer cancel()
+	// The record of the switch may have reached a host although its write has failed.
+	err := r.On(r.Hosts, func(h *engine.Host) error { return converge.Glance(ctx, h) })
+	if err != nil || slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
+		return
+	}
+	r.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
+	if err := r.On(hosts, func(h *engine.Host) error { return service.Start(ctx, h) }); err != nil {
+		r.Report(engine.Warning, "stop", "", fmt.Sprintf("members may still be stopped (%v); run muster status", err))
+	} else if r.blocked {
+		r.allowWrites(ctx)
+	}
 }
 
 // keepWrites blocks writes through a member, which answers when it has applied all earlier writes,

@@ -8,6 +8,8 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/install"
+	"muster/provision/observed"
 	"muster/provision/plan"
 )
 
@@ -25,6 +27,16 @@ func (r *Removal) Leave(host string) func(context.Context) error {
 		}
 		if err := r.releaseAPIServers(ctx, move); err != nil {
 			return err
+		}
+		if err := h.BeforeChange(ctx); err != nil {
+			return engine.OnHost(host, err)
+		}
+		if record := h.Facts.Record; record != (observed.Record{}) && !record.Reclaimed() {
+			record.Leaving = true
+			// Its disk may be the reason to remove it.
+			if err := install.Record(ctx, h, record, "recorded the removal in "+h.Want.Paths.Record); err != nil {
+				h.Warn(fmt.Sprintf("muster status will not show that this removal has begun: %v", err))
+			}
 		}
 		if move != nil {
 			c, err := r.Members.Converse()

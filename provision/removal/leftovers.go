@@ -12,6 +12,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/standby"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -28,7 +29,7 @@ type leftovers struct {
 
 // findLeftovers changes nothing.
 func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftovers, err error) {
-	candidates := []string{h.Want.Paths.Environment, h.Want.Paths.Restoring}
+	candidates := append(standby.Files(h), h.Want.Paths.Environment, h.Want.Paths.Restoring)
 	dirs := []string{h.Want.Member.DataDir}
 	if others := otherDirectories(h); len(others) > 0 {
 		result, err := h.Remote.Run(ctx, hostdata.ListOthers(others))

@@ -6,37 +6,30 @@ import (
 	"slices"
 
 	"muster/kvserver/report"
-	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 )
 
-func (s *Restore) builds() bool { return s.supplying != nil && s.supplying.builds }
-
 func (s *Restore) builtOn(h *engine.Host) *report.Prepared {
 	return &s.supply().built[slices.Index(s.Hosts, h)]
 }
 
-// Build has each host build its new store beside its member, and compares the results.
+// hasStore reports whether a musterd has built its store in this run.
+func (s *Restore) hasStore(h *engine.Host) bool {
+	return len(s.supply().built) > 0 && *s.builtOn(h) != report.Prepared{}
+}
+
+// Build has each host build its new data beside its member, and compares the results.
 func (s *Restore) Build(ctx context.Context) error {
-	if !s.builds() {
-		return nil
-	}
-	var flags []string
-	if !s.Adopts { // which keeps the alarm that blocks writes
-		flags = []string{"--disarm", "--admit=" + pki.HealthcheckUser}
-	}
-	if s.Contents.Revision != s.Saved.Revision {
-		flags = append(flags, fmt.Sprint("--revision=", s.Contents.Revision))
-	}
-	hosts := s.Only(s.needsSnapshot)
+	hosts := s.Only(func(h *engine.Host) bool { return s.getsData(h) && s.needsSnapshot(h) })
 	err := s.On(hosts, func(h *engine.Host) error {
-		return h.Change(ctx, "built the new store in "+sources.BuiltDir(h), func(ctx context.Context) (err error) {
-			*s.builtOn(h), err = s.tools().StartBuild(ctx, s.State, placedOn(h), flags...).Finish(nil)
-			return withBuildHint(err)
-		})
+		server, err := s.serverOf(ctx, h)
+		if err != nil {
+			return err
+		}
+		return withBuildHint(server.build(ctx, h))
 	})
 	if err == nil {
 		err = s.compareBuilt()
@@ -55,7 +48,7 @@ func withBuildHint(err error) error {
 }
 
 func (s *Restore) compareBuilt() error {
-	hosts := s.due()
+	hosts := s.Only(s.hasStore)
 	for _, h := range hosts {
 		got, first := s.builtOn(h), s.builtOn(hosts[0])
 		switch {

@@ -58,7 +58,10 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.CompareAll(ctx)
+	if err := s.CompareAll(ctx); err != nil {
+		return err
+	}
+	return s.On(s.Hosts, func(h *engine.Host) error { return s.spare(ctx, h) })
 }
 
 func (s *Restore) warnOfNewCA() {

@@ -13,6 +13,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/sources"
 	"muster/provision/remote"
 )
 
@@ -74,22 +75,42 @@ func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member
 	})
 }
 
-// prepareEtcd unpacks the snapshot for etcd's own server. The cluster gets a
-// token of its own, and so another ID than the one that was there.
-func (s *Restore) prepareEtcd(ctx context.Context, h *engine.Host, version string) (ready func() error, err error) {
-	older, err := OlderEtcd(version)
+// etcd unpacks the snapshot with etcd's own tool. The cluster gets a token of its own, and so another ID
+// than the one that was there.
+type etcd struct {
+	*Restore
+	version  string
+	unpacked bool
+}
+
+func (s *etcd) build(ctx context.Context, h *engine.Host) error {
+	older, err := OlderEtcd(s.version)
 	if err != nil {
-		return nil, fmt.Errorf("%s: read the version of the server: %w", h.Name, err)
+		return fmt.Errorf("%s: read the version of the server: %w", h.Name, err)
 	}
-	dir, owner := h.Want.Member.DataDir, h.Want.Account.User+":"+h.Want.Account.Group
-	unpacked := h.DataDir().Sibling(hostdata.UnpackedSuffix)
-	if err := s.Unpack(ctx, h, unpacked, owner, h.Name, desired.Founding(s.Cluster).InitialCluster, older); err != nil {
-		return nil, err
+	err = s.Unpack(ctx, h, sources.BuiltDir(h), ownerOf(h), h.Name, desired.Founding(s.Cluster).InitialCluster, older)
+	s.unpacked = err == nil
+	return err
+}
+
+func (s *etcd) switchOver(ctx context.Context, h *engine.Host, retire func() error) error {
+	if !s.unpacked { // a program of an earlier release has no step Build
+		if err := s.build(ctx, h); err != nil {
+			return err
+		}
 	}
-	return func() error {
-		found := dir + AsideMark + time.Now().UTC().Format(AsideTime)
-		return h.ChangeByScript(ctx, "created "+path.Join(dir, "member")+" from the snapshot", remote.Command{
-			Label: "put the snapshot in place", Script: fillScript, Args: []string{dir, unpacked, owner, found},
-		})
-	}, nil
+	if err := retire(); err != nil {
+		return err
+	}
+	dir := h.Want.Member.DataDir
+	found := dir + AsideMark + time.Now().UTC().Format(AsideTime)
+	// etcd's data does not show whether its member has run. So a reboot must not start it before the point of no return.
+	commands := []remote.Command{
+		hostdata.CloseGuard(dir, h.Want.Paths.Guard),
+		{Label: "put the snapshot in place", Script: fillScript, Args: []string{dir, sources.BuiltDir(h), ownerOf(h), found}},
+	}
+	return h.Change(ctx, "created "+path.Join(dir, "member")+" from the snapshot", func(ctx context.Context) error {
+		_, err := h.Remote.RunAll(ctx, commands)
+		return err
+	})
 }

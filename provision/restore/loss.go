@@ -72,12 +72,12 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 				"if the first one has served, WRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST")
 		}
 		for _, h := range s.Hosts {
-			if h.Facts.Data == observed.DataFilled && !s.continues(h) {
+			if h.Facts.Data == observed.DataFilled && s.getsData(h) {
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})
 			}
 		}
 		if len(loss.Aside) == 0 {
-			if !s.Recovers && !s.Copy.Is && !s.resumed {
+			if s.plan().LosesWrites && !s.Copy.Is {
 				for _, text := range loss.Further {
 					s.Report(engine.Warning, "confirm", "", text)
 				}
@@ -101,7 +101,7 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 func (s *Restore) pause() time.Duration {
 	const loadedPerSecond = 50 << 20
 	pause := sources.SwitchTime(s.Hosts[0].Unit().IsPod())
-	if !s.builds() {
+	if loadsAtStart := !s.plan().Builds && s.Hosts[0].Server.Binary == ""; loadsAtStart {
 		pause += time.Duration(s.Saved.Size/loadedPerSecond) * time.Second
 	}
 	return pause
@@ -150,7 +150,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 }
 
 func (s *Restore) checkRoom(e *preflight.Exam) error {
-	if !s.continues(e.Host) {
+	if s.getsData(e.Host) {
 		sources.CheckRoom(e, "restoring the snapshot", Room(s.Contents.Size))
 	}
 	return nil

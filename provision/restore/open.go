@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"muster/kvserver/report"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/course"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/space"
 	"muster/provision/snapshot"
@@ -19,9 +19,10 @@ import (
 
 // supply says how the hosts get their new data.
 type supply struct {
-	// builds reports that they build their stores before the members stop. Otherwise they get a
-	// changed copy of the snapshot, which the server loads at its start.
-	builds bool
+	// canBuild reports that all of them get a musterd that builds its store.
+	canBuild bool
+	// servers has the result of serverOf, and spared the hosts that spare has handled.
+	servers, spared sync.Map
 	// held is the snapshot if a host has it, and excerpt the part of it that the checks need.
 	held    sources.Held
 	excerpt string
@@ -34,8 +35,12 @@ type supply struct {
 	removals []func()
 }
 
-// supply is first called in a step for all hosts together.
+// supplies guards the first call of supply: a caller may begin with a step that the hosts take in parallel.
+var supplies sync.Mutex
+
 func (s *Restore) supply() *supply {
+	supplies.Lock()
+	defer supplies.Unlock()
 	if s.supplying == nil {
 		s.supplying = &supply{}
 	}
@@ -74,36 +79,24 @@ func (s *Restore) takeOrigin(recorded *snapshot.Manifest) {
 // Open decides how the hosts get their data. Without a File, Source.File has the form HOST:PATH. That
 // snapshot is copied to the workstation only if the hosts cannot use it as it is.
 func (s *Restore) Open(ctx context.Context, identity string) (err error) {
-	canBuild := sources.CanBuild(ctx, s.State)
+	s.supply().canBuild = sources.CanBuild(ctx, s.State)
+	s.supply().built = make([]report.Prepared, len(s.Hosts))
+	s.replaced() // before the hosts use it in parallel
 	if s.File == "" {
-		held := sources.ParseHeld(s.State, s.Source.File)
-		s.supply().held = held
-		if !canBuild || !s.describe(ctx) || s.begunWithoutBuild() {
-			err = s.readHeld(ctx, identity)
-		} else {
+		s.supply().held = sources.ParseHeld(s.State, s.Source.File)
+		if s.supply().canBuild && s.describe(ctx) && s.decide(course.Sound).Builds {
 			err = s.verifyHeld(ctx)
+		} else {
+			err = s.readHeld(ctx, identity)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	s.replaced() // before the hosts use it in parallel
-	s.supply().builds, s.supply().built = canBuild && !s.begunWithoutBuild(), make([]report.Prepared, len(s.Hosts))
-	if s.Adopts && s.builds() { // an adoption has no step Identify, and its cluster ID follows from the snapshot
-		s.id = s.Saved.SHA256
-	}
-	if s.Adopts && !s.builds() { // nor a step Raise
+	if c := s.follow(s.decide(course.Sound)); c.Sealed && !c.Builds { // an adoption has no step Raise
 		s.FileSum, err = snapshot.FileSum(s.File)
 	}
 	return err
-}
-
-// begunWithoutBuild reports whether an earlier run, such as one of release 0.6.0, has taken the other way.
-func (s *Restore) begunWithoutBuild() bool {
-	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		r := h.Facts.Restoring
-		return r.Snapshot != "" && !r.Prepared && (r.Saved == s.Saved.SHA256 || r.Of(s.Saved.SHA256))
-	})
 }
 
 // describe is false for a file that is encrypted or damaged, for example.

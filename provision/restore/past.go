@@ -146,7 +146,7 @@ func (p *Past) Moves(hosts []*engine.Host) (moves Moves) {
 
 // Remember notes in the ledger what the restore replaces, before the hosts forget it.
 func (s *Restore) Remember(context.Context) error {
-	if s.resumed {
+	if s.plan().Inherits {
 		return nil
 	}
 	s.replaces = strings.Join(s.replaced().past.Clusters, ",")

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/provision/engine"
+	"muster/provision/internal/course"
 	"muster/provision/internal/sources"
 	"muster/provision/snapshot"
 )
@@ -47,7 +48,7 @@ func (s *Restore) Advance(ctx context.Context, file string, contents snapshot.Co
 	defer s.endPreload()
 	loaded := s.Saved.Revision
 	s.File, s.Saved, s.Contents, s.supply().held = "", contents, contents, sources.ParseHeld(s.State, file)
-	s.id = contents.SHA256
+	s.follow(s.decide(course.Sound))
 	if err := s.placeHeld(ctx); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	known := seen.Ledger
 	s.decideCopy(seen)
 	s.replaced().now = mostAdvanced(seen)
-	if s.resumed {
+	if s.plan().Inherits {
 		s.replaced().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
 		s.replaced().moves = s.replaced().past.Moves(s.Hosts)
 		s.replaced().moves.LeftBehind = known.LeftBehind
@@ -108,7 +108,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 		return ctx.Err()
 	}
 	s.replaced().moves = s.replaced().past.Moves(s.Hosts)
-	if !s.Recovers && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
+	if s.plan().LosesWrites && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
 		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
 	}
 	return ctx.Err()
@@ -135,7 +135,7 @@ func (s *Restore) decideCopy(seen *evidence.Result) {
 		if shared || seen.Backup != nil && seen.Backup.ReadError != "" {
 			s.Copy.Spares = s.Cluster.Backup.To
 		}
-	case !s.Recovers && !s.resumed && !workstation.IsSeparate(s.Cluster):
+	case s.plan().LosesWrites && !workstation.IsSeparate(s.Cluster):
 		s.Copy = converge.Copy{}
 	}
 	s.Copy.Decided = true
@@ -156,7 +156,7 @@ type Newer struct {
 
 // compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
 func (s *Restore) compare(ctx context.Context, loss *Loss) {
-	if s.resumed || s.Recovers {
+	if !s.plan().LosesWrites {
 		return
 	}
 	seen := s.evidence(ctx)

@@ -7,8 +7,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -22,10 +20,12 @@ import (
 	"muster/provision/hint"
 	"muster/provision/install"
 	"muster/provision/internal/clock"
+	"muster/provision/internal/course"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/phase"
 	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
+	"muster/provision/internal/standby"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/service"
@@ -67,12 +67,12 @@ type Restore struct {
 	// NewCA says that the restore has created the CA.
 	NewCA bool
 
-	id        string      // of this restore
-	replaces  string      // as in observed.Record
-	earlier   phase.State // what an interrupted run has left
-	resumed   bool        // this run goes on with it
-	admitted  bool        // Raise has given muster's user the role root
-	stopped   time.Time   // when this run began to stop the members
+	id        string         // of this restore
+	replaces  string         // as in observed.Record
+	earlier   phase.State    // what an interrupted run has left
+	decided   *course.Course // see plan
+	admitted  bool           // Raise has given muster's user the role root
+	stopped   time.Time      // when this run began to stop the members
 	supplying *supply
 	replacing *replaced // see seen; a pointer, so that the released type stays comparable
 }
@@ -80,10 +80,7 @@ type Restore struct {
 // Identify makes an ID for the restore, unless an earlier run has: the restored
 // cluster is another one each time, also when the snapshot is the same.
 func (s *Restore) Identify(context.Context) error {
-	s.id = rand.Text()
-	if s.resumed {
-		s.id = s.earlier.Record.ID
-	}
+	s.id = cmp.Or(s.id, rand.Text())
 	return nil
 }
 
@@ -108,11 +105,6 @@ func (s *Restore) Stop(ctx context.Context) error {
 		return err
 	}
 	return s.On(s.due(), func(h *engine.Host) error { return s.note(ctx, h) })
-}
-
-// due returns the hosts that get new data in this run.
-func (s *Restore) due() []*engine.Host {
-	return s.Only(func(h *engine.Host) bool { return !s.continues(h) })
 }
 
 func (s *Restore) stopMembers(ctx context.Context) error {
@@ -143,10 +135,13 @@ func (s *Restore) note(ctx context.Context, h *engine.Host) error {
 			state.Aside = h.DataDir().Sibling(AsideMark + state.Begun.Format(AsideTime))
 		}
 	}
+	if state.ID != h.Facts.Restoring.ID && state.Members != "" {
+		state.Back = s.earlier.NextBack(h.Facts, state.Aside)
+	}
 	if state == h.Facts.Restoring {
 		return nil
 	}
-	return writeRestoring(ctx, h, state)
+	return standby.Record(ctx, h, state)
 }
 
 // AwaitService waits for the new members, and says when they serve.
@@ -179,39 +174,45 @@ const (
 // The order matters: whenever the data is gone, a start creates the member from the
 // snapshot, and never from nothing.
 func (s *Restore) PutAside(ctx context.Context, h *engine.Host) error {
-	if s.continues(h) {
+	if !s.getsData(h) {
 		return nil
 	}
-	if s.Adopts { // an adoption stops the members itself
+	if s.plan().Sealed {
 		if err := s.note(ctx, h); err != nil {
 			return err
 		}
 	}
-	state := h.Facts.Restoring
-	ready, err := s.prepare(ctx, h)
+	server, err := s.serverOf(ctx, h)
 	if err != nil {
 		return err
 	}
-	record := h.Facts.Record
+	if err := server.switchOver(ctx, h, func() error { return s.retire(ctx, h) }); err != nil {
+		return err
+	}
+	state := h.Facts.Restoring
+	if state.Aside != "" {
+		h.MarkData(observed.DataAbsent)
+	}
+	state.Moved = true
+	return standby.Record(ctx, h, state)
+}
+
+// retire ends the old member. Its programs and its unit change while it has no data, and so cannot start:
+// one server must never run on the data of the other.
+func (s *Restore) retire(ctx context.Context, h *engine.Host) error {
+	state, record, dir := h.Facts.Restoring, h.Facts.Record, h.Want.Member.DataDir
 	record.ClusterID, record.MemberID, record.Snapshot = "", "", s.Contents.SHA256
 	record.Began, record.Replaces, record.Restored = s.Contents.Revision, s.replaces, state.Begun
 	if err := install.Record(ctx, h, record, "removed the cluster ID and the member ID from "+h.Want.Paths.Record); err != nil {
 		return err
 	}
 	if state.Aside != "" {
-		err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", h.Want.Member.DataDir, path.Base(state.Aside)), hostdata.Move(h.Want.Member.DataDir, state.Aside))
-		if err != nil {
+		sentence := fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(state.Aside))
+		if err := h.ChangeByScript(ctx, sentence, hostdata.Move(dir, state.Aside)); err != nil {
 			return err
 		}
 	}
-	if err := ready(); err != nil {
-		return err
-	}
-	if state.Aside != "" {
-		h.MarkData(observed.DataAbsent)
-	}
-	state.Moved = true
-	return writeRestoring(ctx, h, state)
+	return s.switchPrograms(ctx, h)
 }
 
 // dataScript prints the data in the directory $1, without a snapshot that stageScript has put there.
@@ -227,65 +228,6 @@ func hasData(ctx context.Context, h *engine.Host) (bool, error) {
 		Label: "look for data", Functions: hostdata.LookFunctions, Script: dataScript, Args: []string{h.Want.Member.DataDir},
 	})
 	return result.Stdout != "", err
-}
-
-// prepare has the host's server begin with the snapshot when it finds no data.
-// What it returns is called when the old data is away.
-func (s *Restore) prepare(ctx context.Context, h *engine.Host) (ready func() error, err error) {
-	if s.builds() {
-		return func() error { return s.stage(ctx, h, "the new store", sources.BuiltDir(h)) }, s.tellUnit(ctx, h, stagedDir(h))
-	}
-	etcd, err := converge.EtcdVersion(ctx, h)
-	if err != nil {
-		return nil, err
-	}
-	if etcd != "" {
-		return s.prepareEtcd(ctx, h, etcd)
-	}
-	if h.Unit().IsPod() {
-		return func() error { return s.stage(ctx, h, "the snapshot", Placed(h)) }, nil
-	}
-	return func() error { return nil }, s.tellUnit(ctx, h, Placed(h))
-}
-
-// tellUnit keeps a unit from starting a new member without the source.
-func (s *Restore) tellUnit(ctx context.Context, h *engine.Host, source string) error {
-	if h.Unit().IsPod() {
-		return nil
-	}
-	lines := "ETCD_RESTORE_SNAPSHOT=" + source + "\n"
-	if s.id != "" {
-		lines += "ETCD_RESTORE_ID=" + s.id + "\n"
-	}
-	if s.replaces != "" {
-		lines += "ETCD_RESTORE_REPLACES=" + s.replaces + "\n"
-	}
-	return h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Environment, Mode: 0o644, Owner: "root", Group: "root"}, []byte(lines))
-}
-
-//go:embed stage.sh
-var stageScript string
-
-// stagedDir is the directory that stageScript makes.
-func stagedDir(h *engine.Host) string { return path.Join(h.Want.Member.DataDir, "restore") }
-
-func (s *Restore) stage(ctx context.Context, h *engine.Host, what, source string) error {
-	owner := cmp.Or(h.Want.Account.User, "root") + ":" + cmp.Or(h.Want.Account.Group, "root")
-	return h.ChangeByScript(ctx, "moved "+what+" to "+stagedDir(h), remote.Command{
-		Label: "move " + what + " to the data directory", Script: stageScript, Args: []string{h.Want.Member.DataDir, source, s.id, s.replaces, owner},
-	})
-}
-
-func writeRestoring(ctx context.Context, h *engine.Host, state observed.Restoring) error {
-	line, err := json.Marshal(state)
-	if err != nil {
-		return fmt.Errorf("%s: record the restore: %w", h.Name, err)
-	}
-	if err := h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Restoring, Mode: 0o644, Owner: "root", Group: "root"}, append(line, '\n')); err != nil {
-		return err
-	}
-	h.MarkRestoring(state)
-	return nil
 }
 
 // CompareKeys proves that every member has, at the snapshot's revision, as many keys
@@ -329,10 +271,5 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 // stays. The record goes last.
 func (s *Restore) Tidy(ctx context.Context, h *engine.Host) error {
 	program, salvaged := sources.Temporary(h) // a run that was killed may have left them
-	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), remote.Command{
-		Label:     "remove the temporary files",
-		Functions: hostdata.WorkingFunction,
-		Script:    `dir=$1 record=$2; shift 2; rm -rf -- "$@" && each_working "$dir" rm -rf -- && rm -f -- "$record"`,
-		Args:      []string{h.Want.Member.DataDir, h.Want.Paths.Restoring, h.Want.Paths.Environment, stagedDir(h), program, salvaged},
-	})
+	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), standby.RemoveAll(h, program, salvaged))
 }

@@ -13,6 +13,7 @@ import (
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/course"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/phase"
 	"muster/provision/internal/sources"
@@ -89,116 +90,75 @@ func findSnapshot(ctx context.Context, s *converge.State, begun observed.Restori
 // return of that restore, this one builds no member.
 func (s *Restore) Resume(ctx context.Context) error {
 	s.earlier = subject.Of(s.Run).Phase()
-	if s.isRepetition() {
-		if err := s.repeat(ctx); err != nil {
+	name := "the restore that started at " + s.earlier.Record.Begun.Local().Format(time.DateTime)
+	c := s.decide(course.Sound)
+	var damage *observe.Damage
+	switch c.Kind {
+	case course.Settle:
+		if err := s.Raise(ctx, c.Bump); err != nil {
 			return engine.Local(err)
 		}
+		c = s.decide(course.Sound)
+	case course.Finish:
+		if damage = observe.DamageSince(ctx, s.State, s.earlier); damage != nil {
+			c = s.decide(damage.Extent())
+		}
 	}
-	switch {
-	case s.Readable() == "" && !s.finishes():
+	switch s.follow(c); c.Kind {
+	case course.NoSnapshot:
 		return engine.Local(hint.Add(errors.New("there is no snapshot, and no restore is left to finish"), "run muster status"))
-	case s.Adopts || s.finishes(): // adopt has added the user to the running cluster
+	case course.Repair:
+		cause := fmt.Errorf("%s has already started the new cluster, which may have later writes and needs a repair: %s: %s",
+			name, damage.Where, damage.What)
+		return engine.Local(hint.Add(cause, damage.Remedy))
+	case course.Resume:
+		s.takeOver()
+		s.Report(engine.Note, "resume", "", "resuming "+name)
+	case course.Finish:
+		s.takeOver()
+		s.Report(engine.Note, "resume", "", "finishing "+name+"; the members keep their data, with all writes since then")
+		return s.keepBootstraps()
+	}
+	if !c.ChecksUsers {
 		return nil
 	}
 	return s.noteUsers()
 }
 
-// isRepetition reports whether the operator asks for the restore that was interrupted.
-func (s *Restore) isRepetition() bool {
+// takeOver continues with what the record of the interrupted run says.
+func (s *Restore) takeOver() {
 	begun := s.earlier.Record
-	switch {
-	case s.earlier.Operation != phase.Restore:
-		return false
-	case s.Readable() == "":
-		return true
-	case s.Recovers && len(s.replaced().past.Clusters) > 0: // the snapshot was just made from a member
-		return false
-	case s.Margin == nil && begun.Of(s.Contents.SHA256):
-		return true
-	case s.Margin == nil:
-		return begun.Saved == s.Saved.SHA256 && begun.Bump == s.Contents.Revision-s.Saved.Revision
-	}
-	return begun.Saved == s.Saved.SHA256 || begun.Of(s.Saved.SHA256)
-}
-
-func (s *Restore) repeat(ctx context.Context) error {
-	begun := s.earlier.Record
-	name := "the restore that started at " + begun.Begun.Local().Format(time.DateTime)
-	switch {
-	case s.earlier.Phase == phase.Switched:
-		return s.finish(ctx, name)
-	case s.earlier.Phase == phase.Disrupted || begun.Prepared != s.builds():
-		return nil
-	case s.Margin != nil:
-		by := begun.Bump
-		if begun.Of(s.Saved.SHA256) {
-			by = 0
-		}
-		if err := s.Raise(ctx, by); err != nil {
-			return err
-		}
-	}
-	if begun.Of(s.Contents.SHA256) {
-		s.takeOver("resuming " + name)
-	}
-	return nil
-}
-
-// finish leaves only the steps after the start of the members.
-func (s *Restore) finish(ctx context.Context, name string) error {
-	switch damage := observe.DamageSince(ctx, s.State, s.earlier); {
-	case damage == nil:
-	case damage.Total:
-		return nil
-	default:
-		cause := fmt.Errorf("%s has already started the new cluster, which may have later writes and needs a repair: %s: %s", name, damage.Where, damage.What)
-		return hint.Add(cause, damage.Remedy)
-	}
-	begun := s.earlier.Record
+	s.Before, s.NewCA, s.replaces = begun.Before, begun.NewCA, begun.Replaces
 	s.Margin, s.Contents.SHA256 = nil, begun.Snapshot
-	bootstraps := map[string]desired.Bootstrap{} // a member may have joined since
 	for _, h := range s.Hosts {
 		if record := h.Facts.Record; record.Snapshot == begun.Snapshot && record.Began > 0 {
 			s.Contents.Revision = record.Began
 		}
+	}
+	s.Saved.Revision = cmp.Or(s.Saved.Revision, s.Contents.Revision-begun.Bump)
+}
+
+// keepBootstraps leaves the units as they are: a member may have joined since the switch.
+func (s *Restore) keepBootstraps() error {
+	bootstraps := map[string]desired.Bootstrap{}
+	for _, h := range s.Hosts {
 		if own, known := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text); known {
 			bootstraps[h.Name] = own
 		}
 	}
-	s.Saved.Revision = cmp.Or(s.Saved.Revision, s.Contents.Revision-begun.Bump)
-	s.takeOver("finishing " + name + "; the members keep their data, with all writes since then")
 	return s.SetBootstraps(bootstraps)
-}
-
-func (s *Restore) takeOver(note string) {
-	begun := s.earlier.Record
-	s.resumed, s.Before, s.NewCA, s.replaces = true, begun.Before, begun.NewCA, begun.Replaces
-	s.Report(engine.Note, "resume", "", note)
-}
-
-func (s *Restore) finishes() bool { return s.resumed && s.earlier.Phase == phase.Switched }
-
-// continues reports whether an earlier run has given a host the data of this restore.
-func (s *Restore) continues(h *engine.Host) bool {
-	if s.Adopts {
-		r := h.Facts.Restoring
-		storeLost := r.Prepared && h.Facts.Data != observed.DataFilled
-		return r.Of(s.Contents.SHA256) && r.Moved && !storeLost
-	}
-	return s.resumed && s.earlier.StageOf(h.Facts) >= phase.Staged
 }
 
 // restoring returns what a host is to remember of this restore.
 func (s *Restore) restoring() observed.Restoring {
-	if s.resumed {
-		state := s.earlier.Record
-		state.ID, state.Aside, state.Moved = s.id, "", false
+	state := s.plan().Record
+	if state.ID = s.id; s.plan().Inherits {
 		return state
 	}
-	return observed.Restoring{
-		Snapshot: s.Contents.SHA256, Saved: s.Saved.SHA256, Bump: s.Contents.Revision - s.Saved.Revision,
-		ID: s.id, Begun: time.Now().UTC().Truncate(time.Millisecond), Adopts: s.Adopts,
-		File: s.Source.File, Request: s.Source.Request, Replaces: s.replaces, Before: s.Before, NewCA: s.NewCA,
-		Prepared: s.builds(), Unsaved: s.unsaved(), Recovers: s.Recovers,
-	}
+	state.Snapshot, state.Saved, state.Bump = s.Contents.SHA256, s.Saved.SHA256, s.Contents.Revision-s.Saved.Revision
+	state.Begun, state.Members = time.Now().UTC().Truncate(time.Millisecond), desired.Founding(s.Cluster).InitialCluster
+	state.File, state.Request, state.Replaces = s.Source.File, s.Source.Request, s.replaces
+	state.Served = s.replaced().live || (s.earlier.Blocks() && s.earlier.Record.Served)
+	state.Before, state.NewCA, state.Unsaved = s.Before, s.NewCA, s.unsaved()
+	return state
 }

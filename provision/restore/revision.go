@@ -25,7 +25,7 @@ import (
 // muster's user gets the role root: without it no step could verify the new cluster.
 func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 	s.Margin = nil
-	if s.supply().builds {
+	if s.plan().Builds {
 		return s.raiseInBuild(by)
 	}
 	alarms, err := snapshot.HasAlarms(s.File)

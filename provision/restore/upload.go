@@ -11,13 +11,11 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/spread"
-	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/provision/shellword"
 )
@@ -113,43 +111,37 @@ func (s *Restore) Upload(ctx context.Context, h *engine.Host) error {
 	})
 }
 
+// needsSnapshot is false for a host whose store Advance has completed.
 func (s *Restore) needsSnapshot(h *engine.Host) bool {
-	if s.finishes() {
-		return false
-	}
-	if s.builds() {
-		return !s.continues(h) && *s.builtOn(h) == report.Prepared{}
-	}
-	return !s.continues(h) || !h.Facts.Unit.Running() || h.Facts.Data != observed.DataFilled
+	return s.plan().Hosts[h.Name].Snapshot && !s.hasStore(h)
 }
 
 // place calls write unless the host has the snapshot.
-func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.Context, remote.File) error) (err error) {
-	if s.builds() {
-		if sum, _ := s.supply().placed.Load(h); sum == s.Saved.SHA256 {
-			return nil
-		}
-		defer func() {
-			if err == nil {
-				s.supply().placed.Store(h, s.Saved.SHA256)
-			}
-		}()
-	}
+func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.Context, remote.File) error) error {
 	file := remote.File{Path: Placed(h), Mode: 0o640, Owner: "root", Group: h.Want.Account.Group}
-	if has, err := s.isPlaced(ctx, h); has || err != nil {
-		return err
+	sum, isPlaced := s.FileSum, s.hasFile
+	if s.plan().Builds { // the build verifies the content
+		sum, isPlaced, file.Check = s.Saved.SHA256, s.hasSnapshot, sources.EndsWith(s.Saved.SHA256)
 	}
-	if s.builds() {
-		file.Check = sources.EndsWith(s.Saved.SHA256)
+	if placed, _ := s.supply().placed.Load(h); placed == sum {
+		return nil
 	}
-	sentence := fmt.Sprintf("copied the snapshot to %s (%s)", file.Path, humanize.IBytes(uint64(s.Contents.Size)))
-	return h.Change(ctx, sentence, func(ctx context.Context) error { return write(ctx, file) })
+	has, err := isPlaced(ctx, h)
+	if !has && err == nil {
+		sentence := fmt.Sprintf("copied the snapshot to %s (%s)", file.Path, humanize.IBytes(uint64(s.Contents.Size)))
+		err = h.Change(ctx, sentence, func(ctx context.Context) error { return write(ctx, file) })
+	}
+	if err == nil {
+		s.supply().placed.Store(h, sum)
+	}
+	return err
 }
 
-func (s *Restore) isPlaced(ctx context.Context, h *engine.Host) (bool, error) {
-	if s.builds() {
-		return placedOn(h).Is(ctx, s.Saved.SHA256)
-	}
+func (s *Restore) hasSnapshot(ctx context.Context, h *engine.Host) (bool, error) {
+	return placedOn(h).Is(ctx, s.Saved.SHA256)
+}
+
+func (s *Restore) hasFile(ctx context.Context, h *engine.Host) (bool, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{
 		Label: "look for the snapshot", Functions: remote.ChecksumFunction, Script: `if [ -e "$1" ]; then checksum < "$1"; fi`, Args: []string{Placed(h)},
 	})

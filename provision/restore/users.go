@@ -120,7 +120,7 @@ func (s *Restore) noteUsers() error {
 	if found.muster || s.admitted {
 		s.Report(engine.Note, "resume", "", "the snapshot has authentication enabled; the restored cluster keeps its users, and muster's user "+pki.HealthcheckUser+" gets the role root")
 	}
-	if found.apiserver && !s.Recovers {
+	if found.apiserver && s.plan().LosesWrites {
 		s.Report(engine.Note, "resume", "", fmt.Sprintf("the snapshot has no user for muster's certificate of a kube-apiserver; if Kubernetes uses this cluster, "+
 			"run after the restore: muster ctl -- user add %[1]s --no-password && muster ctl -- user grant-role %[1]s root", apiserverUser))
 	}

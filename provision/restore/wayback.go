@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"muster/provision/engine"
+	"muster/provision/internal/course"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/phase"
 	"muster/provision/internal/plural"
 	"muster/provision/internal/sources"
 	"muster/provision/internal/space"
+	"muster/provision/internal/standby"
 	"muster/provision/internal/subject"
 	"muster/provision/internal/workstation"
 	"muster/provision/observed"
@@ -28,7 +30,7 @@ const beforeDir = "before-restore"
 // known and musterd can read its data. Otherwise the state of a cluster without a leader is saved now,
 // because it tells that revision.
 func (s *Restore) SaveUnserved(ctx context.Context) error {
-	if s.resumed {
+	if s.plan().Saving == course.SaveAsRecorded {
 		return nil
 	}
 	if err := s.saveAside(ctx, s.earlier.Record); err != nil { // this restore overwrites the records of an interrupted one
@@ -45,7 +47,7 @@ func (s *Restore) SaveUnserved(ctx context.Context) error {
 
 // presentHost returns a host with the present history whose data can be saved after the switch; "" for none.
 func (s *Restore) presentHost(ctx context.Context) string {
-	if s.Recovers {
+	if s.plan().Saving == course.SaveSource {
 		if held := s.supply().held; held.Host != nil {
 			return held.Host.Name
 		}
@@ -75,7 +77,7 @@ func (s *Restore) unsaved() string {
 // recovery that is the snapshot which the hosts have used.
 func (s *Restore) SaveReplaced(ctx context.Context) error {
 	begun := subject.Of(s.Run).Phase().Record
-	if !begun.Of(s.Contents.SHA256) || begun.ID != s.id || s.stopped.IsZero() {
+	if !begun.Of(s.Contents.SHA256) || begun.ID != s.id || (s.stopped.IsZero() && s.plan().Kind != course.Finish) {
 		return nil
 	}
 	held := s.supply().held
@@ -126,7 +128,7 @@ func (s *Restore) recordSaved(ctx context.Context, begun observed.Restoring) err
 	return s.On(recorded, func(h *engine.Host) error {
 		state := h.Facts.Restoring
 		state.Before, state.Unsaved = s.Before, ""
-		return writeRestoring(ctx, h, state)
+		return standby.Record(ctx, h, state)
 	})
 }
 
@@ -158,7 +160,8 @@ func (s *Restore) checkWayBack(ctx context.Context) {
 // on: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
 	hasMember := func(h *engine.Host) bool { return hasDataNow(h) && s.earlier.StageOf(h.Facts) != phase.Staged }
-	if s.replaced().presentDone || s.unsaved() != "" || s.Recovers || s.resumed || !slices.ContainsFunc(s.Hosts, hasMember) {
+	isDue := s.plan().Saving == course.SaveOwn && !s.replaced().presentDone && s.unsaved() == ""
+	if !isDue || !slices.ContainsFunc(s.Hosts, hasMember) {
 		return nil
 	}
 	s.replaced().presentDone = true
@@ -207,6 +210,11 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error {
 	if s.supplying != nil && h == s.supplying.held.Host {
 		if err := sources.Remove(ctx, h, sources.WorkDir(h)); err != nil {
+			return err
+		}
+	}
+	if _, spared := s.supply().spared.Load(h); spared && s.stopped.IsZero() && !s.earlier.HasSwitched(h.Facts) {
+		if _, err := h.Remote.Run(ctx, standby.Remove(h)); err != nil {
 			return err
 		}
 	}

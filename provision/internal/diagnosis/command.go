@@ -23,6 +23,7 @@ const (
 	Logs          Verb = "logs"
 	Plan          Verb = "plan"
 	Recover       Verb = "recover"
+	RemoveHost    Verb = "remove"
 	Replace       Verb = "replace"
 	Restore       Verb = "restore"
 	Status        Verb = "status"

@@ -56,6 +56,8 @@ func dataOf(h Host) data {
 		return data{}
 	case h.Unprivileged:
 		return data{state: intact}
+	case h.Unfinished.Lost:
+		return data{state: foreign, cause: "this host was away in the middle of a restore, and the cluster has gone on without it"}
 	case !h.HasData && h.ClusterID != "" && h.Member.Serves:
 		return data{state: emptied, cause: fmt.Sprintf("%s is empty, and member %s has its data only until it is stopped", h.DataDir, h.MemberID)}
 	case !h.HasData && h.ClusterID != "":
@@ -131,12 +133,19 @@ func exitLine(h Host) string {
 	return ""
 }
 
-// markOtherClusters finds the members that do not serve because the others are in another cluster.
+// markOtherClusters finds the members that do not serve because the others are in another cluster, or have removed them.
 func (d *diagnosis) markOtherClusters() {
 	serving := d.serving()
 	for i, h := range d.hosts {
-		if len(serving) > 0 && h.data.state == intact && !h.Member.Serves && h.ClusterID != "" && serving[0].ClusterID != "" && h.ClusterID != serving[0].ClusterID {
+		if len(serving) == 0 || h.data.state != intact || h.Member.Serves || h.ClusterID == "" || serving[0].ClusterID == "" {
+			continue
+		}
+		isListed := slices.ContainsFunc(d.Voters, func(v Voter) bool { return v.Name == h.Name || v.PeerURL == h.PeerURL })
+		switch {
+		case h.ClusterID != serving[0].ClusterID:
 			d.hosts[i].data = data{state: foreign, cause: fmt.Sprintf("this host belongs to cluster %s, but the members that serve are in cluster %s", h.ClusterID, serving[0].ClusterID)}
+		case d.Listed && !isListed && h.MemberID != "": // it was away, so its data does not say so
+			d.hosts[i].data = data{state: foreign, cause: fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, h.MemberID)}
 		}
 	}
 }
@@ -156,7 +165,11 @@ func (d *diagnosis) needsReplacement(h host) bool {
 }
 
 func (d *diagnosis) lostMembers() {
-	lost := d.only(func(h host) bool { return d.needsReplacement(h) && !d.hasWrongData(h) })
+	d.removals()
+	lost := d.only(func(h host) bool {
+		_, named := d.found.Lost(h.Name)
+		return d.needsReplacement(h) && !d.hasWrongData(h) && !named
+	})
 	next := Command{Replace, names(lost, " ")}
 	for _, h := range lost {
 		f := Finding{Where: h.Name, Code: MemberEmptied, What: h.data.cause, Next: next, Remedy: next.run() + "; a new member gets the data of the others"}

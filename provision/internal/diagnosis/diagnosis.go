@@ -15,7 +15,7 @@ import (
 // Of returns the findings in the order in which to act on them. A cluster is healthy if all of
 // them are warnings.
 func Of(o Observation) Findings {
-	d := newDiagnosis(o)
+	d := withoutOutcasts(o)
 	if !d.unadopted() && !d.otherClusters() && !d.restoredByHand() && !d.outsiders() && !d.nothingInstalled() {
 		d.damage()
 	}
@@ -60,6 +60,9 @@ type diagnosis struct {
 	rebuilding bool
 	// askedAPIServers reports that no other finding has hidden the rule on the kube-apiservers.
 	askedAPIServers bool
+	// apart are the hosts that serve another cluster, and splitText says so.
+	apart     []host
+	splitText string
 }
 
 type host struct {

@@ -24,6 +24,7 @@ const (
 	DataLost            Code = "data-lost"
 	HistoryDiffers      Code = "history-differs"
 	SetBack             Code = "set-back"
+	Split               Code = "split"
 	RestoredByHand      Code = "restored-by-hand"
 	DataDiffers         Code = "data-differs"
 	NotCompared         Code = "not-compared"
@@ -109,6 +110,11 @@ func table() []rule {
 				Cause: "No host has a member.",
 				Fix:   "`apply`; `adopt --rehearse` if another etcd runs there"},
 		}},
+		{find: (*diagnosis).splitOff, kinds: []Kind{
+			{Code: Split, Effects: LostMember | LeavesOut,
+				Cause: "A member serves another cluster than the majority, as after a [restore by hand](backup-restore.md#restore-by-hand).",
+				Fix:   "`replace`"},
+		}},
 		{find: (*diagnosis).clocks, kinds: []Kind{
 			{Code: ClockDiffers,
 				Cause: "A clock is wrong by more than a second. This is a warning unless a repair would refuse the host. Hosts that agree may differ from the workstation by 4 minutes.",
@@ -156,7 +162,7 @@ func table() []rule {
 		{find: (*diagnosis).interrupted, kinds: []Kind{
 			{Code: Interrupted, Effects: KeepsLedger,
 				Cause: "A restore, recovery or adoption has ended [in its switch](backup-restore.md#an-interrupted-restore).",
-				Fix:   "the same command, or `adopt --undo`"},
+				Fix:   "the same command, `restore --abort` or `adopt --undo`"},
 		}},
 		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
 			{Code: HostUnfit,
@@ -231,8 +237,8 @@ func table() []rule {
 				Cause: "A file of a member is damaged.",
 				Fix:   "`replace`"},
 			{Code: MemberForeign, Effects: LostMember | LeavesOut, Alerts: []string{"MusterMemberDown"},
-				Cause: "The data is of another member, a removed one, or a replaced cluster.",
-				Fix:   "`replace`"},
+				Cause: "The data is of another member, a removed one, a replaced cluster, or a restore that has ended without this host.",
+				Fix:   "`replace`; `remove` if that was interrupted"},
 		}},
 		{find: (*diagnosis).uninstalled, repair: true},
 		{find: (*diagnosis).distrusting, repair: true, hiddenBy: noPKI, kinds: []Kind{
@@ -404,7 +410,7 @@ func table() []rule {
 		{find: (*diagnosis).unfinished, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
 			{Code: NotFinished,
 				Cause: "A restore, recovery or adoption has ended before or after its switch. This is a warning unless Kubernetes may still need its restart.",
-				Fix:   "the same command; `apply` gives it up before the switch"},
+				Fix:   "`apply`; for an adoption `adopt`"},
 		}},
 		// Of adds these in any case.
 		{kinds: []Kind{

@@ -223,6 +223,8 @@ type Host struct {
 	Trial Reading[[]string] `json:",omitzero"`
 	// Witness is the last error of a unit that the member depends on.
 	Witness Quote `json:",omitzero"`
+	// Surplus is read if the member serves another cluster.
+	Surplus Reading[Surplus] `json:",omitzero"`
 	// LostAddress is that of the member, if no interface has it.
 	LostAddress string `json:",omitzero"`
 

@@ -7,15 +7,36 @@ import (
 
 // Unfinished is what a host has of a restore, a recovery or an adoption that has not ended.
 type Unfinished struct {
-	// Finish is the command for the remaining steps of one that is past its point of no return.
+	// Finish is the command that is past its point of no return, and has not taken its last steps.
 	Finish Command `json:",omitzero"`
 	// Bytes is the size of the working files.
 	Bytes int64 `json:",omitzero"`
 	// InPlace reports an adoption that keeps the data, and Returns that adopt --undo has begun.
 	InPlace, Returns bool `json:",omitzero"`
+	// CanAbort reports a restore before its point of no return.
+	CanAbort bool `json:",omitzero"`
+	// Outdated reports the record of a restore that the cluster has outlived, and Lost that it has cost the host its member.
+	Outdated, Lost bool `json:",omitzero"`
+	// Leaving reports that muster remove has begun with the host.
+	Leaving bool `json:",omitzero"`
 }
 
-var undoAdoption = Command{Adopt, "--undo"}
+var (
+	undoAdoption = Command{Adopt, "--undo"}
+	// AbortRestore gives up a restore in its switch.
+	AbortRestore = Command{Restore, "--abort"}
+)
+
+// WaysOn is the fix for a restore that has ended in its switch.
+func WaysOn(canAbort, aborting bool) string {
+	switch {
+	case aborting:
+		return AbortRestore.run() + " again to bring the old cluster back"
+	case canAbort:
+		return "run muster restore again to finish it, or " + AbortRestore.String() + " to bring the old cluster back with all its writes"
+	}
+	return "run muster restore again to finish it"
+}
 
 func (d *diagnosis) isSealed() bool { return slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) }
 
@@ -50,6 +71,12 @@ func (d *diagnosis) interrupted() {
 	f := Finding{
 		Where: Cluster, Code: Interrupted, Next: command, Remedy: "unless it still runs, " + command.run() + " again; it resumes",
 		What: fmt.Sprintf("%s has not ended on %s, and blocks %s%s", command, names(hosts, ", "), blocked, d.heldSpace()),
+	}
+	if command.Verb == Restore {
+		f.Remedy = "unless it still runs, " + WaysOn(hosts[0].Unfinished.CanAbort, command == AbortRestore)
+	}
+	if command == (Command{Verb: Adopt}) && hosts[0].Unfinished.InPlace {
+		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()
 	}
 	if command.Verb != Adopt || hosts[0].Unfinished.InPlace {
 		d.add(f)
@@ -94,17 +121,24 @@ func (d *diagnosis) sealedByAdoption() {
 // unfinished reports an operation before or after its switch, which blocks nothing.
 func (d *diagnosis) unfinished() {
 	f := Finding{Where: Cluster, Code: NotFinished, Warning: true, Next: apply}
+	outdated := d.only(func(h host) bool { return h.Unfinished.Outdated && !h.Unfinished.Lost })
 	switch hosts := d.switched(); {
 	case len(hosts) > 0:
-		f.Next = hosts[0].Unfinished.Finish
-		f.What = fmt.Sprintf("%s has started the new cluster, but has not taken its last steps; that blocks nothing", f.Next)
+		begun := hosts[0].Unfinished.Finish
+		if begun.Verb != Restore { // a pasted restore could replace data later
+			f.Next = begun
+		}
+		f.What = fmt.Sprintf("%s has started the new cluster, but has not taken its last steps; that blocks nothing", begun)
 		f.Remedy = "unless it still runs, " + f.Next.run() + " to finish it; all writes since then stay"
-		if f.Next.Verb == Restore && len(d.APIServers) > 0 {
+		if begun.Verb == Restore && len(d.APIServers) > 0 {
 			f.What, f.Warning = f.What+", but Kubernetes may still act on the replaced state", false
 		}
+	case len(outdated) > 0:
+		f.What = "the record of a restore that was given up is left on " + names(outdated, ", ") + "; that blocks nothing"
+		f.Remedy = apply.run() + " to delete it"
 	case d.heldSpace() != "":
 		f.What = "a restore or a recovery has ended before it replaced any data; that blocks nothing"
-		f.Remedy = "unless it still runs, repeat it, or " + apply.run() + " to delete those files"
+		f.Remedy = "unless it still runs, " + apply.run() + " to delete those files"
 	default:
 		return
 	}
@@ -113,4 +147,27 @@ func (d *diagnosis) unfinished() {
 	}
 	f.What += d.heldSpace()
 	d.add(f)
+}
+
+// hasLeft reports whether muster remove has taken the member of a host out of the cluster.
+func (d *diagnosis) hasLeft(h host) bool {
+	_, listed := d.voter(h)
+	return h.Unfinished.Leaving && d.Listed && !listed
+}
+
+// removals reports such hosts. They look like those of a lost member, but replace would add them again.
+func (d *diagnosis) removals() {
+	for _, h := range d.only(d.hasLeft) {
+		again := "; to make it a member again instead, " + Command{Replace, h.Name}.run()
+		f := Finding{
+			Where: h.Name, Code: MemberForeign, Needs: Inventory, Next: status,
+			What: "muster remove has taken this host out of the cluster", Remedy: "delete it from the inventory" + again,
+		}
+		if h.Installed {
+			f.Needs, f.Next = "", Command{RemoveHost, h.Name}
+			f.What += ", but has not ended"
+			f.Remedy = "unless it still runs, " + f.Next.run() + " again, and then " + f.Remedy
+		}
+		d.add(f)
+	}
 }

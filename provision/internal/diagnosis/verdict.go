@@ -45,6 +45,8 @@ type tally struct{ working, down, unknown []string }
 func (d *diagnosis) tally() (t tally) {
 	for _, v := range d.Voters {
 		switch h := d.named(v.Name); {
+		case slices.ContainsFunc(d.apart, func(h host) bool { return h.Name == v.Name }):
+			t.down = append(t.down, v.Name)
 		case slices.Contains(d.Outsiders, v.Name) || h.works():
 			t.working = append(t.working, v.Name)
 		case h.Name == "" || h.unknown() && h.Member.Pending < hangingDisk:
@@ -67,7 +69,7 @@ func (d *diagnosis) leaderless() []host {
 
 // Judge returns the verdict on a cluster with its findings.
 func Judge(cluster string, o Observation, found Findings) Verdict {
-	d := newDiagnosis(o)
+	d := withoutOutcasts(o)
 	d.found = found
 	t := d.tally()
 	v := Verdict{Writes: WritesUnknown, Voters: len(d.Voters), Serving: len(t.working)}
@@ -78,6 +80,8 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 		v.Text = "UNKNOWN whether " + cluster + " serves: the hosts of this inventory are not its members"
 	case d.lacksQuorum() && (!serves || d.has(DiskHangs)):
 		v.Writes, v.Text = WritesFail, "NO QUORUM: writes fail"
+	case d.splitText != "" && len(d.apart) == 0:
+		v.Writes, v.Serving, v.Text = WritesWork, len(d.sides()[0]), "a person must choose one of them"
 	case serves:
 		v.Serving = max(v.Serving, d.quorum()) // a member serves only with a majority
 		v.MayFail = max(0, v.Serving-d.quorum()-len(d.workingWithWrongData()))
@@ -96,7 +100,9 @@ func Judge(cluster string, o Observation, found Findings) Verdict {
 	default:
 		v.Text = "UNKNOWN whether " + cluster + " serves: " + unasked
 	}
-	return d.withKubernetes(v)
+	v = d.withKubernetes(v)
+	v.Text = d.splitText + v.Text
+	return v
 }
 
 // workingWithWrongData returns the members that can stop by themselves at any moment.
@@ -161,9 +167,10 @@ const (
 // HealthOf returns the state of the member of a host.
 func HealthOf(h Host, found Findings) Health {
 	_, wrong := found.With(DataDiffers).About(h.Name)
+	_, apart := found.With(Split).About(h.Name)
 	_, weak := found.Having(Degrades).About(h.Name)
 	switch m := h.Member; {
-	case wrong || len(m.Alarms) > 0 || m.Pending >= hangingDisk:
+	case wrong || apart || len(m.Alarms) > 0 || m.Pending >= hangingDisk:
 		return Failing
 	case h.unknown() || h.works() && m.ID == "":
 		return HealthUnknown
@@ -188,7 +195,7 @@ func TroubleOf(h Host, found Findings) string {
 	if h.Unreachable != "" {
 		return "host unreachable: " + h.Unreachable
 	}
-	wrong, _ := found.With(DataDiffers).About(h.Name)
+	wrong, _ := found.With(DataDiffers, Split).About(h.Name)
 	return cmp.Or(h.Member.Problem, h.Member.Complaint, wrong.What)
 }
 

@@ -78,6 +78,8 @@ type OfHost struct {
 	Hash      Reading[string]           `json:",omitzero"`
 	Log       Reading[Log]              `json:",omitzero"`
 	Settings  Reading[Settings]         `json:",omitzero"`
+	// Surplus only completes the text of a finding.
+	Surplus Reading[diagnosis.Surplus] `json:",omitzero"`
 	// Trial has the errors of a check of its start, and Witness the last error of what the member depends on.
 	Trial   Reading[[]string]        `json:",omitzero"`
 	Witness Reading[diagnosis.Quote] `json:",omitzero"`

@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/internal/diagnosis"
 )
 
 const (
@@ -27,8 +29,10 @@ func (c *reader) compareKeys(ctx context.Context, seen *Result) {
 	var gib int64
 	readsAll := false
 	var limit time.Duration
+	outcasts := diagnosis.Outcasts(seen.Observation)
 	for i, h := range c.hosts {
-		if m := seen.Hosts[i].Member; c.o.Hashes && m.Serves && m.ID != "" && c.Hosts[i].Member.Value.OwnRoute {
+		m := seen.Hosts[i].Member
+		if isOwn := m.ID != "" && !slices.Contains(outcasts, h.Name); c.o.Hashes && m.Serves && isOwn && c.Hosts[i].Member.Value.OwnRoute {
 			client, done, err := through(h).client(h.Serving.ClientURL, c.client)
 			if err != nil {
 				c.Hosts[i].Hash = readingOf("", err)

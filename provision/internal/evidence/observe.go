@@ -103,7 +103,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings
 	h.Log, h.Crash, h.Starting = of.Log.Value.Lines, of.Log.Value.Crash, of.Log.Value.Starting
 	h.Trial, h.Witness, h.Run = of.Trial, of.Witness.Value, of.Log.Value.Run
-	h.Surroundings, h.Paths = of.Settings.Value.Surroundings, of.Paths
+	h.Surroundings, h.Paths, h.Surplus = of.Settings.Value.Surroundings, of.Paths, of.Surplus
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
 	}

@@ -115,6 +115,7 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 		func() { c.findOutsiders(ctx, seen); c.confirmContacts(ctx, seen) },
 		func() { c.compareKeys(ctx, seen) },
 	)
+	c.readSurplus(ctx, seen)
 	if seen = c.Result(); o.Tools != nil && (o.Rebuilding || needsSources(seen)) {
 		c.readSources(ctx, seen)
 	}

@@ -14,15 +14,20 @@ import (
 
 // Phase returns the unfinished operation of the hosts whose facts are known.
 func (s Subject) Phase() phase.State {
-	sorted := func(b desired.Bootstrap) []string { return slices.Sorted(strings.SplitSeq(b.InitialCluster, ",")) }
-	wanted := sorted(desired.Founding(s.Cluster))
+	sorted := func(members string) []string { return slices.Sorted(strings.SplitSeq(members, ",")) }
+	wanted := sorted(desired.Founding(s.Cluster).InitialCluster)
 	var hosts []phase.Host
 	for _, h := range s.Hosts {
 		if h.Remote == nil || h.Facts.Kernel == "" {
 			continue
 		}
-		installed, known := plan.BootstrapOf(h.Facts.Files[h.unit().Path].Text)
-		hosts = append(hosts, phase.Host{Facts: h.Facts, OtherEtcd: runsOtherEtcd(&h), OtherMembers: known && !slices.Equal(sorted(installed), wanted)})
+		members := h.Facts.Restoring.Members
+		if members == "" && h.Facts.Restoring.Snapshot != "" { // up to 0.8.0 the new units come before the record
+			installed, _ := plan.BootstrapOf(h.Facts.Files[h.unit().Path].Text)
+			members = installed.InitialCluster
+		}
+		differ := members != "" && !slices.Equal(sorted(members), wanted)
+		hosts = append(hosts, phase.Host{Facts: h.Facts, OtherEtcd: runsOtherEtcd(&h), OtherMembers: differ})
 	}
 	return phase.Of(hosts)
 }
@@ -31,6 +36,8 @@ func (s Subject) Phase() phase.State {
 func (c *reader) noteUnfinished(state phase.State) {
 	command := diagnosis.Command{Verb: diagnosis.Adopt}
 	switch {
+	case state.Record.Aborting:
+		command = diagnosis.AbortRestore
 	case state.Operation == phase.Restore:
 		command.Verb = diagnosis.Restore
 	case state.Operation == phase.Return, state.Phase == phase.Disrupted:
@@ -42,11 +49,14 @@ func (c *reader) noteUnfinished(state phase.State) {
 			continue
 		}
 		to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
+		to.Unfinished.CanAbort, to.Unfinished.Leaving = state.CanAbort, f.Record.Leaving
 		recorded := f.Restoring != (observed.Restoring{})
 		if state.Operation != phase.Restore {
 			recorded = f.Adoption != (observed.Adoption{})
 		}
 		switch {
+		case state.IsOutdated(f):
+			to.Unfinished.Outdated, to.Unfinished.Lost = true, state.IsLost(f)
 		case recorded && state.Blocks():
 			to.Interrupted = command
 		case recorded && state.Phase == phase.Switched:

@@ -33,7 +33,8 @@ func (r *Result) listMembers() {
 	var expected []member.Expected
 	var latest member.View
 	views := map[string]member.View{}
-	for _, h := range r.Evidence.Hosts {
+	own := r.Evidence.without(diagnosis.Outcasts(r.Observation))
+	for _, h := range own.Hosts {
 		expected = append(expected, member.Expected{Name: h.Name, PeerURL: h.PeerURL, ClientURL: h.ClientURL})
 		if answer := h.Member.Value; answer.Led() {
 			if views[h.Name] = answer.View; answer.View.RaftTerm > latest.RaftTerm {
@@ -50,7 +51,7 @@ func (r *Result) listMembers() {
 	if err := member.Agree(expected, views); err != nil {
 		r.Disagreement = err.Error()
 	}
-	r.Voters = r.Evidence.listedVoters()
+	r.Voters = own.listedVoters()
 	if r.Listed = len(r.Voters) > 0; r.Listed {
 		return
 	}

@@ -28,6 +28,8 @@ const (
 	UnpackedSuffix = ".restoring"
 	// SourceSuffix is that of the directory in which a host makes the snapshot for a restore.
 	SourceSuffix = ".source" + UnpackedSuffix
+	// RecoverySuffix is that of the file which shows that a recovery has begun to stop the members.
+	RecoverySuffix = ".recovery" + UnpackedSuffix
 	// SafetySuffix is that of the directory with the snapshot from before a repair.
 	SafetySuffix = ".before-repair"
 	// SalvagedSuffix is that of the snapshot that musterd salvage saves.
@@ -35,6 +37,9 @@ const (
 	// salvageSuffix is that of the copy that musterd salvage works on.
 	salvageSuffix = ".salvage"
 )
+
+// Staged is where musterd looks for the store or the snapshot that it begins with.
+func Staged(dir string) string { return path.Join(dir, "restore") }
 
 // Dir is a data directory on a host.
 type Dir struct {

@@ -36,7 +36,7 @@ func WorkingFiles(dir string) (paths []string) {
 		snapshot := d.Sibling(SnapshotSuffix)
 		arriving := Arriving(snapshot)
 		paths = append(paths, snapshot, arriving, arriving+".tmp", d.Sibling(UnpackedSuffix), d.Sibling(salvageSuffix), d.Sibling(SalvagedSuffix), d.Sibling(SalvagedSuffix+".part"))
-		paths = append(paths, d.Sibling(SourceSuffix), d.Sibling(SafetySuffix))
+		paths = append(paths, d.Sibling(SourceSuffix), d.Sibling(RecoverySuffix), d.Sibling(SafetySuffix))
 	}
 	return paths
 }
@@ -47,7 +47,7 @@ const WorkingFunction = `each_working() (
 	dir=$1 name=${1##*/}
 	shift
 	for stem in "$dir" "$dir/$name" "${dir%/*}/.muster-new-$name" "$dir/.muster-new-$name"; do
-		for suffix in ` + SnapshotSuffix + ` ` + SnapshotSuffix + `.tmp ` + UnpackedSuffix + ` ` + SourceSuffix + `; do
+		for suffix in ` + SnapshotSuffix + ` ` + SnapshotSuffix + `.tmp ` + UnpackedSuffix + ` ` + SourceSuffix + ` ` + RecoverySuffix + `; do
 			[ ! -e "$stem$suffix" ] || "$@" "$stem$suffix" || exit
 		done
 	done

@@ -25,7 +25,7 @@ var GuardFunction string
 
 const setGuardScript = `set -eu
 new=${2%/*}/.muster-new-${2##*/}
-ln -sfn "$(guard_target "$1" "$2")" "$new"
+ln -sfn "${3:-$(guard_target "$1" "$2")}" "$new"
 [ -L "$2" ] || [ ! -d "$2" ] || rmdir "$2"
 mv -fT "$new" "$2"
 sync "${2%/*}"`
@@ -33,6 +33,13 @@ sync "${2%/*}"`
 // SetGuard returns the command that creates the link. A running member is not disturbed.
 func SetGuard(dir, link string) remote.Command {
 	return remote.Command{Label: "create " + link, Functions: GuardFunction, Script: setGuardScript, Args: []string{dir, link}}
+}
+
+// CloseGuard returns the command that holds a member back until the guard is lifted, whatever data it has.
+func CloseGuard(dir, link string) remote.Command {
+	c := SetGuard(dir, link)
+	c.Args = append(c.Args, dir+"/member.not-started")
+	return c
 }
 
 // LiftGuard returns a script that removes the link, and ends the shell if that fails.

@@ -6,6 +6,7 @@ import (
 
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/internal/course"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/phase"
 )
@@ -37,4 +38,12 @@ func DamageSince(ctx context.Context, s *converge.State, restore phase.State) *D
 		f = diagnosis.Finding{Where: diagnosis.Cluster, What: "the members are not those of the inventory", Remedy: "run muster status"}
 	}
 	return &Damage{Finding: f}
+}
+
+// Extent describes the damage to package course.
+func (d *Damage) Extent() course.Damage {
+	if d.Total {
+		return course.Total
+	}
+	return course.Repairable
 }

@@ -39,7 +39,7 @@ const (
 // Host is a host whose facts are known.
 type Host struct {
 	observed.Facts
-	// OtherMembers reports a unit whose initial members are not those of the inventory.
+	// OtherMembers reports that a restore has begun there with other members than those of the inventory.
 	OtherMembers bool
 	// OtherEtcd reports that the etcd of another installer runs there.
 	OtherEtcd bool
@@ -51,10 +51,14 @@ type State struct {
 	Phase     Phase
 	// Record is that of the latest restore.
 	Record observed.Restoring
+	// CanAbort reports that its new members cannot have served, so that the old cluster lacks no write.
+	CanAbort bool
 
 	// moved reports that a host has moved its old data aside. cluster is the ID of the new cluster, if a host has it.
 	moved   bool
 	cluster string
+	// outdated has a line for each restore that the cluster with the ID successor has outlived.
+	outdated, successor string
 }
 
 // Blocks reports whether the operation must be finished or undone before any other.
@@ -65,6 +69,13 @@ func (s State) Is(o Operation, p Phase) bool { return s.Operation == o && s.Phas
 
 // Of returns the state of a cluster. It accepts the records of all releases.
 func Of(hosts []Host) State {
+	hosts, outdated, successor := withoutOutdated(hosts)
+	s := ofCurrent(hosts)
+	s.outdated, s.successor = outdated, successor
+	return s
+}
+
+func ofCurrent(hosts []Host) State {
 	if s := ofRestore(hosts); s.Phase != None {
 		return s
 	}

@@ -33,12 +33,22 @@ func events() map[string]func(*Host) {
 		"ran": func(h *Host) {
 			h.Data, h.MemberFile = observed.DataFilled, `{"cluster":"b","snapshot":"y","founded":true}`
 		},
-		"garbled":   func(h *Host) { h.MemberFile = "\xa5" },
-		"verified":  func(h *Host) { h.Record.ClusterID = "b" },
-		"tidied":    func(h *Host) { h.Restoring = observed.Restoring{} },
-		"emptied":   func(h *Host) { h.Data, h.MemberFile = observed.DataEmpty, "" },
-		"edited":    func(h *Host) { h.OtherMembers = true },
-		"unpacked":  func(h *Host) { h.EtcdData = true },
+		"garbled":  func(h *Host) { h.MemberFile = "\xa5" },
+		"verified": func(h *Host) { h.Record.ClusterID, h.Record.Joined = "b", time.Unix(2, 0) },
+		"tidied":   func(h *Host) { h.Restoring = observed.Restoring{} },
+		"emptied":  func(h *Host) { h.Data, h.MemberFile = observed.DataEmpty, "" },
+		"edited":   func(h *Host) { h.OtherMembers = true },
+		"unpacked": func(h *Host) { h.EtcdData = true },
+		"held":     func(h *Host) { h.Guard.Refuses = true },
+		"aborting": func(h *Host) { h.Restoring.Aborting = true },
+		"of-three": func(h *Host) { h.Restoring.Members = "a=1,b=2,c=3" },
+		"aborted":  func(h *Host) { h.Record.Aborted = Identity(record) },
+		"successor": func(h *Host) {
+			h.Data, h.Record = observed.DataFilled, observed.Record{ClusterID: "c", Joined: time.Unix(2, 0)}
+		},
+		"ancestor": func(h *Host) {
+			h.Data, h.Record = observed.DataFilled, observed.Record{ClusterID: "z", Joined: time.Unix(-1000, 0)}
+		},
 		"runs":      func(h *Host) { h.Unit.Active = "active" },
 		"etcd":      func(h *Host) { h.OtherEtcd = true },
 		"adopting":  func(h *Host) { h.Adoption.Installer = "kubeadm" },
@@ -46,6 +56,58 @@ func events() map[string]func(*Host) {
 		"moved":     func(h *Host) { h.Restoring = observed.Restoring{Snapshot: "s", Adopts: true, Moved: true} },
 		"done":      func(h *Host) { h.Adoption.Done = true },
 		"returning": func(h *Host) { h.Adoption.Returning = "s" },
+	}
+}
+
+func hostsOf(stories string) (hosts []Host) {
+	for story := range strings.SplitSeq(stories, ",") {
+		var h Host
+		for _, event := range strings.Fields(story) {
+			events()[event](&h)
+		}
+		hosts = append(hosts, h)
+	}
+	return hosts
+}
+
+func TestCanAbort(t *testing.T) {
+	for hosts, want := range map[string]bool{
+		"old noted, old":                              true,
+		"staged, staged, staged":                      true,
+		"staged ran, old noted, old noted":            true,
+		"staged of-three, staged of-three":            true,
+		"staged ran aborting, staged ran":             true,
+		"staged unpacked, staged unpacked, old noted": false,
+		"staged of-three":                             false,
+		"staged ran, staged, staged":                  false,
+		"old built":                                   false,
+	} {
+		if got := Of(hostsOf(hosts)).CanAbort; got != want {
+			t.Errorf("%s: %t", hosts, got)
+		}
+	}
+}
+
+func TestOutdatedRecords(t *testing.T) {
+	for stories, want := range map[string]string{ // of the first host
+		"staged, successor":                               "lost",
+		"old noted, successor":                            "lost",
+		"staged, old aborted":                             "lost",
+		"old noted, old aborted":                          "left over",
+		"old noted, old":                                  "current",
+		"staged, ancestor":                                "current",
+		"staged ran verified, staged ran verified tidied": "current",
+	} {
+		hosts := hostsOf(stories)
+		state, got := Of(hosts), "current"
+		if state.IsLost(hosts[0].Facts) {
+			got = "lost"
+		} else if state.IsOutdated(hosts[0].Facts) {
+			got = "left over"
+		}
+		if got != want || (got == "current") != (state.Operation == Restore) {
+			t.Errorf("%s: the record is %s, want %s; the operation is %d", stories, got, want, state.Operation)
+		}
 	}
 }
 
@@ -81,6 +143,11 @@ func TestOf(t *testing.T) {
 		{"staged unpacked, old noted, bare", Restore, Disrupted, "fo-"},
 		{"staged unpacked runs, old noted, bare", Restore, Switched, "fo-"},
 		{"staged unpacked, bare, bare", Restore, Switched, "f--"},
+		{"staged unpacked held, staged unpacked held", Restore, Switching, "ss"},
+		{"staged unpacked, staged unpacked held", Restore, Switched, "fs"},
+		{"staged ran aborting, staged ran", Restore, Switching, "ff"},
+		{"old noted, successor", 0, None, ""},
+		{"old noted, ancestor", Restore, Switching, "oo"},
 
 		{"etcd built, etcd", 0, Preparing, ""},
 		{"etcd adopting, etcd", Adoption, Switching, ""},
@@ -95,14 +162,7 @@ func TestOf(t *testing.T) {
 		{"done returning, done, etcd", Return, Switching, ""},
 		{"done returning, bare", Return, Disrupted, ""},
 	} {
-		var hosts []Host
-		for story := range strings.SplitSeq(c.hosts, ",") {
-			var h Host
-			for _, event := range strings.Fields(story) {
-				events()[event](&h)
-			}
-			hosts = append(hosts, h)
-		}
+		hosts := hostsOf(c.hosts)
 		got, stages := Of(hosts), ""
 		for _, h := range hosts {
 			if got.Operation == Restore {

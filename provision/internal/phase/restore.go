@@ -36,6 +36,10 @@ func ofRestore(hosts []Host) State {
 	}
 	verified := false
 	for _, h := range hosts {
+		if s.isRecorded(h.Facts) && h.Restoring.Aborting { // the data directory may have the old data again
+			s.Record.Aborting, s.Phase, s.CanAbort = true, Switching, true
+			return s
+		}
 		if s.hasMoved(h.Facts) {
 			s.moved, s.cluster = true, cmp.Or(s.cluster, clusterOf(h.Facts))
 			verified = verified || h.Record.ClusterID != ""
@@ -47,7 +51,7 @@ func ofRestore(hosts []Host) State {
 		stage := s.StageOf(h.Facts)
 		count[stage]++
 		otherMembers = otherMembers || h.OtherMembers
-		// The data of an etcd does not show whether its member has run.
+		// Up to 0.8.0 the data of an etcd does not show whether its member has run.
 		ran = ran || (stage == Founded && (!h.EtcdData || h.MemberRuns()))
 	}
 	sameHosts := count[Empty] == 0 && !otherMembers
@@ -61,7 +65,40 @@ func ofRestore(hosts []Host) State {
 	default:
 		s.Phase = Disrupted
 	}
+	members := max(len(hosts), strings.Count(s.Record.Members, "="))
+	s.CanAbort = s.Blocks() && 2*(count[Former]+count[Staged]) >= members // the others are no quorum
 	return s
+}
+
+// Back returns where a host keeps the data of the last cluster that has served; empty if it had none.
+func Back(r observed.Restoring) string {
+	if r.Members == "" {
+		return r.Aside
+	}
+	return r.Back
+}
+
+// HasSwitched reports whether an interrupted restore may have changed the files and the data of a host.
+func (s State) HasSwitched(f observed.Facts) bool {
+	return s.Blocks() && f.Restoring.Snapshot != "" && !s.IsOutdated(f)
+}
+
+// NextBack returns Back for a further restore, which moves the data to aside. If the interrupted one has moved the
+// old data already, the data directory has nothing that a client has seen.
+func (s State) NextBack(f observed.Facts, aside string) string {
+	if back := Back(f.Restoring); s.HasSwitched(f) && (back == "" || hasAside(f, back)) {
+		return back
+	}
+	return aside
+}
+
+func hasAside(f observed.Facts, dir string) bool {
+	return slices.ContainsFunc(f.Aside, func(a observed.AsideData) bool { return path.Base(a.Path) == path.Base(dir) })
+}
+
+// IsRecovery also knows the records of releases before 0.7.0, by the directory of their snapshot.
+func IsRecovery(r observed.Restoring) bool {
+	return r.Recovers || (!r.Prepared && r.Members == "" && path.Base(path.Dir(r.File)) == "recover")
 }
 
 // StageOf returns what a host has of the restore.
@@ -79,6 +116,8 @@ func (s State) StageOf(f observed.Facts) Stage {
 		return Former
 	}
 	switch {
+	case f.EtcdData && f.Guard.Refuses && f.Record.ClusterID == "": // the step start lifts the guard
+		return Staged
 	case f.EtcdData || memberOf(f).Founded:
 		return Founded
 	case f.Record.ClusterID != "", s.Record.Prepared && !filled:
@@ -96,9 +135,7 @@ func (s State) hasMoved(f observed.Facts) bool {
 	if !s.isRecorded(f) {
 		return false
 	}
-	isAside := f.Restoring.Aside == "" || slices.ContainsFunc(f.Aside, func(a observed.AsideData) bool {
-		return path.Base(a.Path) == path.Base(f.Restoring.Aside)
-	})
+	isAside := f.Restoring.Aside == "" || hasAside(f, f.Restoring.Aside)
 	member := memberOf(f)
 	return f.Restoring.Moved || (isAside && member.Founded && member.Snapshot != "")
 }

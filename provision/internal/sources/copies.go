@@ -87,6 +87,19 @@ func (r *Reader) program(h *engine.Host) string {
 	return r.programs[h.Name]
 }
 
+// ProgramsReplaced tells the reader that the installed musterd of a host may be another program now.
+func (r *Reader) ProgramsReplaced(h *engine.Host) {
+	if r.program(h) != r.temporary(h)[0] {
+		r.forget(h)
+	}
+}
+
+func (r *Reader) forget(h *engine.Host) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.programs, h.Name)
+}
+
 // Inspect returns how complete the data of a host is; nil if it has none.
 func (r *Reader) Inspect(ctx context.Context, s *converge.State, h *engine.Host) (*report.Data, error) {
 	if h.Facts.Data != observed.DataFilled {

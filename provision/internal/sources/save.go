@@ -18,6 +18,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/standby"
 	"muster/provision/remote"
 	"muster/provision/scratch"
 	"muster/provision/snapshot"
@@ -54,9 +55,7 @@ func (r *Reader) handOver(ctx context.Context, h *engine.Host, failure error) er
 		_ = Remove(ctx, h, WorkDir(h)) // the next restore removes it, too
 		return engine.OnHost(h.Name, failure)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.programs, h.Name)
+	r.forget(h)
 	return nil
 }
 
@@ -74,7 +73,7 @@ func (r *Reader) export(ctx context.Context, s *converge.State, to Held) error {
 		if h.Unit().IsPod() {
 			return hint.Add(errors.New("the data of an etcd in a static pod cannot be read"), "restore the last backup: muster restore FILE")
 		}
-		args = append([]string{"--etcd", converge.ProgramPath(h, converge.ServerProgram)}, args...)
+		args = append([]string{"--etcd", standby.Installed(converge.ProgramPath(h, converge.ServerProgram))}, args...)
 	}
 	_, err := r.salvage(ctx, h, args...)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) && !errors.Is(err, ErrUnreadable) {

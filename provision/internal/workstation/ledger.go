@@ -102,6 +102,12 @@ func (e *Ledger) Replace(clusterIDs []string, left []Member) {
 	e.Replaced, e.LeftBehind = union(e.Replaced, clusterIDs), union(e.LeftBehind, left)
 }
 
+// Resume notes that the cluster of the entry goes on, although a restore has begun to replace it.
+func (e *Ledger) Resume() {
+	e.Replaced = slices.DeleteFunc(e.Replaced, func(id string) bool { return id == e.ClusterID })
+	e.LeftBehind = slices.DeleteFunc(e.LeftBehind, func(m Member) bool { return m.ClusterID == e.ClusterID })
+}
+
 // Verified notes the members of the cluster. An address that one of them uses is no longer that
 // of a member which was left behind.
 func (e *Ledger) Verified(members []Member) {

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"muster/cmd/muster/internal/usage"
+	"muster/provision"
+)
+
+// abortResult is the last line of the JSON output of restore --abort.
+type abortResult struct {
+	Time    time.Time `json:"time"`
+	Kind    string    `json:"kind"`
+	Aborted bool      `json:"aborted"`
+	Changes int       `json:"changes"`
+	// Status is missing unless the old cluster was verified.
+	Status *provision.Status `json:"status,omitempty"`
+}
+
+// abortRestore does not ask, because no write is lost.
+func (a *app) abortRestore(ctx context.Context, given *pflag.FlagSet, flags operationFlags) error {
+	selecting := []string{"at", "history", "bump-revision", "new-ca", "namespace", "prefix", "key", "undo"}
+	if given.NArg() > 0 || slices.ContainsFunc(selecting, given.Changed) {
+		return usage.Error(errors.New("--abort takes no backup and no selection"), "run muster restore --abort alone")
+	}
+	if err := flags.check(); err != nil {
+		return err
+	}
+	cluster, err := a.loadInventory()
+	if err != nil {
+		return err
+	}
+	report, err := provision.AbortRestore(ctx, cluster, a.options(ctx, flags, a.lineReporter(a.err)))
+	if err != nil {
+		return a.explain(err)
+	}
+	result := abortResult{Time: time.Now(), Kind: "result", Aborted: report.Aborted, Changes: report.Changes, Status: report.Status}
+	return a.print.Line(result, func(w io.Writer) {
+		switch {
+		case !report.Aborted:
+			fmt.Fprintf(w, "no restore of cluster %s is in its switch; no member was changed\n", cluster.Name)
+		case report.Status == nil:
+			fmt.Fprintln(w, "the restore is given up, and the hosts have their old data; the old cluster is not verified")
+			fmt.Fprintln(w, a.advice.Complete("next: muster status"))
+		default:
+			fmt.Fprintf(w, "the restore is given up; cluster %s has all its writes, and is verified\n\n", cluster.Name)
+			printMembers(w, *report.Status)
+		}
+	})
+}

@@ -1,0 +1,133 @@
+// Package abort gives up a restore before its point of no return, and brings the old cluster back.
+package abort
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/install"
+	"muster/provision/internal/hostdata"
+	"muster/provision/internal/phase"
+	"muster/provision/internal/sources"
+	"muster/provision/internal/standby"
+	"muster/provision/internal/subject"
+	"muster/provision/internal/workstation"
+	"muster/provision/observed"
+	"muster/provision/remote"
+	"muster/provision/runner"
+	"muster/provision/service"
+)
+
+// Abort holds the steps. Each can be repeated.
+type Abort struct {
+	*converge.State
+	// Begun is the record of that restore; zero if no host is in its switch.
+	Begun observed.Restoring
+}
+
+// Find refuses if the new members may have acknowledged a write.
+func (a *Abort) Find(context.Context) error {
+	switch state := subject.Of(a.Run).Phase(); {
+	case state.Operation != phase.Restore:
+		return nil
+	case state.Phase == phase.Switched:
+		cause := errors.New("the restore has started the new cluster, which may have taken writes, so it cannot be given up")
+		return engine.Local(hint.Add(cause, "run muster apply, which ends the restore and prints the command that returns to the replaced state"))
+	case !state.CanAbort:
+		cause := errors.New("too few hosts show that the new cluster has never served, so the restore cannot be given up")
+		return engine.Local(hint.Add(cause, "bring the missing hosts back, or run muster restore, which saves the replaced state"))
+	default:
+		a.Begun = state.Record
+		return nil
+	}
+}
+
+func (a *Abort) takesPart(h *engine.Host) bool {
+	return h.Facts.Restoring.Snapshot != "" && !subject.Of(a.Run).Phase().IsOutdated(h.Facts)
+}
+
+// Note records the decision on all hosts before the first one gets its data back. Otherwise a later run would
+// take the old data for that of the snapshot.
+func (a *Abort) Note(ctx context.Context) error {
+	return a.On(a.Only(a.takesPart), func(h *engine.Host) error {
+		state := h.Facts.Restoring
+		state.Aborting = true
+		return h.Change(ctx, "recorded that the restore is given up", func(ctx context.Context) error { return standby.Record(ctx, h, state) })
+	})
+}
+
+// GiveBack returns their data, programs, units and records to the old members.
+func (a *Abort) GiveBack(ctx context.Context) error {
+	return a.On(a.Only(a.takesPart), func(h *engine.Host) error {
+		if err := giveBack(ctx, h); err != nil {
+			return err
+		}
+		return converge.GatherFacts(ctx, h)
+	})
+}
+
+func giveBack(ctx context.Context, h *engine.Host) error {
+	// With its IDs the record is that of the old member, which may serve again after a reboot.
+	back, dir := phase.Back(h.Facts.Restoring), h.Want.Member.DataDir
+	if h.Facts.Record.ClusterID == "" {
+		if err := service.Stop(ctx, h); err != nil {
+			return err
+		}
+	}
+	// The new data has only what the snapshot has, so it becomes a working file again.
+	drop := remote.Command{Label: "remove the new data", Script: `rm -rf -- "$@"`}
+	drop.Args = []string{dir + hostdata.UnpackedSuffix, path.Join(dir, path.Base(sources.BuiltDir(h))), h.Want.Paths.Environment}
+	move, sentence := hostdata.MoveBack(dir, back, sources.BuiltDir(h)), "moved the old data back to "+dir
+	if back == "" {
+		move, sentence = hostdata.Move(dir, sources.BuiltDir(h)), "removed the new data from "+dir
+	}
+	// The guard keeps the member from starting in between, with the files of one member and the data of the other.
+	guard := h.Want.Paths.Guard
+	commands := []remote.Command{hostdata.CloseGuard(dir, guard), drop, move, standby.BringBack(h), hostdata.SetGuard(dir, guard)}
+	return h.Change(ctx, sentence, func(ctx context.Context) error {
+		_, err := h.Remote.RunAll(ctx, commands)
+		return err
+	})
+}
+
+// Start starts the members that have their data.
+func (a *Abort) Start(ctx context.Context, h *engine.Host) error {
+	switch {
+	case h.Facts.Data == observed.DataFilled && !h.Facts.MemberRuns():
+		return service.Start(ctx, h)
+	case h.Facts.Data != observed.DataFilled && h.Facts.Record.ClusterID == "" && h.Facts.Unit.Loaded: // a new machine
+		return h.ChangeByScript(ctx, "disabled "+h.Unit().Title(), remote.Command{
+			Label: "disable " + h.Unit().Title(), Functions: runner.Functions(h.Want), Script: "unit_disable",
+		})
+	}
+	return nil
+}
+
+// Forget ends the restore on the hosts and in the ledger.
+func (a *Abort) Forget(ctx context.Context) error {
+	begun := a.Only(a.takesPart)
+	err := a.On(begun, func(h *engine.Host) error {
+		record := h.Facts.Record
+		if record.Snapshot == a.Begun.Snapshot && record.ClusterID == "" { // up to 0.8.0 a restore keeps no copy of it
+			record.Snapshot, record.Began, record.Replaces = "", 0, ""
+		}
+		record.Aborted = phase.Identity(a.Begun)
+		return install.Record(ctx, h, record, fmt.Sprintf("recorded the end of the restore in %s", h.Want.Paths.Record))
+	})
+	if err != nil {
+		return err
+	}
+	a.State.Note(func(e *workstation.Ledger) {
+		if slices.Contains(strings.Split(a.Begun.Replaces, ","), e.ClusterID) {
+			e.Resume()
+		}
+	})
+	return a.On(begun, func(h *engine.Host) error { return standby.Forget(ctx, h) })
+}

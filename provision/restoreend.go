@@ -1,0 +1,182 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/abort"
+	"muster/provision/internal/kube"
+	"muster/provision/internal/observe"
+	"muster/provision/internal/phase"
+	"muster/provision/internal/seal"
+	"muster/provision/internal/standby"
+	"muster/provision/internal/subject"
+	"muster/provision/inventory"
+	"muster/provision/observed"
+	"muster/provision/plan"
+	"muster/provision/restore"
+)
+
+// endRestore takes the steps of an interrupted restore that the plan of an apply lists. The members are verified.
+func endRestore(ctx context.Context, s *converge.State) error {
+	planned := func(task plan.Task) []*engine.Host {
+		return s.Only(func(h *engine.Host) bool { return len(h.Take(task)) > 0 })
+	}
+	if outdated := planned(plan.ForgetRestore); len(outdated) > 0 {
+		err := s.Do(ctx, engine.Together("tidy", func(ctx context.Context) error {
+			return s.On(outdated, func(h *engine.Host) error { return standby.Forget(ctx, h) })
+		}))
+		if err != nil {
+			return err
+		}
+	}
+	if len(planned(plan.EndRestore)) == 0 {
+		dropPreparations(ctx, s)
+		return nil
+	}
+	r := &restore.Restore{State: s}
+	defer tidy(ctx, s, r.TidyTools)
+	var restarts ControlPlane
+	return s.Do(ctx,
+		engine.EachHost("look", converge.Look),
+		engine.Together("resume", r.Resume),
+		engine.Together("examine", r.FindPresent),
+		dropCachesStep(r, &restarts),
+		engine.Together("save/replaced", r.SaveReplaced),
+		engine.EachHost("tidy", r.Tidy),
+		engine.Together("final check", func(context.Context) error {
+			for _, text := range restarts.Left {
+				s.Report(engine.Warning, kube.Step, "", text)
+			}
+			if !restarts.Failed {
+				return nil
+			}
+			cause := errors.New("the restore has ended, but Kubernetes does not work yet")
+			return engine.Local(hint.Add(cause, "repair and restart the components that the warnings name"))
+		}),
+	)
+}
+
+// dropPreparations deletes the working files of a restore that has ended before its switch. The hosts must be locked.
+func dropPreparations(ctx context.Context, s *converge.State) {
+	if len(s.Absent) > 0 || subject.Of(s.Run).Phase().Phase != phase.Preparing {
+		return
+	}
+	for _, h := range s.Hosts {
+		if _, err := h.Remote.Run(ctx, standby.RemoveWorking(h)); err != nil {
+			h.Warn(fmt.Sprintf("the working files of an interrupted restore cannot be deleted: %v", err))
+		} else if h.Facts.WorkingBytes > 0 {
+			h.Note("deleted the working files of an interrupted restore")
+		}
+	}
+}
+
+// AbortReport is the outcome of an AbortRestore that succeeded.
+type AbortReport struct {
+	// Aborted is false if no restore was in its switch.
+	Aborted bool
+	Changes int
+	Elapsed time.Duration
+	// Status is nil unless all hosts of the inventory had a member of the old cluster, which is verified then.
+	Status *Status
+}
+
+// AbortRestore gives up a restore or a recovery that was interrupted before its point of no return. The old
+// members get their data, programs and units back, and start again. No write is lost. It refuses if the
+// new members may have served.
+func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*AbortReport, error) {
+	begun := time.Now()
+	o = o.withDefaults()
+	s, err := begin("restore", cluster, o)
+	if err != nil {
+		return nil, err
+	}
+	defer finish(s, o)
+	useClient(s)
+	a := &abort.Abort{State: s}
+	report := &AbortReport{}
+	err = s.Do(ctx,
+		engine.EachHostOr("connect", engine.Connect, func(_ context.Context, failed engine.Errors) error { return leaveOutSome(s, failed) }),
+		engine.Together("lock", s.Lock),
+		engine.EachHost("facts", converge.GatherFacts),
+		engine.Together("preflight", func(ctx context.Context) error {
+			if err := observe.CheckHosts(s, observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true})); err != nil {
+				return err
+			}
+			return a.Find(ctx)
+		}),
+	)
+	if report.Aborted = a.Begun != (observed.Restoring{}); err == nil && report.Aborted {
+		err = s.Do(ctx,
+			engine.Together("note", a.Note),
+			engine.Together("give back", a.GiveBack),
+			engine.EachHost("start", a.Start),
+			engine.Together("tidy", a.Forget),
+			engine.Together("ready", func(ctx context.Context) error { return awaitOld(ctx, a, report) }),
+		)
+	}
+	if err != nil {
+		return nil, withJournals(ctx, s.Run, err)
+	}
+	if !report.Aborted {
+		dropPreparations(ctx, s)
+	}
+	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
+	return report, nil
+}
+
+// leaveOutSome goes on without the hosts that cannot be reached, unless that is all of them.
+func leaveOutSome(s *converge.State, failed engine.Errors) error {
+	if len(failed) == len(s.Hosts) || errors.Is(failed, engine.ErrLocal) {
+		return failed
+	}
+	for _, e := range failed {
+		s.LeaveOut(s.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0], fmt.Sprintf("this host is left out: %v", e.Err))
+	}
+	return nil
+}
+
+// awaitOld verifies the old cluster if it is whole. It may have been broken before the restore, which status explains.
+func awaitOld(ctx context.Context, a *abort.Abort, report *AbortReport) error {
+	s := a.State
+	hasNoMember := func(h *engine.Host) bool {
+		return h.Facts.Data != observed.DataFilled || h.Serving.PeerURL != h.Want.Member.PeerURL
+	}
+	// A recovery has stopped the members before it looked, and releases up to 0.8.0 do not record that.
+	hadNoQuorum := !a.Begun.Served && !a.Begun.Recovers && a.Begun.Members != ""
+	if hadNoQuorum || len(s.Absent) > 0 || slices.ContainsFunc(s.Hosts, hasNoMember) {
+		return nil
+	}
+	s.Members.Ready.Blocked = a.Begun.Recovers
+	err := s.Members.AwaitReady(ctx)
+	if err == nil && a.Begun.Recovers {
+		err = liftSeal(ctx, s)
+	}
+	if err == nil {
+		err = s.Verify(ctx)
+	}
+	if err != nil {
+		cause := fmt.Errorf("the restore is given up and the old data is back, but the old cluster is not healthy: %w", err)
+		return hint.Add(cause, "run muster status")
+	}
+	status := verified(ctx, s)
+	report.Status = &status
+	return nil
+}
+
+// liftSeal allows the writes that a recovery has blocked.
+func liftSeal(ctx context.Context, s *converge.State) error {
+	c, err := s.Members.Converse()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	s.Members.Ready.Blocked = false
+	return seal.Lift(ctx, c, s.Hosts...)
+}
