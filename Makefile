@@ -250,8 +250,9 @@ drill:
 	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
 	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
-test-unfinished:
-	$(GO) test -count=1 -v -timeout 0 -run TestUnfinished ./provision/internal/test/drill -drill.every-kill -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
+test-unfinished: $(RELEASED_PROGRAMS)
+	$(GO) test -count=1 -v -timeout 0 -run TestUnfinished ./provision/internal/test/drill -drill.every-kill \
+	  -drill.released '$(abspath $(RELEASED_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-upgrade: $(RELEASED_PROGRAMS)
 	$(GO) test -count=1 -v -timeout 1h -run 'TestRollingUpgrade|TestReleasesReadBlobFiles' ./kvserver/test/faults -every-release

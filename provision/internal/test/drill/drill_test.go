@@ -25,7 +25,7 @@ var (
 	seedsFlag    = flag.String("drill.seeds", "", "run the episodes with these seeds, separated by commas")
 	programsFlag = flag.String("drill.programs", "", "directory with muster, musterd and musterctl (default built from the checkout)")
 	parallelFlag = flag.Int("drill.parallel", 4*runtime.NumCPU(), "number of episodes that run at the same time")
-	releasedFlag = flag.String("drill.released", "", "directory with the programs of the last release, for TestUpgrade")
+	releasedFlag = flag.String("drill.released", "", "directory with the programs of the last release, for TestUpgrade and TestUnfinished")
 	evidenceFlag = flag.String("drill.evidence", "", "directory for the debug logs of muster status, which have its evidence")
 	logsFlag     = flag.String("drill.logs", "", "directory for the output of all commands and members of failed episodes")
 )

@@ -21,56 +21,86 @@ import (
 	"muster/provision/internal/test/testenv"
 )
 
-var (
-	everyKillFlag = flag.Bool("drill.every-kill", false, "let TestUnfinished take all cases instead of a sample")
-	killedFlag    = flag.String("drill.killed", "", "directory with the programs of a release, which TestUnfinished runs up to the kill")
-)
+var everyKillFlag = flag.Bool("drill.every-kill", false, "let TestUnfinished take all cases instead of a sample")
 
 // resumable is an operation that can be killed. prepare creates its situation, and returns its arguments.
 type resumable struct {
 	name    string
 	prepare func(*episode) []string
+	// endings are those for a kill before, in and after the switch. An operation without one is always before it.
+	endings [3]ending
 }
 
+// begunByRelease ends the names of operations that the last release runs up to the kill.
+const begunByRelease = "-of-release"
+
+func restoreTo(fromEtcd, toEtcd bool) func(*episode) []string {
+	return func(e *episode) []string {
+		e.snapshot, e.forked, e.etcd = true, true, fromEtcd
+		e.install()
+		e.etcd, e.formerEtcd = toEtcd, fromEtcd
+		e.writeInventory()
+		return []string{"restore", e.savedSnapshot()}
+	}
+}
+
+func recoverWith(etcd bool) func(*episode) []string {
+	return func(e *episode) []string {
+		e.etcd, e.formerEtcd = etcd, etcd
+		e.install()
+		e.destroy(accident{victims: []int{1, 2}})
+		e.replaceLostMachines()
+		return []string{"recover"}
+	}
+}
+
+// resumables gives the variants of an operation only the endings in which they can differ from it.
 func resumables() []resumable {
+	const losses, all = noLoss | oneLost | majorityLost, noLoss | oneLost | majorityLost | hostReturns | givesUp
 	return []resumable{
-		{"restore", func(e *episode) []string {
-			e.snapshot, e.forked = true, true
+		{"restore", restoreTo(false, false), [3]ending{losses | givesUp, all, losses | hostReturns}},
+		{"recover", recoverWith(false), [3]ending{losses, losses | givesUp, losses}},
+		{"restore-etcd", restoreTo(true, true), [3]ending{givesUp, all, noLoss}},
+		{"recover-etcd", recoverWith(true), [3]ending{noLoss, noLoss | majorityLost | givesUp, noLoss}},
+		{"etcd-to-musterd", restoreTo(true, false), [3]ending{givesUp, noLoss | givesUp, noLoss}},
+		{"musterd-to-etcd", restoreTo(false, true), [3]ending{givesUp, noLoss | givesUp, noLoss}},
+		{"restore" + begunByRelease, restoreTo(false, false), [3]ending{1: noLoss | hostReturns | givesUp}},
+		{"restore-etcd" + begunByRelease, restoreTo(true, true), [3]ending{1: noLoss | givesUp}},
+		{"remove", func(e *episode) []string {
 			e.install()
-			return []string{"restore", e.savedSnapshot()}
-		}},
-		{"recover", func(e *episode) []string {
-			e.install()
-			e.destroy(accident{victims: []int{1, 2}})
-			e.replaceLostMachines()
-			return []string{"recover"}
-		}},
+			return []string{"remove", e.machines[2].name}
+		}, [3]ending{noLoss | oneLost | givesUp}},
+		{"keep-etcd", func(e *episode) []string {
+			e.etcd, e.dataDir = true, "/var/lib/etcd"
+			e.installOldEtcd()
+			return []string{"adopt", "--yes"}
+		}, [3]ending{noLoss | givesUp}},
 		{"adopt", func(e *episode) []string {
 			e.installOldEtcd()
 			return []string{"adopt", "--yes"}
-		}},
+		}, [3]ending{losses | givesUp}},
 		{"undo", func(e *episode) []string {
 			e.installOldEtcd()
 			e.mustRun("adopt", "--yes")
 			e.write(e.machines)
 			return []string{"adopt", "--undo", "--yes"}
-		}},
+		}, [3]ending{losses}},
 		{"rotate-ca", func(e *episode) []string {
 			e.install()
 			return []string{"certs", "rotate-ca"}
-		}},
+		}, [3]ending{losses}},
 		{"replace", func(e *episode) []string {
 			e.install()
 			e.empty(accident{victims: []int{2}})
 			e.settle(e.machines[:2])
 			return []string{"replace", e.machines[2].name}
-		}},
+		}, [3]ending{losses}},
 		{"exchange", func(e *episode) []string { // adds a member, and removes a healthy one
 			e.install()
 			e.leftBehind, e.machines[2] = []*machine{e.machines[2]}, e.newMachine("controller-3", nil)
 			e.writeInventory()
 			return []string{"apply"}
-		}},
+		}, [3]ending{losses}},
 	}
 }
 
@@ -92,7 +122,7 @@ func (c change) String() string {
 // killPoints returns the last change of each step. It adds those after which the hosts or the members differ in what decides
 // the next run: each change of the member list, and the end of the first host in the steps of a switch.
 func killPoints(changes []change) (points []change) {
-	switching := []string{"put aside", "start", "finish", "give back", "forget"}
+	switching := []string{"put aside", "start", "finish", "give back", "forget", "take over"}
 	for i, c := range changes {
 		later := changes[i+1:]
 		endsRun := len(later) == 0 || later[0].Step != c.Step
@@ -102,6 +132,7 @@ func killPoints(changes []change) (points []change) {
 		isFirst := !slices.ContainsFunc(changes[:i], func(before change) bool { return before.Step == c.Step && before.Host != c.Host })
 		switch {
 		case c.Step == "members" && !strings.HasPrefix(c.Text, "wrote"):
+		case c.Step == "put aside" && c.Host == "controller-1" && strings.HasPrefix(c.Text, "moved the data"): // it has no data now
 		case slices.Contains(switching, c.Step) && endsHost && isFirst:
 		case endsRun && !repeats:
 		default:
@@ -151,20 +182,26 @@ func (e *episode) runUpTo(last change, args []string) (changes []change) {
 }
 
 // TestUnfinished kills each operation after each step that changes something. The client writes if it can,
-// and then no host, one host or a majority is lost.
+// and then one of the endings follows.
 func TestUnfinished(t *testing.T) {
 	present := preparePrograms(t, *programsFlag)
-	first := present
-	if *killedFlag != "" {
-		first = preparePrograms(t, *killedFlag)
-	}
 	operations, random := resumables(), randomtest.New(t)
+	var released programs
+	if *releasedFlag != "" {
+		released = preparePrograms(t, *releasedFlag)
+	} else {
+		operations = slices.DeleteFunc(operations, func(o resumable) bool { return strings.HasSuffix(o.name, begunByRelease) })
+	}
 	choice := random.IntN(1 << 20)
 	if !*everyKillFlag {
 		operations = []resumable{operations[0], operations[1+random.IntN(len(operations)-1)]}
 	}
 	free := make(chan struct{}, *parallelFlag)
-	play := func(t *testing.T, do func(*episode)) {
+	play := func(t *testing.T, o resumable, do func(*episode)) {
+		first := present
+		if strings.HasSuffix(o.name, begunByRelease) {
+			first = released
+		}
 		free <- struct{}{}
 		t.Cleanup(func() { <-free })
 		e := newEpisode(t, plan{members: 3, seed: uint64(crc32.ChecksumIEEE([]byte(t.Name())))}, first)
@@ -174,17 +211,19 @@ func TestUnfinished(t *testing.T) {
 	inParallel(t, operations, func(o resumable) string { return o.name }, func(t *testing.T, o resumable) {
 		var cases []killCase
 		t.Run("whole", func(t *testing.T) {
-			play(t, func(e *episode) { cases = killCases(killPoints(e.runUpTo(change{}, o.prepare(e)))) })
+			play(t, o, func(e *episode) { cases = killCases(o, killPoints(e.runUpTo(change{}, o.prepare(e)))) })
 		})
 		if !*everyKillFlag && len(cases) > 0 {
 			drawn := cases[choice%len(cases)].name
 			cases = slices.DeleteFunc(cases, func(c killCase) bool { return c.name != drawn && c.name != "verify-6,majority" })
 		}
 		inParallel(t, cases, func(c killCase) string { return c.name }, func(t *testing.T, c killCase) {
-			play(t, func(e *episode) {
-				e.runUpTo(c.after, o.prepare(e))
+			play(t, o, func(e *episode) {
+				args := o.prepare(e)
+				changes := e.runUpTo(c.after, args)
+				byPresent := e.programs == present
 				e.programs = present
-				e.afterKill(c.victims)
+				e.afterKill(args, c.ending, byPresent && !slices.ContainsFunc(changes, startsMember))
 				t.Logf("repaired after %v", time.Since(e.began).Round(time.Second))
 			})
 		})
@@ -201,49 +240,34 @@ func inParallel[T any](t *testing.T, all []T, name func(T) string, run func(*tes
 }
 
 type killCase struct {
-	name    string
-	after   change
-	victims []int
+	name   string
+	after  change
+	ending ending
 }
 
-// killCases loses the second host alone, because a recovery has its only data on the first, and the third may be the new one.
-func killCases(points []change) (cases []killCase) {
+func startsMember(c change) bool { return c.Step == "start" }
+
+func killCases(o resumable, points []change) (cases []killCase) {
+	part := 0
+	// After these steps the hosts differ from the step before in nothing that the server, the release or the way back depends on.
+	routine := []string{"certificates", "account", "directories", "files", "snapshot", "unit", "data directory", "backups"}
 	for _, c := range points {
-		name := c.String()
-		cases = append(cases, killCase{name + ",none", c, nil}, killCase{name + ",one", c, []int{1}}, killCase{name + ",majority", c, []int{1, 2}})
+		switch {
+		case o.endings[1] == 0:
+		case c.Step == "stop" && !strings.HasPrefix(o.name, "recover"), c.Step == "put aside": // recover stops the members to read their data
+			part = 1
+		case c.Step == "verify":
+			part = 2
+		}
+		for i, name := range endingNames {
+			e := ending(1 << i)
+			isBasic := e <= majorityLost && !strings.Contains(o.name, "etcd") && !strings.HasSuffix(o.name, begunByRelease)
+			if o.endings[part]&e != 0 && (isBasic || !slices.Contains(routine, c.Step)) {
+				cases = append(cases, killCase{c.String() + "," + name, c, e})
+			}
+		}
 	}
 	return cases
-}
-
-func (e *episode) afterKill(victims []int) {
-	e.write(e.settle(e.machines))
-	if len(victims) > 0 {
-		e.note("ACCIDENT: the hosts %v are destroyed", victims)
-		e.client.serving(e.machines[:1]) // the survivor has all writes
-		e.lose(victims...)
-	}
-	if e.clientPKI != "" && !e.settleAdoption() {
-		return
-	}
-	if len(e.leftBehind) > 0 {
-		e.finishMove()
-	}
-	for range maxSteps {
-		if !e.repair() {
-			e.fail(noWayOut, "a host has the data, but the cluster cannot be repaired")
-		}
-		findings := e.status().Findings
-		at := slices.IndexFunc(findings, func(f finding) bool { return strings.HasSuffix(f.Code, "unfinished") })
-		if at < 0 {
-			e.checkTidy()
-			return
-		}
-		e.note("muster status: %s", describe(findings[at]))
-		if r := e.runNamed(findings[at].Next); r.code != 0 {
-			e.fail(adviceRefused, "%s", r.problem())
-		}
-	}
-	e.fail(noProgress, "the operation stays unfinished")
 }
 
 // finishMove answers the question of status whether a member is meant to leave.
