@@ -45,6 +45,12 @@ const clockSlack = 10 * time.Minute
 func hasOutlived(h Host, r observed.Restoring, hosts []Host) bool {
 	cluster := h.Record.ClusterID
 	takesPart := func(h Host) bool { return Identity(h.Restoring) == Identity(r) }
+	hasCreated := func(other Host) bool {
+		if h.Record.Snapshot == r.Snapshot { // the restore has ended on h, so it has verified all members that it still had
+			return takesPart(other) && other.Record.ClusterID == cluster
+		}
+		return takesPart(other) && clusterOf(other.Facts) == cluster
+	}
 	switch {
 	case cluster == "" || takesPart(h):
 		return false
@@ -52,8 +58,8 @@ func hasOutlived(h Host, r observed.Restoring, hosts []Host) bool {
 		return true
 	case slices.Contains(strings.Split(r.Replaces, ","), cluster): // the restore was killed before it came to this host
 		return false
-	case slices.ContainsFunc(hosts, func(other Host) bool { return takesPart(other) && clusterOf(other.Facts) == cluster }):
-		return false // it has created that cluster, and lacks only its last steps
+	case slices.ContainsFunc(hosts, hasCreated): // the restore lacks only its last steps
+		return false
 	}
 	begun := r.Begun
 	if r.Replaces != "" { // otherwise only the times show the order

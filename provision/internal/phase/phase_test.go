@@ -93,6 +93,8 @@ func TestOutdatedRecords(t *testing.T) {
 		"staged, successor":                               "lost",
 		"old noted, successor":                            "lost",
 		"staged, old aborted":                             "lost",
+		"staged ran, staged ran verified tidied":          "lost",
+		"staged ran, bare ran verified":                   "current",
 		"old noted, old aborted":                          "left over",
 		"old noted, old":                                  "current",
 		"staged, ancestor":                                "current",
