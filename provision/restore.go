@@ -225,7 +225,7 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		failure := withJournals(ctx, s.Run, err)
+		failure := withJournals(ctx, s.Run, withWaysOn(s.State, err))
 		if ctx.Err() == nil {
 			_ = s.SaveReplaced(ctx) // the next run tries again
 		}

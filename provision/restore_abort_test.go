@@ -46,7 +46,9 @@ func TestChangeOfTheServerIsGivenUp(t *testing.T) {
 		if l.cutRestore(saved.Path, built); l.installation() != before || !slices.Equal(running, l.processes()) {
 			t.Fatal("the old member was touched before the switch")
 		}
-		l.cutRestore(saved.Path, "replaced /usr/local/bin/musterd")
+		if fix := l.cutRestore(saved.Path, "replaced /usr/local/bin/musterd"); !strings.Contains(fix, "muster restore --abort") {
+			t.Errorf("the hint in the switch is %q", fix)
+		}
 		if _, err := l.recover(RecoverOptions{}); !strings.Contains(hint.Of(err), "muster restore --abort") {
 			t.Fatalf("recover in the switch of a restore: %v (%s)", err, hint.Of(err))
 		}

@@ -13,6 +13,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/hint"
 	"muster/provision/internal/test/testenv"
 	"muster/provision/snapshot"
 )
@@ -28,15 +29,17 @@ func (l *lab) atStep(step string, do func()) {
 }
 
 // cutRestore interrupts a restore after a change.
-func (l *lab) cutRestore(file, change string) {
+func (l *lab) cutRestore(file, change string) (fix string) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
 	opts.Reporter = &cutter{recorder: &recorder{t: l.t}, text: change, cancel: cancel}
-	if _, err := Restore(ctx, l.cluster, opts, RestoreOptions{File: file, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree}); ctx.Err() == nil {
+	_, err := Restore(ctx, l.cluster, opts, RestoreOptions{File: file, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree})
+	if ctx.Err() == nil {
 		l.t.Fatalf("the restore has ended before %q: %v", change, err)
 	}
+	return hint.Of(err)
 }
 
 func (l *lab) mustEndAt(file string, revision int64) {

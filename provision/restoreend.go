@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,11 @@ import (
 	"time"
 
 	"muster/provision/converge"
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/abort"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/phase"
@@ -77,6 +80,34 @@ func dropPreparations(ctx context.Context, s *converge.State) {
 	}
 }
 
+// switchError is the failure of a restore that has stopped the old members, and has started no new one.
+type switchError struct {
+	error
+	canAbort bool
+}
+
+func (e *switchError) Unwrap() error { return e.error }
+
+// WaysOn is also the hint after an interruption: the operator may have seen that the snapshot is the wrong one.
+func (e *switchError) WaysOn() string {
+	return "the cluster is down; " + diagnosis.WaysOn(e.canAbort, false)
+}
+
+// Hint says what to do about it.
+func (e *switchError) Hint() string {
+	return cmp.Or(hint.Of(e.error), "correct the cause") + "; " + e.WaysOn()
+}
+
+func withWaysOn(s *converge.State, err error) error {
+	var failed engine.Errors
+	if state := subject.Of(s.Run).Phase(); errors.As(err, &failed) && state.Operation == phase.Restore && state.Blocks() {
+		if first := failed[0]; slices.Contains([]string{"stop", "put aside", "data directory"}, first.Step) {
+			first.Err = &switchError{first.Err, state.CanAbort}
+		}
+	}
+	return err
+}
+
 // AbortReport is the outcome of an AbortRestore that succeeded.
 type AbortReport struct {
 	// Aborted is false if no restore was in its switch.
@@ -114,7 +145,7 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 	)
 	if report.Aborted = a.Begun != (observed.Restoring{}); err == nil && report.Aborted {
 		err = s.Do(ctx,
-			engine.Together("note", a.Note),
+			engine.Together("note/abort", a.Note),
 			engine.Together("give back", a.GiveBack),
 			engine.EachHost("start", a.Start),
 			engine.Together("tidy", a.Forget),
@@ -165,6 +196,7 @@ func awaitOld(ctx context.Context, a *abort.Abort, report *AbortReport) error {
 		cause := fmt.Errorf("the restore is given up and the old data is back, but the old cluster is not healthy: %w", err)
 		return hint.Add(cause, "run muster status")
 	}
+	s.Bundle, _, _ = s.PKI.Examine(desired.Certificates(s.Cluster)) // only for the dates in the report
 	status := verified(ctx, s)
 	report.Status = &status
 	return nil

@@ -189,7 +189,10 @@ func (a *app) report(err error) int {
 	wrongUsage := !a.started || usage.Is(err)
 	hint := a.advice.Complete(finalHint(err))
 	var undone *adoption.UndoneError
+	var inSwitch interface{ WaysOn() string }
 	switch {
+	case errors.Is(err, context.Canceled) && errors.As(err, &inSwitch):
+		fmt.Fprintf(a.err, "hint: %s\n", a.advice.Complete(inSwitch.WaysOn()))
 	case errors.Is(err, context.Canceled) && errors.As(err, &undone):
 		fmt.Fprintln(a.err, "hint: the command was interrupted, and the old members accept writes again; run it again for a new attempt")
 	case errors.Is(err, context.Canceled):

@@ -76,6 +76,7 @@ var steps = map[string]declared{
 	"move data":               {"moving data directories", "move data", 0},
 	"new CA":                  {"creating a new CA", "create the new CA", 0},
 	"note":                    {"recording the move", "record the move", 0},
+	"note/abort":              {"giving up the restore", "record that the restore is given up", 0},
 	"old data":                {"marking the old data", "old data", 0},
 	"plan":                    {"creating the plan", "plan", 0},
 	"preflight":               {"checking the hosts", "preflight", 0},

@@ -69,7 +69,16 @@ func (a *Abort) GiveBack(ctx context.Context) error {
 		if err := giveBack(ctx, h); err != nil {
 			return err
 		}
-		return converge.GatherFacts(ctx, h)
+		if err := converge.GatherFacts(ctx, h); err != nil {
+			return err
+		}
+		switch {
+		case h.Facts.EtcdData && h.Server.Binary == "":
+			h.Warn("the old member is an etcd: write its server.binary into the inventory again")
+		case h.Facts.MemberFile != "" && h.Server.Binary != "":
+			h.Warn("the old member is a musterd: if server.binary is an etcd, delete it from the inventory again")
+		}
+		return nil
 	})
 }
 

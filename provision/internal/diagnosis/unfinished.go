@@ -15,6 +15,8 @@ type Unfinished struct {
 	InPlace, Returns bool `json:",omitzero"`
 	// CanAbort reports a restore before its point of no return.
 	CanAbort bool `json:",omitzero"`
+	// Source is the snapshot of a restore, if that is recorded.
+	Source string `json:",omitzero"`
 	// Outdated reports the record of a restore that the cluster has outlived, and Lost that it has cost the host its member.
 	Outdated, Lost bool `json:",omitzero"`
 	// Leaving reports that muster remove has begun with the host.
@@ -74,6 +76,9 @@ func (d *diagnosis) interrupted() {
 	}
 	if command.Verb == Restore {
 		f.Remedy = "unless it still runs, " + WaysOn(hosts[0].Unfinished.CanAbort, command == AbortRestore)
+		if source := hosts[0].Unfinished.Source; source != "" {
+			f.What += "; its snapshot is " + source
+		}
 	}
 	if command == (Command{Verb: Adopt}) && hosts[0].Unfinished.InPlace {
 		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()

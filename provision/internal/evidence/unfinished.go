@@ -49,7 +49,7 @@ func (c *reader) noteUnfinished(state phase.State) {
 			continue
 		}
 		to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
-		to.Unfinished.CanAbort, to.Unfinished.Leaving = state.CanAbort, f.Record.Leaving
+		to.Unfinished.CanAbort, to.Unfinished.Source, to.Unfinished.Leaving = state.CanAbort, state.Record.File, f.Record.Leaving
 		recorded := f.Restoring != (observed.Restoring{})
 		if state.Operation != phase.Restore {
 			recorded = f.Adoption != (observed.Adoption{})
