@@ -50,7 +50,7 @@ func (w *workstation) monitored(t *testing.T) {
 	defer server.Wait()
 	defer server.Process.Kill()
 	for _, panel := range templates.Panels() {
-		// These need a failure, requests or a backup. TestYear of the package lab has those.
+		// These need a failure, requests or a backup.
 		if strings.Contains(panel.Title, "backup") || strings.Contains(panel.Query, "grpc_server_handled_total") {
 			continue
 		}
