@@ -155,9 +155,6 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 	if err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
-	if !report.Aborted {
-		dropPreparations(ctx, s)
-	}
 	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
 	return report, nil
 }

@@ -108,15 +108,24 @@ func giveBack(ctx context.Context, h *engine.Host) error {
 
 // Start starts the members that have their data.
 func (a *Abort) Start(ctx context.Context, h *engine.Host) error {
-	switch {
-	case h.Facts.Data == observed.DataFilled && !h.Facts.MemberRuns():
-		return service.Start(ctx, h)
-	case h.Facts.Data != observed.DataFilled && h.Facts.Record.ClusterID == "" && h.Facts.Unit.Loaded: // a new machine
-		return h.ChangeByScript(ctx, "disabled "+h.Unit().Title(), remote.Command{
-			Label: "disable " + h.Unit().Title(), Functions: runner.Functions(h.Want), Script: "unit_disable",
-		})
+	if h.Facts.Data != observed.DataFilled || h.Facts.MemberRuns() {
+		return nil
 	}
-	return nil
+	return service.Start(ctx, h)
+}
+
+// forgetNewMachine leaves a host without a unit and a record. With them it would pass for one that is about to
+// join, and not for the successor of a lost member.
+func forgetNewMachine(ctx context.Context, h *engine.Host) error {
+	err := h.ChangeByScript(ctx, "removed the unit and "+h.Want.Paths.Record, remote.Command{
+		Label: "remove " + h.Unit().Title(), Functions: runner.Functions(h.Want),
+		Script: `unit_disable 2>/dev/null; rm -rf -- "$@" && unit_reload`,
+		Args:   []string{h.Unit().Path, h.Want.Paths.Guard, h.Want.Paths.Record},
+	})
+	if err == nil {
+		h.MarkRecord(observed.Record{})
+	}
+	return err
 }
 
 // Forget ends the restore on the hosts and in the ledger.
@@ -124,6 +133,9 @@ func (a *Abort) Forget(ctx context.Context) error {
 	begun := a.Only(a.takesPart)
 	err := a.On(begun, func(h *engine.Host) error {
 		record := h.Facts.Record
+		if record.ClusterID == "" && phase.Back(h.Facts.Restoring) == "" {
+			return forgetNewMachine(ctx, h)
+		}
 		if record.Snapshot == a.Begun.Snapshot && record.ClusterID == "" { // up to 0.8.0 a restore keeps no copy of it
 			record.Snapshot, record.Began, record.Replaces = "", 0, ""
 		}

@@ -214,10 +214,10 @@ func (d *diagnosis) stopped() {
 		if h.Start != "" && h.Installed && (d.applyRefuses() || len(d.Strangers) > 0 || 2*len(d.only(func(h host) bool { return h.Unreachable != "" })) >= len(d.hosts)) {
 			next = onHost(h, h.Start)
 		}
-		d.add(Finding{
+		d.add(d.afterServerChange(Finding{
 			Where: h.Name, Code: MemberStopped, What: h.Unit + " is " + h.UnitState, Next: next,
 			Remedy: fmt.Sprintf("run %s to start it; muster logs %s shows why it has stopped", next, h.Name),
-		})
+		}))
 	}
 }
 

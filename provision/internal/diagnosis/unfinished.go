@@ -19,6 +19,8 @@ type Unfinished struct {
 	Source string `json:",omitzero"`
 	// Outdated reports the record of a restore that the cluster has outlived, and Lost that it has cost the host its member.
 	Outdated, Lost bool `json:",omitzero"`
+	// OtherServer reports working files, and an inventory whose server cannot use the data of the host.
+	OtherServer bool `json:",omitzero"`
 	// Leaving reports that muster remove has begun with the host.
 	Leaving bool `json:",omitzero"`
 }
@@ -144,6 +146,7 @@ func (d *diagnosis) unfinished() {
 	case d.heldSpace() != "":
 		f.What = "a restore or a recovery has ended before it replaced any data; that blocks nothing"
 		f.Remedy = "unless it still runs, " + apply.run() + " to delete those files"
+		f = d.afterServerChange(f)
 	default:
 		return
 	}
@@ -152,6 +155,14 @@ func (d *diagnosis) unfinished() {
 	}
 	f.What += d.heldSpace()
 	d.add(f)
+}
+
+// afterServerChange completes a finding that names apply, which would refuse the server of the inventory.
+func (d *diagnosis) afterServerChange(f Finding) Finding {
+	if f.Next == apply && slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unfinished.OtherServer }) {
+		f.Needs, f.Remedy = Inventory, "the hosts still have the old server, so first set server.binary back; "+f.Remedy
+	}
+	return f
 }
 
 // hasLeft reports whether muster remove has taken the member of a host out of the cluster.

@@ -1,12 +1,14 @@
 package evidence
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/phase"
+	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/plan"
 	"muster/provision/shellword"
@@ -50,6 +52,7 @@ func (c *reader) noteUnfinished(state phase.State) {
 		}
 		to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
 		to.Unfinished.CanAbort, to.Unfinished.Source, to.Unfinished.Leaving = state.CanAbort, state.Record.File, f.Record.Leaving
+		to.Unfinished.OtherServer = f.WorkingBytes > 0 && c.wantsOtherServer(h)
 		recorded := f.Restoring != (observed.Restoring{})
 		if state.Operation != phase.Restore {
 			recorded = f.Adoption != (observed.Adoption{})
@@ -66,4 +69,17 @@ func (c *reader) noteUnfinished(state phase.State) {
 			}
 		}
 	}
+}
+
+// wantsOtherServer goes by the name of the program in the inventory, because status does not read it.
+func (c *reader) wantsOtherServer(h *Host) bool {
+	at := slices.IndexFunc(c.cluster.Hosts, func(listed inventory.Host) bool { return listed.Name == h.Name })
+	if at < 0 {
+		return false
+	}
+	binary := c.cluster.Hosts[at].Server.Binary
+	if h.Facts.EtcdData {
+		return binary == "" && h.Facts.Record.ClusterID != ""
+	}
+	return h.Facts.MemberFile != "" && strings.HasPrefix(filepath.Base(binary), "etcd")
 }

@@ -62,8 +62,8 @@ type episode struct {
 
 	// killAfter is after how many changes the next command is killed; 0 for never.
 	killAfter int
-	// formerEtcd says whether the server was etcd before a restore.
-	formerEtcd bool
+	// changesServer is set while the inventory has another server than the one that was installed.
+	changesServer bool
 	// forked is set when the data has got a second history.
 	forked bool
 	// intact is set while only obstacles have come up since the cluster was healthy, and hindered while they last.

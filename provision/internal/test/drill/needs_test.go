@@ -31,7 +31,7 @@ func (e *episode) provide(need string) answer {
 		// From the workstation, a host with a new address looks like one that is off.
 		done = e.startMachines() || e.correctAddresses() || e.replaceLostMachines()
 	case "inventory":
-		done = e.correctAddresses()
+		done = e.correctAddresses() || e.setServerBack()
 	case "pki":
 		return e.bringCertificates()
 	case "disk":

@@ -38,7 +38,7 @@ func restoreTo(fromEtcd, toEtcd bool) func(*episode) []string {
 	return func(e *episode) []string {
 		e.snapshot, e.forked, e.etcd = true, true, fromEtcd
 		e.install()
-		e.etcd, e.formerEtcd = toEtcd, fromEtcd
+		e.etcd, e.changesServer = toEtcd, toEtcd != fromEtcd
 		e.writeInventory()
 		return []string{"restore", e.savedSnapshot()}
 	}
@@ -46,7 +46,7 @@ func restoreTo(fromEtcd, toEtcd bool) func(*episode) []string {
 
 func recoverWith(etcd bool) func(*episode) []string {
 	return func(e *episode) []string {
-		e.etcd, e.formerEtcd = etcd, etcd
+		e.etcd = etcd
 		e.install()
 		e.destroy(accident{victims: []int{1, 2}})
 		e.replaceLostMachines()

@@ -127,8 +127,7 @@ func (e *episode) giveUp(command string, reversible bool) {
 		}
 		return
 	case command != "adopt":
-		e.etcd = e.formerEtcd
-		e.writeInventory()
+		e.setServerBack()
 	}
 	e.model.announced = set{}
 	if !slices.ContainsFunc(findings, says) { // before the switch
@@ -148,6 +147,17 @@ func (e *episode) giveUp(command string, reversible bool) {
 			e.fail(noProgress, "the undo has succeeded, but %s stays adopted", m.name)
 		}
 	}
+}
+
+// setServerBack reports whether the inventory had another server.
+func (e *episode) setServerBack() bool {
+	if !e.changesServer {
+		return false
+	}
+	e.note("the operator sets server.binary back")
+	e.etcd, e.changesServer = !e.etcd, false
+	e.writeInventory()
+	return true
 }
 
 // finishRemoval deletes the third host from the inventory. If asks is set, it first ends the removal as status says.
