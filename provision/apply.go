@@ -90,7 +90,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
 	return slices.Concat([]engine.Step{
 		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
-		engine.EachHost("account", install.Account),
+		engine.EachHost("account", install.SharedAccount(s.Run)),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
 	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})

@@ -29,7 +29,7 @@ type ExecOptions struct {
 }
 
 func (e ExecOptions) command() remote.Command {
-	command := remote.Command{Label: "run the command", Script: `"$@"`, Args: e.Command, AsLogin: e.AsLogin}
+	command := remote.Command{Label: "run the command", Script: `"$@"`, Args: e.Command, AsLogin: e.AsLogin, OfUser: true}
 	if len(e.Command) == 1 {
 		command.Script, command.Args = e.Command[0], nil
 	}

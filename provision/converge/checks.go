@@ -204,7 +204,13 @@ func (s *State) FindPrograms(ctx context.Context) error {
 		}
 		s.images[h.Name] = name
 	}
-	if err := s.surveyor().tryServers(ctx); err != nil || len(s.images) == 0 {
+	if err := s.surveyor().tryServers(ctx); err != nil {
+		return err
+	}
+	if err := s.surveyor().checkTLSFlags(); err != nil {
+		return err
+	}
+	if err := s.surveyor().unlessHookOpens(s.surveyor().checkRevocationLists(ctx)); err != nil || len(s.images) == 0 {
 		return err
 	}
 	return s.UpdateWant()

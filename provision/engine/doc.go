@@ -14,16 +14,18 @@
 //	chmod, chown         MODE FILE, OWNER:GROUP FILE; chown -R
 //	command              -v NAME
 //	chroot               DIR COMMAND ARG... (CRI-O)
-//	ctr                  -n k8s.io images ls -q, import, label, rm; run --rm
+//	ctr                  [-a SOCKET] -n k8s.io images ls -q, import [--no-unpack], label, rm; run --rm
+//	cut                  -d: -f FIELDS FILE
 //	date                 +%s%N
 //	dd                   if= of= bs= count= oflag=dsync
 //	df                   -Pk DIR
 //	doas, sudo           -n COMMAND ARG...
 //	echo, printf, exit, set -eu, shift, trap EXIT, trap '' SIGNAL, umask, read -r, case, for, while
+//	env                  without arguments; -i PATH=DIRS COMMAND ARG...
 //	flock                -n FILE COMMAND ARG...
 //	getent               passwd NAME, group NAME, hosts NAME, ahosts NAME
-//	grep                 [-E] [-q] PATTERN, of standard input
-//	groupadd             --system NAME
+//	grep                 [-E] [-o] [-q] [-v] PATTERN, of standard input
+//	groupadd             --system [--gid ID] NAME
 //	gzip                 -dc FILE
 //	head                 -n N, -c N
 //	id                   -u, -un
@@ -56,7 +58,7 @@
 //	timeout              SECONDS COMMAND ARG...
 //	uname                -m, -s
 //	unshare              -m COMMAND ARG... (CRI-O)
-//	useradd              --system --gid GROUP --home-dir DIR --no-create-home --shell SHELL
+//	useradd              --system [--uid ID] --gid GROUP --home-dir DIR --no-create-home --shell SHELL
 //	                     --comment TEXT NAME
 //	userdel, groupdel    NAME
 package engine

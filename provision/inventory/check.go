@@ -3,6 +3,7 @@ package inventory
 import (
 	"debug/elf"
 	"fmt"
+	"iter"
 	"maps"
 	"path"
 	"regexp"
@@ -43,6 +44,7 @@ func (d *document) check(c *Cluster) {
 		d.checkSimulated(c.Hosts)
 	}
 	d.checkHosts(c.Hosts)
+	d.checkRevocationLists(c)
 	if d.checkFlags {
 		d.checkMusterd(c.Hosts)
 		if c.Topology == External {
@@ -222,5 +224,15 @@ func (d *document) checkDataDir(field, dir, example string) {
 		d.problem(field, fmt.Sprintf("%q is shared with other programs", dir), "write a separate directory, such as "+example)
 	case slices.ContainsFunc(sharedDirectories(), inside):
 		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), "write a separate directory, such as "+example)
+	}
+}
+
+// servers returns the server settings of the cluster and of each host, with their fields.
+func (c *Cluster) servers() iter.Seq2[string, Server] {
+	return func(yield func(string, Server) bool) {
+		more := yield("server", c.Server)
+		for i := 0; more && i < len(c.Hosts); i++ {
+			more = yield(join(element("controllers", i), "server"), c.Hosts[i].Server)
+		}
 	}
 }

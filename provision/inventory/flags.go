@@ -3,6 +3,7 @@ package inventory
 import (
 	"fmt"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,7 +33,7 @@ func FieldOfFlag(flag string) string {
 		return "token"
 	case "cert-file", "key-file", "client-cert-auth", "trusted-ca-file",
 		"peer-cert-file", "peer-key-file", "peer-client-cert-auth", "peer-trusted-ca-file",
-		"auto-tls", "peer-auto-tls", "client-crl-file", "peer-crl-file":
+		"auto-tls", "peer-auto-tls":
 		return "pki"
 	case "backup-to", "backup-endpoint", "backup-credentials", "backup-every", "backup-keep", "backup-recipient",
 		"backup-ca", "backup-region", "backup-addressing", "backup-proxy":
@@ -120,3 +121,23 @@ func (d *document) checkLogFiles(hosts []Host) {
 		}
 	}
 }
+
+// checkRevocationLists reports a list that the server could not open. muster does not install it.
+func (d *document) checkRevocationLists(c *Cluster) {
+	const inPod = "/etc/kubernetes/pki/etcd/"
+	for _, flag := range []string{"client-crl-file", "peer-crl-file"} {
+		for place, s := range c.servers() {
+			field := join(join(place, "flags"), flag)
+			switch file := path.Clean(s.Flags[flag]); {
+			case !d.given(field) || s.Flags[flag] == "":
+			case c.Topology == Stacked && !strings.HasPrefix(file, inPod):
+				d.problem(field, fmt.Sprintf("the pod cannot read %q", printable(file)), "keep the list in "+inPod+" on each host")
+			case !path.IsAbs(file) || hiddenFromUnit.MatchString(file):
+				d.problem(field, fmt.Sprintf("the server cannot read %q", printable(file)), "write the absolute path of a file below /etc on the hosts")
+			}
+		}
+	}
+}
+
+// hiddenFromUnit matches the paths that ProtectHome and PrivateTmp hide.
+var hiddenFromUnit = regexp.MustCompile(`^/(home|root|run/user|tmp|var/tmp)/`)

@@ -37,8 +37,10 @@ type Facts struct {
 	// runs the member.
 	Kubelet bool
 	Images  []string
-	Timer   TimerFact
-	Sockets []Socket // listening, TCP
+	// UnusableRuntime is the socket of the kubelet's runtime, if muster cannot give that an image.
+	UnusableRuntime string `json:",omitempty"`
+	Timer           TimerFact
+	Sockets         []Socket // listening, TCP
 	// EarlierSockets is the same list a moment before, with the state of the
 	// unit read between the two.
 	EarlierSockets []Socket
@@ -252,6 +254,8 @@ func (f *Facts) addText(kind, value string) {
 		f.Unit.Set(value)
 	case "kubelet":
 		f.Kubelet = value == "active"
+	case "runtime":
+		f.UnusableRuntime = value
 	case "image":
 		f.Images = append(f.Images, value)
 	case "timer":

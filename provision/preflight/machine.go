@@ -79,6 +79,14 @@ func Kubelet(e *Exam) error {
 	return nil
 }
 
+// containerRuntime spares a host whose member runs: a person has given its runtime the image.
+func containerRuntime(e *Exam) {
+	if socket := e.Facts.UnusableRuntime; socket != "" && e.Facts.Record.ClusterID == "" {
+		e.Problem("muster cannot give its image to the runtime of the kubelet: no containerd or CRI-O answers at "+socket,
+			"start that runtime if it is one of the two; otherwise give the kubelet one of them, or use topology: external")
+	}
+}
+
 // Pod checks what a static pod needs, and refuses to replace an etcd that muster did not
 // install.
 func Pod(e *Exam) error {
@@ -86,6 +94,7 @@ func Pod(e *Exam) error {
 		return nil
 	}
 	_ = Kubelet(e)
+	containerRuntime(e)
 	_, theirs := e.Facts.Files[e.Unit().Manifest]
 	if theirs && !e.Facts.Unit.Loaded {
 		fix := "run muster adopt to take it over"

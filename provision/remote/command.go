@@ -23,6 +23,9 @@ type Command struct {
 	Stdout, Stderr io.Writer
 	// AsLogin runs the script as the user logged in rather than as root.
 	AsLogin bool
+	// OfUser keeps the variables with which the login configures etcd and its client. The programs that
+	// muster runs would take them for their own settings.
+	OfUser bool
 }
 
 // Result is the outcome of a command that exited with status 0.

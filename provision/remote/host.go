@@ -44,6 +44,7 @@ type Host struct {
 	sessions   chan struct{}
 	conns      *connections
 	relay      string   // the program that relayScript uses; empty for none
+	settings   []string // the names of the login's variables for etcd; see Command.OfUser
 	relayed    sync.Map // the addresses that sshd does not forward to
 	stage      stage
 	stallLimit time.Duration
@@ -326,13 +327,18 @@ func (h *Host) Privilege() Privilege { return h.privilege }
 //go:embed privilege.sh
 var privilegeScript string
 
-// examine finds out how to become root, and how to relay connections.
+// findSettingsScript prints one line with the names for Host.settings.
+const findSettingsScript = `echo $(env 2>/dev/null | grep -Eo '^(ETCD|ETCDCTL|MUSTERD)_[A-Za-z0-9_]+' 2>/dev/null)` + "\n"
+
+// examine finds out how to become root, how to relay connections, and which variables to remove.
 func (h *Host) examine(ctx context.Context) error {
-	result, err := h.Run(ctx, Command{Label: "check for root access", Script: findRelayScript + privilegeScript, AsLogin: true})
+	result, err := h.Run(ctx, Command{Label: "check for root access", Script: findSettingsScript + findRelayScript + privilegeScript, AsLogin: true})
 	if err != nil {
 		return err
 	}
-	relay, rest, _ := strings.Cut(result.Stdout, "\n")
+	settings, rest, _ := strings.Cut(result.Stdout, "\n")
+	relay, rest, _ := strings.Cut(rest, "\n")
+	h.settings = strings.Fields(settings)
 	h.relay, h.privilege = relay, parsePrivilege(rest)
 	if h.privilege.Problem == "sudo-rs" {
 		return h.examineSudoRS(ctx)

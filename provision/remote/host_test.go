@@ -67,6 +67,20 @@ func TestRun(t *testing.T) {
 	}
 }
 
+func TestVariablesOfTheLoginReachOnlyTheUsersCommand(t *testing.T) {
+	w := newWorkstation(t)
+	s, target := pinned(t, w)
+	s.program("login-shell", "#!/bin/sh\nexport ETCD_DATA_DIR=/data ETCDCTL_CERT=cert\nexec /bin/sh \"$@\"\n")
+	s.shell = filepath.Join(s.path, "login-shell")
+	h := dialed(t, w, target)
+	for ofUser, want := range map[bool]string{false: ",\n", true: "/data,cert\n"} {
+		result, err := h.Run(testContext(t), Command{Script: `echo "$ETCD_DATA_DIR,$ETCDCTL_CERT"`, AsLogin: true, OfUser: ofUser})
+		if err != nil || result.Stdout != want {
+			t.Errorf("the command has %q, %v, want %q", result.Stdout, err, want)
+		}
+	}
+}
+
 func TestRunIsCancelled(t *testing.T) {
 	h, _ := testHost(t)
 	ctx, cancel := context.WithTimeout(testContext(t), 50*time.Millisecond)

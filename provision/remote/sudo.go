@@ -110,6 +110,9 @@ type launch struct {
 }
 
 func (h *Host) launch(c Command) launch {
+	if len(h.settings) > 0 && !c.OfUser {
+		c.Functions = "unset " + strings.Join(h.settings, " ") + "\n" + c.Functions
+	}
 	var script string
 	if len(c.line(h.privilege.Become)) > longestLine {
 		c, script = c.onInput()

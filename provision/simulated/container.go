@@ -54,6 +54,12 @@ func (v *view) imageRoot(name string) (string, error) {
 // ctrTool simulates ctr, the client of containerd, for images.
 func ctrTool(c *call) error {
 	words := c.args
+	if len(words) > 1 && words[0] == "-a" {
+		if !strings.HasSuffix(words[1], "/run/containerd/containerd.sock") {
+			return c.fail(1, "cannot access socket %s", words[1])
+		}
+		words = words[2:]
+	}
 	if len(words) > 1 && words[0] == "-n" {
 		words = words[2:]
 	}

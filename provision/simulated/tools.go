@@ -31,7 +31,7 @@ func tools() map[string]tool {
 		"cut": cutTool, "grep": grepTool, "gzip": gzipTool,
 		"head": headTool, "sha256sum": sha256sumTool, "tail": tailTool, "tee": teeTool, "wc": wcTool,
 		// the machine and its accounts
-		"date": dateTool, "doas": sudoTool, "getent": getentTool, "groupadd": groupaddTool,
+		"date": dateTool, "doas": sudoTool, "env": envTool, "getent": getentTool, "groupadd": groupaddTool,
 		"groupdel": groupdelTool, "hostname": hostnameTool, "id": idTool, "reboot": rebootTool, "sh": shTool,
 		"sleep": sleepTool, "ss": ssTool, "sudo": sudoTool, "timeout": timeoutTool, "uname": unameTool, "useradd": useraddTool,
 		"userdel": userdelTool, "which": whichTool,

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -290,6 +291,19 @@ func timeoutTool(c *call) error {
 		return exitStatus(124)
 	}
 	return err
+}
+
+// envTool prints the variables, or runs a command. A nested command inherits none from its caller, as with -i.
+func envTool(c *call) error {
+	if len(c.args) == 0 {
+		fmt.Fprintln(c.out, strings.Join(c.env, "\n"))
+		return nil
+	}
+	at := slices.IndexFunc(c.args, func(word string) bool { return word != "-i" && !strings.HasPrefix(word, "PATH=") })
+	if c.args[0] != "-i" || at < 0 {
+		return c.fail(exitUsage, "simulated host: only env and env -i [PATH=DIRS] COMMAND are supported")
+	}
+	return c.nested(c.userShell, c.args[at:])
 }
 
 func rebootTool(c *call) error {

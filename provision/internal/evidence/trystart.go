@@ -58,7 +58,7 @@ func trialOf(output string) Reading[[]string] {
 func retryStart(ctx context.Context, h *Host, command, variables []string) Reading[[]string] {
 	out, err := h.run(ctx, remote.Command{
 		Label: "try the start of the member", Functions: tryStartFunction, Stdin: strings.NewReader(strings.Join(append(variables, ""), "\n")),
-		Script: `while read -r variable; do case $variable in ETCD_*=*) export "$variable" ;; esac; done` + "\n" + trialScript(h, command),
+		Script: trialScript(h, command),
 	})
 	if err != nil {
 		return readingOf([]string(nil), err)

@@ -22,6 +22,7 @@ say group "$(getent group "$group")"
 ss -Hltnp 2>/dev/null | while read -r line; do say 'earlier socket' "$line"; done
 unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done
 if [ -n "$images" ]; then
+	say runtime "$(image_unusable)"
 	image_facts | while read -r line; do say image "$line"; done
 fi
 say timer "$(systemctl is-active "$timer" 2>/dev/null)"

@@ -1,8 +1,11 @@
 # try_start UNIT PROGRAM ARGUMENT... runs a check as the user of the unit. A pod has no unit, and runs as root.
+# The check gets the variables in the lines of the input, and none of the login.
 try_start() (
 	unit=$1
 	shift
 	[ -x "$1" ] || exit 0
+	# shellcheck disable=SC2016 # the inner shell expands them
+	set -- sh -c 'while read -r variable; do case $variable in [A-Za-z_]*=*) export "$variable" ;; esac; done; exec "$@" </dev/null' sh "$@"
 	if [ -n "$unit" ]; then
 		command -v setpriv >/dev/null || exit 0
 		user=$(systemctl show -p User --value "$unit") && group=$(systemctl show -p Group --value "$unit") || exit 0
@@ -11,6 +14,6 @@ try_start() (
 	fi
 	cd / || exit 0
 	status=0
-	timeout 10 "$@" </dev/null 2>&1 || status=$?
+	env -i PATH="$PATH" timeout 10 "$@" 2>&1 || status=$?
 	echo "exit status $status"
 )

@@ -1,0 +1,37 @@
+package hostdata
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestImageGoesToTheRuntimeOfTheKubelet(t *testing.T) {
+	const inConfig = "containerRuntimeEndpoint: unix:///run/config.sock\n"
+	for name, c := range map[string]struct{ flags, config, dropIn, want string }{
+		"nothing":       {want: "-n k8s.io"},
+		"configuration": {config: inConfig + "# containerRuntimeEndpoint: unix:///run/crio/crio.sock", want: "-a /run/config.sock"},
+		"JSON":          {config: `{"containerRuntimeEndpoint": "unix:///run/json.sock", "port": 1}`, want: "-a /run/json.sock"},
+		"drop-in":       {config: inConfig, dropIn: "containerRuntimeEndpoint: '/run/drop-in.sock'", want: "-a /run/drop-in.sock"},
+		"flag":          {flags: "--container-runtime-endpoint unix:///run/flag.sock", config: inConfig, want: "-a /run/flag.sock"},
+		"Docker":        {flags: "--container-runtime-endpoint=unix:///run/cri-dockerd.sock", want: "-n k8s.io"},
+	} {
+		dir := t.TempDir()
+		for file, text := range map[string]string{"config.yaml": c.config, "10.conf": c.dropIn} {
+			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		script := strings.ReplaceAll(ImageFunctions, "/var/lib/kubelet", dir) + `
+ps() { echo "  7 /usr/bin/kubelet --config $dir/config.yaml --config-dir=$dir $flags"; }
+systemctl() { echo 7; }
+ctr() { echo "$1 $2"; }
+dir=$1 flags=$2
+image_ctr images ls`
+		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, c.flags).CombinedOutput(); string(out) != c.want+"\n" {
+			t.Errorf("%s: ctr gets %q (%v), want %q", name, out, err, c.want)
+		}
+	}
+}
