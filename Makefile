@@ -319,6 +319,12 @@ test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS)
 	  -life.kubernetes $(abspath $(KUBERNETES))/bin -life.logs $(abspath $(LIFE_LOGS)) \
 	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
 
+test-client-network: $(KUBERNETES) .cache/etcd/3.7
+	@# Each cluster needs the network of a new process.
+	status=0; for server in musterd etcd; do \
+	  $(MAKE) test-life TESTFLAGS="-run TestClientNetwork/$$server -life.etcd $(abspath .cache/etcd/3.7)/bin/etcd "'$(TESTFLAGS)' || status=1; \
+	done; exit $$status
+
 test-blind:
 	@# Each cluster needs the network of a new process.
 	status=0; for topology in external stacked; do \

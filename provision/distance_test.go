@@ -91,7 +91,7 @@ func TestTraffic(t *testing.T) {
 	}
 	l.useLargePrograms()
 	l.mustApply()
-	check("first apply", 63, 16, 6000, 120)
+	check("first apply", 66, 16, 6000, 120)
 	l.mustApply()
 	check("apply without changes", 17, 17, 100, 180)
 	l.status()

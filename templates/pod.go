@@ -25,13 +25,16 @@ type EtcdPod struct {
 	// HostRoots mounts the root certificates of the host.
 	HostRoots bool
 	// NoReadyz gives the probes the route of an etcd before 3.4.29 or 3.5.11.
-	NoReadyz bool
+	NoReadyz  bool
+	Resources Resources
 }
 
 // Render returns the text of the manifest.
 func (p EtcdPod) Render() ([]byte, error) {
 	p.Args = slices.SortedStableFunc(slices.Values(p.Args), func(a, b Argument) int { return cmp.Compare(a.Flag, b.Flag) })
-	return render("etcd.yaml.tmpl", template.FuncMap{"yaml": yamlScalar, "argument": podArgument, "startupProbes": p.startupProbes}, p)
+	return render("etcd.yaml.tmpl", template.FuncMap{
+		"yaml": yamlScalar, "argument": podArgument, "startupProbes": p.startupProbes, "quantities": p.Resources.quantities,
+	}, p)
 }
 
 // startupProbes gives a member an hour to receive each 8 GiB of its quota, because the kubelet cannot follow the progress.

@@ -39,6 +39,29 @@ func kubeadmPod() EtcdPod {
 
 // Field by field the manifest is the one that kubeadm 1.36 has written into
 // testdata/kubeadm-1.36.yaml.
+func TestResourcesOfThePod(t *testing.T) {
+	for want, resources := range map[string]Resources{
+		"requests.cpu=100m requests.memory=100Mi":                            {},
+		"limits.cpu=50m requests.cpu=50m requests.memory=100Mi":              {CPULimit: 50},
+		"limits.memory=2048Mi requests.cpu=2000m requests.memory=1000000000": {RequestedCPU: 2000, RequestedMemory: 1e9, MemoryLimit: 2 << 30},
+	} {
+		text, err := EtcdPod{Resources: resources}.Render()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, settings, err := ReadPod(string(text))
+		var got []string
+		for _, s := range settings {
+			if name, found := strings.CutPrefix(s.Name, "spec.containers.0.resources."); found {
+				got = append(got, name+"="+s.Value)
+			}
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%+v gives %q, %v, want %s", resources, got, err, want)
+		}
+	}
+}
+
 func TestPodIsKubeadms(t *testing.T) {
 	text, err := kubeadmPod().Render()
 	if err != nil {

@@ -22,7 +22,8 @@ type MusterdUnit struct {
 	Writes []string
 	// Guard is the path of a symbolic link. The server does not start while that exists and leads
 	// nowhere. Empty for none.
-	Guard string
+	Guard     string
+	Resources Resources
 }
 
 // Argument is one flag of the server.
@@ -37,7 +38,7 @@ type Argument struct {
 
 // Render returns the text of the unit.
 func (u MusterdUnit) Render() ([]byte, error) {
-	return render("musterd.service.tmpl", template.FuncMap{"argument": quoteArgument}, u)
+	return render("musterd.service.tmpl", template.FuncMap{"argument": quoteArgument, "resources": u.Resources.directives}, u)
 }
 
 // StateDirectory is the data directory relative to /var/lib, where systemd

@@ -30,14 +30,14 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
-      - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-partial-restore' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
+      - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-partial-restore' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-client-network' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
         uses: mamba-org/setup-micromamba@v3
       - run: sudo apt-get install -y debian-archive-keyring
       - name: Allow the user namespace in which the drill mounts disks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-life' && matrix.target != 'test-blind' && matrix.target != 'test-networks' && matrix.target != 'test-adoption' && matrix.target != 'test-hosts'
+      - if: matrix.target != 'test-kubeadm' && matrix.target != 'test-life' && matrix.target != 'test-blind' && matrix.target != 'test-client-network' && matrix.target != 'test-networks' && matrix.target != 'test-adoption' && matrix.target != 'test-hosts'
         run: make setup ${{ matrix.target }}
-      - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-networks' || matrix.target == 'test-adoption' || matrix.target == 'test-hosts'
+      - if: matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-client-network' || matrix.target == 'test-networks' || matrix.target == 'test-adoption' || matrix.target == 'test-hosts'
         run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
       - if: failure()
         uses: actions/upload-artifact@v7

@@ -17,10 +17,7 @@ import (
 func newProcedureCommands(a *app) []*cobra.Command {
 	return []*cobra.Command{
 		newKubeadmInitCommand(a),
-		a.procedureCommand(keyless(procedure.ControlPlane.Join), "join HOST", "add a control-plane node",
-			`Add HOST to the inventory first: to the controllers of a stacked cluster, and
-otherwise to kubernetes.apiservers. The first other node of that list creates the
-token, so it must be part of the control plane.`),
+		newKubeadmJoinCommand(a),
 		a.procedureCommand(keyless(procedure.ControlPlane.Upgrade), "upgrade VERSION", "upgrade the control plane",
 			`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.
 The script also renews all certificates of etcd, as kubeadm does with its own.`),
@@ -47,6 +44,21 @@ The inventory of a stacked cluster must list only the first node.
 If apply has saved the keys of Kubernetes (kubernetes.saveKeys), the script puts them
 on the node before kubeadm runs. The script itself contains no saved key.`)
 	cmd.Flags().BoolVar(&restore, "restore", false, "print a script that restores the data first, and passes its arguments to muster restore")
+	return cmd
+}
+
+func newKubeadmJoinCommand(a *app) *cobra.Command {
+	var file string
+	script := func(plane procedure.ControlPlane, host string) (string, error) { return plane.Join(host, file) }
+	cmd := a.procedureCommand(keyless(script), "join HOST", "add a control-plane node",
+		`Add HOST to the inventory first: to the controllers of a stacked cluster, and
+otherwise to kubernetes.apiservers. The first other node of that list creates the
+token, so it must be part of the control plane.
+
+kubeadm does not pass the InitConfiguration of the first node on. Repeat its bindPort,
+patches and nodeRegistration in a JoinConfiguration. The script contains that file,
+and replaces its discovery and certificateKey.`)
+	cmd.Flags().StringVar(&file, "config", "", "`file` with your JoinConfiguration for the node")
 	return cmd
 }
 

@@ -225,7 +225,7 @@ func monitored(cluster *inventory.Cluster) templates.MonitoredCluster {
 		m.SnapshotEvery, m.BackupEvery = cmp.Or(calendar.MaxGap(b.Schedule), -1), b.Every.Duration()
 	}
 	for _, h := range cluster.Hosts {
-		target := net.JoinHostPort(h.InternalAddress, strconv.Itoa(h.Server.ClientPort))
+		target := net.JoinHostPort(h.ClientHost(), strconv.Itoa(h.Server.ClientPort))
 		m.Targets, m.Hosts[target] = append(m.Targets, target), h.Name
 	}
 	return m

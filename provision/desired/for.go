@@ -155,9 +155,11 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 		RenewedOnHosts: cluster.Topology == inventory.Stacked,
 	}
 	for _, h := range cluster.Hosts {
-		sans := append([]string{h.InternalAddress, h.Address}, cluster.PKI.ExtraSANs...)
-		host := pki.Host{Name: h.Name, SANs: sans}
-		if h.Address != h.InternalAddress && !slices.Contains(cluster.PKI.ExtraSANs, h.Address) { // only SSH uses it
+		host := pki.Host{Name: h.Name, SANs: append([]string{h.InternalAddress, h.Address}, cluster.PKI.ExtraSANs...)}
+		if h.ClientAddress != "" {
+			host.SANs = append(host.SANs, h.ClientAddress)
+		}
+		if h.Address != h.InternalAddress && h.Address != h.ClientAddress && !slices.Contains(cluster.PKI.ExtraSANs, h.Address) { // only SSH uses it
 			host.Optional = []string{h.Address}
 		}
 		spec.Hosts = append(spec.Hosts, host)
@@ -180,6 +182,7 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 		Guard:       guard,
 		Args:        arguments(cluster, h, bootstrap, at.pki),
 		Writes:      archiveDirectories(cluster),
+		Resources:   resourcesOf(h),
 	}.Render()
 	if err != nil {
 		return Host{}, err
@@ -220,6 +223,13 @@ func memberOf(h inventory.Host) Member {
 	return Member{
 		Name: h.Name, PeerURL: h.PeerURL(), ClientURL: h.ClientURL(),
 		MetricsURL: h.MetricsURL(), DataDir: h.Server.DataDir,
+	}
+}
+
+func resourcesOf(h inventory.Host) templates.Resources {
+	requests, limits := h.Server.Resources.Requests, h.Server.Resources.Limits
+	return templates.Resources{
+		RequestedCPU: requests.MilliCPU(), RequestedMemory: requests.Bytes(), CPULimit: limits.MilliCPU(), MemoryLimit: limits.Bytes(),
 	}
 }
 

@@ -57,6 +57,13 @@ func TestFor(t *testing.T) {
 		hosts []string
 	}{
 		"three-hosts": {threeHosts, []string{"controller-0", "controller-1", "controller-2"}},
+		"clients-and-resources": {`
+cluster: apart
+controllers:
+  - {address: 203.0.113.1, internalAddress: 10.0.0.1, clientAddress: 10.1.0.1, server: {resources: {limits: {cpu: 2.5}}}}
+server:
+  resources: {requests: {cpu: 2, memory: 1G}, limits: {cpu: 4, memory: 2Gi}}
+`, []string{"controller-0"}},
 		"ipv6": {`
 cluster: six
 controllers:

@@ -42,6 +42,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		Guard:               guard,
 		HostRoots:           cluster.Backup != nil && cluster.Backup.To != "",
 		Args:                podArguments(cluster, h, bootstrap),
+		Resources:           resourcesOf(h),
 	}.Render()
 	if err != nil {
 		return Host{}, err

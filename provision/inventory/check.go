@@ -149,6 +149,7 @@ func (d *document) checkLifetime(field string, l, longest Lifetime) bool {
 
 func (d *document) checkServer(field string, s Server) {
 	d.checkProgramDir(join(field, "programDir"), s)
+	d.checkResources(join(field, "resources"), s.Resources)
 	ports := []struct {
 		name string
 		port int

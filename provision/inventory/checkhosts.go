@@ -28,6 +28,7 @@ func (d *document) checkHosts(hosts []Host) {
 		d.checkServer(join(field, "server"), h.Server)
 	}
 	d.checkDuplicates(hosts)
+	d.checkClientAddresses(hosts)
 	d.checkZones(hosts)
 	d.checkForgottenAddresses(hosts)
 	switch n := len(hosts); {
@@ -91,6 +92,24 @@ func (d *document) checkHostAddresses(field string, h Host, several bool) {
 	}
 	d.checkAddress(address, h.Address, several && !forwarded && !d.given(internal))
 	d.checkAddress(internal, h.InternalAddress, several)
+	d.checkAddress(join(field, "clientAddress"), h.ClientAddress, several)
+}
+
+// checkClientAddresses reports one that belongs to another member.
+func (d *document) checkClientAddresses(hosts []Host) {
+	for i, h := range hosts {
+		field := join(element("controllers", i), "clientAddress")
+		if !d.given(field) || isLoopback(h.ClientAddress) { // checkHostAddresses judges those
+			continue
+		}
+		for j, other := range hosts {
+			if ofEarlier := j < i && other.ClientAddress == h.ClientAddress; ofEarlier || j != i && other.InternalAddress == h.ClientAddress {
+				d.problem(field, fmt.Sprintf("%q is already an address of %s", printable(h.ClientAddress), element("controllers", j)),
+					"write an address of this host; the name of a load balancer belongs in pki.extraSANs")
+				break
+			}
+		}
+	}
 }
 
 // checkAddress reports an address that is none, or is the machine's own where

@@ -5,6 +5,7 @@
 package inventory
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"net/url"
@@ -137,9 +138,12 @@ type Host struct {
 	Name string `yaml:"name,omitempty" json:"name,omitempty"`
 	// Address is the IP address or host name that the workstation connects to.
 	Address string `yaml:"address" json:"address"`
-	// InternalAddress is the IP address or host name that the members and the
-	// kube-apiservers connect to. Defaults to the address.
+	// InternalAddress is the IP address or host name that the members connect
+	// to, and clients unless there is a clientAddress. Defaults to the address.
 	InternalAddress string `yaml:"internalAddress,omitempty" json:"internalAddress,omitempty"`
+	// ClientAddress is the IP address or host name that the kube-apiservers,
+	// Prometheus and other clients connect to. Defaults to the internal address.
+	ClientAddress string `yaml:"clientAddress,omitempty" json:"clientAddress,omitempty"`
 	// Zone is the name of what can fail as a whole with this host, such as an
 	// availability zone, a rack or a hypervisor. muster warns if the failure of
 	// one zone costs the cluster its quorum.
@@ -210,6 +214,8 @@ type Server struct {
 	// ProgramDir is the directory of the programs on the host. Defaults to
 	// /usr/local/bin, or /opt/bin where that is read-only.
 	ProgramDir string `yaml:"programDir,omitempty" json:"programDir,omitempty"`
+	// Resources has the requests and limits of processor time and memory.
+	Resources Resources `yaml:"resources,omitempty" json:"resources,omitzero"`
 }
 
 // PKI says where the certificates are stored on the workstation and how new
@@ -240,18 +246,21 @@ type PKI struct {
 	Recipients []string `yaml:"recipients,omitempty" json:"recipients,omitempty"`
 }
 
+// ClientHost is the IP address or name at which clients reach the host's member.
+func (h Host) ClientHost() string { return cmp.Or(h.ClientAddress, h.InternalAddress) }
+
 // ClientURL is the URL the host's member advertises to clients.
-func (h Host) ClientURL() string { return endpoint("https", h.InternalAddress, h.Server.ClientPort) }
+func (h Host) ClientURL() string { return endpoint("https", h.ClientHost(), h.Server.ClientPort) }
 
 // PeerURL is the URL the host's member advertises to its peers.
 func (h Host) PeerURL() string { return endpoint("https", h.InternalAddress, h.Server.PeerPort) }
 
 // ClientListenURLs are the URLs the host's member serves clients on: loopback
-// for tools on the host itself, then the internal address.
+// for tools on the host itself, then the address for clients.
 func (h Host) ClientListenURLs() []string {
-	wide := endpoint("https", h.listenAddress(), h.Server.ClientPort)
+	wide := endpoint("https", listenAddress(h.ClientHost()), h.Server.ClientPort)
 	local := endpoint("https", "127.0.0.1", h.Server.ClientPort)
-	if wide == local || h.listenAddress() == anyAddress {
+	if wide == local || listenAddress(h.ClientHost()) == anyAddress {
 		return []string{wide}
 	}
 	return []string{local, wide}
@@ -259,7 +268,7 @@ func (h Host) ClientListenURLs() []string {
 
 // PeerListenURL is the URL the host's member serves its peers on.
 func (h Host) PeerListenURL() string {
-	return endpoint("https", h.listenAddress(), h.Server.PeerPort)
+	return endpoint("https", listenAddress(h.InternalAddress), h.Server.PeerPort)
 }
 
 // MetricsURL is where the host's member serves metrics and health without TLS;
@@ -268,13 +277,13 @@ func (h Host) MetricsURL() string { return endpoint("http", "127.0.0.1", h.Serve
 
 const anyAddress = "0.0.0.0"
 
-// listenAddress is the internal address when that is an IP. A name cannot be
+// listenAddress is the address itself when that is an IP. A name cannot be
 // listened on: the host may know itself by another address, so all are used.
-func (h Host) listenAddress() string {
-	if _, err := netip.ParseAddr(h.InternalAddress); err != nil {
+func listenAddress(address string) string {
+	if _, err := netip.ParseAddr(address); err != nil {
 		return anyAddress
 	}
-	return h.InternalAddress
+	return address
 }
 
 func endpoint(scheme, host string, port int) string {

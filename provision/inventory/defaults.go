@@ -42,7 +42,7 @@ func (d *document) fillDefaults(c *Cluster) {
 		fill(&h.Name, fmt.Sprintf("controller-%d", i))
 		h.SSH.respell(&h.Address)
 		fill(&h.InternalAddress, h.Address)
-		h.InternalAddress = canonical(h.InternalAddress)
+		h.InternalAddress, h.ClientAddress = canonical(h.InternalAddress), canonical(h.ClientAddress)
 		d.completeSSH(&h.SSH)
 		d.completeServer(&h.Server)
 		h.SSH.inherit(c.SSH)
@@ -104,6 +104,8 @@ func (s *Server) inherit(from Server) {
 	fill(&s.MetricsAddress, from.MetricsAddress)
 	fill(&s.Binary, from.Binary)
 	fill(&s.ProgramDir, from.ProgramDir)
+	s.Resources.Requests.inherit(from.Resources.Requests)
+	s.Resources.Limits.inherit(from.Resources.Limits)
 	own := s.Flags
 	s.Flags = maps.Clone(from.Flags)
 	if s.Flags == nil {

@@ -22,7 +22,7 @@ func FieldOfFlag(flag string) string {
 	case "data-dir", "wal-dir":
 		return "server.dataDir"
 	case "listen-client-urls", "advertise-client-urls":
-		return "internalAddress and server.clientPort"
+		return "clientAddress or internalAddress, and server.clientPort"
 	case "listen-peer-urls", "initial-advertise-peer-urls":
 		return "internalAddress and server.peerPort"
 	case "listen-metrics-urls":

@@ -21,7 +21,7 @@ func TestInventoryPage(t *testing.T) {
 	}
 	var page strings.Builder
 	describe(&page, "Cluster", &s)
-	for _, name := range []string{"Host", "SSH", "Server", "PKI", "Backup", "Kubernetes", "APIServer", "Hook"} {
+	for _, name := range []string{"Host", "SSH", "Server", "Resources", "Amounts", "PKI", "Backup", "Kubernetes", "APIServer", "Hook"} {
 		if s.Definitions[name] == nil {
 			t.Fatalf("the schema has no %s", name)
 		}

@@ -18,6 +18,8 @@ func foreignName(key string) string {
 		return "address"
 	case "privateaddress", "internal_ip", "internalip", "private_ip", "advertiseaddress":
 		return "internalAddress"
+	case "access_ip", "accessaddress", "client_ip", "clientip":
+		return "clientAddress"
 	case "keypath", "keyfile", "key", "ssh_key", "privatekey":
 		return "identityFile"
 	case "jump", "jumphost", "proxyjump", "gateway":

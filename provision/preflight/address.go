@@ -11,9 +11,13 @@ import (
 	"muster/provision/observed"
 )
 
-// Name checks that the member can use its internal address. A cloud's public address is on no
+// Name checks that the member can use its addresses. A cloud's public address is on no
 // interface of the host, and an alias in the SSH configuration is known only to the workstation.
 func Name(e *Exam) error {
+	if e.ClientAddress != e.InternalAddress && isForeign(e.Facts, e.ClientAddress) {
+		e.Problem(fmt.Sprintf("no interface of this host has the address %s, so the member cannot listen on it", e.ClientAddress),
+			"set clientAddress in the inventory to an address of this host that the clients reach, or to a name if they reach it through NAT")
+	}
 	var cause string
 	switch {
 	case e.Facts.Unresolved != "":

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -139,10 +140,19 @@ func (d *diagnosis) lostAddresses() {
 	for _, h := range d.only(func(h host) bool {
 		return h.LostAddress != "" && h.data.state == intact && !d.moved(h) && h.Member.ID == ""
 	}) {
+		key := "internalAddress"
+		if client, err := url.Parse(h.ClientURL); err == nil && client.Hostname() == h.LostAddress && !sameHost(client, h.PeerURL) {
+			key = "clientAddress"
+		}
 		d.add(Finding{
 			Where: h.Name, Code: AddressChanged, Needs: Inventory, Next: status,
 			What:   "no interface of the host has the address " + h.LostAddress + " any more, which its member uses",
-			Remedy: "bring back the interface, tunnel or DHCP lease with that address, or enter its new address in the inventory (internalAddress)",
+			Remedy: "bring back the interface, tunnel or DHCP lease with that address, or enter its new address in the inventory (" + key + ")",
 		})
 	}
+}
+
+func sameHost(a *url.URL, other string) bool {
+	b, err := url.Parse(other)
+	return err == nil && a.Hostname() == b.Hostname()
 }

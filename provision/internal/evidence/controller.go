@@ -31,7 +31,7 @@ func placeOf(c *inventory.Cluster, machine string) *place {
 	here := &place{name: machine, addresses: []string{machine}}
 	for _, h := range c.Hosts {
 		if h.Name == machine {
-			here.addresses = append(here.addresses, h.Address, h.InternalAddress)
+			here.addresses = append(here.addresses, h.Address, h.InternalAddress, h.ClientHost())
 		}
 	}
 	for _, a := range c.APIServers() {

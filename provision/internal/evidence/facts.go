@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -65,6 +66,9 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	if text := f.Files[unit.Path].Text; text != "" {
 		to.InstalledPeerURL = plan.Addresses(text, h.Want.Member).PeerURL
 		to.LostAddress = lostAddress(f.Network, to.InstalledPeerURL)
+		if client := plan.Addresses(text, h.Want.Member).ClientURL; client == h.Want.Member.ClientURL { // otherwise apply repairs it
+			to.LostAddress = cmp.Or(to.LostAddress, lostAddress(f.Network, client))
+		}
 		to.ImageMissing = unit.IsPod() && !slices.ContainsFunc(f.Images, func(image string) bool { return strings.Contains(text, image) })
 	}
 
@@ -93,8 +97,8 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 }
 
 // lostAddress returns the IP address in a URL if the host is known not to have it.
-func lostAddress(n observed.Network, peerURL string) string {
-	at, err := netip.ParseAddrPort(path.Base(peerURL))
+func lostAddress(n observed.Network, url string) string {
+	at, err := netip.ParseAddrPort(path.Base(url))
 	if err != nil || len(n.Local) == 0 || slices.ContainsFunc(n.Local, func(p netip.Prefix) bool { return p.Contains(at.Addr()) }) {
 		return ""
 	}

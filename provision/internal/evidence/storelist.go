@@ -150,7 +150,7 @@ func (l StoreList) wanted(members Succession, machine string) (urls []string) {
 	needed := members.Staying
 	if own := slices.IndexFunc(needed, func(h inventory.Host) bool { return h.Name == machine }); own >= 0 && local && (loopback || !members.WasAlone) {
 		if needed = []inventory.Host{needed[own]}; loopback {
-			needed[0].InternalAddress = "127.0.0.1"
+			needed[0].ClientAddress = "127.0.0.1"
 		}
 	}
 	for _, h := range needed {
@@ -184,6 +184,10 @@ func isAddressOf(h inventory.Host, address, machine string) bool {
 	}
 	if host == "localhost" || net.ParseIP(host).IsLoopback() {
 		return h.Name == machine
+	}
+	listensElsewhere := host == h.InternalAddress && net.ParseIP(h.ClientAddress) != nil
+	if listensElsewhere && net.ParseIP(host) != nil {
+		return false
 	}
 	return host == h.Address || host == h.Name || strings.HasPrefix(host, h.Name+".")
 }

@@ -61,7 +61,8 @@ func (p Paths) Check(ctx context.Context) error {
 	}
 	each(members, func(m *machine) {
 		closed := slices.ContainsFunc(routes, func(r *route) bool { return r.to == m && r.cause != "" && r.needed })
-		if (closed || m.unusable != nil) && !m.Facts.Unit.Running() {
+		// The candidates are for a member that has one address.
+		if (closed || m.unusable != nil) && !m.Facts.Unit.Running() && m.ClientAddress == "" {
 			m.candidates = candidatesOf(m, members)
 		}
 		if len(m.candidates) > 0 && len(routes) > 0 {

@@ -49,7 +49,9 @@ func isEmpty(value any) bool {
 }
 
 func isInCertificates(name string, c *inventory.Cluster) bool {
-	ofHost := slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return name == h.Name || name == h.InternalAddress })
+	ofHost := slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool {
+		return name == h.Name || name == h.InternalAddress || name == h.ClientHost()
+	})
 	return ofHost || name == "localhost" || name == "127.0.0.1" || slices.Contains(c.PKI.ExtraSANs, name)
 }
 

@@ -49,6 +49,7 @@ type values struct {
 	KeyPlaces          string
 	// OwnAddress is an advertiseAddress of the user that is not that of Node.
 	OwnAddress string
+	Joining    joining
 }
 
 type node struct {
@@ -92,10 +93,10 @@ func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error)
 }
 
 func advertised(h inventory.Host) string {
-	if _, err := netip.ParseAddr(h.InternalAddress); err != nil {
+	if _, err := netip.ParseAddr(h.ClientHost()); err != nil {
 		return ""
 	}
-	return h.InternalAddress
+	return h.ClientHost()
 }
 
 // Init returns the script that creates the first node with the configuration in a file, and with the
@@ -125,14 +126,12 @@ func (p ControlPlane) Init(file string, saved []pki.File, restore bool) (string,
 	return p.render("init")
 }
 
-// Join returns the script that adds a node.
-func (p ControlPlane) Join(name string) (string, error) {
-	return p.renderFor("join", name, "muster kubeadm init prints the commands for the first node")
-}
-
 // Reset returns the script that removes a node.
 func (p ControlPlane) Reset(name string) (string, error) {
-	return p.renderFor("reset", name, "to remove the whole cluster, run muster reset, and then kubeadm reset on the node")
+	if err := p.choose(name, "to remove the whole cluster, run muster reset, and then kubeadm reset on the node"); err != nil {
+		return "", err
+	}
+	return p.render("reset")
 }
 
 var versionShape = regexp.MustCompile(`^v?\d+\.\d+\.\d+[-+.0-9A-Za-z]*$`)
@@ -146,18 +145,19 @@ func (p ControlPlane) Upgrade(version string) (string, error) {
 	return p.render("upgrade")
 }
 
-func (p ControlPlane) renderFor(script, name, hintIfAlone string) (string, error) {
+// choose sets Node and Other.
+func (p *ControlPlane) choose(name, hintIfAlone string) error {
 	nodes := p.values.Nodes
 	own := slices.IndexFunc(nodes, func(n node) bool { return n.Name == name })
 	other := slices.IndexFunc(nodes, func(n node) bool { return n.Name != name })
 	switch {
 	case own < 0:
-		return "", usage.Error(fmt.Errorf("the inventory has no control-plane node %q", name), "list it under "+p.list)
+		return usage.Error(fmt.Errorf("the inventory has no control-plane node %q", name), "list it under "+p.list)
 	case other < 0:
-		return "", usage.Error(fmt.Errorf("%s is the only control-plane node", name), hintIfAlone)
+		return usage.Error(fmt.Errorf("%s is the only control-plane node", name), hintIfAlone)
 	}
 	p.values.Node, p.values.Other = nodes[own], nodes[other]
-	return p.render(script)
+	return nil
 }
 
 func (p ControlPlane) render(script string) (string, error) {

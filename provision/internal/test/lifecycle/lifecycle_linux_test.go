@@ -38,6 +38,7 @@ func TestLifecycle(t *testing.T) {
 			c.operate()
 		})
 	}
+	t.Run("own-join", func(t *testing.T) { newCluster(t, true).joinWithOwnConfiguration() })
 	t.Run("reboots", func(t *testing.T) { newCluster(t, true).rebootInTurn() })
 	t.Run("pod", func(t *testing.T) {
 		c := newCluster(t, true)

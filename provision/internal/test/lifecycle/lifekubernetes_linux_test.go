@@ -66,7 +66,7 @@ const managerFlags = `--kubeconfig=/etc/kubernetes/controller-manager.conf --bin
 func (p *controlPlane) start(machines ...*realhost.Host) {
 	urls := func(port string) (all []string) {
 		for _, m := range p.controllers {
-			all = append(all, "https://"+net.JoinHostPort(p.memberAddress(m), port))
+			all = append(all, "https://"+net.JoinHostPort(p.clientAddress(m), port))
 		}
 		return all
 	}

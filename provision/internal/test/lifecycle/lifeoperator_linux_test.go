@@ -148,6 +148,9 @@ func (l *life) listControllers() {
 			if entry["internalAddress"] = l.memberAddress(m); entry["internalAddress"] == entry["address"] {
 				delete(entry, "internalAddress")
 			}
+			if delete(entry, "clientAddress"); l.clientNetwork {
+				entry["clientAddress"] = l.clientAddress(m)
+			}
 			entries = append(entries, entry)
 		}
 		d["controllers"] = entries

@@ -35,6 +35,9 @@ type life struct {
 	controllers []*realhost.Host
 	// twoInterfaces stays set when the cluster leaves the private network.
 	twoInterfaces bool
+	// clientNetwork gives the members client addresses on the first network. server is server.binary.
+	clientNetwork bool
+	server        string
 	store         *bucket // nil with a directory
 	plane         *controlPlane
 	writers       map[writer.Resource]*writer.Writer
@@ -207,6 +210,10 @@ func (l *life) createInventory(apiServers []*realhost.Host) {
 	l.muster(strings.Join(words, " "))
 	main := l.readInventory()[0]
 	delete(main, "controllers") // they get names
+	if l.server != "" {
+		main.section("server")["binary"] = l.server
+		delete(main, "backup")
+	}
 	if l.bucket {
 		main.section("backup")["endpoint"] = bucketEndpoint
 	}
