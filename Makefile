@@ -289,6 +289,17 @@ test-findings: build $(ROOTFS)/lab $(KUBERNETES)
 	examples/lab/require strace:strace
 	$(LAB_TEST) -timeout 90m -lab.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS) -run 'TestFindings/$(CODE)'
 
+# The package differs from a released one in one constant: certificates may last only minutes.
+test-year: build $(NFPM) $(ROOTFS)/lab $(ROOTFS)/operator $(KUBERNETES) .cache/etcd/3.7
+	rm -rf .cache/year && mkdir -p .cache/year
+	sed '/minLifetime *=/s/time.Hour/time.Minute/' provision/inventory/check.go >.cache/year/check.go
+	echo '{"Replace": {"provision/inventory/check.go": ".cache/year/check.go"}}' >.cache/year/overlay.json
+	$(GO) build -overlay .cache/year/overlay.json -ldflags '$(LDFLAGS)' -o .cache/year/usr/bin/ ./cmd/muster
+	cp bin/musterd bin/musterctl .cache/year/usr/bin
+	ARCH=$$($(GO) env GOARCH) VERSION=$(VERSION) ROOT=.cache/year $(NFPM) package --config .ci/nfpm.yaml --target .cache/year/muster.deb
+	$(LAB_TEST) -timeout 1h -parallel 4 -lab.package $(abspath .cache/year/muster.deb) -lab.operator $(ROOTFS)/operator \
+	  -lab.kubernetes $(abspath $(KUBERNETES))/bin -lab.etcd $(abspath .cache/etcd/3.7/bin/etcd) -run TestYear $(TESTFLAGS)
+
 test-partial-restore: build $(KUBERNETES)
 	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
 	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)
@@ -410,7 +421,8 @@ bench-provision: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab
 
 $(ROOTFS)/lab: PACKAGES := iptables python3
 $(ROOTFS)/nodes: PACKAGES := containerd runc jq podman conmon containernetworking-plugins iptables
-$(ROOTFS)/lab $(ROOTFS)/nodes:
+$(ROOTFS)/operator: PACKAGES := cron prometheus curl
+$(ROOTFS)/lab $(ROOTFS)/nodes $(ROOTFS)/operator:
 	examples/lab/require mmdebstrap:mmdebstrap
 	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/test/testenv/realhost/rootfs $@ $(PACKAGES)
 

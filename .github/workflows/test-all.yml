@@ -30,7 +30,7 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
-      - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-partial-restore' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-client-network' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
+      - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-year' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-partial-restore' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-client-network' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
         uses: mamba-org/setup-micromamba@v3
       - run: sudo apt-get install -y debian-archive-keyring
       - name: Allow the user namespace in which the drill mounts disks
