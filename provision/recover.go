@@ -3,15 +3,19 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 	"muster/provision/recovery"
 	"muster/provision/restore"
+	"muster/provision/service"
 )
 
 // RecoverOptions say how a cluster is rebuilt.
@@ -40,14 +44,15 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 	defer finish(s, o)
 	useClient(s)
 	r := &recovery.Recovery{State: s, From: how.From}
-	if err := saveCopy(ctx, o, how, r); errors.Is(err, ErrDeclined) {
+	var stopped stoppedMembers
+	if err := saveCopy(ctx, o, how, r, &stopped); errors.Is(err, ErrDeclined) {
 		return nil, ErrDeclined
 	} else if err != nil {
 		failure := withJournals(ctx, s.Run, err)
 		if f := new(Failure); errors.As(failure, &f) {
 			f.Operation = "recover"
 		}
-		r.StartAgain(ctx)
+		stopped.startAgain(ctx, s)
 		return nil, failure
 	}
 	agreed := func(restore.Loss) (bool, error) { return true, nil }
@@ -65,13 +70,13 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 		report, err = runRestore(ctx, begun, o, next, restoring)
 	}
 	if err != nil {
-		r.StartAgain(ctx)
+		stopped.startAgain(ctx, s)
 	}
 	return report, err
 }
 
 // saveCopy stops the members, and makes a snapshot of the most complete data.
-func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Recovery) (err error) {
+func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Recovery, stopped *stoppedMembers) (err error) {
 	err = r.Do(ctx, append(lockSteps(r.State),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", func(ctx context.Context) error {
@@ -98,7 +103,48 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 		return err
 	}
 	r.Operation = "restore" // so its hooks run before the members stop
-	return r.Do(ctx, engine.Together("stop", r.Stop), engine.Together("save", r.Save))
+	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	stopped.served = slices.ContainsFunc(r.Seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+	err = r.Do(ctx, engine.Together("stop", r.Stop))
+	if r.File != "" { // Stop has saved data that was only in memory, and those members cannot start again
+		stopped.hosts = nil
+	}
+	if err != nil {
+		return err
+	}
+	return r.Do(ctx, engine.Together("save", r.Save))
+}
+
+// stoppedMembers are those that ran before a recovery. If they served, it has also blocked their writes.
+type stoppedMembers struct {
+	hosts  []*engine.Host
+	served bool
+}
+
+// startAgain undoes the stop after a failure, unless the switch has begun. It also works after the operator has interrupted.
+func (m stoppedMembers) startAgain(ctx context.Context, s *converge.State) {
+	if len(m.hosts) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Members.Ready.Timeout)
+	defer cancel()
+	// The record of the switch may have reached a host although its write has failed.
+	err := s.On(s.Hosts, func(h *engine.Host) error { return converge.Glance(ctx, h) })
+	if err != nil || slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
+		return
+	}
+	down := slices.DeleteFunc(m.hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	if len(down) == 0 {
+		return
+	}
+	s.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
+	err = s.On(down, func(h *engine.Host) error { return service.Start(ctx, h) })
+	if err == nil && m.served {
+		err = liftSeal(ctx, s)
+	}
+	if err != nil {
+		s.Report(engine.Warning, "stop", "", fmt.Sprintf("the members may still be stopped, or refuse writes (%v); run muster status", err))
+	}
 }
 
 // connectAll is engine.Connect for an operation that rebuilds the cluster on every host.

@@ -68,8 +68,6 @@ type Recovery struct {
 	// inMemory reports that the chosen copy exists only in its running member.
 	inMemory bool
 	blocked  bool // Stop may have blocked writes
-	// stopped has a line with the name of each host whose member ran before Stop.
-	stopped string
 }
 
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a

@@ -3,12 +3,9 @@ package recovery
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"muster/pki"
-	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
@@ -33,7 +30,7 @@ func (r *Recovery) Stop(ctx context.Context) (err error) {
 		chosen[0].Warn(fmt.Sprintf("muster status will not show that this recovery has begun: %v", err))
 	}
 	defer func() {
-		if err != nil && r.blocked && r.stopped == "" {
+		if err != nil && r.blocked {
 			r.allowWrites(context.WithoutCancel(ctx))
 		}
 	}()
@@ -47,9 +44,6 @@ func (r *Recovery) Stop(ctx context.Context) (err error) {
 		default:
 			r.warnNotBlocked(chosen[0], err)
 		}
-	}
-	if !r.inMemory { // otherwise they would not start again
-		r.stopped = strings.Join(engine.Names(r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })), "\n")
 	}
 	// If writes are not blocked, the others could acknowledge them without the chosen member.
 	stop := func(h *engine.Host) error { return service.Stop(ctx, h) }
@@ -66,27 +60,6 @@ func markBegin(ctx context.Context, h *engine.Host) error {
 		Args: []string{h.DataDir().Sibling(hostdata.RecoverySuffix)},
 	})
 	return err
-}
-
-// StartAgain undoes Stop after a failure, unless the switch has begun. It also works after the operator has interrupted.
-func (r *Recovery) StartAgain(ctx context.Context) {
-	hosts := r.Only(func(h *engine.Host) bool { return slices.Contains(strings.Split(r.stopped, "\n"), h.Name) })
-	if len(hosts) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Members.Ready.Timeout)
-	defer cancel()
-	// The record of the switch may have reached a host although its write has failed.
-	err := r.On(r.Hosts, func(h *engine.Host) error { return converge.Glance(ctx, h) })
-	if err != nil || slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
-		return
-	}
-	r.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
-	if err := r.On(hosts, func(h *engine.Host) error { return service.Start(ctx, h) }); err != nil {
-		r.Report(engine.Warning, "stop", "", fmt.Sprintf("members may still be stopped (%v); run muster status", err))
-	} else if r.blocked {
-		r.allowWrites(ctx)
-	}
 }
 
 // keepWrites blocks writes through a member, which answers when it has applied all earlier writes,
