@@ -25,8 +25,8 @@ func newExporter(t *testing.T) *exporter {
 	return e
 }
 
-func (e *exporter) renewAfter(days time.Duration) {
-	e.ahead += days * 24 * time.Hour
+func (e *exporter) renewAfter(days int) {
+	e.ahead += time.Duration(days) * 24 * time.Hour
 	_, _, err := e.Ensure(e.t.Context(), e.spec)
 	must(e.t, err)
 }
