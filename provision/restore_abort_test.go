@@ -150,7 +150,8 @@ func TestSplitCluster(t *testing.T) {
 	l.mustApply()
 	l.mustBackup(snapshot.Place{Dir: l.hosts[0].Path("/root"), File: "s.db"})
 	peer := l.cluster.Hosts[0].PeerURL()
-	l.sh(0, "set -e; systemctl stop musterd; mv -fT /var/lib/muster /root/old; etcdutl snapshot restore /root/s.db --data-dir /var/lib/muster "+
+	l.sh(0, "set -e; systemctl stop musterd; mv -fT /var/lib/muster /root/old; "+
+		"etcdutl snapshot restore /root/s.db --data-dir /var/lib/muster "+
 		"--name controller-0 --initial-cluster controller-0="+peer+" --initial-advertise-peer-urls "+peer+
 		"; chown -R muster:muster /var/lib/muster; systemctl start musterd")
 	l.put(0, "k0", "only here")

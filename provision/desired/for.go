@@ -159,7 +159,8 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 		if h.ClientAddress != "" {
 			host.SANs = append(host.SANs, h.ClientAddress)
 		}
-		if h.Address != h.InternalAddress && h.Address != h.ClientAddress && !slices.Contains(cluster.PKI.ExtraSANs, h.Address) { // only SSH uses it
+		onlyForSSH := h.Address != h.InternalAddress && h.Address != h.ClientAddress
+		if onlyForSSH && !slices.Contains(cluster.PKI.ExtraSANs, h.Address) {
 			host.Optional = []string{h.Address}
 		}
 		spec.Hosts = append(spec.Hosts, host)

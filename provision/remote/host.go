@@ -332,7 +332,9 @@ const findSettingsScript = `echo $(env 2>/dev/null | grep -Eo '^(ETCD|ETCDCTL|MU
 
 // examine finds out how to become root, how to relay connections, and which variables to remove.
 func (h *Host) examine(ctx context.Context) error {
-	result, err := h.Run(ctx, Command{Label: "check for root access", Script: findSettingsScript + findRelayScript + privilegeScript, AsLogin: true})
+	result, err := h.Run(ctx, Command{
+		Label: "check for root access", Script: findSettingsScript + findRelayScript + privilegeScript, AsLogin: true,
+	})
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,8 @@ type remains struct {
 // requireTorn returns errChanged unless a stop during one write explains the remains.
 func (r remains) requireTorn() error {
 	if at, index, found := r.laterWrite(); found {
-		return fmt.Errorf("entry %d at byte %d: %w, and the complete write of entry %d follows at byte %d", r.next, r.start, errChanged, index, at)
+		return fmt.Errorf("entry %d at byte %d: %w, and the complete write of entry %d follows at byte %d",
+			r.next, r.start, errChanged, index, at)
 	}
 	looksWhole := isCommit(r.data[len(r.data)-frameHeaderBytes:]) && !r.lacksASector()
 	if looksWhole || !r.framesOfOneWrite() {

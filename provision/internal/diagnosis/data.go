@@ -145,7 +145,8 @@ func (d *diagnosis) markOtherClusters() {
 		case h.ClusterID != serving[0].ClusterID:
 			d.hosts[i].data = data{state: foreign, cause: fmt.Sprintf("this host belongs to cluster %s, but the members that serve are in cluster %s", h.ClusterID, serving[0].ClusterID)}
 		case d.Listed && !isListed && h.MemberID != "": // it was away, so its data does not say so
-			d.hosts[i].data = data{state: foreign, cause: fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, h.MemberID)}
+			cause := fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, h.MemberID)
+			d.hosts[i].data = data{state: foreign, cause: cause}
 		}
 	}
 }

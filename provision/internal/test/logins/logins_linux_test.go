@@ -172,7 +172,10 @@ func TestSameLoginsAsSSH(t *testing.T) {
 			prepare: dsaHost + knownAs("dsa2"), warning: changed,
 		},
 		{name: "code with input from a pipe", host: secondFactor, script: "echo 42in host | muster exec --stdin -- cat", questions: 1},
-		{name: "code with the inventory as input", host: secondFactor, script: "muster -f - <muster.yaml" + strings.TrimPrefix(usualCall, "muster"), questions: 1},
+		{
+			name: "code with the inventory as input", host: secondFactor, questions: 1,
+			script: "muster -f - <muster.yaml" + strings.TrimPrefix(usualCall, "muster"),
+		},
 		{
 			name: "binary output", prepare: "head -c 5000000 /dev/urandom >file",
 			script: "muster exec --raw -- cat @/file >copy; cmp file copy; " + usualCall,
@@ -305,7 +308,8 @@ func TestRawOutputIsWholeOrFails(t *testing.T) {
 	s.sh(`printf '\033[2J\r\n\0\302\233' >file; muster exec --raw -- cat @/file >copy; cat file file | cmp - copy`)
 	s.sh("! muster exec --raw -- head -c 5000000 /dev/zero >copy")
 	s.sh("! muster exec --raw controller-0 -- cat @/file >/dev/full")
-	if screen, _, err := s.onTerminal("muster exec --raw controller-0 -- cat @/file", ""); err != nil || !strings.Contains(screen, `\u001b[2J`) {
+	const show = "muster exec --raw controller-0 -- cat @/file"
+	if screen, _, err := s.onTerminal(show, ""); err != nil || !strings.Contains(screen, `\u001b[2J`) {
 		t.Errorf("on a terminal: %q, %v", screen, err)
 	}
 }
