@@ -94,14 +94,10 @@ func dataRows() []row {
 		},
 	}, {
 		code: "restored-by-hand", long: true,
-		cause: func(s *scene) {
-			s.run("muster backup shared/hand.db")
-			s.root(stopMember, 0, 1, 2)
-			s.root(fmt.Sprintf(`etcdutl snapshot restore %[1]s/hand.db --data-dir %[2]s.new --name controller-0 \
-	--initial-cluster controller-0=https://%[3]s:2380 --initial-advertise-peer-urls https://%[3]s:2380
-rm %[2]s/member %[1]s/hand.db*; mv %[2]s.new/member %[2]s; chown -R muster: %[2]s
-`, sharedDir, dataDir, s.address(0))+startMember, 0)
-		},
+		cause: func(s *scene) { s.restoreByHand(0, 1, 2) },
+	}, {
+		code: "split", long: true,
+		cause: func(s *scene) { s.restoreByHand(0) },
 	}, {
 		code: "interrupted",
 		cause: func(s *scene) {
@@ -119,6 +115,16 @@ until grep -qs 'clients can write again' restore.log; do kill -0 $! || { cat res
 kill -KILL $!`)
 		},
 	}}
+}
+
+// restoreByHand stops some members, and makes the first host a cluster of its own.
+func (s *scene) restoreByHand(stopped ...int) {
+	s.run("muster backup shared/hand.db")
+	s.root(stopMember, stopped...)
+	s.root(fmt.Sprintf(`etcdutl snapshot restore %[1]s/hand.db --data-dir %[2]s.new --name controller-0 \
+	--initial-cluster controller-0=https://%[3]s:2380 --initial-advertise-peer-urls https://%[3]s:2380
+rm %[2]s/member %[1]s/hand.db*; mv %[2]s.new/member %[2]s; chown -R muster: %[2]s
+`, sharedDir, dataDir, s.address(0))+startMember, 0)
 }
 
 // backedUp writes a key, and waits until the continuous backup has it.
