@@ -81,7 +81,7 @@ func TestKubeadmLeavesTheMemberAlone(t *testing.T) {
 	}
 	checkup := a.doctor()
 	checkup.finds(t, "cluster", "etcd.local", "muster apply")
-	(&Checkup{Findings: checkup.Warnings}).finds(t, "cluster", "renews the certificates", "muster certs renew -f /")
+	(&Checkup{Findings: checkup.Warnings}).finds(t, "cluster", "renews the certificates", "muster certs renew --quiet -f /")
 
 	api.down.Store(true)
 	a.mustApply()
