@@ -114,7 +114,7 @@ func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory
 	if err != nil {
 		return a.explain(err)
 	}
-	// The disk of a damaged member needs a look, so a replacement is told.
+	// A replacement is reported even with --quiet: someone should check the disk of the damaged member.
 	job, quiet := r.(*jobReporter)
 	if quiet && healing.Status.Healthy && len(healing.Replaced) == 0 {
 		return job.result()

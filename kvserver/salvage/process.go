@@ -24,8 +24,8 @@ const etcdPatience = 10 * time.Minute
 // etcd 3.4 accepts only sockets whose names have the form HOST:PORT. They are in its working directory.
 const clientSocket, peerSocket = "client:0", "peer:0"
 
-// runEtcd has etcd apply the log in a data directory, which ends at an index. It serves nobody: its sockets are in
-// a directory that only this user can enter.
+// runEtcd starts etcd on dir so that it applies its log up to the index last. No client can connect: its sockets
+// are in a directory that only this user can enter.
 func (o Options) runEtcd(ctx context.Context, dir string, last uint64) error {
 	sockets, err := os.MkdirTemp("", "salvage-") // the path of a socket must be short
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"muster/provision/internal/openssh"
 )
 
-// borrow returns the user's master for the last of route; nil if there is none that is known to lead there.
+// borrow returns the user's OpenSSH ControlMaster for the last hop of route; nil if none is known to lead there.
 // A master does not tell its host key, and its ControlPath may be the same for machines behind different bastions.
 func (d *Dialer) borrow(ctx context.Context, route []hop, s seen) *openssh.Master {
 	h, logins := route[len(route)-1], d.masters.of(route)

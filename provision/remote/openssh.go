@@ -137,7 +137,7 @@ func configPaths(paths ...string) string {
 	return strings.Join(words, " ")
 }
 
-// askpassProgram answers in place of a person. It is empty if there is none.
+// askpassProgram returns the SSH_ASKPASS program that answers prompts, or "" if none is to be used.
 func askpassProgram() string {
 	if os.Getenv("SSH_ASKPASS_REQUIRE") != "force" {
 		return ""

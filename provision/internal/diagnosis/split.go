@@ -28,8 +28,8 @@ func (d *diagnosis) sides() (sides [][]host) {
 	return sides
 }
 
-// outcasts returns the hosts that serve another cluster than the one of the inventory. There are none if only a
-// person can say which one that is.
+// outcasts returns the hosts whose member belongs to another cluster than the inventory's. It returns none if
+// muster cannot determine which cluster the inventory means.
 func (d *diagnosis) outcasts() []host {
 	sides := d.sides()
 	for _, side := range sides {
