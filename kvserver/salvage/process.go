@@ -62,7 +62,11 @@ func (o Options) runEtcd(ctx context.Context, dir string, last uint64) error {
 	if err := <-ended; err != nil && !errors.As(err, &signaled) {
 		return fmt.Errorf("stop etcd: %w", err)
 	}
-	return ctx.Err() // an etcd that was killed has not written its database
+	// An etcd that was killed, for example by the kernel for its memory, may not have written its database.
+	if status, known := etcd.ProcessState.Sys().(syscall.WaitStatus); known && status.Signal() == syscall.SIGKILL {
+		return errors.Join(errors.New("etcd was killed before it had written its database"), ctx.Err())
+	}
+	return ctx.Err()
 }
 
 // etcdCommand has absolute paths, because etcd runs in another directory.
