@@ -13,6 +13,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/account"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/doctor"
 	"muster/provision/internal/evidence"
@@ -90,7 +91,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
 	return slices.Concat([]engine.Step{
 		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
-		engine.EachHost("account", install.SharedAccount(s.Run)),
+		engine.EachHost("account", account.CreateShared(s.Run)),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
 	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})
