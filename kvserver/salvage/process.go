@@ -2,6 +2,7 @@ package salvage
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,15 +59,21 @@ func (o Options) runEtcd(ctx context.Context, dir string, last uint64) error {
 	if err := etcd.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("stop etcd: %w", err)
 	}
-	var signaled *exec.ExitError
-	if err := <-ended; err != nil && !errors.As(err, &signaled) {
-		return fmt.Errorf("stop etcd: %w", err)
-	}
-	// An etcd that was killed, for example by the kernel for its memory, may not have written its database.
-	if status, known := etcd.ProcessState.Sys().(syscall.WaitStatus); known && status.Signal() == syscall.SIGKILL {
-		return errors.Join(errors.New("etcd was killed before it had written its database"), ctx.Err())
+	// An etcd that panics, or that the kernel kills for its memory, may not have written its database.
+	if err := <-ended; err != nil && !isBySIGTERM(err) {
+		return fmt.Errorf("etcd has ended before it had written its database: %w: %s", cmp.Or(ctx.Err(), err), output)
 	}
 	return ctx.Err()
+}
+
+// isBySIGTERM reports the orderly end of etcd, which sends itself the signal again when it has stopped.
+func isBySIGTERM(err error) bool {
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) {
+		return false
+	}
+	status, known := exit.Sys().(syscall.WaitStatus)
+	return known && status.Signal() == syscall.SIGTERM
 }
 
 // etcdCommand has absolute paths, because etcd runs in another directory.
