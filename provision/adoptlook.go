@@ -16,6 +16,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/found"
+	"muster/provision/internal/takeover"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 )
@@ -77,6 +78,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 	f := &FoundEtcd{Inventory: inventory.Cluster{Name: hosts.Name, Topology: topology, Practice: hosts.Practice}, Left: map[string]string{}}
 	var flags []map[string]string
 	named := map[string]int{}
+	networks := separateNetworks(a)
 	for _, h := range hosts.Hosts {
 		old := a.Old(h.Name)
 		carried, left := old.Carried()
@@ -87,7 +89,8 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 			ClientPort: other(old.ClientPort(), inventory.DefaultClientPort),
 			PeerPort:   other(old.PeerPort(), inventory.DefaultPeerPort),
 		}}
-		if at := old.InternalAddress(h.Address); at != h.Address {
+		one.ClientAddress = networks[h.Name].ClientAddress
+		if at := cmp.Or(networks[h.Name].InternalAddress, old.InternalAddress(h.Address)); at != h.Address {
 			one.InternalAddress = at
 		}
 		port := cmp.Or(old.MetricsPort(), inventory.DefaultMetricsPort)
@@ -120,6 +123,20 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 		lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.Server.MetricsAddress }, &f.Inventory.Server.MetricsAddress)
 	}
 	return f
+}
+
+// separateNetworks returns the two addresses of each host. It is empty unless all have two, because
+// the peers of a host with one might not reach the others.
+func separateNetworks(a *adoption.Adoption) map[string]inventory.Host {
+	all := map[string]inventory.Host{}
+	for _, h := range a.Hosts {
+		peers, clients := takeover.Networks(a.Old(h.Name).Etcd, h.Facts.Network)
+		if clients == "" {
+			return nil
+		}
+		all[h.Name] = inventory.Host{InternalAddress: peers, ClientAddress: clients}
+	}
+	return all
 }
 
 // newDataDir returns a directory on the disk of the old data; empty for the default. A musterd

@@ -123,7 +123,7 @@ func (a examination) checkOldData(e *preflight.Exam) error {
 		e.Problem(a.whyNewCA(), moveHint)
 	case len(a.Hosts) > 1 && old.Flags["peer-cert-allowed-cn"] != "":
 		e.Problem("the other members would refuse the name in muster's peer certificate (peer-cert-allowed-cn)", moveHint)
-	case !strings.HasPrefix(old.PeerURL(), "https:") || hostIn(old.ClientURL()) != old.Address():
+	case !strings.HasPrefix(old.PeerURL(), "https:") || hostIn(old.ClientURL()) != cmp.Or(e.ClientAddress, old.Address()):
 		e.Problem("the member cannot keep the URLs "+old.ClientURL()+" and "+old.PeerURL(), moveHint)
 	case !old.OnePeerCA:
 		e.Problem("the members use different CAs for clients and for peers", moveHint)
@@ -135,9 +135,9 @@ func (a examination) checkOldData(e *preflight.Exam) error {
 // cluster.
 func (a examination) checkIdentity(e *preflight.Exam) error {
 	old, now, want := a.olds[e.Name], a.Roster, e.Want.Member
-	if old != nil && !e.Facts.Adoption.Done && !old.fits(e.Host.Host, a.oldCluster().inPlace(e.Host)) {
+	if old != nil && !e.Facts.Adoption.Done && !old.fits(e.Host, a.oldCluster().inPlace(e.Host)) {
 		e.Problem(fmt.Sprintf("etcd on this host uses %s and %s, but the inventory says %s and %s", old.ClientURL(), old.PeerURL(), want.ClientURL, want.PeerURL),
-			fmt.Sprintf("set internalAddress: %s and server: {clientPort: %d, peerPort: %d}", old.InternalAddress(e.Address), old.ClientPort(), old.PeerPort()))
+			fmt.Sprintf("set %s and server: {clientPort: %d, peerPort: %d}", old.addressKeys(e.Host), old.ClientPort(), old.PeerPort()))
 		return nil
 	}
 	if v, ok := now.Views[e.Name]; ok {

@@ -9,7 +9,6 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/internal/takeover"
-	"muster/provision/inventory"
 	"muster/provision/remote"
 )
 
@@ -33,8 +32,8 @@ func (o *Old) listensEverywhere() bool {
 	return slices.ContainsFunc(o.URLs("listen-client-urls"), func(u string) bool { return net.ParseIP(hostIn(u)).IsUnspecified() })
 }
 
-// InternalAddress returns the one address of the new member. If clients and peers have different
-// ones, that of the clients stays. The workstation reaches the host at sshAddress.
+// InternalAddress returns the address of a new member without a client address. If clients and peers
+// have different ones, that of the clients stays. The workstation reaches the host at sshAddress.
 func (o *Old) InternalAddress(sshAddress string) string {
 	client, peer := hostIn(o.ClientURL()), hostIn(o.PeerURL())
 	var candidates []string
@@ -62,13 +61,28 @@ func (o *Old) InternalAddress(sshAddress string) string {
 }
 
 // fits reports whether an entry of the inventory describes the member.
-func (o *Old) fits(h inventory.Host, inPlace bool) bool {
+func (o *Old) fits(h *engine.Host, inPlace bool) bool {
+	peers, clients := takeover.Networks(o.Etcd, h.Facts.Network)
+	if !slices.Contains([]string{"", clients, hostIn(o.ClientURL()), o.InternalAddress(h.Address)}, h.ClientAddress) {
+		return false
+	}
 	known := []string{hostIn(o.PeerURL())}
 	if !inPlace {
-		known = append(known, hostIn(o.ClientURL()), o.InternalAddress(h.Address))
+		known = append(known, peers, hostIn(o.ClientURL()), o.InternalAddress(h.Address))
 	}
 	free := !inPlace && !isExternal(o.InternalAddress(h.Address)) // every member listens on loopback
 	return h.Server.ClientPort == o.ClientPort() && h.Server.PeerPort == o.PeerPort() && (free || slices.Contains(known, h.InternalAddress))
+}
+
+// addressKeys returns the keys of the inventory with which fits holds.
+func (o *Old) addressKeys(h *engine.Host) string {
+	if peers, clients := takeover.Networks(o.Etcd, h.Facts.Network); clients != "" {
+		return "internalAddress: " + peers + ", clientAddress: " + clients
+	}
+	if h.ClientAddress != "" {
+		return "no clientAddress, internalAddress: " + o.InternalAddress(h.Address)
+	}
+	return "internalAddress: " + o.InternalAddress(h.Address)
 }
 
 // openScript sets the mode o+x on the directory $1 and its parents.

@@ -19,7 +19,7 @@ import (
 func (o *Old) ExtraSANs(hosts []inventory.Host) []string {
 	usual := []string{"localhost", "127.0.0.1", "::1"}
 	for _, h := range hosts {
-		usual = append(usual, h.Name, h.Address, h.InternalAddress)
+		usual = append(usual, h.Name, h.Address, h.InternalAddress, h.ClientAddress)
 	}
 	return without(o.names, usual)
 }

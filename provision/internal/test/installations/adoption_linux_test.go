@@ -56,7 +56,7 @@ func (s *site) thereAndBack() {
 		before = s.contents(s.oldClient(h))
 	}
 	there := s.write(s.oldClient(s.hosts[0]))
-	adopt := s.prepare()
+	adopt := s.prepare("")
 	announced, err := s.Run(adopt)
 	if err == nil || !strings.Contains(announced, "not a terminal") {
 		s.t.Fatalf("adopt does not ask: %s", announced)
@@ -130,8 +130,8 @@ func (s *site) follow(out string) string {
 }
 
 // prepare follows the hints until the rehearsal succeeds, and returns the command that the first step prints.
-func (s *site) prepare() string {
-	command := "muster adopt"
+func (s *site) prepare(flags string) string {
+	command := "muster adopt" + flags
 	for _, h := range s.hosts {
 		command += " admin@" + h.Address
 	}
@@ -193,6 +193,29 @@ func (s *site) compare(h *realhost.Host, announced, before string) {
 	}
 	unless(s.keepsCA() || !s.has("timer") && !s.has("cron"), "snapshot save stops until")
 	s.same("disk, tool and neighbour", h.Must("findmnt -fno TARGET -T "+flags["data-dir"]+"; command -v etcdctl; systemctl is-active neighbour"), cmp.Or(s.disk, "/")+"\n/usr/bin/etcdctl\nactive\n")
+}
+
+func TestPeersKeepTheirNetwork(t *testing.T) {
+	for name, flag := range map[string]string{"musterd": "", "in place": " --keep-etcd " + *etcds + "/3.7/bin/etcd"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := generate(slices.IndexFunc(layouts(), func(in installation) bool { return in.title == "githubixx" }) + 1)
+			in.version, in.urls, in.settings = "3.7", "separate", ""
+			s := newSite(t, in)
+			s.start()
+			s.fill(s.oldClient(s.hosts[0]))
+			before := s.contents(s.oldClient(s.hosts[0]))
+			s.Must(s.prepare(flag) + " --yes --timeout 3m")
+			for _, h := range s.hosts {
+				s.same("the data", s.contents(s.oldClient(h)), before)
+				flags := etcdconfig.Of(strings.Fields(h.Must("ps -ww -C musterd,etcd -o args=")), nil)
+				for _, name := range []string{"advertise-client-urls", "initial-advertise-peer-urls", "listen-peer-urls"} {
+					s.same(name, flags[name], s.flags(h)[name])
+				}
+				h.Must("systemctl is-active musterd; ! ss -Hltn | grep " + s.peerAddress(h) + ":2379")
+			}
+		})
+	}
 }
 
 // etcd has mounts of its own and the cgroup that Docker gives to a container.

@@ -45,6 +45,10 @@ rm "$3"/etc/systemd/system/*.wants/containerd.service`, *etcds+"/"+in.version+"/
 		}
 		s.writeNeighbours(h)
 		h.Boot()
+		if in.urls == "separate" {
+			h.Write("/etc/systemd/system/peers.service", "[Service]\nType=oneshot\nExecStart=ip address replace "+s.peerAddress(h)+"/24 dev eth0\n[Install]\nWantedBy=basic.target\n")
+			h.Must("systemctl enable --now peers")
+		}
 		h.Must(fmt.Sprintf(`useradd --system etcd; dirs="%s %s %s %s"; mkdir -p -m 0700 $dirs; chown -R %s: $dirs`, path.Dir(in.ca), in.data, s.walParent(), in.disk, in.user))
 	}
 	t.Cleanup(func() {
@@ -87,7 +91,7 @@ sign client root basicConstraints=CA:false
 	for _, h := range s.hosts {
 		script += "sign " + h.Name + " member subjectAltName=IP:127.0.0.1,DNS:store.example.test"
 		for _, named := range choose(s.has("one-certificate"), s.hosts, []*realhost.Host{h}) {
-			script += ",IP:" + named.Address + ",DNS:" + named.Name + ".example.test"
+			script += ",IP:" + named.Address + ",IP:" + s.peerAddress(named) + ",DNS:" + named.Name + ".example.test"
 		}
 		script += "\n"
 	}
@@ -121,6 +125,10 @@ func (s *site) address(h *realhost.Host) string {
 	return choose(s.urls == "loopback", "127.0.0.1", h.Address)
 }
 
+func (s *site) peerAddress(h *realhost.Host) string {
+	return choose(s.urls == "separate", "10.251.0"+path.Ext(h.Address), s.address(h))
+}
+
 func (s *site) clientURL(host string) string {
 	return fmt.Sprintf("%s://%s:%d", choose(s.tls == "none", "http", "https"), host, s.port)
 }
@@ -142,14 +150,14 @@ func (s *site) flags(h *realhost.Host) map[string]string {
 		}
 	}
 	peer := func(h *realhost.Host) string {
-		return s.peerURL(choose(s.urls == "names", h.Name+".example.test", s.address(h)))
+		return s.peerURL(choose(s.urls == "names", h.Name+".example.test", s.peerAddress(h)))
 	}
 	var cluster []string
 	for _, h := range s.hosts {
 		cluster = append(cluster, s.memberName(h)+"="+peer(h))
 	}
 	set(!s.has("relative"), "data-dir", s.data, "wal-dir", s.wal)
-	set(!s.has("defaults"), "initial-cluster", strings.Join(cluster, ","), "initial-advertise-peer-urls", peer(h), "listen-peer-urls", s.peerURL(s.address(h)),
+	set(!s.has("defaults"), "initial-cluster", strings.Join(cluster, ","), "initial-advertise-peer-urls", peer(h), "listen-peer-urls", s.peerURL(s.peerAddress(h)),
 		"advertise-client-urls", s.clientURL(s.address(h)), "listen-client-urls", choose(s.urls == "loopback", "", s.clientURL(h.Address)+",")+s.localURL())
 	set(s.urls == "names" || s.urls == "mixed", "advertise-client-urls", s.clientURL(h.Name+".example.test"))
 	set(s.urls == "everywhere", "listen-client-urls", s.clientURL("0.0.0.0"))

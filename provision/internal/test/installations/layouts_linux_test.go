@@ -21,7 +21,7 @@ type installation struct {
 	// ca and caKey are the paths on a host. keyOn is all, or else one or none.
 	ca, caKey, keyOn string
 	data, disk, wal  string
-	// urls is addresses, or else names, mixed, everywhere or loopback.
+	// urls is addresses, or else names, mixed, everywhere, loopback or separate (peers have an address of their own).
 	urls string
 	port int
 	// settings are further ones, as NAME=VALUE with spaces between.
