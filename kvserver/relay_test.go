@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"muster/kvserver"
 	"muster/kvserver/machine"
@@ -282,6 +283,42 @@ func TestHealthyMemberChecksTheRightsOfARelayedClient(t *testing.T) {
 	if got, err := opened.Recv(); err != nil || !got.Canceled {
 		t.Errorf("with the ended login, a client that examines the member gets the watch %v, %v", got, err)
 	}
+}
+
+func TestDeletedAdministratorIsRefusedByAHangingMember(t *testing.T) {
+	w := newWard(t, func(*kvserver.Config) {})
+	w.must(w.healthy.RoleAdd(w.ctx, "root"))
+	for _, name := range []string{"root", "former"} {
+		w.must(w.healthy.UserAdd(w.ctx, name, "secret"))
+		w.must(w.healthy.UserGrantRole(w.ctx, name, "root"))
+	}
+	w.must(w.healthy.AuthEnable(w.ctx))
+	login := func(member int, name string) *clientv3.Client {
+		return w.connect(member, clientv3.Config{Username: name, Password: "secret"})
+	}
+	token, err := w.only.Authenticate(w.ctx, "former", "secret")
+	w.must(nil, err)
+	former, asFormer := w.only.ActiveConnection(), metadata.AppendToOutgoingContext(w.ctx, "token", token.Token)
+	w.only, w.healthy = login(w.sick, "root"), login((w.sick+1)%3, "root")
+	w.stall()
+	w.write(w.healthy, 1, 1)
+	w.awaitAnswers(true)
+	w.must(w.healthy.UserDelete(w.ctx, "former"))
+	for member := 1; member <= 2; member++ { // either may be the one that answers
+		w.must(login((w.sick+member)%3, "root").Get(w.ctx, "k"))
+	}
+	for method, request := range map[string]any{
+		pb.Cluster_MemberAdd_FullMethodName:      &pb.MemberAddRequest{PeerURLs: []string{"http://127.0.0.1:1"}, IsLearner: true},
+		pb.Cluster_MemberRemove_FullMethodName:   &pb.MemberRemoveRequest{ID: w.servers[w.sick].Replica().Member()},
+		pb.Maintenance_Alarm_FullMethodName:      &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE},
+		pb.Maintenance_Snapshot_FullMethodName:   &pb.SnapshotRequest{},
+		pb.Maintenance_Defragment_FullMethodName: &pb.DefragmentRequest{},
+	} {
+		if err := former.Invoke(asFormer, method, request, &emptypb.Empty{}); !errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) {
+			t.Errorf("%s: %v", method, err)
+		}
+	}
+	w.must(w.only.HashKV(w.ctx, w.only.Endpoints()[0], 0))
 }
 
 func TestRelayedResponsesCountInTheBudget(t *testing.T) {

@@ -9,12 +9,18 @@ import (
 	"google.golang.org/grpc/status"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/membership"
 	"muster/kvserver/mvcc"
 	"muster/kvserver/replica"
 	"muster/kvserver/token"
+)
+
+var (
+	errLists        = status.Error(codes.ResourceExhausted, budget.ErrLists.Error())
+	errListsOfWrite = status.Error(codes.ResourceExhausted, budget.ErrListsOfWrite.Error())
 )
 
 // wireError is the error a client receives for one of ours; the texts and
@@ -50,6 +56,8 @@ func wireError(err error) error {
 		{machine.ErrNoSpace, rpctypes.ErrGRPCNoSpace},
 		{machine.ErrCorrupt, rpctypes.ErrGRPCCorrupt},
 		{machine.ErrTooLarge, rpctypes.ErrGRPCRequestTooLarge},
+		{budget.ErrLists, errLists},
+		{budget.ErrListsOfWrite, errListsOfWrite},
 		{machine.ErrClosed, rpctypes.ErrGRPCStopped},
 		{auth.ErrRootUserNotExist, rpctypes.ErrGRPCRootUserNotExist},
 		{auth.ErrRootRoleNotExist, rpctypes.ErrGRPCRootRoleNotExist},

@@ -2,12 +2,18 @@ package etcdapi
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+
+	"muster/kvserver/internal/relay"
 )
 
 // need is the permission that a caller needs to call a method while auth is enabled.
@@ -102,17 +108,62 @@ func (a *api) admit(ctx context.Context, n need) error {
 	return a.store.Auth().Of(who).Administer()
 }
 
-// guardUnary is admit for single requests.
+// admitMethod is admit that does not rely on an outdated store for the rights of root. A member whose disk
+// hangs can still change the members, and has not seen that a user was deleted.
+func (a *api) admitMethod(ctx context.Context, method string, request any) error {
+	n := needOf(method, request)
+	if err := a.admit(ctx, n); err != nil || n != needRoot {
+		return err
+	}
+	if route := a.relay.Route(); route.Relays() {
+		if answered, err := a.askForRoot(ctx, route); answered {
+			return err
+		}
+	}
+	// Without a quorum, the last member must still give its snapshot.
+	if !needsQuorum(method) || !a.store.Auth().Enabled() {
+		return nil
+	}
+	if err := a.awaitRead(ctx, false); err != nil {
+		return err
+	}
+	return a.admit(ctx, n)
+}
+
+// askForRoot lets another member check the rights, by a method that is only for root and that all releases serve.
+func (a *api) askForRoot(ctx context.Context, route *relay.Route) (answered bool, refusal error) {
+	ctx, cancel := context.WithTimeout(ctx, a.limits.RequestTimeout)
+	defer cancel()
+	_, hold, err := route.Call(ctx, a.describe(ctx), pb.Auth_RoleList_FullMethodName, &pb.AuthRoleListRequest{}, false)
+	if hold != nil {
+		hold.Release()
+	}
+	switch status.Code(err) {
+	case codes.OK, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument, codes.FailedPrecondition:
+		return true, err
+	default:
+		return false, nil
+	}
+}
+
+// needsQuorum reports whether a method for root changes the cluster, and not only this member.
+func needsQuorum(method string) bool {
+	return strings.HasPrefix(method, "/etcdserverpb.Cluster/") || slices.Contains([]string{
+		pb.KV_Compact_FullMethodName, pb.Maintenance_Alarm_FullMethodName, pb.Maintenance_MoveLeader_FullMethodName, pb.Maintenance_Downgrade_FullMethodName,
+	}, method)
+}
+
+// guardUnary is admitMethod for single requests.
 func (a *api) guardUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-	if err := a.admit(ctx, needOf(info.FullMethod, request)); err != nil {
+	if err := a.admitMethod(ctx, info.FullMethod, request); err != nil {
 		return nil, wireError(err)
 	}
 	return handle(ctx, request)
 }
 
-// guardStream is admit for streams.
+// guardStream is admitMethod for streams.
 func (a *api) guardStream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-	if err := a.admit(stream.Context(), needOf(info.FullMethod, nil)); err != nil {
+	if err := a.admitMethod(stream.Context(), info.FullMethod, nil); err != nil {
 		return wireError(err)
 	}
 	return handle(server, stream)

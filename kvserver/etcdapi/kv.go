@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/rpcserver"
@@ -18,6 +19,8 @@ type kvService struct {
 	inProcess bool
 	// chunks is set only for the streams of rpcserver, which take encoded messages.
 	chunks chunkEncoder
+	// responses is the budget for the chunks of streams; nil for none.
+	responses *budget.Budget
 }
 
 var _ pb.KVServer = (*kvService)(nil)
@@ -104,7 +107,7 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 		return nil, wireError(err)
 	}
 	if !machine.TxnIsReadOnly(r) {
-		s.load.SlowBulk(ctx, max(len(r.GetSuccess()), len(r.GetFailure())))
+		s.load.SlowBulk(ctx, writesOf(r))
 		return write[*pb.TxnResponse](ctx, s.api, &pb.InternalRaftRequest{Txn: r})
 	}
 	if err := s.awaitRelayableRead(ctx, machine.TxnIsSerializable(r)); err != nil {
@@ -122,6 +125,22 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 	}
 	s.stamp(response.GetHeader())
 	return response, nil
+}
+
+// writesOf returns how many puts and deletions a transaction makes at most.
+func writesOf(r *pb.TxnRequest) (most int) {
+	for _, branch := range [][]*pb.RequestOp{r.GetSuccess(), r.GetFailure()} {
+		writes := 0
+		for _, op := range branch {
+			if nested := op.GetRequestTxn(); nested != nil {
+				writes += writesOf(nested)
+			} else if op.GetRequestRange() == nil {
+				writes++
+			}
+		}
+		most = max(most, writes)
+	}
+	return most
 }
 
 // Compact implements etcdserverpb.KVServer. With physical set it answers once

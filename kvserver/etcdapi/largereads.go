@@ -14,39 +14,61 @@ import (
 	"muster/kvserver/rpcserver"
 )
 
-// budgetStep is how many bytes are charged at once, and reported as sent at once. On a congested
-// connection it replaces budget.Small.
+// budgetStep is how many bytes are charged at once, and reported as sent at once.
 const budgetStep = 64 << 10
 
 var errOverBudget = errors.New("the memory for large responses is in use")
 
 // budgetResponses returns the innermost interceptor. It turns a large response into a
-// *budget.Response. A read that has to wait is run again, so it holds nothing of the store meanwhile.
+// *budget.Response.
 func budgetResponses(responses *budget.Budget) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if !isRead(request) {
 			response, err := handle(ctx, request)
 			return chargeWrite(ctx, responses, response), err
 		}
-		read := &meteredRead{Context: ctx, budget: responses}
-		response, err := handle(read, request)
-		if read.refused {
-			if err := read.hold.Wait(ctx); err != nil {
-				return nil, wireError(err)
-			}
-			read.uncharged, read.refused = 0, false
-			response, err = handle(read, request)
-		}
-		if read.hold == nil {
+		var response any
+		hold, err := metered(ctx, responses, func(ctx context.Context) (err error) {
+			response, err = handle(ctx, request)
+			return err
+		})
+		if hold == nil {
 			return response, err
 		}
-		if err != nil {
-			read.hold.Release()
-			return nil, err
-		}
-		read.hold.Built()
-		return withHold(ctx, response, read.hold), nil
+		return withHold(ctx, response, hold), nil
 	}
+}
+
+// metered runs a read, and returns its share of the budget: nil after an error, or if it needs none. A read
+// that has to wait is run again, so it holds nothing of the store meanwhile.
+func metered(ctx context.Context, responses *budget.Budget, run func(context.Context) error) (*budget.Hold, error) {
+	if responses == nil {
+		return nil, run(ctx)
+	}
+	read := &meteredRead{Context: ctx, budget: responses}
+	err := run(read)
+	if read.refused {
+		if err := read.hold.Wait(ctx); err != nil {
+			return nil, wireError(err)
+		}
+		read.uncharged, read.refused = 0, false
+		err = run(read)
+	}
+	if read.hold == nil {
+		return nil, err
+	}
+	if err != nil {
+		read.hold.Release()
+		return nil, err
+	}
+	read.hold.Built()
+	return read.hold, nil
+}
+
+// isFree reports whether a response needs no share. A client that leaves many unread gets less for free.
+func isFree(ctx context.Context, memory int) bool {
+	const congestedFree = 4 << 10
+	return memory < congestedFree || memory < budget.Free && !rpcserver.Congested(ctx)
 }
 
 // chargeWrite counts the response of a write that has returned many keys.
@@ -54,7 +76,7 @@ func chargeWrite(ctx context.Context, responses *budget.Budget, response any) an
 	switch response.(type) {
 	case *pb.PutResponse, *pb.DeleteRangeResponse, *pb.TxnResponse:
 		memory := 2 * proto.Size(response.(proto.Message)) // with its encoding
-		if memory > budget.Small || memory > budgetStep && rpcserver.Congested(ctx) {
+		if !isFree(ctx, memory) {
 			return withHold(ctx, response, responses.Charge(nil, int64(memory)))
 		}
 	}
@@ -82,7 +104,7 @@ func isRead(request any) bool {
 type meteredRead struct {
 	context.Context
 	budget    *budget.Budget
-	hold      *budget.Hold // nil while the read is small
+	hold      *budget.Hold // nil while the read is free
 	uncharged int
 	refused   bool
 }
@@ -97,14 +119,14 @@ func (r *meteredRead) Value(key any) any {
 
 // Collect implements mvcc.Meter.
 func (r *meteredRead) Collect(bytes int) error {
-	if r.uncharged += bytes; r.uncharged < budgetStep {
+	r.uncharged += bytes
+	switch {
+	case r.hold == nil && isFree(r.Context, r.uncharged):
 		return nil
-	}
-	if r.hold == nil {
-		if r.uncharged-bytes <= budget.Small && !rpcserver.Congested(r.Context) {
-			return nil
-		}
+	case r.hold == nil:
 		r.hold = r.budget.Hold()
+	case r.uncharged < budgetStep:
+		return nil
 	}
 	if r.refused || !r.hold.Grow(int64(r.uncharged)) {
 		r.refused = true

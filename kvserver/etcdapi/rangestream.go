@@ -82,47 +82,75 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 		if err != nil {
 			return err
 		}
-		return sendChunk(stream, nil, &pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()})
+		return stream.SendMsg(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()}})
 	}
-	rest := proto.CloneOf(r)
-	header := &pb.ResponseHeader{}
-	count, last := int64(0), false
-	for !last {
-		chunk, encoded, err := s.readChunk(ctx, rest)
+	list := streamedList{kvService: s, asked: r, rest: proto.CloneOf(r)}
+	for last := false; !last; {
+		var message any
+		hold, err := metered(ctx, s.responses, func(ctx context.Context) (err error) {
+			message, last, err = list.next(ctx)
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		got := int64(len(chunk.KeyValues) + chunk.Encoded)
-		// A target without an order sorts, too. etcd accepts that and sorts each message, so that keys
-		// are left out or come twice. Its answer is certain to be right only for a single key.
-		if r.GetSortTarget() != pb.RangeRequest_KEY && (got > 1 || chunk.Next != nil) {
-			return errStreamSorted
+		if hold != nil {
+			message = withHold(ctx, message, hold)
 		}
-		if header.GetRevision() == 0 {
-			header.Revision = chunk.Revision
-			if rest.GetRevision() <= 0 {
-				rest.Revision = chunk.Revision
+		if err := stream.SendMsg(message); err != nil {
+			if hold != nil {
+				hold.Release()
 			}
-		}
-		count += got
-		response := &pb.RangeResponse{Kvs: chunk.KeyValues}
-		last = chunk.Next == nil || r.GetLimit() > 0 && got == rest.GetLimit()
-		rest.Key, rest.Limit = chunk.Next, rest.GetLimit()-got
-		if last {
-			response.Header, response.Count, response.More = s.stamp(header), count, chunk.Next != nil
-		}
-		if response.GetMore() {
-			left, err := s.store.Range(ctx, &pb.RangeRequest{Key: rest.GetKey(), RangeEnd: r.GetRangeEnd(), Revision: rest.GetRevision(), CountOnly: true})
-			if err != nil {
-				return err
-			}
-			response.Count += left.GetCount()
-		}
-		if err := sendChunk(stream, encoded, response); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// streamedList is the progress of a RangeStream.
+type streamedList struct {
+	*kvService
+	asked, rest     *pb.RangeRequest
+	revision, count int64 // of the header, and of the keys so far
+}
+
+// next returns the next message. It can be repeated if the budget has refused the chunk.
+func (l *streamedList) next(ctx context.Context) (message any, last bool, _ error) {
+	r, rest := l.asked, l.rest
+	chunk, encoded, err := l.readChunk(ctx, rest)
+	if err != nil {
+		return nil, false, err
+	}
+	got := int64(len(chunk.KeyValues) + chunk.Encoded)
+	// A target without an order sorts, too. etcd accepts that and sorts each message, so that keys
+	// are left out or come twice. Its answer is certain to be right only for a single key.
+	if r.GetSortTarget() != pb.RangeRequest_KEY && (got > 1 || chunk.Next != nil) {
+		return nil, false, errStreamSorted
+	}
+	if l.revision == 0 {
+		l.revision = chunk.Revision
+		if rest.GetRevision() <= 0 {
+			rest.Revision = chunk.Revision
+		}
+	}
+	l.count += got
+	response := &pb.RangeResponse{Kvs: chunk.KeyValues}
+	last = chunk.Next == nil || r.GetLimit() > 0 && got == rest.GetLimit()
+	rest.Key, rest.Limit = chunk.Next, rest.GetLimit()-got
+	if last {
+		response.Header, response.Count, response.More = l.stamp(&pb.ResponseHeader{Revision: l.revision}), l.count, chunk.Next != nil
+	}
+	if response.GetMore() {
+		left, err := l.store.Range(ctx, &pb.RangeRequest{Key: rest.GetKey(), RangeEnd: r.GetRangeEnd(), Revision: rest.GetRevision(), CountOnly: true})
+		if err != nil {
+			return nil, false, err
+		}
+		response.Count += left.GetCount()
+	}
+	if encoded == nil {
+		return &pb.RangeStreamResponse{RangeResponse: response}, last, nil
+	}
+	return encoded, last, encoded.Merge(response)
 }
 
 type chunkEncoder interface {
@@ -141,14 +169,4 @@ func (s *kvService) readChunk(ctx context.Context, r *pb.RangeRequest) (mvcc.Chu
 	encoded := rpcserver.NewEncodedField(rangeResponseField)
 	chunk, err := s.chunks.EncodedChunk(ctx, r, chunkBytes, encoded)
 	return chunk, encoded, err
-}
-
-func sendChunk(stream grpc.ServerStream, encoded *rpcserver.Encoded, rest *pb.RangeResponse) error {
-	if encoded == nil {
-		return stream.SendMsg(&pb.RangeStreamResponse{RangeResponse: rest})
-	}
-	if err := encoded.Merge(rest); err != nil {
-		return err
-	}
-	return stream.SendMsg(encoded)
 }

@@ -218,7 +218,7 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	frequent.Methods.Add(&pb.Lease_ServiceDesc, leases, unary, "LeaseGrant")
 	rpcserver.Handle(frequent.Methods, pb.KV_Range_FullMethodName, unary, kv.encodedRange)
 	streams = append(c.Metrics.Streams(), streams...)
-	frequent.Streams.Add(&pb.KV_ServiceDesc, &kvService{api: a, chunks: c.Chunks}, streams, "RangeStream")
+	frequent.Streams.Add(&pb.KV_ServiceDesc, &kvService{api: a, chunks: c.Chunks, responses: c.Responses}, streams, "RangeStream")
 	frequent.Streams.Add(&pb.Watch_ServiceDesc, watches, streams, "Watch")
 	frequent.Streams.Add(&pb.Lease_ServiceDesc, leases, streams, "LeaseKeepAlive")
 	return server, frequent

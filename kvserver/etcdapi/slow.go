@@ -68,7 +68,9 @@ func shouldBeQuick(method string) bool {
 func isLarge(response any) bool {
 	switch r := response.(type) {
 	case *budget.Response:
-		return true
+		return isLarge(r.Message)
+	case *pb.CompactionResponse: // a relayed response
+		return proto.Size(r) >= largeBytes
 	case *rpcserver.Encoded:
 		return r != nil && r.Size() >= largeBytes
 	case *pb.RangeResponse:

@@ -40,7 +40,7 @@ func (g *Gateway) budgeted(next http.Handler) http.Handler {
 // charge is called before each message is made into JSON.
 func charge(_ context.Context, to http.ResponseWriter, message proto.Message) error {
 	w, ok := to.(*budgetedWriter)
-	if memory := jsonFactor * proto.Size(message); ok && memory > budget.Small {
+	if memory := jsonFactor * proto.Size(message); ok && memory > budget.Free {
 		w.release()
 		w.hold = w.budget.Charge(w, int64(memory))
 	}

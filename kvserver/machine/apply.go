@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/internal/lineage"
 	"muster/kvserver/machine/auth"
 	"muster/kvserver/mvcc"
@@ -110,7 +111,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 		return nil, ErrClosed
 	}
 	s := newStep(g.store.NewWriter(), *m.state.Load(), wanted)
-	s.ctx, s.refused = m.running, refused
+	s.ctx, s.refused, s.lists.Limit = m.running, refused, m.listsLimit
 	m.observing.Lock()
 	s.w.OnWritten(m.spaceObserver)
 	recorded := m.observer != nil
@@ -174,6 +175,7 @@ type step struct {
 	receipts []receipt
 	// partial reports that the response to the present request lacks a part, because no caller wants it.
 	partial bool
+	lists   budget.Lists // of that response
 	leases  leaseWriter
 	tokens  []TokenChange
 	v2      *v2tree.Writer // nil until a request of version 2 comes
@@ -240,7 +242,7 @@ func (s *step) request(index uint64, encoded []byte, refused bool) error {
 	}
 	id := r.GetHeader().GetID()
 	want := s.wanted != nil && s.wanted(id)
-	s.partial = false
+	s.partial, s.lists = false, budget.Lists{Limit: s.lists.Limit}
 	var resp proto.Message
 	var v2 v2tree.Result
 	var err error
@@ -254,6 +256,9 @@ func (s *step) request(index uint64, encoded []byte, refused bool) error {
 	s.w.EndTxn()
 	if err != nil && !isRequestError(err) {
 		return fmt.Errorf("request %x: %w", id, err)
+	}
+	if err == nil && s.lists.Err() != nil {
+		err = budget.ErrListsOfWrite
 	}
 	if err != nil {
 		resp = nil
@@ -290,7 +295,7 @@ func (s *step) dispatch(r *pb.InternalRaftRequest, want bool) (proto.Message, er
 
 func (s *step) keyRequest(r *pb.InternalRaftRequest, who auth.Identity, want bool) (proto.Message, error) {
 	ctx := s.ctx
-	t := txnWriter{w: s.w, leases: &s.leases, want: want, partial: &s.partial, counted: &s.counted}
+	t := txnWriter{w: s.w, leases: &s.leases, want: want, partial: &s.partial, lists: &s.lists, counted: &s.counted}
 	if err := s.admit(r.Put != nil || hasPut(r.Txn)); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/mvcc"
 	"muster/kvserver/v2tree"
 )
@@ -58,9 +59,11 @@ type Machine struct {
 	v2Observer    func([]v2tree.Change)
 	spaceObserver func(mvcc.Written)
 
-	purging sync.Mutex // held by Space.ScrubStep
-	state   atomic.Pointer[state]
-	stores  stores
+	purging sync.Mutex // held by Space.ScrubStep and Space.NumberStep
+
+	listsLimit int64 // budget.ListsLimit, except in tests
+	state      atomic.Pointer[state]
+	stores     stores
 
 	receipts receipts
 }
@@ -73,6 +76,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 	}
 	m := &Machine{
 		operations: opts.Operations,
+		listsLimit: budget.ListsLimit(),
 		log:        opts.Logger,
 		opts: mvcc.Options{
 			Logger:        opts.Logger,
@@ -169,7 +173,7 @@ func (m *Machine) ReadTxn(ctx context.Context, r *pb.TxnRequest) (resp *pb.TxnRe
 	m.operations.Txns.Add(1)
 	view := g.store.Pin()
 	defer func() { err = errors.Join(err, view.Close()) }()
-	return readTxn(ctx, view.View, r)
+	return readTxn(ctx, view.View, r, budget.Lists{Limit: m.listsLimit})
 }
 
 // Revision is the current revision of the keys; 1 in a new store.

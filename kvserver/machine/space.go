@@ -86,6 +86,18 @@ func (s Space) ScrubStep(ctx context.Context, limit int) (done bool, err error) 
 	return g.store.ScrubStep(ctx, limit)
 }
 
+// NumberStep is mvcc.Store.NumberStep.
+func (s Space) NumberStep(ctx context.Context) (done bool, err error) {
+	s.m.purging.Lock()
+	defer s.m.purging.Unlock()
+	g, err := s.m.stores.acquire()
+	if err != nil {
+		return false, err
+	}
+	defer g.release()
+	return g.store.NumberStep(ctx)
+}
+
 // Reclaim frees the disk space of the versions that ScrubStep has removed; see
 // mvcc.Store.Reclaim.
 func (s Space) Reclaim(ctx context.Context) error {

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/mvcc"
 )
 
@@ -156,6 +157,7 @@ type txnWriter struct {
 	// and partial is set if the response then lacks a part.
 	want    bool
 	partial *bool
+	lists   *budget.Lists
 	*counted
 }
 
@@ -245,6 +247,8 @@ func (t txnWriter) carryOut(ctx context.Context, b *branch) (*pb.TxnResponse, er
 			if err != nil {
 				return nil, err
 			}
+			// The writes must go on, as on the members that build no response.
+			*t.partial = t.lists.Add(r) != nil
 			out.Response = &pb.ResponseOp_ResponseRange{ResponseRange: r}
 		case *pb.RequestOp_RequestPut:
 			r, err := t.checkedPut(ctx, o.RequestPut)
@@ -289,7 +293,7 @@ func (t txnWriter) header() *pb.ResponseHeader {
 }
 
 // readTxn answers a read-only transaction.
-func readTxn(ctx context.Context, view mvcc.View, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func readTxn(ctx context.Context, view mvcc.View, r *pb.TxnRequest, lists budget.Lists) (*pb.TxnResponse, error) {
 	if !TxnIsReadOnly(r) {
 		return nil, ErrNotReadOnly
 	}
@@ -306,6 +310,9 @@ func readTxn(ctx context.Context, view mvcc.View, r *pb.TxnRequest) (*pb.TxnResp
 	}
 	for _, op := range b.ops {
 		out, err := view.Range(ctx, op.GetRequestRange())
+		if err == nil {
+			err = lists.Add(out)
+		}
 		if err != nil {
 			return nil, err
 		}

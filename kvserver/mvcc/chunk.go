@@ -54,28 +54,31 @@ func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, field
 		limit = math.MaxInt64
 	}
 	chunk, size := Chunk{Revision: v.head.Current}, 0
-	err = v.visit(ctx, r.Key, r.RangeEnd, rev, func(raw []byte) (bool, error) {
+	meter := meterOf(ctx)
+	records := recordReader{ctx: ctx, reader: v.reader, keysOnly: r.KeysOnly}
+	err = v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
+		if int64(len(chunk.KeyValues)+chunk.Encoded) >= limit || size >= maxBytes {
+			chunk.Next = bytes.Clone(found.key()) // only a range has a second key, and it has an iterator
+			return false, nil
+		}
+		raw, err := records.of(found)
+		if err != nil {
+			return false, err
+		}
 		record, err := decodeRecord(raw)
 		if err != nil {
 			return false, err
 		}
-		if int64(len(chunk.KeyValues)+chunk.Encoded) >= limit || size >= maxBytes {
-			chunk.Next = bytes.Clone(record.Key)
-			return false, nil
-		}
-		if r.KeysOnly {
-			record.Value = nil
-		}
 		size += len(record.Key) + len(record.Value)
-		if fields == nil || r.KeysOnly {
+		if fields == nil {
 			chunk.KeyValues = append(chunk.KeyValues, record.KeyValue())
-		} else {
-			fields.Add(fieldKvs, raw)
-			chunk.Encoded++
+			return true, meter.Collect(decodedSize(record))
 		}
-		return true, nil
+		fields.Add(fieldKvs, raw)
+		chunk.Encoded++
+		return true, meter.Collect(len(raw))
 	})
-	if err != nil {
+	if err := records.close(err); err != nil {
 		return Chunk{}, err
 	}
 	return chunk, nil

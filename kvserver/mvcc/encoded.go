@@ -25,20 +25,3 @@ func (s *Store) EncodedRange(ctx context.Context, r *pb.RangeRequest, fields Fie
 
 // canEncode reports whether the response has all keys, in their order.
 func canEncode(r *pb.RangeRequest) bool { return isKeyOrder(r) && !hasFilters(r) }
-
-// sentForm turns stored records into those of a response.
-type sentForm struct {
-	keysOnly bool
-	buffer   []byte
-}
-
-// of returns bytes that are valid until the next call.
-func (f *sentForm) of(raw []byte) ([]byte, error) {
-	if !f.keysOnly {
-		return raw, nil
-	}
-	record, err := decodeRecord(raw)
-	record.Value = nil
-	f.buffer = record.append(f.buffer[:0])
-	return f.buffer, err
-}

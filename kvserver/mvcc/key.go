@@ -15,6 +15,7 @@ const (
 	historyPrefix = 'r' // 'r' main sub -> kind, user key
 	sumPrefix     = 'l' // 'l' main sub -> sums of the puts up to that one, see sums.go
 	metaPrefix    = 'm' // 'm' name -> see meta.go
+	numbersPrefix = 'n' // 'n' and the rest of a version key -> the numbers of a large KeyValue, see numbers.go
 	tallyPrefix   = 't' // 't' first user key of an interval -> how many keys exist in it, see tally.go
 )
 

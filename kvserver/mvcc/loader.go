@@ -50,6 +50,12 @@ func (l *Loader) Add(c Change) error {
 		if record.CreateRevision == record.ModRevision && record.Version <= 1 {
 			kind = kindCreate
 		}
+		if len(c.Record) >= blobValue {
+			record.Key = c.Key
+			if err := putNumbers(l.batch, c.Rev, record); err != nil {
+				return err
+			}
+		}
 		if record.Lease != 0 {
 			l.leased.add(maphash.Bytes(l.seed, c.Key))
 		}
@@ -90,6 +96,9 @@ func (l *Loader) Finish(compacted int64) error {
 	if head != l.store.Head() {
 		if err := l.batch.Set(metaKey(metaHead), head.encode(), nil); err != nil {
 			return fmt.Errorf("write the store's head: %w", err)
+		}
+		if err := putNumbered(l.batch, head); err != nil {
+			return err
 		}
 	}
 	if err := l.store.Charge(l.batch, l.bytes); err != nil {

@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -40,5 +42,29 @@ func TestRemovalPausesInEachPhase(t *testing.T) {
 	}
 	if len(left) < 3 {
 		t.Errorf("the removal of %d sums has paused only at %v", before, left)
+	}
+}
+
+func TestRemovalEndsWithItsContext(t *testing.T) {
+	const keys, versions = 20, 500
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	var lines []string
+	for i := range keys * versions {
+		lines = append(lines, fmt.Sprint("put k", i%keys, " v"))
+	}
+	change(t, s, append(lines, fmt.Sprint("compact ", keys*versions+1))...)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := s.ScrubStep(WithPauses(ctx, func() {
+		if s.removed.Load() > 0 {
+			cancel()
+		}
+	}), 2*keys)
+	if left := len(stored(t, s)); !errors.Is(err, context.Canceled) || left < keys*versions/2 {
+		t.Errorf("the step has left %d versions: %v", left, err)
+	}
+	if purge(t, s, 2*keys); len(stored(t, s)) != keys {
+		t.Errorf("the next steps have left %d versions", len(stored(t, s)))
 	}
 }

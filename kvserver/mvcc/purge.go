@@ -39,6 +39,8 @@ func (r *round) settle(rev Revision) {
 // The deleted versions can no longer be read, so members need not purge at the same
 // time.
 //
+// If ctx ends, the step ends after the versions of one key, and the next one repeats what is left of it.
+//
 // The first step after a compaction computes its hash before anything is deleted,
 // which takes as long as reading the history. If ctx ends it, the next step starts the
 // computation again.
@@ -70,7 +72,7 @@ func (s *Store) ScrubStep(ctx context.Context, limit int) (done bool, err error)
 		return false, fmt.Errorf("remove versions below revision %d: %w", state.target, err)
 	}
 	p := purger{store: s, state: state, next: next, pause: pausesOf(ctx)}
-	if err := p.purge(changes); err != nil {
+	if err := p.purge(ctx, changes); err != nil {
 		s.round = round{}
 		return false, fmt.Errorf("remove versions below revision %d: %w", state.target, err)
 	}

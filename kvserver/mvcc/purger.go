@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -72,16 +73,20 @@ type purger struct {
 	buffer   []byte
 }
 
-func (p *purger) purge(changes []historyRecord) (err error) {
+func (p *purger) purge(ctx context.Context, changes []historyRecord) (err error) {
 	if p.versions, err = p.store.db.NewIter(nil); err != nil {
 		return err
 	}
 	defer func() { err = closeIter(p.versions, err) }()
 	p.batch = p.store.db.NewBatch()
 	defer func() { err = errors.Join(err, p.batch.Close()) }()
-	for steps := 1; len(changes) > 0; steps++ {
-		if steps%ctxCheckInterval == 0 {
+	for work := 0; len(changes) > 0; work += 1 + len(p.found) { // one key can have a thousand versions
+		if work >= ctxCheckInterval {
 			p.pause()
+			work = 0
+		}
+		if err := ctx.Err(); err != nil {
+			return err
 		}
 		n := 1
 		for n < len(changes) && bytes.Equal(changes[n].key, changes[0].key) {
@@ -166,7 +171,12 @@ func (p *purger) versionKey(key []byte, rev Revision) []byte {
 func (p *purger) remove(key []byte, rev Revision, valueLen int) error {
 	p.bytes += versionSize(key, valueLen)
 	p.removed = append(p.removed, rev)
-	return p.batch.Delete(p.versionKey(key, rev), nil)
+	stored := p.versionKey(key, rev)
+	if err := p.batch.Delete(stored, nil); err != nil || valueLen < blobValue {
+		return err
+	}
+	stored[0] = numbersPrefix
+	return p.batch.Delete(stored, nil)
 }
 
 // commit removes what was collected, with its history, and stores the state.

@@ -42,7 +42,7 @@ func (v View) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse,
 // rangeCounted is Range with the help of what is known. It returns what was
 // counted, too, for the caller to remember. If encoded is not nil, it gets the
 // keys that it takes.
-func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts knownCounts, encoded Fields) (*pb.RangeResponse, counted, error) {
+func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts knownCounts, encoded Fields) (_ *pb.RangeResponse, _ counted, err error) {
 	rev, err := v.resolve(r.Revision)
 	if err != nil {
 		return nil, counted{}, err
@@ -54,7 +54,9 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 	if encode {
 		encoded.Reset()
 	}
-	meter, sent := meterOf(ctx), sentForm{keysOnly: r.KeysOnly}
+	meter := meterOf(ctx)
+	records := recordReader{ctx: ctx, reader: v.reader, keysOnly: r.KeysOnly && r.SortTarget != pb.RangeRequest_VALUE}
+	defer func() { err = records.close(err) }()
 	take, taken := takeLimit(r), int64(0)
 	err = v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
 		count.count++
@@ -70,17 +72,16 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 			counts = nil
 			return !ok, err
 		}
-		raw, err := found.raw()
+		if encode && r.Limit > 0 && taken == r.Limit { // it only shows that there are more
+			taken++
+			return true, nil
+		}
+		raw, err := records.of(found)
 		if err != nil {
 			return false, err
 		}
 		if encode {
-			if taken++; r.Limit > 0 && taken > r.Limit {
-				return true, nil
-			}
-			if raw, err = sent.of(raw); err != nil {
-				return false, err
-			}
+			taken++
 			if err := meter.Collect(len(raw)); err != nil {
 				return false, err
 			}
@@ -93,9 +94,6 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 		}
 		if isFiltered(r, record) {
 			return true, nil
-		}
-		if r.KeysOnly && r.SortTarget != pb.RangeRequest_VALUE {
-			record.Value = nil
 		}
 		if err := meter.Collect(decodedSize(record)); err != nil {
 			return false, err

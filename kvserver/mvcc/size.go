@@ -74,7 +74,7 @@ func countBytes(r pebble.Reader) (total int64, err error) {
 	}
 	defer func() { err = closeIter(it, err) }()
 	for valid := it.First(); valid; valid = it.Next() {
-		if first := it.Key()[0]; first == sumPrefix || first == metaPrefix || first == tallyPrefix {
+		if first := it.Key()[0]; first == sumPrefix || first == metaPrefix || first == numbersPrefix || first == tallyPrefix {
 			continue
 		}
 		value := it.LazyValue()

@@ -70,6 +70,8 @@ type Store struct {
 	purge  purgeState
 	purged atomic.Int64 // purge.done, for other goroutines
 	round  round
+	// numbering is where NumberStep continues; empty if it has nothing to do.
+	numbering []byte
 
 	counts countCache
 	tally  tally
@@ -171,6 +173,9 @@ func (s *Store) load(opts Options) error {
 	if s.purge, err = readPurgeState(s.db); err != nil {
 		return err
 	}
+	if err := s.loadNumbering(head); err != nil {
+		return err
+	}
 	verification, err := readVerifyState(s.db)
 	if err != nil {
 		return err
@@ -212,7 +217,7 @@ func create(db *pebble.DB, mustExist bool) (err error) {
 }
 
 // DB gives access to the Pebble below, where the owner of the store keeps
-// state of its own. First bytes 'k', 'l', 'm', 'r' and 't' of keys belong to this
+// state of its own. First bytes 'k', 'l', 'm', 'n', 'r' and 't' of keys belong to this
 // package.
 func (s *Store) DB() *pebble.DB { return s.db }
 

@@ -52,7 +52,7 @@ func (s *Store) Verified() time.Time {
 	return time.Time{}
 }
 
-// VerifyStep does some milliseconds of a pass that finds what the hash cannot: a value that differs from its sum,
+// VerifyStep does some milliseconds of a pass that finds what the hash cannot: a value that differs from its sum or its numbers,
 // and versions and history that contradict each other. The error is ErrDamaged for those, and the next
 // step repeats that part. The progress is stored. It is for one goroutine at a time.
 func (s *Store) VerifyStep(ctx context.Context, now time.Time) (done bool, err error) {
@@ -93,6 +93,8 @@ func (v *PinnedView) verifyValues(ctx context.Context, state verifyState) (next 
 		return nil, err
 	}
 	defer func() { err = closeIter(history.it, err) }()
+	numbers := recordReader{ctx: ctx, reader: v.reader}
+	defer func() { err = numbers.close(err) }()
 	records, read := 0, 0
 	for valid := history.it.SeekGE(state.next); valid; valid = history.it.Next() {
 		if records++; records > verifyRecords || read >= verifyBytes {
@@ -106,6 +108,9 @@ func (v *PinnedView) verifyValues(ctx context.Context, state verifyState) (next 
 			return nil, err
 		}
 		raw, err := sums.versions.raw()
+		if err == nil {
+			err = numbers.check(sums.versions.seek, raw)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -42,6 +42,8 @@ type Writer struct {
 	grown   []growth     // keys that came and went
 	sums    []versionSum // of the puts
 	ahead   ahead
+	// The numbers do not count for the largest step, because members of earlier releases must refuse the same.
+	numberBytes, numberRecords int
 
 	record    *recorder   // nil unless Record was called
 	onLease   LeaseChange // nil unless OnLease was called
@@ -272,7 +274,7 @@ func (w *Writer) finish() (Head, error) {
 	if err := w.batch.Set(metaKey(metaHead), w.head.encode(), nil); err != nil {
 		return Head{}, fmt.Errorf("write the store's head: %w", err)
 	}
-	return w.head, nil
+	return w.head, putNumbered(w.batch, w.head)
 }
 
 func (w *Writer) nextRevision() Revision {
@@ -286,7 +288,9 @@ func (w *Writer) write(rev Revision, kind byte, record Record) error {
 		size = record.size()
 	}
 	stored := versionSize(record.Key, size)
-	if w.batch.Len()+w.ahead.bytes+int(stored) > w.store.stepBytes || int(w.batch.Count())+w.ahead.records >= maxStepRecords {
+	stepBytes := w.batch.Len() + w.ahead.bytes - w.numberBytes
+	stepRecords := int(w.batch.Count()) + w.ahead.records - w.numberRecords
+	if stepBytes+int(stored) > w.store.stepBytes || stepRecords >= maxStepRecords {
 		return ErrTooLarge
 	}
 	w.bytes += stored
@@ -301,6 +305,13 @@ func (w *Writer) write(rev Revision, kind byte, record Record) error {
 	raw, err := putVersion(w.batch, rev, kind, record, size)
 	if err != nil {
 		return err
+	}
+	if before := w.batch.Len(); size >= blobValue {
+		if err := putNumbers(w.batch, rev, record); err != nil {
+			return err
+		}
+		w.numberBytes += w.batch.Len() - before
+		w.numberRecords++
 	}
 	name := string(record.Key)
 	w.written[name] = raw

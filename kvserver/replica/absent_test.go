@@ -3,7 +3,10 @@ package replica
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/kvserver/replica/peerpb"
 	"muster/kvserver/test/support/wait"
@@ -37,39 +40,69 @@ func TestWhatIsKeptForAnAbsentVoter(t *testing.T) {
 	}
 }
 
-func TestLogIsKeptUntilAVoterReturns(t *testing.T) {
+// roomyDisk has room for a longer log until it is told otherwise.
+type roomyDisk struct {
+	vfs.FS
+	filled atomic.Bool
+}
+
+func (d *roomyDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	if d.filled.Load() {
+		return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: spareDisk}, nil
+	}
+	return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 39}, nil
+}
+
+func TestLogIsKeptForAnAbsentVoter(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, func(config *Config) { config.SnapshotEntries, config.TrailingEntries = 20, minTrailing })
-	at, away := c.leader(), c.follower()
-	leader := c.members[at]
-	c.fill(at, 20, strings.Repeat("v", 1<<20))
-	had := leader.committed()
-	write := func() {
-		before := leader.snapshots.Index()
-		wait.Eventually(t, "a snapshot", func() bool {
-			for range 20 {
-				c.put(at, "small", "v")
+	for _, until := range []string{"it returns", "the disk fills"} {
+		t.Run(until, func(t *testing.T) {
+			t.Parallel()
+			disk := &roomyDisk{FS: vfs.Default}
+			c := startCluster(t, 3, func(config *Config) {
+				config.SnapshotEntries, config.TrailingEntries, config.disk = 20, minTrailing, disk
+			})
+			at, away := c.leader(), c.follower()
+			leader := c.members[at]
+			c.fill(at, 20, strings.Repeat("v", 1<<20))
+			had := leader.committed()
+			write := func() {
+				before := leader.snapshots.Index()
+				wait.Eventually(t, "a snapshot", func() bool {
+					for range 20 {
+						c.put(at, "small", "v")
+					}
+					return leader.snapshots.Index() > before
+				})
 			}
-			return leader.snapshots.Index() > before
+			isCut := func() bool {
+				first, err := leader.log.FirstIndex()
+				return err == nil && first > had
+			}
+			wait.Eventually(t, "the voters to report their logs", func() bool {
+				peers := leader.survey.speeds().peers
+				return len(peers) > 0 && !slices.ContainsFunc(peers, func(p peerSpeed) bool { return p.GetLogged() < had })
+			})
+			write()
+			c.stop(away)
+			for had = leader.committed(); leader.snapshots.Index() < had+2*minTrailing; {
+				write()
+			}
+			if isCut() {
+				t.Fatal("the log is not kept")
+			}
+			if until == "the disk fills" {
+				wait.Eventually(t, "the last snapshot that is due", func() bool { return leader.committed() < leader.snapshots.Index()+20 })
+				disk.filled.Store(true)
+				wait.Eventually(t, "the log to be cut without a write", isCut)
+				return
+			}
+			c.start(away)
+			c.awaitReady(away)
+			if first, err := c.members[away].log.FirstIndex(); err != nil || c.members[away].machine.History().UnconfirmedCopy() != 0 {
+				t.Errorf("the member has got a copy of the store, and its log begins at %d: %v", first, err)
+			}
+			wait.Eventually(t, "the log to be cut", func() bool { write(); return isCut() })
 		})
 	}
-	wait.Eventually(t, "the voters to report their logs", func() bool {
-		peers := leader.survey.speeds().peers
-		return len(peers) > 0 && !slices.ContainsFunc(peers, func(p peerSpeed) bool { return p.GetLogged() < had })
-	})
-	write()
-	c.stop(away)
-	for had = leader.committed(); leader.snapshots.Index() < had+2*minTrailing; {
-		write()
-	}
-	c.start(away)
-	c.awaitReady(away)
-	if first, err := c.members[away].log.FirstIndex(); err != nil || c.members[away].machine.History().UnconfirmedCopy() != 0 {
-		t.Errorf("the member has got a copy of the store, and its log begins at %d: %v", first, err)
-	}
-	wait.Eventually(t, "the log to be cut", func() bool {
-		write()
-		first, err := leader.log.FirstIndex()
-		return err == nil && first > had
-	})
 }

@@ -283,12 +283,13 @@ func (r *Replica) launch() {
 		removed: r.machine.Membership().Removed, longest: &r.proposer.pacer.roundTrip, interval: r.config.Platform.Interval(probeInterval),
 	}
 	upkeep := &upkeep{r.engine}
+	removal := func(ctx context.Context) { upkeep.removeHistory(ctx, r.space) }
 	snapshots := func(ctx context.Context) { upkeep.keepSnapshots(ctx, r.survey.speeds) }
 	announcer := &announcer{r}
 	promote := func(ctx context.Context) { r.members.promoteVoters(ctx, r.config.Platform.Interval(upkeepInterval)) }
 	for _, task := range []func(context.Context){
 		r.proposer.run, r.reader.run, r.commitReceiver.run, promote, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
-		snapshots, upkeep.removeHistory, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
+		snapshots, removal, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
 		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run, (&handover{Replica: r}).run,
 	} {
 		r.do(task)

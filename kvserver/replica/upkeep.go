@@ -11,7 +11,6 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/beat"
-	"muster/kvserver/mvcc"
 )
 
 const (
@@ -27,7 +26,6 @@ const (
 	// catchUpBytes bounds the growth of the log while a member gets a snapshot, unless logAllowance is more.
 	catchUpBytes   = 2 << 30
 	upkeepInterval = 100 * time.Millisecond
-	removalBatch   = 50_000
 )
 
 // upkeep is the periodic maintenance of a member.
@@ -51,12 +49,14 @@ func (u *upkeep) keepSnapshots(ctx context.Context, speeds func() peerSpeeds) {
 		end := logMark{last, u.log.BytesWritten()}
 		absent.observe(speeds().peers, end)
 		grown := end.bytes - bytesAt
-		if entries < u.config.SnapshotEntries && grown < u.config.SnapshotBytes {
+		// Only a snapshot shortens the log, and the disk may be full before the next one is due.
+		release := u.log.KeepsForOthers() && u.allowance() == 0
+		if entries < u.config.SnapshotEntries && grown < u.config.SnapshotBytes && !release {
 			continue
 		}
 		allowance := u.allowance()
 		// Without the entries after its snapshot a member would need another one, and so on.
-		if u.transport.MemberCatchesUp() && grown < max(catchUpBytes, allowance) {
+		if u.transport.MemberCatchesUp() && grown < max(catchUpBytes, allowance) && !release {
 			continue
 		}
 		bytesAt += grown
@@ -111,42 +111,6 @@ func trailing(most, entries, grown uint64) uint64 {
 		return most
 	}
 	return max(minTrailing, min(most, trailingBytes*entries/grown))
-}
-
-// removeHistory deletes compacted revisions. It is behind if the next compaction comes before it has ended.
-func (u *upkeep) removeHistory(ctx context.Context) {
-	caughtUp := make(chan struct{})
-	defer close(caughtUp)
-	u.tasks.Go(func() { u.reclaim(ctx, caughtUp) })
-	for range beat.Every(ctx.Done(), u.interval()) {
-		compacted := u.machine.CompactedRevision()
-		behind := func() bool { return u.machine.CompactedRevision() > compacted }
-		pause := u.config.Load.PartTime(func() bool { return behind() || u.config.Load.NearQuota(u.machine.Space().InUse()) })
-		for done := false; !done && ctx.Err() == nil; pause() {
-			var err error
-			done, err = u.machine.Space().ScrubStep(mvcc.WithPauses(ctx, pause), removalBatch)
-			u.config.Load.SetBehind(err == nil && !done && behind())
-			if err != nil {
-				if ctx.Err() == nil {
-					u.fail(fmt.Errorf("remove compacted history: %w", err))
-				}
-				return
-			}
-		}
-		select {
-		case caughtUp <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// reclaim can take minutes under load, for which the next removal must not wait.
-func (u *upkeep) reclaim(ctx context.Context, caughtUp <-chan struct{}) {
-	for range caughtUp {
-		if err := u.machine.Space().ReclaimWhenWorthwhile(ctx); err != nil && ctx.Err() == nil {
-			u.logger.Warn("cannot free the disk space of compacted history yet; retrying", "error", err)
-		}
-	}
 }
 
 // watchDisk logs once per incident that the disk does not respond; the transport

@@ -7,8 +7,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-
-	"muster/kvserver/internal/budget"
 )
 
 // encodeBefore returns the beginning of a message that ends with shared fields. It takes no buffer
@@ -22,18 +20,11 @@ func encodeBefore(own proto.Message, shared []byte) (message, error) {
 	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, own)
 }
 
-// sendShared adds a message without copying its shared fields. hold may be nil. The lock is held.
-func (s *stream) sendShared(own message, shared []byte, hold *budget.Hold) {
+// sendShared adds a message without copying its shared fields. The lock is held.
+func (s *stream) sendShared(own message, shared []byte) {
 	s.shares, s.rest = true, append(s.rest, own, shared)
 	if len(s.data) == 0 {
 		s.nextPart()
-	}
-	if hold != nil {
-		if s.hold != nil { // little is left of its message
-			s.hold.Release()
-		}
-		s.hold = hold
-		hold.Sending(s.unsent(math.MaxInt))
 	}
 	s.conn.resume(s)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
@@ -103,19 +104,22 @@ func SendTogether(ctx context.Context, send func() error) error {
 }
 
 // SendMsg implements grpc.ServerStream. It waits while the client has not taken enough of the
-// earlier messages. The message can be an *Encoded, or a *budget.Response with shared fields.
+// earlier messages. The message can be an *Encoded, and either can be in a *budget.Response.
 func (s *serverStream) SendMsg(m any) error {
 	var data message
 	var shared []byte
 	var hold *budget.Hold
 	var err error
 	var rest [][]byte
-	switch response := m.(type) {
-	case *budget.Response:
-		shared, hold = response.Shared, response.Hold
-		data, err = encodeBefore(response.Message.(proto.Message), shared)
-	case *Encoded:
-		data, rest = response.finish()
+	response, budgeted := m.(*budget.Response)
+	if budgeted {
+		m, shared, hold = response.Message, response.Shared, response.Hold
+	}
+	switch encoded, isEncoded := m.(*Encoded); {
+	case isEncoded:
+		data, rest = encoded.finish()
+	case budgeted:
+		data, err = encodeBefore(m.(proto.Message), shared)
 	default:
 		data, err = encode(m.(proto.Message))
 	}
@@ -140,11 +144,14 @@ func (s *serverStream) SendMsg(m any) error {
 	s.start()
 	switch {
 	case len(shared) > 0:
-		s.sendShared(data, shared, hold)
+		s.sendShared(data, shared)
 	case len(rest) > 0:
 		s.sendParts(data, rest)
 	default:
 		s.send(data)
+	}
+	if hold != nil {
+		s.keepUntilSent(hold)
 	}
 	switch {
 	case len(c.output.buffer)+s.unsent(unsentBody) >= unsentBody:
@@ -153,6 +160,15 @@ func (s *serverStream) SendMsg(m any) error {
 		c.flush()
 	}
 	return nil
+}
+
+// keepUntilSent gives the stream the share of its last message. The lock is held.
+func (s *stream) keepUntilSent(hold *budget.Hold) {
+	if s.hold != nil { // little is left of its message
+		s.hold.Release()
+	}
+	s.hold = hold
+	hold.Sending(s.unsent(math.MaxInt))
 }
 
 // sendParts is called with the lock held.

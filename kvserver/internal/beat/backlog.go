@@ -23,7 +23,10 @@ func (l *Load) SetBehind(behind bool) {
 	}
 }
 
-// SlowBulk delays a transaction with many operations while the removal of history is behind.
+// Slowed is how long SlowBulk has delayed transactions in all.
+func (l *Load) Slowed() time.Duration { return time.Duration(l.slowed.Load()) }
+
+// SlowBulk delays a transaction with many puts and deletions while the removal of history is behind.
 func (l *Load) SlowBulk(ctx context.Context, operations int) {
 	if l == nil || operations < bulkOperations {
 		return
@@ -36,9 +39,11 @@ func (l *Load) SlowBulk(ctx context.Context, operations int) {
 	if deadline, limited := ctx.Deadline(); limited { // the request must not fail for this
 		wait = min(wait, time.Until(deadline)/4)
 	}
+	began := time.Now()
 	select {
 	case <-*caughtUp:
 	case <-ctx.Done():
 	case <-time.After(wait):
 	}
+	l.slowed.Add(int64(time.Since(began)))
 }

@@ -25,8 +25,8 @@ func TestOnlyBulkWritesWaitForTheRemoval(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
 			defer cancel()
 			l.SlowBulk(ctx, c.operations)
-			if got := time.Since(began); got != c.want {
-				t.Errorf("%s: it has waited for %v, want %v", name, got, c.want)
+			if got := time.Since(began); got != c.want || l.Slowed() != got {
+				t.Errorf("%s: it has waited for %v and counted %v, want %v", name, got, l.Slowed(), c.want)
 			}
 		})
 	}

@@ -1,9 +1,10 @@
-// Package budget bounds the memory of large responses.
+// Package budget bounds the memory of responses.
 //
 // The size of a response is unknown until it is built. Responses therefore grow side by side while
 // the budget has room. After that, one of them may exceed the budget. The others are discarded, wait
 // in a queue, and are built one at a time. The total is at most the budget plus one response, and no
 // response is discarded twice. A modest response passes the queue while that total has room for it.
+// A part of the budget is left to small responses, so that large ones do not make them wait.
 //
 // A response that cannot be built again, such as that of a write, is charged without waiting.
 package budget
@@ -16,16 +17,21 @@ import (
 )
 
 const (
-	// Small is the memory that a response may take outside the budget.
-	Small = 2 << 20
+	// Free is the memory that a response may take outside the budget: what a client accepts without reading.
+	Free = 64 << 10
+	// A small response takes at most smallBytes, and one smallShare of the reserve.
+	smallBytes, smallShare = 2 << 20, 4
+	// One reserveShare of the budget is for small responses.
+	reserveShare = 8
 	// A modest response takes at most one modestShare of the budget.
 	modestShare = 4
 )
 
-// Budget is the memory for the large responses of a member.
+// Budget is the memory for the responses of a member.
 type Budget struct {
 	mu      sync.Mutex
 	stats   Stats
+	common  int64 // the size without the reserve
 	turn    *Hold // may exceed the budget; nil if no such response is being built
 	excess  *Hold // had the turn last
 	queue   []*Hold
@@ -42,7 +48,7 @@ type Stats struct {
 
 // New returns a budget of a positive size in bytes.
 func New(size int64) *Budget {
-	return &Budget{stats: Stats{Size: size}, owners: map[any]int{}, sending: map[*Hold]struct{}{}}
+	return &Budget{stats: Stats{Size: size}, common: size - size/reserveShare, owners: map[any]int{}, sending: map[*Hold]struct{}{}}
 }
 
 // Stats returns the current state.
@@ -101,12 +107,19 @@ func (h *Hold) Grow(bytes int64) bool {
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	small := h.bytes+bytes <= min(smallBytes, b.stats.Size/reserveShare/smallShare)
+	modest := h.bytes+bytes <= b.stats.Size/modestShare
+	besideExcess := b.stats.Used + bytes
+	if b.excess != nil && b.excess != h {
+		besideExcess -= b.excess.bytes
+	}
 	switch {
 	case b.turn == h:
-	case h.bytes+bytes <= b.stats.Size/modestShare && b.excess != nil && b.stats.Used-b.excess.bytes+bytes <= b.stats.Size:
+	case small && besideExcess <= b.stats.Size:
+	case modest && b.excess != nil && besideExcess <= b.common:
 	case len(b.queue) > 0:
 		return false
-	case b.stats.Used+bytes <= b.stats.Size:
+	case b.stats.Used+bytes <= b.common:
 	case b.turnIsFree():
 		b.turn, b.excess = h, h
 	default:
@@ -117,7 +130,7 @@ func (h *Hold) Grow(bytes int64) bool {
 	return true
 }
 
-func (b *Budget) turnIsFree() bool { return b.turn == nil && b.stats.Used <= b.stats.Size }
+func (b *Budget) turnIsFree() bool { return b.turn == nil && b.stats.Used <= b.common }
 
 // Wait empties the share and waits until it may grow without a limit, or until ctx ends.
 func (h *Hold) Wait(ctx context.Context) error {

@@ -9,13 +9,33 @@ import (
 	"time"
 )
 
+// size leaves 100 bytes beside the reserve.
+const size = 114
+
+func TestSmallResponsesHaveAReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(64 << 20)
+		for h := b.Hold(); h.Grow(3 << 20); h = b.Hold() {
+			h.Built()
+		}
+		go b.Hold().Wait(t.Context())
+		synctest.Wait()
+		small := 0
+		for ; b.Hold().Grow(1 << 20); small++ {
+		}
+		if stats := b.Stats(); small < 8 || stats.Used > stats.Size+3<<20 || stats.Waiting != 1 {
+			t.Errorf("%d small responses have passed the queue: %+v", small, stats)
+		}
+	})
+}
+
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(100)
+		b := New(size)
 		expect := func(used, waiting, stalled int64) {
 			t.Helper()
 			synctest.Wait()
-			if got, want := b.Stats(), (Stats{100, used, waiting, stalled}); got != want {
+			if got, want := b.Stats(), (Stats{size, used, waiting, stalled}); got != want {
 				t.Fatalf("%+v, want %+v", got, want)
 			}
 		}
@@ -55,7 +75,7 @@ func TestTurns(t *testing.T) {
 
 func TestNobodyWaitsLongForASlowClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(100)
+		b := New(size)
 		slow := b.Hold()
 		slow.Grow(1000)
 		slow.Built()
@@ -69,7 +89,7 @@ func TestNobodyWaitsLongForASlowClient(t *testing.T) {
 			slow.Sent(1)
 			<-time.After(patience / 10)
 		}
-		if got, want := b.Stats(), (Stats{Size: 100, Used: 20, Stalled: 1}); got != want {
+		if got, want := b.Stats(), (Stats{Size: size, Used: 20, Stalled: 1}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	})
@@ -77,7 +97,7 @@ func TestNobodyWaitsLongForASlowClient(t *testing.T) {
 
 func TestSharedMemoryCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(100)
+		b := New(size)
 		b.Charge("events", 80)
 		b.Charge("events", 80).Release()
 		if used := b.Stats().Used; used != 80 {
@@ -85,7 +105,7 @@ func TestSharedMemoryCountsOnce(t *testing.T) {
 		}
 		<-time.After(patience)
 		b.Charge(nil, 30)
-		if got, want := b.Stats(), (Stats{Size: 100, Used: 30, Stalled: 1}); got != want {
+		if got, want := b.Stats(), (Stats{Size: size, Used: 30, Stalled: 1}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	})

@@ -67,7 +67,7 @@ func (b *Budget) evictSlow() {
 	}
 	slices.SortFunc(slow, func(x, y *Hold) int { return cmp.Compare(y.bytes, x.bytes) })
 	for _, h := range slow {
-		if b.stats.Used <= b.stats.Size {
+		if b.stats.Used <= b.common {
 			return
 		}
 		if h.drop != nil {

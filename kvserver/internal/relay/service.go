@@ -85,7 +85,7 @@ func history(ctx context.Context, store watch.Source, r *pb.RangeRequest) (*pb.W
 // charged counts the events of a large revision in the budget, as for a watcher of this member.
 func charged(responses *budget.Budget, response *pb.WatchResponse) any {
 	size := proto.Size(response)
-	if size <= budget.Small {
+	if size <= budget.Free {
 		return response
 	}
 	hold := responses.Charge(nil, 2*int64(size)) // with its encoding

@@ -152,7 +152,6 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 			names := list()
 			names.KeysOnly = true
 			must(t, errorOf(kv.Range(ctx, names)))
-			must(t, errorOf(kv.Range(ctx, &pb.RangeRequest{Key: []byte("list/0")})))
 			must(t, put(ctx, kv, "other", valueSize))
 			if waiting, used := budgetMetric(t, url, "waiting_reads"), budgetMetric(t, url, "used_bytes"); waiting == 0 || used > 3*keys*valueSize {
 				t.Errorf("after the small requests %v reads wait, and %v bytes are used", waiting, used)
@@ -178,17 +177,37 @@ func TestStalledClientLosesItsResponse(t *testing.T) {
 	}
 }
 
-func TestUnreadSmallResponsesAreBounded(t *testing.T) {
+// Each kind of read would hold 40 times its size if it were outside the budget.
+func TestAllReadsShareTheBudget(t *testing.T) {
 	t.Parallel()
-	url, conn := smallBudget(t, "own")
-	get := &pb.RangeRequest{Key: []byte("list/0")}
-	for sent := 0; budgetMetric(t, url, "used_bytes") == 0; sent++ {
-		if sent == 50 {
-			t.Fatal("50 MB of unread responses are outside the budget")
+	page := list()
+	page.Limit = 1
+	for name, c := range map[string]struct {
+		method  string
+		request *pb.RangeRequest
+	}{
+		"a large value": {pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: []byte("list/0")}},
+		"a page":        {pb.KV_Range_FullMethodName, page},
+		"a stream":      {pb.KV_RangeStream_FullMethodName, list()},
+	} {
+		for _, front := range []string{"own", "grpc"} {
+			t.Run(name+"/"+front, func(t *testing.T) {
+				url, conn := smallBudget(t, front)
+				for range 40 {
+					stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{}, c.method)
+					must(t, err)
+					must(t, stream.SendMsg(c.request))
+				}
+				wait.Eventually(t, "the reads wait", func() bool { return budgetMetric(t, url, "waiting_reads") > 30 })
+				kv := pb.NewKVClient(conn)
+				must(t, put(t.Context(), kv, "other", 10_000))
+				must(t, errorOf(kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("other")})))
+				if waiting, used := budgetMetric(t, url, "waiting_reads"), budgetMetric(t, url, "used_bytes"); waiting == 0 || used > 4*valueSize {
+					t.Errorf("after the small requests %v reads wait, and %v bytes are used", waiting, used)
+				}
+				conn.Close()
+				wait.Eventually(t, "the budget is free", func() bool { return budgetMetric(t, url, "used_bytes") == 0 })
+			})
 		}
-		must(t, errorOf(unread(t.Context(), t, conn, get).Header()))
 	}
-	must(t, put(t.Context(), pb.NewKVClient(conn), "other", 1))
-	conn.Close()
-	wait.Eventually(t, "the budget is free", func() bool { return budgetMetric(t, url, "used_bytes") == 0 })
 }

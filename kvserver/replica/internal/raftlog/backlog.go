@@ -27,8 +27,9 @@ func (l *Log) deletable(first, last uint64) uint64 {
 	if newest, err := l.LastIndex(); err != nil || last >= newest {
 		return last
 	}
-	if needed := l.Needed.Load(); needed > 0 {
-		last = min(last, needed-1)
+	needed := l.Needed.Load()
+	if l.keeps.Store(needed > 0 && needed <= last); l.keeps.Load() {
+		last = needed - 1
 	}
 	from := l.Backlog.From.Load()
 	if l.Backlog.Limit == 0 || from > last || !l.Backlog.fits() {
@@ -36,6 +37,9 @@ func (l *Log) deletable(first, last uint64) uint64 {
 	}
 	return max(from, first) - 1
 }
+
+// KeepsForOthers reports whether the log is longer because of Needed.
+func (l *Log) KeepsForOthers() bool { return l.Needed.Load() > 0 && l.keeps.Load() }
 
 func (b *Backlog) fits() bool {
 	files, err := os.ReadDir(b.Dir)

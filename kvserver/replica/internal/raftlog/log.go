@@ -52,6 +52,7 @@ type Log struct {
 	Backlog Backlog
 	// Needed, unless 0, is the first entry that is kept for other members.
 	Needed atomic.Uint64
+	keeps  atomic.Bool // Needed has limited the last deletion
 }
 
 // entries is what Log needs of raft-wal.
