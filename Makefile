@@ -44,6 +44,7 @@ LONG_TESTS := $(shell awk -F : '/^. Long tests/, /^. Measurements/ { if (/^[a-z0
 
 BENCH ?= .
 BENCHFLAGS ?=
+ROWS ?=
 FUZZTIME ?= 1m
 TESTFLAGS ?=
 SCENARIO ?=
@@ -370,11 +371,14 @@ test-fleet:
 test-memory:
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
 
-bench:
-	cd kvserver/test/benchmark && $(GO) run . -rounds 3 $(BENCHFLAGS)
-
-bench-real:
-	cd kvserver/test/benchmark && $(GO) run . -parts apiserver -rounds 3 $(BENCHFLAGS)
+# Only a whole run writes the manual.
+bench: installer = $(if $(ROWS)$(BENCHFLAGS),$(findstring installer,$(ROWS)),installer)
+bench: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab ## measure etcd, the last release and this checkout (root); ROWS=TEXT selects
+	examples/lab/require ip:iproute2 iptables:iptables
+	: >.cache/installer-rows
+	$(if $(installer),$(LAB_TEST) -run TestInstallerCost -lab.released $(abspath $(RELEASED_PROGRAMS)) -lab.rows $(abspath .cache/installer-rows))
+	cd kvserver/test/benchmark && $(GO) run -exec '$(AS_ROOT)' . -rounds 3 -phase 10s -musterd $(abspath bin/musterd) -released $(abspath $(RELEASED_PROGRAMS))/musterd \
+	  -rows '$(ROWS)' -more-rows $(abspath .cache/installer-rows) $(if $(ROWS)$(BENCHFLAGS),,-page $(abspath docs/performance.md)) $(BENCHFLAGS)
 
 bench-variants:
 	examples/lab/require strace:strace
@@ -395,9 +399,6 @@ bench-size: build $(ROOTFS)/lab
 	cd kvserver/test/benchmark && for store in '1 -keys 1500000 -value-bytes 20000' '1 -keys 10000000' '3 -keys 500000 -value-bytes 20000'; do \
 	  $(GO) run -exec '$(AS_ROOT)' . -only musterd -parts capacity -phase 5m -members $$store $(BENCHFLAGS); \
 	done
-
-bench-quick:
-	cd kvserver/test/benchmark && $(GO) run . -parts requests,growth -keys 1000000 $(BENCHFLAGS)
 
 bench-faults:
 	examples/lab/require ip:iproute2 iptables:iptables strace:strace

@@ -18,6 +18,14 @@ const steadyRate = 600
 // quietRate is that of a small cluster.
 const quietRate = 50
 
+// removalDelay is how long after the last request musterd removes compacted history at full speed. Its
+// CPU time must count, and must not fall into the turn of another server.
+const removalDelay = 1200 * time.Millisecond
+
+const saturationRow, afterLoadRow = "saturation", "after that load"
+
+var kubernetesRows = []string{fmt.Sprint(quietRate, " requests/s"), fmt.Sprint(steadyRate, " requests/s"), saturationRow, afterLoadRow}
+
 // measureKubernetes puts the load of one kube-apiserver on each member, in turn with the other server.
 func (o options) measureKubernetes(ctx context.Context, c *cluster, client *clientv3.Client, results table, pass func() error) error {
 	load, clients, err := c.createObjects(ctx, kubeload.Create, o.pods)
@@ -29,35 +37,44 @@ func (o options) measureKubernetes(ctx context.Context, c *cluster, client *clie
 	if err != nil {
 		return err
 	}
-	quiet := func() (kubeload.Result, error) { return load.Random(ctx, quietRate, o.phase) }
-	if _, err := c.measurePhase(ctx, fmt.Sprintf("Kubernetes, %d requests/s: ", quietRate), results, pass, quiet); err != nil {
-		return err
+	for i, run := range []func() (kubeload.Result, error){
+		func() (kubeload.Result, error) { return load.Random(ctx, quietRate, o.phase) },
+		func() (kubeload.Result, error) { return load.Steady(ctx, steadyRate, o.phase) },
+		func() (kubeload.Result, error) {
+			result, err := load.Saturate(ctx, o.phase)
+			return result, errors.Join(err, wait(ctx, removalDelay))
+		},
+	} {
+		name := kubernetesRows[i]
+		if !o.wants(name, afterLoadRow) {
+			continue
+		}
+		rate, err := c.measurePhase(ctx, name+": ", results, pass, run)
+		if err != nil {
+			return err
+		}
+		if name == saturationRow {
+			results.add(name+": requests", "/s", higherIsBetter, c.kind.name, rate)
+		}
 	}
-	steady := func() (kubeload.Result, error) { return load.Steady(ctx, steadyRate, o.phase) }
-	if _, err := c.measurePhase(ctx, fmt.Sprintf("Kubernetes, %d requests/s: ", steadyRate), results, pass, steady); err != nil {
-		return err
+	if !o.wants(afterLoadRow) {
+		return c.checkWrites(ctx, load.Writes())
 	}
-	const saturated = "Kubernetes, saturation: "
-	rate, err := c.measurePhase(ctx, saturated, results, pass, func() (kubeload.Result, error) { return load.Saturate(ctx, o.phase) })
-	if err != nil {
-		return err
-	}
-	results.add(saturated+"requests", "/s", higherIsBetter, c.kind.name, rate)
 	after, err := client.Get(ctx, "none")
 	if err != nil {
 		return err
 	}
-	results.count("Kubernetes: elections in all rounds", c.kind.name, after.Header.RaftTerm-before.Header.RaftTerm)
+	results.count(afterLoadRow+": elections in all rounds", c.kind.name, after.Header.RaftTerm-before.Header.RaftTerm)
 	memory, err := c.memory()
 	if err != nil {
 		return err
 	}
-	results.add("Kubernetes: resident memory of a member", "MiB", lowerIsBetter, c.kind.name, memory/float64(len(c.members)<<20))
+	results.add(afterLoadRow+": memory of a member", "MiB", lowerIsBetter, c.kind.name, memory/float64(len(c.members)<<20))
 	took, err := c.restartFollower(ctx)
 	if err != nil {
 		return err
 	}
-	results.add("Kubernetes: return of a killed follower", "s", lowerIsBetter, c.kind.name, took.Seconds())
+	results.add(afterLoadRow+": return of a killed follower", "s", lowerIsBetter, c.kind.name, took.Seconds())
 	return c.checkWrites(ctx, load.Writes())
 }
 
@@ -146,8 +163,8 @@ func (c *cluster) measurePhase(ctx context.Context, name string, results table, 
 	add := func(quantity, unit string, value float64) {
 		results.add(name+quantity, unit, lowerIsBetter, c.kind.name, value)
 	}
-	add("p50", "ms", quantile(result.Requests, 50))
-	add("p99", "ms", quantile(result.Requests, 99))
+	add("requests, p50", "ms", quantile(result.Requests, 50))
+	add("requests, p99", "ms", quantile(result.Requests, 99))
 	add("put, p50", "ms", quantile(result.Puts, 50))
 	add("get, p50", "ms", quantile(result.Gets, 50))
 	add("watch event at the leader, p50", "ms", quantile(atLeader, 50))

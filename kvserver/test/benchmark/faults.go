@@ -27,53 +27,86 @@ const (
 	// recoverTimeout bounds the wait for a cluster after a fault.
 	recoverTimeout = time.Minute
 
-	allKills, losses, removals = 5, 30, 5
+	losses, removals = 30, 5
 )
 
-// measureFaults measures how long three members are not available after faults.
-func measureFaults(ctx context.Context, t tools, kind kind, kills int, results table) (err error) {
+// The rows of the part outages.
+const killedRow, silentRow, allKilledRow = "the leader is killed", "the leader's host goes silent", "all members are killed and started"
+
+var outageRows = []string{killedRow, silentRow, allKilledRow}
+
+// onNetwork runs a measurement on three members that are not started yet, each with its own network.
+func onNetwork(ctx context.Context, dir string, kind kind, measure func(*cluster, *network) error) (err error) {
 	n, err := newNetwork(ctx, 3)
 	if err != nil {
 		return fmt.Errorf("create a network for each member (this needs root, ip and iptables): %w", err)
 	}
 	defer func() { err = errors.Join(err, n.close()) }()
-	c, err := newCluster(t.dir, kind, n.places)
+	c, err := newCluster(dir, kind, n.places)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.stop()) }()
-	ended, err := c.startWatched(ctx)
-	if err != nil {
-		return err
-	}
-	results.add("cluster starting: watches that end with \"no leader\"", "", lowerIsBetter, kind.name, float64(ended))
-	l, err := startWriters(c.endpoints())
-	if err != nil {
-		return err
-	}
-	defer l.stop()
-	kill := func(m *member) (func() error, error) {
-		return func() error { <-m.exited; return c.run(m) }, m.process.Process.Kill()
-	}
-	if err := c.loseLeaders(ctx, l, "leader killed", kill, kills, results); err != nil {
-		return err
-	}
-	silence := func(m *member) (func() error, error) { return n.lose(ctx, slices.Index(c.members, m), 1) }
-	if err := c.loseLeaders(ctx, l, "leader's host silent", silence, kills, results); err != nil {
-		return err
-	}
-	for range allKills {
-		at := time.Now()
-		if err := errors.Join(c.signal(syscall.SIGKILL), c.start(ctx), l.awaitWrite(ctx)); err != nil {
+	return errors.Join(measure(c, n), c.stop())
+}
+
+// measureOutages measures how long three members take no writes after a fault.
+func (o options) measureOutages(ctx context.Context, t tools, kind kind, results table) error {
+	return onNetwork(ctx, t.dir, kind, func(c *cluster, n *network) error {
+		if err := c.start(ctx); err != nil {
 			return err
 		}
-		results.add("all members killed and started: writes pause, median", "s", lowerIsBetter, kind.name, l.pause(at).Seconds())
-	}
-	if err := c.losePackets(ctx, n, results); err != nil {
-		return err
-	}
-	l.stop()
-	return c.removeLeaders(ctx, results)
+		l, err := startWriters(c.endpoints())
+		if err != nil {
+			return err
+		}
+		defer l.stop()
+		kill := func(m *member) (func() error, error) {
+			return func() error { <-m.exited; return c.run(m) }, m.process.Process.Kill()
+		}
+		silence := func(m *member) (func() error, error) { return n.lose(ctx, slices.Index(c.members, m), 1) }
+		for i, cause := range []func() error{
+			func() error { return c.loseLeader(ctx, l, kill) },
+			func() error { return c.loseLeader(ctx, l, silence) },
+			func() error { return errors.Join(c.signal(syscall.SIGKILL), c.start(ctx), l.awaitWrite(ctx)) },
+		} {
+			if !o.wants(outageRows[i]) {
+				continue
+			}
+			var pauses []float64
+			for range o.kills {
+				if err := l.awaitWrite(ctx); err != nil {
+					return err
+				}
+				at := time.Now()
+				if err := cause(); err != nil {
+					return err
+				}
+				pauses = append(pauses, l.pause(at).Seconds())
+			}
+			results.add(outageRows[i]+": pause of writes", "s", lowerIsBetter, kind.name, median(pauses))
+		}
+		return nil
+	})
+}
+
+// measureFaults measures what the clients of three members see of rarer faults.
+func measureFaults(ctx context.Context, t tools, kind kind, results table) error {
+	return onNetwork(ctx, t.dir, kind, func(c *cluster, n *network) error {
+		ended, err := c.startWatched(ctx)
+		if err != nil {
+			return err
+		}
+		results.add("cluster starting: watches that end with \"no leader\"", "", lowerIsBetter, kind.name, float64(ended))
+		l, err := startWriters(c.endpoints())
+		if err != nil {
+			return err
+		}
+		err = c.losePackets(ctx, n, results)
+		if l.stop(); err != nil {
+			return err
+		}
+		return c.removeLeaders(ctx, results)
+	})
 }
 
 // startWatched starts the members and counts the watches that end because there is no leader.
@@ -109,32 +142,17 @@ func (c *cluster) startWatched(ctx context.Context) (ended int64, err error) {
 // outage makes a member unavailable until end is called.
 type outage func(*member) (end func() error, err error)
 
-// loseLeaders takes the leader away again and again, and brings it back when the others accept writes.
-func (c *cluster) loseLeaders(ctx context.Context, l *writers, name string, begin outage, times int, results table) error {
-	var pauses []float64
-	for range times {
-		if err := l.awaitWrite(ctx); err != nil {
-			return err
-		}
-		leader, err := c.leader(ctx)
-		if err != nil {
-			return err
-		}
-		at := time.Now()
-		end, err := begin(leader)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(wait(ctx, downTime), l.awaitWrite(ctx), end(), awaitRead(ctx, leader.clientURL)); err != nil {
-			return err
-		}
-		pauses = append(pauses, l.pause(at).Seconds())
+// loseLeader takes the leader away, and brings it back when the others accept writes.
+func (c *cluster) loseLeader(ctx context.Context, l *writers, begin outage) error {
+	leader, err := c.leader(ctx)
+	if err != nil {
+		return err
 	}
-	slices.Sort(pauses)
-	name += fmt.Sprintf(" %d times: writes pause, ", times)
-	results.add(name+"median", "s", lowerIsBetter, c.kind.name, median(pauses))
-	results.add(name+"p99", "s", lowerIsBetter, c.kind.name, pauses[(len(pauses)*99+99)/100-1])
-	return nil
+	end, err := begin(leader)
+	if err != nil {
+		return err
+	}
+	return errors.Join(wait(ctx, downTime), l.awaitWrite(ctx), end(), awaitRead(ctx, leader.clientURL))
 }
 
 // losePackets measures how soon every member answers after half of the packets of one were lost.

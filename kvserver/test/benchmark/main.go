@@ -1,4 +1,4 @@
-// Command benchmark measures musterd and etcd side by side on this machine, in
+// Command benchmark measures musterd, its last release and etcd side by side on this machine, in
 // turn and under the same load, and prints one table of ratios. Single requests
 // come from etcd's own benchmark tool, and from a client that leaves more of the
 // processor time to the server.
@@ -25,6 +25,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/test/benchmark/kubeload"
+	"muster/kvserver/test/benchmark/neighbours"
 	"muster/kvserver/test/benchmark/turns"
 )
 
@@ -38,7 +39,7 @@ type options struct {
 	workDir               string
 	musterd, only         string
 	sick                  string
-	chart                 string
+	rows, more, page      string
 	kills, pods           int
 	phase, syncDelay      time.Duration
 	roundTrip             time.Duration
@@ -53,10 +54,13 @@ const mostMembers = 9
 func main() {
 	var o options
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
-	flag.StringVar(&o.parts, "parts", "apiserver,requests,rewrites,deletions,neighbours,growth",
-		"what to measure, separated by commas; there are also idle, lists, bulk, upkeep, "+
+	flag.StringVar(&o.parts, "parts", scoreboard,
+		"what to measure, separated by commas; there are also requests, rewrites, deletions, neighbours, growth, idle, lists, bulk, upkeep, "+
 			"backup-check, size, recovery, large-deletion, capacity, which needs root, sick, which needs strace, "+
-			"and faults, which need root, ip and iptables")
+			"and faults, which like outages needs root, ip and iptables")
+	flag.StringVar(&o.rows, "rows", "", "measure only the rows of the default parts that have this text before their colon or comma")
+	flag.StringVar(&o.more, "more-rows", "", "add the measurements in this file to the table")
+	flag.StringVar(&o.page, "page", "", "also write the table into this page of the manual")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of measurements; the table shows the medians")
 	flag.IntVar(&o.single, "puts-alone", 8000, "puts of the one client")
 	flag.IntVar(&o.puts, "puts", 100_000, "puts of 1000 clients")
@@ -64,11 +68,10 @@ func main() {
 	flag.StringVar(&o.keys, "keys", "100000,1000000,5000000", "numbers of keys in the parts growth, upkeep and capacity, separated by commas")
 	flag.IntVar(&o.valueBytes, "value-bytes", valueSize, "size of a value in the part capacity")
 	flag.IntVar(&o.turnovers, "turnovers", 0, "how often the part capacity finally writes all keys again")
-	flag.StringVar(&o.chart, "chart", "", "write an SVG chart of the ratios to this file")
 	flag.StringVar(&o.workDir, "dir", "", "directory for data and binaries (default a temporary one, removed at the end)")
 	flag.StringVar(&o.musterd, "musterd", "", "musterd binary (default: built from this checkout)")
-	flag.StringVar(&o.only, "only", "", "measure only etcd or only musterd")
-	flag.IntVar(&o.kills, "kills", 100, "how often the part faults kills the leader, and how often it cuts its host off")
+	flag.StringVar(&o.only, "only", "", "measure only these of etcd, released and musterd, separated by commas")
+	flag.IntVar(&o.kills, "kills", 3, "how often the part outages kills the leader, and how often it cuts its host off")
 	flag.StringVar(&o.sick, "sick", "", "measure only the faults of the part sick that have this text in their name")
 	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its three phases")
@@ -76,9 +79,9 @@ func main() {
 	flag.DurationVar(&o.roundTrip, "round-trip", 0, "make a round trip between two members take this much longer")
 	flag.StringVar(&o.musterdFlags, "musterd-flags", "", "more flags for musterd, separated by spaces")
 	flag.StringVar(&o.against, "against", "", "compare musterd with a variant of itself in place of etcd: the flags of that variant, separated by spaces")
-	flag.StringVar(&o.released, "released", "", "compare musterd with this binary of another release in place of etcd")
+	flag.StringVar(&o.released, "released", "", "also compare musterd with this binary of another release")
 	flag.IntVar(&o.gib, "gib", 1, "size of the store in the parts size and recovery, in GiB")
-	flag.IntVar(&o.noisyKeys, "noisy-keys", 300_000, "number of keys of the noisy clients in the part neighbours; at least 10000")
+	flag.IntVar(&o.noisyKeys, "noisy-keys", 100_000, "number of keys of the noisy clients in the parts neighbours and compaction; at least 10000")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -115,9 +118,17 @@ func run(ctx context.Context, o options) error {
 		tools.reference = tools.muster
 		tools.reference.name, tools.reference.flags = "variant", slices.Concat(tools.muster.flags, strings.Fields(o.against))
 	}
-	if o.released != "" {
-		tools.reference = tools.muster
-		tools.reference.name, tools.reference.binary = "released", o.released
+	kinds := []kind{tools.reference, tools.muster}
+	if released := tools.muster; o.released != "" {
+		released.name, released.binary = "released", o.released
+		kinds = slices.Insert(kinds, 1, released)
+	}
+	kinds = slices.DeleteFunc(kinds, func(k kind) bool { return o.only != "" && !slices.Contains(strings.Split(o.only, ","), k.name) })
+	var references []string
+	for _, k := range kinds {
+		if k.name != tools.muster.name {
+			references = append(references, k.name)
+		}
 	}
 	sizes, err := numbers("members", o.members, mostMembers)
 	if err != nil {
@@ -127,7 +138,7 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	results, growth := table{new([]*row), tools.reference.name}, table{new([]*row), tools.reference.name}
+	results, growth := table{new([]*row), references}, table{new([]*row), references}
 	with := func(size int, measure func(context.Context, *cluster, *clientv3.Client, table, func() error) error) func(kind, func() error) error {
 		return func(k kind, pass func() error) (err error) {
 			c, err := startCluster(ctx, tools.dir, k, size)
@@ -145,7 +156,10 @@ func run(ctx context.Context, o options) error {
 	}
 	rewritten := step{"rewritten keys", with(3, measureRewrites)}
 	steps := map[string][]step{
-		"faults":         {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, o.kills, results) }}},
+		"faults":         {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, results) }}},
+		"outages":        {{"outages", func(k kind, _ func() error) error { return o.measureOutages(ctx, tools, k, results) }}},
+		"store":          {{"Pods with scattered names", func(k kind, pass func() error) error { return o.measureStore(ctx, tools, k, results, pass) }}},
+		"compaction":     {{"a large compaction", with(3, o.measureCompaction)}},
 		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
 		"rewrites":       {rewritten, rewritten},
 		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
@@ -157,7 +171,7 @@ func run(ctx context.Context, o options) error {
 		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
 		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},
 		"size":           {{"a large store", func(k kind, _ func() error) error { return o.measureLargeStore(ctx, tools.dir, k, results) }}},
-		"recovery":       {{"hash, snapshot and restore", func(k kind, _ func() error) error { return o.measureRecovery(ctx, tools.dir, k, results) }}},
+		"recovery":       {{"hash, snapshot and restore", func(k kind, _ func() error) error { return o.measureRecovery(ctx, tools, k, results) }}},
 		"growth":         {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
 	}
 	for _, size := range sizes {
@@ -174,18 +188,20 @@ func run(ctx context.Context, o options) error {
 			}})
 		}
 	}
+	rowsOf := map[string][]string{"apiserver": kubernetesRows, "store": storeRows, "compaction": {"beside " + neighbours.InBackground}, "outages": outageRows}
 	begun := time.Now()
 	for round := range o.rounds {
 		for part := range strings.SplitSeq(o.parts, ",") {
 			if steps[part] == nil {
 				return fmt.Errorf("-parts %q: there is no part %q; write some of %s", o.parts, part, strings.Join(slices.Sorted(maps.Keys(steps)), ","))
 			}
+			if !o.wants(rowsOf[part]...) {
+				continue
+			}
 			for i, step := range steps[part] {
 				var measurements []func(func() error) error
-				for _, kind := range tools.inTurn(round + i) {
-					if o.only != "" && o.only != kind.name {
-						continue
-					}
+				for turn := range kinds {
+					kind := kinds[(round+i+turn)%len(kinds)] // each is first in turn: a machine gets warm, and disks fill up
 					measurements = append(measurements, func(pass func() error) error {
 						fmt.Fprintf(os.Stderr, "%6.1fs  round %d  %s  %s\n", time.Since(begun).Seconds(), round+1, step.name, kind.name)
 						if err := step.measure(kind, pass); err != nil {
@@ -201,13 +217,21 @@ func run(ctx context.Context, o options) error {
 		}
 	}
 	fmt.Fprintf(os.Stderr, "%6.1fs  done\n", time.Since(begun).Seconds())
-	if o.chart != "" {
-		if err := results.draw(o.chart); err != nil {
-			return fmt.Errorf("write the chart: %w", err)
+	if o.more != "" {
+		if err := results.addFile(o.more); err != nil {
+			return err
 		}
+	}
+	if len(*results.rows)+len(*growth.rows) == 0 {
+		return fmt.Errorf("-rows %q and -only %q select nothing; docs/performance.md has the names of the rows", o.rows, o.only)
 	}
 	if len(*results.rows) > 0 {
 		if err := results.print(os.Stdout); err != nil {
+			return err
+		}
+	}
+	if o.page != "" {
+		if err := results.writeInto(o.page); err != nil {
 			return err
 		}
 	}
@@ -243,7 +267,7 @@ func numbers(name, list string, most int) (found []int, err error) {
 	return found, nil
 }
 
-// kind is one of the two servers.
+// kind is one of the servers.
 type kind struct {
 	name, binary string
 	flags        []string
@@ -254,22 +278,14 @@ type kind struct {
 
 // tools are the programs of a run, built from the versions that go.mod pins.
 type tools struct {
-	reference, muster kind
-	benchmark         string
-	dir               string
-	cert, key         string
-}
-
-// inTurn alternates who is first: a machine gets warm, and disks fill up.
-func (t tools) inTurn(round int) []kind {
-	if round%2 == 1 {
-		return []kind{t.muster, t.reference}
-	}
-	return []kind{t.reference, t.muster}
+	reference, muster  kind
+	benchmark, etcdutl string
+	dir                string
+	cert, key          string
 }
 
 func build(ctx context.Context, dir, musterd string) (tools, error) {
-	t := tools{dir: dir, benchmark: filepath.Join(dir, "benchmark")}
+	t := tools{dir: dir, benchmark: filepath.Join(dir, "benchmark"), etcdutl: filepath.Join(dir, "etcdutl")}
 	var err error
 	if t.cert, t.key, err = saveIdentity(dir); err != nil {
 		return t, err
@@ -281,6 +297,7 @@ func build(ctx context.Context, dir, musterd string) (tools, error) {
 	targets := []target{
 		{t.benchmark, ".", "go.etcd.io/etcd/v3/tools/benchmark"},
 		{t.reference.binary, ".", "go.etcd.io/etcd/server/v3"},
+		{t.etcdutl, "../../..", "go.etcd.io/etcd/etcdutl/v3"},
 	}
 	if musterd != "" {
 		t.muster.binary = musterd

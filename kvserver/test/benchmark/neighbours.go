@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -12,6 +13,15 @@ import (
 
 // measureNeighbours runs a quiet client with a lease of 3 s beside each noisy one.
 func (o options) measureNeighbours(ctx context.Context, c *cluster, client *clientv3.Client, results table, pass func() error) error {
+	return o.besideNoise(ctx, c, client, "", results, pass)
+}
+
+// measureCompaction is measureNeighbours for the one that Kubernetes has.
+func (o options) measureCompaction(ctx context.Context, c *cluster, client *clientv3.Client, results table, pass func() error) error {
+	return o.besideNoise(ctx, c, client, neighbours.InBackground, results, pass)
+}
+
+func (o options) besideNoise(ctx context.Context, c *cluster, client *clientv3.Client, only string, results table, pass func() error) error {
 	quiet, err := connect(c.endpoints()...)
 	if err != nil {
 		return err
@@ -22,6 +32,9 @@ func (o options) measureNeighbours(ctx context.Context, c *cluster, client *clie
 		return err
 	}
 	for _, noisy := range all {
+		if only != "" && noisy.Name != only {
+			continue
+		}
 		if noisy.Before != nil {
 			if _, err := c.inTurn(ctx, pass, func() error { return noisy.Before(ctx) }); err != nil {
 				return fmt.Errorf("prepare %s: %w", noisy.Name, err)
@@ -30,7 +43,7 @@ func (o options) measureNeighbours(ctx context.Context, c *cluster, client *clie
 		var seen neighbours.Seen
 		cpu, err := c.inTurn(ctx, pass, func() (err error) {
 			seen, err = neighbours.Quiet(ctx, quiet, 3, func() error { return noisy.Run(ctx) })
-			return err
+			return errors.Join(err, wait(ctx, removalDelay), c.calmDown(ctx))
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", noisy.Name, err)

@@ -13,20 +13,14 @@ import (
 )
 
 // measureRecovery times, on one member, what an operator waits for during an outage.
-func (o options) measureRecovery(ctx context.Context, dir string, k kind, results table) (err error) {
-	etcdutl := filepath.Join(dir, "etcdutl")
-	if k.name == "etcd" {
-		if err := compile(ctx, etcdutl, "../../..", "go.etcd.io/etcd/etcdutl/v3"); err != nil {
-			return err
-		}
-	}
+func (o options) measureRecovery(ctx context.Context, t tools, k kind, results table) (err error) {
 	k.quota = max(k.quota, o.gib<<31)
-	c, err := startCluster(ctx, dir, k, 1)
+	c, err := startCluster(ctx, t.dir, k, 1)
 	if err != nil {
 		return err
 	}
 	s := &largeStore{cluster: c, phase: o.phase, name: fmt.Sprintf("%d GiB, one member: ", o.gib), results: results}
-	snapshot := filepath.Join(dir, "large.db")
+	snapshot := filepath.Join(t.dir, "large.db")
 	defer func() {
 		closeAll(s.clients)
 		err = errors.Join(err, s.stop(), ignoreMissing(os.Remove(snapshot)))
@@ -42,7 +36,7 @@ func (o options) measureRecovery(ctx context.Context, dir string, k kind, result
 		s.timed("snapshot", func() error { return save(ctx, s.clients[0], snapshot) }),
 		func() error { return s.besideSnapshot(ctx) },
 		s.stop,
-		s.timed("restore, until it serves", func() error { return s.restore(ctx, dir, snapshot, etcdutl) }),
+		s.timed("restore, until it serves", func() error { return s.restore(ctx, t.dir, snapshot, t.etcdutl) }),
 	)
 }
 

@@ -25,8 +25,8 @@ type row struct {
 // table keeps its rows in the order of their first measurement.
 type table struct {
 	rows *[]*row
-	// reference is the name of the server that musterd is compared with.
-	reference string
+	// references are the names of the servers that musterd is compared with.
+	references []string
 }
 
 func (t table) add(name, unit string, better direction, kind string, value float64) {
@@ -64,20 +64,38 @@ func median(values []float64) float64 {
 
 // print writes a Markdown table.
 func (t table) print(w io.Writer) error {
-	lines := [][]string{{"what", t.reference, "musterd", "unit", "ratio", "rounds"}, {"---", "---:", "---:", "---", "---:", "---"}}
+	head, rule := []string{"what", "unit"}, []string{"---", "---"}
+	for _, kind := range t.kinds() {
+		head, rule = append(head, kind), append(rule, "---:")
+	}
+	for _, reference := range t.references {
+		head, rule = append(head, "ratio to "+reference), append(rule, "---")
+	}
+	lines := [][]string{head, rule}
 	for _, r := range *t.rows {
-		compared := "-"
-		if ratio, ok := r.ratio(t.reference); ok {
-			compared = fmt.Sprintf("%.2f", ratio)
+		line := []string{r.name, r.unit}
+		for _, kind := range t.kinds() {
+			line = append(line, r.figure(kind))
 		}
-		lines = append(lines, []string{r.name, format(median(r.seen[t.reference])), format(median(r.seen["musterd"])), r.unit, compared, r.spread(t.reference)})
+		for _, reference := range t.references {
+			line = append(line, r.comparison(reference))
+		}
+		lines = append(lines, line)
 	}
 	return printLines(w, lines)
 }
 
+func (t table) kinds() []string { return append(slices.Clone(t.references), "musterd") }
+
+func (r *row) figure(kind string) string {
+	if len(r.seen[kind]) == 0 {
+		return "-"
+	}
+	return format(median(r.seen[kind]))
+}
+
 // ratio is above 1 when musterd is ahead, whichever way the quantity counts.
-func (r *row) ratio(reference string) (ratio float64, ok bool) {
-	other, musterd := median(r.seen[reference]), median(r.seen["musterd"])
+func (r *row) ratio(other, musterd float64) (ratio float64, ok bool) {
 	if other == 0 || musterd == 0 {
 		return 0, false
 	}
@@ -87,19 +105,28 @@ func (r *row) ratio(reference string) (ratio float64, ok bool) {
 	return musterd / other, true
 }
 
-// spread is the lowest and the highest ratio of the measurements that followed each other.
-func (r *row) spread(reference string) string {
+// comparison has the ratio of the medians, and its spread: the lowest and the highest ratio of the measurements
+// that followed each other. musterd is behind if that spread lies below 1.
+func (r *row) comparison(reference string) string {
+	others, own := r.seen[reference], r.seen["musterd"]
+	ratio, ok := r.ratio(median(others), median(own))
+	if !ok {
+		return "-"
+	}
 	var ratios []float64
-	for i := range min(len(r.seen[reference]), len(r.seen["musterd"])) {
-		one := row{better: r.better, seen: map[string][]float64{reference: r.seen[reference][i : i+1], "musterd": r.seen["musterd"][i : i+1]}}
-		if ratio, ok := one.ratio(reference); ok {
+	for i := range min(len(others), len(own)) {
+		if ratio, ok := r.ratio(others[i], own[i]); ok {
 			ratios = append(ratios, ratio)
 		}
 	}
 	if len(ratios) < 2 {
-		return "-"
+		return fmt.Sprintf("%.2f", ratio)
 	}
-	return fmt.Sprintf("%.2f to %.2f", slices.Min(ratios), slices.Max(ratios))
+	text := fmt.Sprintf("%.2f (%.2f to %.2f)", ratio, slices.Min(ratios), slices.Max(ratios))
+	if slices.Max(ratios) < 0.995 { // as it is printed
+		text += " **behind**"
+	}
+	return text
 }
 
 // growthName begins the name of a row that is measured for several numbers of keys.
@@ -108,7 +135,7 @@ func growthName(keys int) string { return fmt.Sprintf("%d keys: ", keys) }
 // printGrowth writes a table with a column for each number of keys.
 func (t table) printGrowth(w io.Writer, keys []int) error {
 	head, rule := []string{"what", "unit"}, []string{"---", "---"}
-	for _, kind := range []string{t.reference, "musterd"} {
+	for _, kind := range t.kinds() {
 		for _, n := range keys {
 			head, rule = append(head, fmt.Sprintf("%s, %g M", kind, float64(n)/1e6)), append(rule, "---:")
 		}
@@ -120,7 +147,7 @@ func (t table) printGrowth(w io.Writer, keys []int) error {
 			continue
 		}
 		line := []string{name, first.unit}
-		for _, kind := range []string{t.reference, "musterd"} {
+		for _, kind := range t.kinds() {
 			for _, n := range keys {
 				i := slices.IndexFunc(*t.rows, func(r *row) bool { return r.name == growthName(n)+name })
 				line = append(line, format(median((*t.rows)[i].seen[kind])))

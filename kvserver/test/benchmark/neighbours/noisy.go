@@ -22,6 +22,9 @@ const (
 	keysPerTxn  = 100
 )
 
+// InBackground names the compaction that no client waits for.
+const InBackground = "the compaction of a large deletion"
+
 // Noisy is one kind of large work.
 type Noisy struct {
 	Name string
@@ -43,7 +46,7 @@ func Prepare(ctx context.Context, client *clientv3.Client, keys int) ([]Noisy, e
 	return []Noisy{
 		{Name: "a slow reader", Run: n.readSlowly}, {Name: "a storm of watches", Run: n.watchHistory}, {Name: "a snapshot", Run: n.snapshot},
 		{Name: "a huge deletion", Run: n.deleteAll}, {Name: "a flood of large writes", Run: n.flood}, {Name: "a compaction", Run: n.compact},
-		{Name: "a compaction in the background", Before: n.fillAndDelete, Run: n.compactInBackground},
+		{Name: InBackground, Before: n.fillAndDelete, Run: n.compactInBackground},
 	}, n.fill(ctx)
 }
 

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// scoreboard has the parts of make bench. A row is never removed because musterd loses it.
+const scoreboard = "apiserver,store,compaction,outages"
+
+// wants reports whether -rows selects one of some rows.
+func (o options) wants(rows ...string) bool {
+	return o.rows == "" || slices.ContainsFunc(rows, func(row string) bool { return strings.Contains(row, o.rows) })
+}
+
+// addFile adds the measurements of another tool. Each line has the name of the row, its unit, the column and the
+// value, with tabs between them. Lower values are better.
+func (t table) addFile(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(text)) {
+		fields := strings.Split(strings.TrimSpace(line), "\t")
+		value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
+		if len(fields) != 4 || err != nil {
+			return fmt.Errorf("%s: %q is no measurement", file, line)
+		}
+		t.add(fields[0], fields[1], lowerIsBetter, fields[2], value)
+	}
+	return nil
+}
+
+// The table of a page is between these lines.
+const tableBegins, tableEnds = "<!-- make bench writes this table -->\n", "<!-- end of the table -->\n"
+
+// writeInto replaces the table of a page.
+func (t table) writeInto(page string) error {
+	text, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	before, rest, _ := strings.Cut(string(text), tableBegins)
+	_, after, found := strings.Cut(rest, tableEnds)
+	if !found {
+		return fmt.Errorf("%s lacks the lines %q and %q", page, tableBegins, tableEnds)
+	}
+	changed := bytes.NewBufferString(before + tableBegins + "\n")
+	if err := t.print(changed); err != nil {
+		return err
+	}
+	changed.WriteString("\n" + tableEnds + after)
+	return os.WriteFile(page, changed.Bytes(), 0o600) // the page exists, and keeps its mode
+}
