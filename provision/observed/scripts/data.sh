@@ -15,7 +15,7 @@ if [ "$probe" = probe ] && [ ! -L "$datadir" ] && ! has_data "$datadir" 2>/dev/n
 fi
 head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$line" ]; do say member "$line"; done
 [ -d "$datadir/member/snap" ] && say 'etcd data' yes
-say 'copy of' "$(cat "$datadir/@CopyMark@" 2>/dev/null)"
+say_file 'copy of' "$datadir/@CopyMark@"
 list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
 each_working "$datadir" du -sk 2>/dev/null | while read -r size _; do say working "$size"; done
 real=$(real_path "$datadir")

@@ -1,11 +1,15 @@
 datadir=$1 tools=$2 user=$3 group=$4 record=$5 probe=$6 images=$7
 shift 7
 @sayScript@
+newline='
+'
 free() {
 	dir=$2
 	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
-	say free "$1 $(df -Pk "$dir" | tail -n 1)"
+	space=$(df -Pk "$dir")
+	say free "$1 ${space##*"$newline"}"
 }
+say_file() { if [ -e "$2" ]; then say "$1" "$(cat "$2" 2>/dev/null)"; else say "$1" ''; fi; }
 [ -z "$images" ] || say kubelet "$(unit_kubelet)"
 say clock "$(date +%s%N)"
 say machine "$(uname -m)"
@@ -15,7 +19,10 @@ for tool in $tools; do
 	command -v "$tool" >/dev/null 2>&1 || say missing "$tool"
 done
 [ -z "$images" ] || [ -z "$(ps -C etcd -o pid=,args= 2>&1 >/dev/null)" ] || say missing 'ps with the option -C'
-[ -d /run/systemd/system ] && say systemd "$(systemctl --version 2>/dev/null | head -n 1)"
+if [ -d /run/systemd/system ]; then
+	version=$(systemctl --version 2>/dev/null)
+	say systemd "${version%%"$newline"*}"
+fi
 [ -z "$name" ] || getent hosts "$name" >/dev/null || say unresolved "$name"
 say user "$(getent passwd "$user")"
 say group "$(getent group "$group")"
@@ -37,8 +44,8 @@ free data "$datadir"
 free programs "$programs"
 free uploads /var/tmp
 @dataScript@
-say record "$(cat "$record" 2>/dev/null)"
-say restoring "$(cat "$restoring" 2>/dev/null)"
-say adoption "$(cat "$adoption" 2>/dev/null)"
+say_file record "$record"
+say_file restoring "$restoring"
+say_file adoption "$adoption"
 [ -e "$mark" ] && say restart "$(cat "$mark")"
 say clock "$(date +%s%N)"

@@ -1,16 +1,21 @@
+mounts=
+[ ! -r /proc/self/mounts ] || mounts=$(grep -Ev '^[^ ]+ /(run|var/lib/kubelet)/' </proc/self/mounts)
 mount_options() (
 	[ -r /proc/self/mounts ] || exit 0
 	dir=$1 best='' found=
 	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
 	dir=$(readlink -f "$dir")
-	grep -Ev '^[^ ]+ /(run|var/lib/kubelet)/' </proc/self/mounts | {
-		while read -r _ point type options _; do
-			case $dir/ in
-			"${point%/}"/*) [ "${#point}" -lt "${#best}" ] || best=$point found=$options,type=$type ;;
-			esac
-		done
-		echo ",$found,"
-	}
+	set -f
+	IFS=$newline
+	for mount in $mounts; do # read would make a system call for each byte
+		mount=${mount#* }
+		point=${mount%% *} mount=${mount#* }
+		type=${mount%% *} mount=${mount#* }
+		case $dir/ in
+		"${point%/}"/*) [ "${#point}" -lt "${#best}" ] || best=$point found=${mount%% *},type=$type ;;
+		esac
+	done
+	echo ",$found,"
 )
 takes_programs() {
 	case $(mount_options "$1") in *,ro,* | *,noexec,*) return 1 ;; esac
@@ -34,10 +39,13 @@ if [ "$fixed" = false ]; then
 		say 'program directory' "$programs"
 	fi
 fi
+seen_tools=
 # shellcheck disable=SC2086 # splits PATH
 for dir in $(IFS=:; echo $PATH) /snap/bin /opt/bin /opt/*/bin; do
 	for tool in "$dir/etcdctl" "$dir/etcdutl"; do
 		[ -x "$tool" ] || continue
+		case " $seen_tools " in *" $tool "*) continue ;; esac
+		seen_tools="$seen_tools $tool"
 		case $(readlink -f "$tool") in */musterctl) ;; *) say 'other tool' "$tool" ;; esac
 	done
 done

@@ -8,6 +8,17 @@ shift 2
 tab=$(printf '\t')
 item() { printf '%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "${4-}"; }
 each() { while read -r line; do item "$1" '' "$line"; done; }
+# each_of_kinds is each for several kinds, so that they need one filter. A line @KIND LIMIT begins a kind.
+each_of_kinds() {
+	while read -r line; do
+		case $line in @*) kind=${line%% *} left=${line#* } && continue ;; esac
+		case $kind$line in
+		@address*temporary*) continue ;;
+		@address*) line=${line%%\\*} && line=${line%"${line##*[! ]}"} ;;
+		esac
+		[ $((left -= 1)) -lt 0 ] || item "${kind#@}" '' "$line"
+	done
+}
 without_pods() { grep -Ev '(^[0-9]+: |dev )(veth|cali|lxc[0-9a-f_]|cilium|flannel|cni0|tunl0|vxlan.calico|weave|kube-|nodelocaldns|eni[0-9a-f]{8}|antrea|ovn-)|proto (bird|80)|fe80::[^ ]*/64'; }
 
 # flag prints a value only if it cannot be a secret. Four digits of a checksum show a change, and give no secret away.
@@ -75,9 +86,11 @@ picture() {
 	item boot '' '' "$(cat /proc/sys/kernel/random/boot_id)$tab$(grep '^btime ' /proc/stat | cut -d ' ' -f 2)"
 	item kernel '' '' "$(uname -r)"
 	item hostname '' '' "$(uname -n)"
-	ip -o link show | without_pods | each interface
-	ip -o address show | without_pods | grep -v temporary | cut -d "\\" -f 1 | each address
-	{ ip -o -4 route show && ip -o -6 route show; } | without_pods | head -n 500 | each route
+	{
+		echo @interface 100000 && ip -o link show
+		echo @address 100000 && ip -o address show
+		echo @route 500 && ip -o -4 route show && ip -o -6 route show
+	} | without_pods | each_of_kinds
 	ip rule show | head -n 100 | each rule
 	grep -hE '^(nameserver|search|hosts:)' /etc/resolv.conf /etc/nsswitch.conf | tr '\t' ' ' | each resolver
 	grep -E '^[0-9a-f:]' /etc/hosts | cut -d '#' -f 1 | head -n 500 | tr '\t' ' ' | each hosts
