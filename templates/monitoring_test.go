@@ -149,7 +149,7 @@ func TestEtcdHasNoRuleOrPanelThatNeedsMusterd(t *testing.T) {
 	}
 }
 
-// grafanaDashboard has the fields of Grafana's JSON model, version 39, that muster uses.
+// grafanaDashboard has the fields of Grafana's JSON model (kinds/dashboard/dashboard_kind.cue) that muster uses.
 type grafanaDashboard struct {
 	Title, UID, Refresh string
 	Tags                []string
@@ -226,6 +226,11 @@ func TestDashboardFitsTheModelOfGrafana(t *testing.T) {
 		}
 		if p.Type == "stat" && (len(steps) == 0 || steps[0].Value != nil) {
 			t.Errorf("%s: the first threshold must be null", p.Title)
+		}
+		for n := 2; n < len(steps); n++ {
+			if *steps[n].Value <= *steps[n-1].Value {
+				t.Errorf("%s: the thresholds must ascend", p.Title)
+			}
 		}
 		if ids[p.ID] || at.X+at.W > 24 || !slices.Contains([]string{"none", "s", "bytes", "reqps", "percentunit"}, p.FieldConfig.Defaults.Unit) {
 			t.Errorf("%s has a wrong ID, place or unit: %+v", p.Title, p)
