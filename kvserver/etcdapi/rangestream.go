@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/budget"
 	"muster/kvserver/internal/relay"
 	"muster/kvserver/machine"
 	"muster/kvserver/machine/auth"
@@ -24,7 +25,7 @@ const chunkBytes = 512 << 10
 var errStreamSorted = status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")
 
 // RangeStream implements etcdserverpb.KVServer. Whatever the range has, this
-// member holds one chunk of it at a time, and nothing of the store while it
+// member reads one chunk while it sends another, and holds nothing of the store while it
 // waits for the client: when the history is compacted meanwhile, the stream
 // ends with ErrCompacted.
 func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
@@ -84,27 +85,45 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 		}
 		return stream.SendMsg(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()}})
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	list := streamedList{kvService: s, asked: r, rest: proto.CloneOf(r)}
-	for last := false; !last; {
-		var message any
-		hold, err := metered(ctx, s.responses, func(ctx context.Context) (err error) {
-			message, last, err = list.next(ctx)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if hold != nil {
-			message = withHold(ctx, message, hold)
-		}
-		if err := stream.SendMsg(message); err != nil {
-			if hold != nil {
-				hold.Release()
-			}
+	part, ahead := list.read(ctx), make(chan listPart, 1)
+	for part.err == nil && !part.last {
+		go func() { ahead <- list.read(ctx) }()
+		if err := part.send(stream); err != nil {
+			cancel()
+			(<-ahead).release()
 			return err
 		}
+		part = <-ahead
 	}
-	return nil
+	return part.send(stream)
+}
+
+// listPart is one message of a RangeStream, or the error that ends the stream.
+type listPart struct {
+	message any
+	hold    *budget.Hold // may be nil
+	last    bool
+	err     error
+}
+
+func (p listPart) send(stream grpc.ServerStream) error {
+	if p.err != nil {
+		return p.err
+	}
+	err := stream.SendMsg(p.message)
+	if err != nil {
+		p.release()
+	}
+	return err
+}
+
+func (p listPart) release() {
+	if p.hold != nil {
+		p.hold.Release()
+	}
 }
 
 // streamedList is the progress of a RangeStream.
@@ -112,6 +131,18 @@ type streamedList struct {
 	*kvService
 	asked, rest     *pb.RangeRequest
 	revision, count int64 // of the header, and of the keys so far
+}
+
+// read returns the next message when the budget has room for it.
+func (l *streamedList) read(ctx context.Context) (p listPart) {
+	p.hold, p.err = metered(ctx, l.responses, func(ctx context.Context) (err error) {
+		p.message, p.last, err = l.next(ctx)
+		return err
+	})
+	if p.hold != nil {
+		p.message = withHold(ctx, p.message, p.hold)
+	}
+	return p
 }
 
 // next returns the next message. It can be repeated if the budget has refused the chunk.
