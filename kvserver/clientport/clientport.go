@@ -19,6 +19,7 @@ import (
 	"github.com/soheilhy/cmux"
 	"golang.org/x/net/netutil"
 
+	"muster/kvserver/internal/quicksocket"
 	"muster/kvserver/internal/records"
 	"muster/kvserver/sockets"
 )
@@ -83,6 +84,7 @@ func Listen(address string, config Config) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for clients on %s: %w", address, err)
 	}
+	raw = quicksocket.Listener{Listener: raw}
 	if config.MaxConns > 0 {
 		raw = netutil.LimitListener(raw, config.MaxConns)
 	}

@@ -27,6 +27,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/platform"
+	"muster/kvserver/internal/quicksocket"
 	"muster/kvserver/sockets"
 )
 
@@ -226,7 +227,7 @@ func (p *Port) Expel(member uint64) {
 func (p *Port) serve(listener net.Listener) {
 	defer p.serving.Done()
 	for {
-		conn, err := listener.Accept()
+		conn, err := quicksocket.Listener{Listener: listener}.Accept()
 		if err != nil {
 			select {
 			case <-p.closed:

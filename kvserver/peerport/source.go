@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"muster/kvserver/internal/quicksocket"
 	"muster/kvserver/sockets"
 )
 
@@ -33,7 +34,8 @@ func (c Config) dialSocket(ctx context.Context, network, at string) (net.Conn, e
 	if c.Platform != nil {
 		return c.Platform.Dial(ctx, network, at)
 	}
-	return sockets.DialFrom(ctx, c.Source, network, at)
+	conn, err := sockets.DialFrom(ctx, c.Source, network, at)
+	return quicksocket.Of(conn), err
 }
 
 // Owner is a member to which a certificate was issued.
