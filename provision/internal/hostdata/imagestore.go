@@ -22,9 +22,9 @@ const ImageFunctions = `image_socket() (
 		flags=$(cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null)
 	config=/var/lib/kubelet/config.yaml dropins='' last=''
 	for word in $flags; do
-		case $last=$word in
-		--config=* | *=--config=*) config=${word#--config=} ;;
-		--config-dir=* | *=--config-dir=*) dropins=${word#--config-dir=} ;;
+		case "$last $word" in
+		'--config '* | *' --config='*) config=${word#--config=} ;;
+		'--config-dir '* | *' --config-dir='*) dropins=${word#--config-dir=} ;;
 		esac
 		last=$word
 	done

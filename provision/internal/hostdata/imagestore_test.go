@@ -25,13 +25,15 @@ func TestImageGoesToTheRuntimeOfTheKubelet(t *testing.T) {
 			}
 		}
 		script := strings.ReplaceAll(ImageFunctions, "/var/lib/kubelet", dir) + `
-ps() { echo "  7 /usr/bin/kubelet --config $dir/config.yaml --config-dir=$dir $flags"; }
+ps() { echo "  7 /usr/bin/kubelet --config$sign$dir/config.yaml --config-dir$sign$dir $flags --v=2"; }
 systemctl() { echo 7; }
 ctr() { echo "$1 $2"; }
-dir=$1 flags=$2
+dir=$1 flags=$2 sign=$3
 image_ctr images ls`
-		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, c.flags).CombinedOutput(); string(out) != c.want+"\n" {
-			t.Errorf("%s: ctr gets %q (%v), want %q", name, out, err, c.want)
+		for _, sign := range []string{"=", " "} {
+			if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, c.flags, sign).CombinedOutput(); string(out) != c.want+"\n" {
+				t.Errorf("%s, with %q after a flag: ctr gets %q (%v), want %q", name, sign, out, err, c.want)
+			}
 		}
 	}
 }
