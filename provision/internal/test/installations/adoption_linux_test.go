@@ -56,7 +56,7 @@ func (s *site) thereAndBack() {
 		before = s.contents(s.oldClient(h))
 	}
 	there := s.write(s.oldClient(s.hosts[0]))
-	adopt := s.prepare("")
+	adopt := s.prepare()
 	announced, err := s.Run(adopt)
 	if err == nil || !strings.Contains(announced, "not a terminal") {
 		s.t.Fatalf("adopt does not ask: %s", announced)
@@ -130,8 +130,8 @@ func (s *site) follow(out string) string {
 }
 
 // prepare follows the hints until the rehearsal succeeds, and returns the command that the first step prints.
-func (s *site) prepare(flags string) string {
-	command := "muster adopt" + flags
+func (s *site) prepare() string {
+	command := "muster adopt"
 	for _, h := range s.hosts {
 		command += " admin@" + h.Address
 	}
@@ -205,7 +205,12 @@ func TestPeersKeepTheirNetwork(t *testing.T) {
 			s.start()
 			s.fill(s.oldClient(s.hosts[0]))
 			before := s.contents(s.oldClient(s.hosts[0]))
-			s.Must(s.prepare(flag) + " --yes --timeout 3m")
+			command := "muster adopt" + flag
+			for _, h := range s.hosts {
+				command += " admin@" + h.Address
+			}
+			_, next, _ := strings.Cut(strings.TrimSpace(s.Must(command)), "\nnext: ")
+			s.Must(next + " --yes --timeout 3m")
 			for _, h := range s.hosts {
 				s.same("the data", s.contents(s.oldClient(h)), before)
 				flags := etcdconfig.Of(strings.Fields(h.Must("ps -ww -C musterd,etcd -o args=")), nil)
