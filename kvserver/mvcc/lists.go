@@ -31,6 +31,8 @@ type lists struct {
 	bytes int
 	clock atomic.Int64 // counts the uses
 
+	filling sync.Mutex // held while a range is read for a new list
+
 	asking sync.Mutex
 	asked  [listsAsked]askedRange
 	next   int // of asked to be replaced
@@ -228,6 +230,10 @@ func (l *lists) dropOldest() {
 
 // keepList reads a range for the lists.
 func (s *Store) keepList(ctx context.Context, key, end []byte) {
+	if !s.lists.filling.TryLock() { // hundreds of equal requests would each copy the range, outside the budget
+		return
+	}
+	defer s.lists.filling.Unlock()
 	added, head := s.lists.begin(key, end, &s.head)
 	var rows []row
 	size := 0

@@ -169,3 +169,29 @@ func TestTooLargeListLeavesNothing(t *testing.T) {
 		t.Errorf("%d lists with %d bytes are left", len(l.kept), l.bytes)
 	}
 }
+
+// scanCounter calls a function at the start of each read.
+type scanCounter struct {
+	source
+	began func()
+}
+
+func (c scanCounter) NewIterWithContext(ctx context.Context, o *pebble.IterOptions) (*pebble.Iterator, error) {
+	c.began()
+	return c.source.NewIterWithContext(ctx, o)
+}
+
+func TestOneListIsFilledAtATime(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	change(t, s, "put a 1")
+	scans := 0
+	s.reads = scanCounter{s.reads, func() {
+		if scans++; scans == 1 { // a second request arrives meanwhile
+			s.keepList(t.Context(), []byte("a"), []byte("b"))
+		}
+	}}
+	if s.keepList(t.Context(), []byte("a"), []byte("b")); scans != 1 {
+		t.Errorf("the range was copied %d times at once", scans)
+	}
+}
