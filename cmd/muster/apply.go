@@ -166,7 +166,7 @@ func followersText(endpoints []string) string {
 		return ""
 	}
 	return "the members are now at " + strings.Join(endpoints, ",") + "; these must follow:\n" +
-		"  Prometheus: run muster monitoring DIR, and load its files\n" +
+		"  Prometheus: run muster monitoring DIR, with the flags of its last run, and load its files\n" +
 		"  load balancers, DNS records, firewall rules, and clients that are not under kubernetes.apiservers\n"
 }
 

@@ -305,18 +305,19 @@ func controlPlaneNames(cluster *inventory.Cluster) string {
 
 // afterPhase describes the manual steps after a phase.
 func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
+	const whichExports = " (for each export and its command, run muster certs check)"
 	cluster, delivered := clusters[0], controlPlaneNames(clusters[0])
 	switch {
 	case phase == pki.Trusting && delivered != "":
 		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
 	case phase == pki.Trusting:
-		return fmt.Sprintf("every member trusts both CAs.\nnext: copy %s/ca.crt, which contains both, to all other clients (muster certs export --for kube-apiserver DIR);\nrestart every kube-apiserver, which reads it only when it starts;\nthen run muster certs rotate-ca to continue", cluster.PKI.Dir)
+		return fmt.Sprintf("every member trusts both CAs.\nnext: copy %s/ca.crt, which contains both, to all other clients"+whichExports+";\nrestart every kube-apiserver, which reads it only when it starts;\nthen run muster certs rotate-ca to continue", cluster.PKI.Dir)
 	case phase == pki.Issuing && delivered != "":
-		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients; then run muster certs rotate-ca to drop the old CA", delivered)
+		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients"+whichExports+";\nthen run muster certs rotate-ca to drop the old CA", delivered)
 	case phase == pki.Issuing:
-		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients (muster certs export --for kube-apiserver DIR);\nthen run muster certs rotate-ca to drop the old CA"
+		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients" + whichExports + ";\nthen run muster certs rotate-ca to drop the old CA"
 	case phase == pki.Settled:
-		return fmt.Sprintf("next: replace your safe copy of %s, which has the old CA;\nif Prometheus still has files of the old CA, run muster monitoring DIR and copy the new ones to it", cluster.PKI.Dir)
+		return fmt.Sprintf("next: replace your safe copy of %s, which has the old CA;\nclients that still have files of the old CA are locked out"+whichExports, cluster.PKI.Dir)
 	}
 	return ""
 }

@@ -177,7 +177,7 @@ func printExecErrors(w io.Writer, r provision.ExecResult, width int) {
 	prefixed := func(text string) { printPrefixed(w, r.Host, width, text) }
 	prefixed(r.Stderr)
 	if r.Lost > 0 {
-		prefixed(fmt.Sprintf("warning: the output is truncated after %s, %s are missing\nhint: write it to a file on the host",
+		prefixed(fmt.Sprintf("warning: the output is truncated after %s, %s are missing\nhint: pass --raw, and redirect the output into a file",
 			humanize.IBytes(remote.OutputLimit), humanize.IBytes(uint64(r.Lost))))
 	}
 	switch {

@@ -45,7 +45,11 @@ func (a *app) trust(ctx context.Context, yes bool) error {
 	for added := []trustedKey{}; ; {
 		keys, failed := inventories.NewKeys(ctx, clusters, a.options(ctx, operationFlags{}, nil))
 		if len(keys) == 0 {
-			return errors.Join(failed, a.print.Line(map[string]any{"added": added}, trustedText(added)))
+			text := trustedText(added)
+			if failed != nil && len(added) == 0 { // a key may be unknown, or wrong
+				text = output.Textf("no host key was added\n")
+			}
+			return errors.Join(failed, a.print.Line(map[string]any{"added": added}, text))
 		}
 		confirmed, err := a.confirmKeys(ctx, keys, yes)
 		if err != nil {

@@ -121,6 +121,9 @@ func (d *document) checkAddress(field, value string, several bool) {
 	fault := addressFault(value)
 	if fault == nil && several && !d.allowLoopback && isLoopback(value) {
 		fault = &addressProblem{"is a loopback address, which other members cannot reach", "write an address that every member can reach"}
+		if strings.HasSuffix(field, ".clientAddress") {
+			fault = &addressProblem{"is a loopback address, which clients on other machines cannot reach", "write an address that every client can reach"}
+		}
 	}
 	if fault != nil {
 		d.problem(field, fmt.Sprintf("%q %s", withoutUser(value), fault.text), fault.hint)

@@ -93,6 +93,6 @@ func (d *document) checkAmounts(field string, a Amounts, leastBytes int64) {
 	}
 	if f := join(field, "memory"); d.given(f) && a.Bytes() < leastBytes {
 		d.problem(f, fmt.Sprintf("%q is not a size of at least %dMi", printable(a.Memory), leastBytes>>20),
-			"write a number and a unit, such as 2Gi or 512Mi")
+			"write a size such as 2Gi or 512Mi; a small m means a thousandth of a byte")
 	}
 }
