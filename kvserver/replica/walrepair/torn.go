@@ -32,7 +32,7 @@ func (r remains) requireTorn() error {
 		return fmt.Errorf("entry %d at byte %d: %w, and the complete write of entry %d follows at byte %d",
 			r.next, r.start, errChanged, index, at)
 	}
-	looksWhole := isCommit(r.data[len(r.data)-frameHeaderBytes:]) && !r.lacksASector()
+	looksWhole := isCommit(r.data[len(r.data)-frameHeaderBytes:]) && !r.lacksASector() && !r.endsInACopiedWrite()
 	if looksWhole || !r.framesOfOneWrite() {
 		return fmt.Errorf("entry %d at byte %d: %w", r.next, r.start, errChanged)
 	}
@@ -88,23 +88,43 @@ func (r remains) laterWrite() (offset int64, index uint64, found bool) {
 		// A value may contain a piece of a raft log. Its entries would not continue this one.
 		index, _ = binary.Uvarint(write[frameHeaderBytes:])
 		continues := index > r.next && index-r.next <= uint64(at/frameHeaderBytes)
-		if continues && isComplete(write) {
+		if continues && completeBytes(write, 0) > 0 {
 			return r.start + int64(at), index, true
 		}
 	}
 	return 0, 0, false
 }
 
-// isComplete reports whether data begins with a write whose checksum matches.
-func isComplete(data []byte) bool {
-	for at := 0; at < len(data); {
-		header := data[at : at+frameHeaderBytes]
-		if !hasPayload(header) {
-			return isCommit(header) && binary.LittleEndian.Uint32(header[4:]) == crc32.Checksum(data[:at], crc32.MakeTable(crc32.Castagnoli))
+// endsInACopiedWrite reports that the last commit frame closes a piece of a raft log in a value, and so not the torn write.
+func (r remains) endsInACopiedWrite() bool {
+	for at := frameHeaderBytes; at < len(r.data); at += frameHeaderBytes {
+		if !hasType(r.data[at:], segment.FrameEntry) {
+			continue
 		}
-		at += frameBytes(header)
+		// The checksum of the first write of a segment includes the header of the file.
+		withHeader := at > fileHeaderBytes && completeBytes(r.data[at-fileHeaderBytes:], fileHeaderBytes) == len(r.data)-at+fileHeaderBytes
+		if withHeader || completeBytes(r.data[at:], 0) == len(r.data)-at {
+			return true
+		}
 	}
 	return false
+}
+
+// completeBytes returns the length of the write that data begins with if its checksum matches, and otherwise 0.
+// Its frames begin at an offset.
+func completeBytes(data []byte, at int) int {
+	for at < len(data) {
+		header := data[at : at+frameHeaderBytes]
+		if hasPayload(header) {
+			at += frameBytes(header)
+			continue
+		}
+		if isCommit(header) && binary.LittleEndian.Uint32(header[4:]) == crc32.Checksum(data[:at], crc32.MakeTable(crc32.Castagnoli)) {
+			return at + frameHeaderBytes
+		}
+		break
+	}
+	return 0
 }
 
 func hasType(header []byte, frameType byte) bool {

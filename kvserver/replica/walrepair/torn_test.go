@@ -177,6 +177,20 @@ func TestTornWriteHealsInAnyOrder(t *testing.T) {
 	}
 }
 
+// Some of the lengths put the end of a sector behind a commit frame of the value.
+func TestTornWriteEndsLikeAWholeOne(t *testing.T) {
+	random := randomtest.New(t)
+	other := writeLog(t, slices.Repeat([][][]byte{{noise(random, 40)}}, 3))
+	for before := 0; before < 300; before++ {
+		value := slices.Concat(bytes.Repeat([]byte{'v'}, before), other.content[:other.ends[3]], bytes.Repeat([]byte{'v'}, 512))
+		l := writeLog(t, [][][]byte{{[]byte("a")}, {[]byte("b")}, {[]byte("c")}, {value}})
+		clear(l.content[512:])
+		if writes, _ := l.repair(l.content); writes != 3 {
+			t.Errorf("with %d bytes before the copied log, %d writes are left", before, writes)
+		}
+	}
+}
+
 // Releases before 0.9.0 have appended to a segment that a full disk had left empty.
 func TestSegmentThatWasNeverPreallocated(t *testing.T) {
 	l := writeLog(t, [][][]byte{{[]byte("a")}, {[]byte("b")}})
