@@ -20,6 +20,8 @@ type joining struct {
 	Text string
 	// SkippedPhases are for the last call of kubeadm, whose flag replaces the field skipPhases.
 	SkippedPhases string
+	// NodeName is empty if the node has the name of its machine.
+	NodeName string
 }
 
 // Join returns the script that adds a node. file has its JoinConfiguration, and may be empty.
@@ -53,11 +55,16 @@ func readJoinConfiguration(file string) (mapping, error) {
 	return byKind["JoinConfiguration"], err
 }
 
-var phaseShape = regexp.MustCompile(`^[a-z/-]+$`)
+var phaseShape, nodeNameShape = regexp.MustCompile(`^[a-z/-]+$`), regexp.MustCompile(`^[a-z0-9.-]*$`)
 
 // joiningOf adds the address of the node unless the configuration has one.
 func joiningOf(config mapping, address string, stacked bool) (joining, error) {
 	j := joining{HasVersion: config["apiVersion"] != nil}
+	if registration, ok := config["nodeRegistration"].(mapping); ok && registration["name"] != nil {
+		if j.NodeName = fmt.Sprint(registration["name"]); !nodeNameShape.MatchString(j.NodeName) {
+			return j, fmt.Errorf("%q under nodeRegistration is not the name of a node", j.NodeName)
+		}
+	}
 	plane := child(config, "controlPlane")
 	delete(plane, "certificateKey")
 	if endpoint := child(plane, "localAPIEndpoint"); address != "" && endpoint["advertiseAddress"] == nil {
