@@ -19,8 +19,8 @@ import (
 )
 
 var (
-	errLists        = status.Error(codes.ResourceExhausted, budget.ErrLists.Error())
-	errListsOfWrite = status.Error(codes.ResourceExhausted, budget.ErrListsOfWrite.Error())
+	errLists        = status.Error(codes.ResourceExhausted, hint.Line(budget.ErrLists))
+	errListsOfWrite = status.Error(codes.ResourceExhausted, hint.Line(budget.ErrListsOfWrite))
 )
 
 // wireError is the error a client receives for one of ours; the texts and
