@@ -182,6 +182,8 @@ type Report struct {
 	Endpoints []string
 	// OutdatedLists say how to correct the kube-apiservers that still have other members than the cluster.
 	OutdatedLists []string
+	// KubernetesDown has the causes if no kube-apiserver can write although the members work.
+	KubernetesDown []Finding
 }
 
 // Apply makes the hosts what the inventory says and verifies the cluster they
@@ -282,7 +284,18 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 			report.Endpoints = append(report.Endpoints, h.ClientURL())
 		}
 	}
+	if o.AskKubernetes && !creates && len(kube.Machines(s.Run)) > 0 {
+		report.KubernetesDown = kubernetesDown(ctx, s)
+	}
 	return report, s.Changes(), nil
+}
+
+func kubernetesDown(ctx context.Context, s *converge.State) []Finding {
+	seen := observe.Run(ctx, s, observe.Options{APIServers: true, Undecided: true})
+	if diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes != diagnosis.WritesFail {
+		return nil
+	}
+	return findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 }
 
 func openPoints(s *converge.State) diagnosis.Findings {

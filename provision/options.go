@@ -58,6 +58,8 @@ type Options struct {
 	Prepared []string
 	// Quick lets GetStatus omit the comparison of the members' keys, for which etcd and releases before 0.6.0 read all data.
 	Quick bool
+	// AskKubernetes lets Apply fill Report.KubernetesDown.
+	AskKubernetes bool
 	// NewKubernetes lets GetStatus accept the Kubernetes that the cluster holds now in the place of a lost one.
 	NewKubernetes bool
 	// EtcdPrefix is as in UsageOptions, for the findings about the quota.

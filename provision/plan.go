@@ -16,6 +16,7 @@ import (
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
 func planSteps(o Options, s *converge.State) []engine.Step {
 	var seen *evidence.Result
+	var installed map[string]string
 	return []engine.Step{
 		engine.Together("survey", func(ctx context.Context) error {
 			s.Members.Former = nil
@@ -27,17 +28,21 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			}
 			return withFindingFix(s, s.SurveyFit(ctx))
 		}),
-		engine.Together("preflight", func(ctx context.Context) error {
+		engine.Together("preflight", func(ctx context.Context) (err error) {
 			if err := s.Preflight(ctx); err != nil {
 				return withFindingFix(s, err)
 			}
-			return checkReleases(ctx, s, o)
+			installed, err = checkReleases(ctx, s, o)
+			return err
 		}),
 		engine.Together("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
 		engine.Together("plan", func(ctx context.Context) error {
 			err := s.MakePlan(ctx)
 			if errors.As(err, new(*preflight.Error)) { // only the unfit hosts need changes
 				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
+			}
+			if err == nil {
+				s.Plan.Overview = overview(ctx, s, installed)
 			}
 			return err
 		}),

@@ -83,7 +83,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 			if err := preflight.Outdated(r.Run, r.PKI); err != nil {
 				return err
 			}
-			if err := checkReleases(ctx, r.State, o); err != nil {
+			if _, err := checkReleases(ctx, r.State, o); err != nil {
 				return err
 			}
 			return r.Resume(ctx)

@@ -19,13 +19,14 @@ import (
 )
 
 // checkReleases refuses a change of musterd that is not supported, or is a downgrade by accident.
-// It accepts a program or a member whose release is unknown.
-func checkReleases(ctx context.Context, s *converge.State, o Options) error {
+// It accepts a program or a member whose release is unknown. It returns the releases that are replaced, by host.
+func checkReleases(ctx context.Context, s *converge.State, o Options) (map[string]string, error) {
+	installed := map[string]string{}
 	releases := map[*remote.Payload]string{}
 	for _, h := range s.Only(func(h *engine.Host) bool { return wasInstalled(h) && !h.Role.New() }) {
 		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {
-			return engine.Local(err)
+			return nil, engine.Local(err)
 		}
 		if h.Facts.Files[converge.ProgramPath(h, converge.ServerProgram)].SHA256 == program.SHA256() {
 			continue
@@ -41,19 +42,20 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) error {
 		if from == nil {
 			continue
 		}
+		installed[h.Name] = from.String()
 		change := releaseChange{
 			From: *from, To: *to, Muster: *semver.New(report.Release()),
 			Alone: len(s.Cluster.Hosts) == 1 && len(s.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
 			Rebuilds: diagnosis.Verb(s.Operation).Rebuilds(),
 		}
 		if err := change.Check(); err != nil {
-			return hint.Add(fmt.Errorf("%s: %w", h.Name, err), hint.Of(err))
+			return nil, hint.Add(fmt.Errorf("%s: %w", h.Name, err), hint.Of(err))
 		}
 		if change.Downgrades() {
 			s.Report(engine.Warning, "preflight", h.Name, fmt.Sprintf("this is a downgrade from musterd %s to %s", from, to))
 		}
 	}
-	return nil
+	return installed, nil
 }
 
 // installedRelease asks the member, or else its program. For a stopped pod and for data without a

@@ -73,7 +73,8 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
 				return err
 			}
-			return checkReleases(ctx, s.State, o)
+			_, err := checkReleases(ctx, s.State, o)
+			return err
 		}),
 		engine.Together("examine", s.FindPresent),
 		engine.Together("preflight", s.CheckCAKey),

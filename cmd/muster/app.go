@@ -12,11 +12,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/paste"
+	"muster/cmd/muster/internal/screen"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/adoption"
 	"muster/provision/inventory"
@@ -36,9 +38,9 @@ const (
 
 	outputText = "text"
 	outputJSON = output.JSON
+	outputWide = "wide" // text with all details
 	// Only for status:
 	outputHTML = "html"
-	outputWide = "wide" // text with more columns
 	outputYAML = output.YAML
 )
 
@@ -57,6 +59,7 @@ type app struct {
 	selected []string
 	output   string
 	json     bool
+	wide     bool // output is text, and was "wide"
 	logLevel string
 	// briefProgress is set by a command that prints its plan, which has the single files.
 	briefProgress bool
@@ -73,9 +76,11 @@ type app struct {
 	identityPassphrases sync.Map
 	pipes               pipeCopies
 
-	root *cobra.Command
-	// advice is set when the inventory is loaded.
+	// command is the one that has ended.
+	root, command *cobra.Command
+	// advice and hosts are set when the inventory is loaded.
 	advice paste.Completer
+	hosts  []inventory.Host
 
 	started bool // the command line is valid
 	// screen is locked during a prompt and during each write of the live
@@ -83,21 +88,31 @@ type app struct {
 	screen sync.Mutex
 	// question is locked during a prompt, and for reading while progress is reported.
 	question sync.RWMutex
-	print    output.Printer // of all results
-	log      *slog.Logger
-	logSink  io.Closer
-	events   *events // nil without --events
+	// wait is nil unless the terminal shows what the command waits for.
+	wait      *screen.Wait
+	stopWaits func()
+	print     output.Printer // of all results
+	log       *slog.Logger
+	logSink   io.Closer
+	events    *events // nil without --events
 }
 
 // start checks the common flags and opens the log. It runs before every
 // subcommand, after cobra has accepted the command line.
-func (a *app) start(command string) error {
-	switch {
+func (a *app) start(cmd *cobra.Command) error {
+	command := cmd.CommandPath()
+	switch formats := formatsOf(command); {
 	case a.json:
 		a.output = outputJSON
-	case command == "muster status" && slices.Contains([]string{outputHTML, outputWide, outputYAML}, a.output):
-	case a.output != outputText && a.output != outputJSON:
-		return usage.Error(fmt.Errorf("invalid --output %q", a.output), "use text or json")
+	case !slices.Contains(formats, a.output):
+		return usage.Error(fmt.Errorf("invalid --output %q", a.output), "use "+english.WordSeries(formats, "or"))
+	case a.output == outputWide:
+		a.output, a.wide = outputText, true
+	}
+	a.showWaits(cmd)
+	a.err, a.out = a.fit(a.err), textWriter{out: raw(a.out), wait: a.wait}
+	if a.output == outputText && !printsData(command) {
+		a.out = a.fit(a.out)
 	}
 	if a.connectTimeout <= 0 {
 		return usage.Error(fmt.Errorf("invalid --connect-timeout %v", a.connectTimeout), "use a positive duration, for example 5s")
@@ -129,6 +144,23 @@ func (a *app) start(command string) error {
 	return nil
 }
 
+// formatsOf returns the values of --output for a command.
+func formatsOf(command string) []string {
+	switch strings.TrimPrefix(command, "muster ") {
+	case "status":
+		return []string{outputText, outputWide, outputJSON, outputYAML, outputHTML}
+	case "apply", "backup list", "plan", "replace":
+		return []string{outputText, outputWide, outputJSON}
+	}
+	return []string{outputText, outputJSON}
+}
+
+// printsData reports whether the standard output of a command may be copied into a file, or comes from another program.
+func printsData(command string) bool {
+	return slices.ContainsFunc([]string{"backup diff", "backup history", "certs export", "completion", "ctl", "exec", "init", "kubeadm", "logs", "top"},
+		func(name string) bool { return strings.HasPrefix(command, "muster "+name) })
+}
+
 // meetsNewMachines is false for the commands that have to answer quickly although a host is down.
 func meetsNewMachines(command string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(command, "muster "), " ")
@@ -136,6 +168,9 @@ func meetsNewMachines(command string) bool {
 }
 
 func (a *app) close() {
+	if a.stopWaits != nil {
+		a.stopWaits()
+	}
 	a.masters.Close()
 	a.pipes.close()
 	if a.logSink != nil {
@@ -185,7 +220,14 @@ func (a *app) report(err error) int {
 	if errors.As(err, &client) {
 		return client.status
 	}
-	fmt.Fprintf(a.err, "error: %s\n", hintsIn(a.advice, errorText(err)))
+	if errors.Is(err, errUnhealthy) && a.brief(a.out) && isTerminal(a.err) { // the next command stays the last line
+		return exitFailed
+	}
+	text := hintsIn(a.advice, errorText(err))
+	if a.brief(a.err) {
+		text = mergeCauses(text, a.hosts)
+	}
+	fmt.Fprintf(a.err, "error: %s\n", text)
 	wrongUsage := !a.started || usage.Is(err)
 	hint := a.advice.Complete(finalHint(err))
 	var undone *adoption.UndoneError
@@ -199,6 +241,8 @@ func (a *app) report(err error) int {
 		fmt.Fprintln(a.err, "hint: the command was interrupted; run it again to resume")
 	case hint != "":
 		fmt.Fprintf(a.err, "hint: %s\n", hint)
+	case wrongUsage && a.command != nil && a.command.HasParent():
+		fmt.Fprintf(a.err, "hint: run %s --help for its arguments and flags\n", a.command.CommandPath())
 	case wrongUsage:
 		fmt.Fprintln(a.err, "hint: run muster --help for the commands and their flags")
 	}

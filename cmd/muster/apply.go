@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -30,13 +29,14 @@ func newApplyCommand(a *app) *cobra.Command {
 		Aliases:    []string{"up"},
 		SuggestFor: []string{"install", "upgrade", "update", "deploy"},
 		Short:      "install or update the cluster as the inventory says, and verify it",
+		Example:    "  muster apply\n  muster apply -f prod.yaml --yes",
 		Long: `apply installs the server and its certificates on every host of the inventory,
 starts the members, and verifies the cluster: every member is healthy, all agree
 on the member list and on one leader, and a value written through one member can
 be read from all of them.
 
-It shows its plan and asks for confirmation. If the hosts change before you
-confirm, it stops without making changes.
+It shows its plan and asks for confirmation; -o wide has every change. If the hosts
+change before you confirm, it stops without making changes.
 
 You can run apply again at any time. It changes only what differs from the
 inventory, and resumes a run that failed or was killed.
@@ -116,14 +116,17 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	a.briefProgress = true
 	r, resume := a.newLateReporter(hostNames(cluster))
 	o := a.options(ctx, flags, r)
+	o.AskKubernetes = a.output == outputText
+	isNew := false
 	o.Approved, o.Show = flags.approved, func(p *plan.Plan) {
+		isNew = isNew || createsCluster(cluster, p)
 		if !flags.asks() && !p.Empty() && !a.live() { // a prompt has shown the plan, and a live display replaces it
 			_ = a.print.Notice(newPlanEvent(p), func(w io.Writer) { _ = p.WriteText(w, false) })
 		}
 		resume()
 	}
 	if flags.asks() {
-		o.Confirm = a.confirmPlan
+		o.Confirm = a.confirmPlan(cluster)
 	}
 	report, err := do(ctx, cluster, o)
 	r.stop(err == nil)
@@ -133,17 +136,7 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	if err != nil {
 		return a.explain(err)
 	}
-	return a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n%s\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), outdatedText(report))
-		printMembers(w, report.Status)
-		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
-		if len(report.Endpoints) > 0 {
-			fmt.Fprint(w, "\n"+a.advice.Complete(followersText(report.Endpoints)))
-		}
-		if len(report.Open) > 0 {
-			fmt.Fprint(w, "\n"+openText(report.Open))
-		}
-	})
+	return a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew) })
 }
 
 // appliedResult is the last line of the JSON output of apply and replace.
@@ -158,34 +151,6 @@ type appliedResult struct {
 func newAppliedResult(advice paste.Completer, r *provision.Report) appliedResult {
 	completeFindings(advice, r.Open)
 	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints, r.OutdatedLists}
-}
-
-// followersText names what has the addresses of the members, and is not changed by muster.
-func followersText(endpoints []string) string {
-	if len(endpoints) == 0 {
-		return ""
-	}
-	return "the members are now at " + strings.Join(endpoints, ",") + "; these must follow:\n" +
-		"  Prometheus: run muster monitoring DIR, with the flags of its last run, and load its files\n" +
-		"  load balancers, DNS records, firewall rules, and clients that are not under kubernetes.apiservers\n"
-}
-
-func outdatedText(r *provision.Report) string {
-	if len(r.OutdatedLists) == 0 {
-		return ""
-	}
-	return "NOT DONE: a kube-apiserver has other members than the cluster; on one machine at a time:\n  " + strings.Join(r.OutdatedLists, "\n  ") + "\n"
-}
-
-func openText(open []provision.Finding) string {
-	var b strings.Builder
-	for i, f := range open {
-		if i == 0 {
-			b.WriteString("still open (ignoreWarnings in the inventory turns a point off):\n")
-		}
-		fmt.Fprintf(&b, "  %s: %s; %s\n", f.Code, f.What, f.Remedy)
-	}
-	return b.String()
 }
 
 // errDeclined is returned when the operator does not confirm.
@@ -209,15 +174,15 @@ func newPlanEvent(p *plan.Plan) planEvent {
 	return planEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()}
 }
 
-// confirmPlan shows the plan and asks for confirmation.
-func (a *app) confirmPlan(ctx context.Context, p *plan.Plan) (bool, error) {
-	if !a.canPrompt() {
-		return false, errApplyUnconfirmed
+// confirmPlan returns a function that shows the plan and asks for confirmation.
+func (a *app) confirmPlan(cluster *inventory.Cluster) func(context.Context, *plan.Plan) (bool, error) {
+	return func(ctx context.Context, p *plan.Plan) (bool, error) {
+		if !a.canPrompt() {
+			return false, errApplyUnconfirmed
+		}
+		a.writePlan(a.err, a.err, cluster, p)
+		return a.askYes(ctx, fmt.Sprintf("cluster %s: %s. Continue? [y/N] ", p.Cluster, p.Summary()))
 	}
-	if err := p.WriteText(a.err, a.colorsOn(a.err)); err != nil {
-		return false, err
-	}
-	return a.askYes(ctx, fmt.Sprintf("cluster %s: %s. Continue? [y/N] ", p.Cluster, p.Summary()))
 }
 
 // applyResult has the fields of every result in JSON output.

@@ -20,8 +20,9 @@ import (
 func newBackupCommand(a *app) *cobra.Command {
 	var keep int
 	cmd := &cobra.Command{
-		Use:   "backup [DIR|FILE]",
-		Short: "save a verified snapshot of the cluster on this workstation",
+		Use:     "backup [DIR|FILE]",
+		Short:   "save a verified snapshot of the cluster on this workstation",
+		Example: "  muster backup\n  muster backup /srv/snapshots --keep 14",
 		Long: `backup saves a snapshot of the cluster on this workstation and verifies it. The
 snapshot comes from a member that responds, a follower if possible, and contains
 every write that was acknowledged before. The file appears under its name only

@@ -24,8 +24,9 @@ func newBackupDiffCommand(a *app) *cobra.Command {
 	var keys bool
 	var etcdPrefix string
 	cmd := &cobra.Command{
-		Use:   "diff FROM TO",
-		Short: "show which keys differ between two backups",
+		Use:     "diff FROM TO",
+		Short:   "show which keys differ between two backups",
+		Example: "  muster backup diff monday.db tuesday.db",
 		Long: `diff compares two backups and prints how many keys were added, changed and deleted. Keys
 of Kubernetes are grouped by resource and namespace. FROM and TO are snapshots, or times
 in the continuous backup such as 2026-12-18T14:05.`,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -24,13 +25,15 @@ import (
 func newBackupListCommand(a *app) *cobra.Command {
 	var source backups.Source
 	cmd := &cobra.Command{
-		Use:   "list [PLACE]",
-		Short: "list the snapshots on this workstation and on the hosts, and the times in the continuous backup",
+		Use:     "list [PLACE]",
+		Short:   "list the snapshots on this workstation and on the hosts, and the times in the continuous backup",
+		Example: "  muster backup list",
 		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times
 for which the continuous backup has every state, the snapshots that apply, restore,
 recover and other commands have saved before they changed the cluster, and the scheduled
 snapshots on the hosts, as HOST:PATH. muster restore restores a snapshot by its path, and a
-time with --at. The headings go to standard error, so that scripts read only rows.`,
+time with --at. A terminal gets the newest snapshots, and -o wide has all. In a table
+the headings go to standard error, so that scripts read only rows.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -82,6 +85,9 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 	if len(tables) == 0 && list.Unread == "" {
 		return a.print.Line(list, output.Textf("there are no backups\n"))
 	}
+	if a.brief(a.out) {
+		return a.print.Line(list, func(w io.Writer) { list.printBrief(w, cluster) })
+	}
 	for i, table := range tables {
 		heading, rows, _ := strings.Cut(table, "\n")
 		if i > 0 {
@@ -93,6 +99,49 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 		}
 	}
 	return nil
+}
+
+// newestShown is how many snapshots of each kind a terminal gets.
+const newestShown = 3
+
+// printBrief gives each backup two lines, because a path fills most of one.
+func (list backupList) printBrief(w io.Writer, cluster *inventory.Cluster) {
+	several := list.hasSeveralHistories()
+	for i, s := range list.Continuous {
+		if i == 0 {
+			fmt.Fprintln(w, "continuous backup, for muster restore --at TIME:")
+		}
+		period, rest, _ := strings.Cut(spanRow(cluster, s, several), "\tcontinuous\t")
+		fmt.Fprintf(w, "  %s\n    %s\n", strings.ReplaceAll(period, "\t", " "), strings.ReplaceAll(rest, "\t", ", "))
+	}
+	section := func(heading string, all []provision.AutomaticSnapshot) {
+		if len(all) == 0 {
+			return
+		}
+		fmt.Fprintln(w, heading)
+		all = slices.SortedStableFunc(slices.Values(all), func(a, b provision.AutomaticSnapshot) int { return b.Time.Compare(a.Time) })
+		for _, s := range all[:min(len(all), newestShown)] {
+			about := zoned(s.Time) + ", " + humanize.IBytes(uint64(s.Size))
+			if s.Revision > 0 {
+				about += fmt.Sprintf(", revision %d, %s", s.Revision, count(s.Keys, "key"))
+			}
+			fmt.Fprintf(w, "  %s\n    %s\n", about, s.Path)
+		}
+		if len(all) > newestShown {
+			fmt.Fprintf(w, "  -o wide lists %d more\n", len(all)-newestShown)
+		}
+	}
+	var saved []provision.AutomaticSnapshot
+	for _, s := range list.Snapshots {
+		saved = append(saved, provision.AutomaticSnapshot{Path: s.Path, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys})
+	}
+	section("saved by muster backup:", saved)
+	section("saved before a change:", list.Automatic)
+	section("scheduled, on the hosts:", list.Scheduled)
+}
+
+func (list backupList) hasSeveralHistories() bool {
+	return slices.ContainsFunc(list.Continuous, func(s archive.Span) bool { return s.Name() != list.Continuous[0].Name() })
 }
 
 // tables returns a table with a heading for each kind of backup that exists.
@@ -110,7 +159,7 @@ func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 	for _, s := range list.Snapshots {
 		saved = append(saved, snapshotRow(provision.AutomaticSnapshot{Path: s.File, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys}))
 	}
-	several := slices.ContainsFunc(list.Continuous, func(s archive.Span) bool { return s.Name() != list.Continuous[0].Name() })
+	several := list.hasSeveralHistories()
 	for _, s := range list.Continuous {
 		continuous = append(continuous, spanRow(cluster, s, several))
 	}

@@ -17,8 +17,9 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 	var source backups.Source
 	var flags operationFlags
 	cmd := &cobra.Command{
-		Use:   "verify [FILE|PLACE]",
-		Short: "restore a backup on this machine, and compare it with the cluster",
+		Use:     "verify [FILE|PLACE]",
+		Short:   "restore a backup on this machine, and compare it with the cluster",
+		Example: "  muster backup verify\n  muster backup verify prod.db",
 		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
 newest state of the continuous backup, or the newest snapshot beside the inventory. The

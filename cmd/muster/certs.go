@@ -28,8 +28,9 @@ type certs struct{ *app }
 func newCertsCommand(a *app) *cobra.Command {
 	c := certs{a}
 	cmd := &cobra.Command{
-		Use:   "certs",
-		Short: "check, renew, replace and export certificates",
+		Use:     "certs",
+		Short:   "check, renew, replace and export certificates",
+		Example: "  muster certs check",
 		Long: `certs manages the certificates of a cluster. They are stored in a directory on
 this workstation (pki.dir in the inventory) together with the CA key, which
 never leaves the workstation.
@@ -56,8 +57,9 @@ var errCertificates = errors.New("some certificates have problems")
 
 func newCertsCheckCommand(c certs) *cobra.Command {
 	return &cobra.Command{
-		Use:   "check",
-		Short: "check every certificate on this workstation, on the hosts and in use",
+		Use:     "check",
+		Short:   "check every certificate on this workstation, on the hosts and in use",
+		Example: "  muster certs check",
 		Long: `check inspects every certificate on this workstation, in the files of the hosts,
 and as served on every port of every member. It prints the subject, the issuer,
 the expiry date and all problems. It changes nothing. The exit code is 1 if there
@@ -162,8 +164,9 @@ func where(c provision.FoundCertificate) string {
 
 func newCertsRecoverCommand(c certs) *cobra.Command {
 	return &cobra.Command{
-		Use:   "recover",
-		Short: "restore lost certificates on this workstation from the hosts",
+		Use:     "recover",
+		Short:   "restore lost certificates on this workstation from the hosts",
+		Example: "  muster certs recover",
 		Long: `recover copies the certificates and keys that are missing on this workstation
 from the hosts, and those that another copy of the directory has renewed. It
 keeps all other files and changes no host. It does not copy the
@@ -206,8 +209,9 @@ func newCertsCSRCommand(c certs) *cobra.Command {
 	var within time.Duration
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "csr",
-		Short: "write certificate signing requests for your own CA",
+		Use:     "csr",
+		Short:   "write certificate signing requests for your own CA",
+		Example: "  muster certs csr --all",
 		Long: `csr writes certificate requests for a cluster whose CA is not managed by muster
 (external: true under pki: in the inventory). It writes a request (.csr) beside
 every certificate that is missing or does not fit, and a private key if there is
@@ -254,8 +258,9 @@ func newCertsEncryptCommand(c certs) *cobra.Command {
 	var recipients []string
 	var passphrase bool
 	cmd := &cobra.Command{
-		Use:   "encrypt-key",
-		Short: "encrypt the CA key on this workstation",
+		Use:     "encrypt-key",
+		Short:   "encrypt the CA key on this workstation",
+		Example: "  muster certs encrypt-key --passphrase",
 		Long: `encrypt-key encrypts the CA key on this workstation with age: for recipients
 ("age1...", as printed by age-keygen), or with a passphrase. It asks for the
 passphrase twice on the terminal, or reads it from MUSTER_CA_NEW_PASSPHRASE. If
@@ -278,8 +283,9 @@ rotate-ca creates is encrypted in the same way.`,
 
 func newCertsDecryptCommand(c certs) *cobra.Command {
 	return &cobra.Command{
-		Use:   "decrypt-key",
-		Short: "remove the encryption of the CA key",
+		Use:     "decrypt-key",
+		Short:   "remove the encryption of the CA key",
+		Example: "  muster certs decrypt-key",
 		Long: `decrypt-key removes the encryption of the CA key. If the keys are encrypted for
 pki.recipients, remove that list from the inventory first: all keys are then
 stored without encryption, and git ignores them.`,

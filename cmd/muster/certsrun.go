@@ -105,8 +105,9 @@ func newCertsRenewCommand(c certs) *cobra.Command {
 	var flags operationFlags
 	var which provision.Renewal
 	cmd := &cobra.Command{
-		Use:   "renew",
-		Short: "renew certificates without downtime",
+		Use:     "renew",
+		Short:   "renew certificates without downtime",
+		Example: "  muster certs renew\n  muster certs renew --all",
 		Long: `renew replaces certificates that have less than a third of their lifetime left,
 or those selected with --all or --within. It works host by host: it installs the
 new certificates and verifies with a TLS handshake on every port that the member
@@ -176,8 +177,9 @@ func newCertsRotateCommand(c certs) *cobra.Command {
 	var until string
 	var prepared []string
 	cmd := &cobra.Command{
-		Use:   "rotate-ca",
-		Short: "replace the CA without downtime",
+		Use:     "rotate-ca",
+		Short:   "replace the CA without downtime",
+		Example: "  muster certs rotate-ca",
 		Long: `rotate-ca replaces the CA in three phases, while the cluster keeps serving:
 
     trust   every member trusts the new CA in addition to the old one
@@ -332,8 +334,9 @@ func newCertsExportCommand(c certs) *cobra.Command {
 	var purpose, client string
 	var nameless bool
 	cmd := &cobra.Command{
-		Use:   "export DIR|-",
-		Short: "export the files that a client of the cluster needs",
+		Use:     "export DIR|-",
+		Short:   "export the files that a client of the cluster needs",
+		Example: "  muster certs export ./patroni --client patroni",
 		Long: `export writes the CA certificate, a client certificate and its key to a
 directory, or as a tar archive to standard output:
 

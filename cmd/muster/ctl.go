@@ -27,6 +27,7 @@ func newCtlCommand(a *app) *cobra.Command {
 		Use:        "ctl -- COMMAND",
 		SuggestFor: []string{"etcdctl", "client"},
 		Short:      "run the client with the endpoints and certificates of the cluster",
+		Example:    "  muster ctl -- get /registry --prefix --keys-only",
 		Long: `ctl runs musterctl, which has the commands of etcdctl, with the endpoints and the
 client certificate of the cluster:
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/engine"
 	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/shellword"
@@ -25,8 +28,9 @@ import (
 func newDemoCommand(a *app) *cobra.Command {
 	d := &demo{app: a}
 	cmd := &cobra.Command{
-		Use:   "demo",
-		Short: "try muster with a complete cluster on this machine",
+		Use:     "demo",
+		Short:   "try muster with a complete cluster on this machine",
+		Example: "  muster demo --once",
 		Long: `demo installs a cluster on simulated hosts, which are SSH servers in this process
 with their own files and units. It runs the same steps as muster apply, shows the
 members, writes a value and reads it back.
@@ -104,7 +108,7 @@ func (d *demo) install(ctx context.Context, hosts *simulated.Cluster) (*inventor
 		return nil, err
 	}
 	d.say("$ muster apply -f %s", shellword.Quote(hosts.Inventory))
-	var r reporter = &stepReporter{quietReporter: quietReporter{plainReporter{out: d.err}}}
+	r := stepLines(d.err)
 	if d.live() {
 		r = d.newReporter(hostNames(cluster))
 	}
@@ -120,6 +124,21 @@ func (d *demo) install(ctx context.Context, hosts *simulated.Cluster) (*inventor
 	printMembers(d.out, report.Status)
 	d.say("")
 	return cluster, nil
+}
+
+// stepLines reports warnings, failures, and one line for each step that changes something or waits.
+func stepLines(w io.Writer) reporter {
+	plain := &plainReporter{out: w}
+	var seen sync.Map
+	return reporterFunc(func(e engine.Event) {
+		if isTrouble(e) {
+			plain.Report(e)
+		} else if e.Kind == engine.Changed || e.Kind == engine.Started && e.Display().Waits {
+			if _, again := seen.LoadOrStore(e.Step, true); !again {
+				plain.Report(engine.Event{Kind: engine.Note, Text: e.Display().Activity})
+			}
+		}
+	})
 }
 
 // A value that is written through one member and read through another.

@@ -24,8 +24,9 @@ var errFindings = errors.New("doctor found problems")
 func newDoctorCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	cmd := &cobra.Command{
-		Use:   "doctor",
-		Short: "find problems with the hosts, their network and the cluster",
+		Use:     "doctor",
+		Short:   "find problems with the hosts, their network and the cluster",
+		Example: "  muster doctor",
 		Long: `doctor checks the hosts of the inventory, before or after the installation, and
 reports:
 

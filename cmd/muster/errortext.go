@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"muster/provision"
 	"muster/provision/engine"
+	"muster/provision/inventory"
 	"muster/provision/remote"
 )
 
@@ -28,6 +30,44 @@ func errorText(err error) string {
 		}
 	}
 	return b.String()
+}
+
+// listedCause is a cause below the first line of an error, and its hint.
+var listedCause = regexp.MustCompile(`\n  (\S.*)(\n    hint: .*)?`)
+
+// mergeCauses writes the causes of an error that differ only in their host as one, with the names of all.
+func mergeCauses(text string, hosts []inventory.Host) string {
+	const mark = "\x00"
+	entries := listedCause.FindAllStringSubmatch(text, -1)
+	patterns, names, hints := make([]string, len(entries)), map[string][]string{}, map[string][]string{}
+	for i, entry := range entries {
+		patterns[i] = entry[1]
+		for _, h := range hosts {
+			at := regexp.MustCompile(`(?:^| )(` + regexp.QuoteMeta(h.Name) + `)[: ]`).FindStringSubmatchIndex(entry[1])
+			if at == nil {
+				continue
+			}
+			address := regexp.MustCompile(`\b` + regexp.QuoteMeta(h.Address) + `\b`)
+			patterns[i] = entry[1][:at[2]] + mark + address.ReplaceAllString(entry[1][at[3]:], "ADDRESS")
+			names[patterns[i]] = append(names[patterns[i]], h.Name)
+			if !slices.Contains(hints[patterns[i]], entry[2]) {
+				hints[patterns[i]] = append(hints[patterns[i]], entry[2])
+			}
+			break
+		}
+	}
+	i := -1
+	return listedCause.ReplaceAllStringFunc(text, func(entry string) string {
+		i++
+		switch pattern := patterns[i]; {
+		case len(names[pattern]) < 2:
+			return entry
+		case slices.Index(patterns, pattern) < i:
+			return ""
+		default:
+			return "\n  " + strings.Replace(pattern, mark, strings.Join(names[pattern], ", "), 1) + strings.Join(hints[pattern], "")
+		}
+	})
 }
 
 // finalHint returns the hint that follows errorText, or "".

@@ -9,6 +9,7 @@ import (
 	"muster/provision"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/inventory"
 	"muster/provision/remote"
 )
 
@@ -65,5 +66,13 @@ func TestDetailsText(t *testing.T) {
 	}
 	if text, err := os.ReadFile(strings.TrimSpace(path)); err != nil || string(text) != f.Details() {
 		t.Errorf("the file has\n%s (%v)", text, err)
+	}
+}
+
+func TestASharedCauseIsPrintedOnce(t *testing.T) {
+	hosts := []inventory.Host{{Name: "n1", Address: "10.0.0.1"}, {Name: "n11", Address: "10.0.0.11"}, {Name: "n2", Address: "10.0.0.2"}}
+	got := mergeCauses("3 hosts failed\n  connect: n1: 10.0.0.1:22 refuses\n    hint: start sshd\n  connect: n2: timeout\n  connect: n11: 10.0.0.11:22 refuses\n    hint: start sshd", hosts)
+	if want := "3 hosts failed\n  connect: n1, n11: ADDRESS:22 refuses\n    hint: start sshd\n  connect: n2: timeout"; got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

@@ -31,6 +31,7 @@ func newExecCommand(a *app) *cobra.Command {
 		Use:        "exec [HOST...] -- COMMAND",
 		SuggestFor: []string{"ssh", "run"},
 		Short:      "run a command on every host",
+		Example:    "  muster exec -- uptime\n  muster exec --rolling -- reboot",
 		Long: `exec runs a command as root on every host of the inventory, or on the given ones.
 It prints the output of each host when the command has ended there, each line
 with the name of the host. The exit code is 1 if the command fails on any host.

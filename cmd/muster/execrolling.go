@@ -20,8 +20,8 @@ import (
 
 func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {
 	switch given := cmd.Flags().Changed; {
-	case !exec.rolling && (given("timeout") || given("yes")):
-		return usage.Error(errors.New("--timeout and --yes need --rolling"), "add --rolling; without it, exec takes all hosts at once")
+	case !exec.rolling && given("timeout"):
+		return usage.Error(errors.New("--timeout needs --rolling"), "add --rolling; without it, exec takes all hosts at once")
 	case exec.rolling && given("concurrency"):
 		return usage.Error(errors.New("--rolling takes one host at a time"), "omit --concurrency")
 	case exec.returnTimeout <= 0:

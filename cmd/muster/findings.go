@@ -18,7 +18,7 @@ import (
 func (a *app) unhealthy(s *provision.Status) error { return a.withFirstFix(errUnhealthy, s.Findings) }
 
 func (a *app) withFirstFix(err error, found []provision.Finding) error {
-	if len(found) == 0 || a.output == outputText || a.output == outputWide {
+	if len(found) == 0 || a.output == outputText {
 		return err
 	}
 	return hint.Add(err, found[max(0, slices.IndexFunc(found, func(f provision.Finding) bool { return !f.Warning }))].Remedy)

@@ -36,7 +36,7 @@ type fleet struct {
 
 func (a *app) newFleet(ctx context.Context, flags operationFlags, clusters []*inventory.Cluster) (*fleet, error) {
 	f := &fleet{app: a, flags: flags, clusters: clusters, say: &quietWriter{mu: &a.screen, out: a.err}}
-	f.reporter = &quietReporter{plainReporter{out: f.say}}
+	f.reporter = only(f.say, isTrouble)
 	var err error
 	f.Fleet, err = provision.NewFleet(a.options(ctx, flags, a.lineReporter(f.say)))
 	return f, err
@@ -166,9 +166,7 @@ func (f *fleet) confirm(ctx context.Context) ([]*plan.Plan, []error, error) {
 			changing++
 			all += len(p.Changes)
 			fmt.Fprintf(f.err, "cluster %s: %s\n", p.Cluster, p.Summary())
-			if err := p.WriteText(f.err, f.colorsOn(f.err)); err != nil {
-				return nil, nil, err
-			}
+			f.writePlan(f.err, f.err, f.clusters[i], p)
 			fmt.Fprintln(f.err)
 		}
 	}
@@ -234,7 +232,7 @@ func (f *fleet) printPlans(plans []*plan.Plan, failed []error) error {
 		if err := f.print.Line(nil, func(w io.Writer) {
 			fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
 			if !p.Empty() {
-				_ = p.WriteText(w, f.colorsOn(f.out))
+				f.writePlan(w, f.out, c, p)
 				fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(c, true)+f.flags.planFlags(), p.Fingerprint())
 			}
 		}); err != nil {
@@ -268,7 +266,7 @@ func (a *app) statusFleet(ctx context.Context, flags operationFlags, clusters []
 	})
 	if err := a.print.Document(all, func(w io.Writer) {
 		for _, s := range all {
-			printStatus(w, s, a.output == outputWide)
+			a.printStatus(w, s)
 			fmt.Fprintln(w)
 		}
 	}); err != nil {

@@ -20,8 +20,9 @@ func newHealCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	var every time.Duration
 	cmd := &cobra.Command{
-		Use:   "heal",
-		Short: "replace damaged members and renew certificates without asking",
+		Use:     "heal",
+		Short:   "replace damaged members and renew certificates without asking",
+		Example: "  muster heal --quiet",
 		Long: `heal repairs what needs no decision of a person:
 
   - It replaces members whose data is damaged, one at a time and only while the

@@ -18,8 +18,9 @@ func newImageCommand(a *app) *cobra.Command {
 	var architectures []string
 	var binaryDir string
 	cmd := &cobra.Command{
-		Use:   "image FILE",
-		Short: "write the container image of the server to a file",
+		Use:     "image FILE",
+		Short:   "write the container image of the server to a file",
+		Example: "  muster image musterd.tar --arch amd64",
 		Long: `image writes the container image of the server to FILE, a tar archive in the OCI
 image layout. The image contains only etcd (which is musterd), etcdctl, etcdutl
 and sh. Its name is derived from its content: the same programs produce the same

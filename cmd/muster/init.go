@@ -8,7 +8,6 @@ import (
 
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
-	"muster/provision/shellword"
 )
 
 func newInitCommand(a *app) *cobra.Command {
@@ -58,6 +57,6 @@ func (a *app) init(starter inventories.Starter) error {
 	if err := inventories.WriteNew(file, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "wrote %s\nnext: muster validate -f %[2]s, then muster apply -f %[2]s\n", file, shellword.Quote(file))
+	fmt.Fprintf(a.err, "wrote %s\nnext: %s\n", file, a.completer(false).Complete("muster apply"))
 	return nil
 }

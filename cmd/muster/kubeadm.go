@@ -21,15 +21,17 @@ func kubeadmVersions() []string { return []string{"v1beta4", "v1beta3"} }
 
 func newKubeadmCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "kubeadm",
-		Short: "configure kubeadm to use the cluster",
-		Args:  noArguments,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Use:     "kubeadm",
+		Short:   "configure kubeadm to use the cluster",
+		Example: "  muster kubeadm config",
+		Args:    noArguments,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	version, architecture := kubeadmVersions()[0], runtime.GOARCH
 	config := &cobra.Command{
-		Use:   "config",
-		Short: "print a kubeadm configuration that uses this cluster as etcd",
+		Use:     "config",
+		Short:   "print a kubeadm configuration that uses this cluster as etcd",
+		Example: "  muster kubeadm config",
 		Long: `config prints a ClusterConfiguration with which kubeadm uses this cluster as its
 etcd. It only reads the inventory. Add the output to the file for
 kubeadm init --config.

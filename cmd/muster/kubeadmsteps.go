@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -74,9 +75,10 @@ func keyless(script func(procedure.ControlPlane, string) (string, error)) script
 func (a *app) procedureCommand(script scriptWriter, use, purpose, details string) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   use,
-		Short: "print the commands that " + purpose,
-		Long:  "The output is a shell script with the commands that " + purpose + ".\nRead it, and run it on this workstation. Printing it contacts no host.\n\n" + details,
+		Use:     use,
+		Example: "  muster kubeadm " + strings.NewReplacer("VERSION", "v1.34.3", "HOST", "controller-1", "FILE", "kubeadm.yaml").Replace(use) + " >steps.sh",
+		Short:   "print the commands that " + purpose,
+		Long:    "The output is a shell script with the commands that " + purpose + ".\nRead it, and run it on this workstation. Printing it contacts no host.\n\n" + details,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(fmt.Errorf("kubeadm %s needs one argument", cmd.Name()), "run muster kubeadm "+use)

@@ -19,8 +19,9 @@ func newLogsCommand(a *app) *cobra.Command {
 	var since string
 	logs := provision.LogOptions{}
 	cmd := &cobra.Command{
-		Use:   "logs [HOST...]",
-		Short: "print the server logs of all hosts, sorted by time",
+		Use:     "logs [HOST...]",
+		Short:   "print the server logs of all hosts, sorted by time",
+		Example: "  muster logs controller-1 --since 1h",
 		Long: `logs prints the journal of the server's unit on every host, or on the given ones.
 Entries are sorted by time, according to the clocks of the hosts, and start with
 the name of the host. With -o json, messages are as the server wrote them.

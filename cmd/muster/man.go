@@ -1,9 +1,11 @@
 package main
 
 import (
+	"embed"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"time"
 
@@ -16,7 +18,7 @@ func newManCommand(a *app) *cobra.Command {
 		Use:   "man DIR",
 		Short: "write the manual pages",
 		Long: `man writes a manual page (section 1) for every command to DIR: muster.1,
-muster-apply.1 and so on. It creates the directory if necessary.`,
+muster-apply.1 and so on, and those of musterd, musterctl and the inventory. It creates the directory if necessary.`,
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE:   func(cmd *cobra.Command, args []string) error { return a.man(cmd.Root(), args[0]) },
@@ -32,11 +34,49 @@ func (a *app) man(root *cobra.Command, dir string) error {
 	if err := doc.GenManTree(root, header, dir); err != nil {
 		return fmt.Errorf("write the pages: %w", err)
 	}
-	pages, err := filepath.Glob(filepath.Join(dir, "muster*.1"))
+	if err := completePages(dir); err != nil {
+		return fmt.Errorf("write the pages: %w", err)
+	}
+	pages, err := filepath.Glob(filepath.Join(dir, "muster*.[15]"))
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "%s: %s\n", dir, count(len(pages), "page"))
+	return nil
+}
+
+// otherPages are those of the other programs and of the inventory.
+//
+//go:embed manpages
+var otherPages embed.FS
+
+// flagParagraph is how cobra writes a flag and its text, which a formatter would join.
+var flagParagraph = regexp.MustCompile(`(?m)^(?:\.PP\n)?(\\fB-.*)\n\t`)
+
+// completePages sets the flags apart from their texts, and adds otherPages.
+func completePages(dir string) error {
+	generated, err := filepath.Glob(filepath.Join(dir, "muster*.1"))
+	if err != nil {
+		return err
+	}
+	for _, path := range generated {
+		page, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, flagParagraph.ReplaceAll(page, []byte(".TP\n$1\n")), 0o644); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{"musterd.1", "musterctl.1", "muster.yaml.5"} {
+		page, err := otherPages.ReadFile("manpages/" + name)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), page, 0o644); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

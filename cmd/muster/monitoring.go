@@ -34,8 +34,9 @@ const monitoringClient = "prometheus"
 func newMonitoringCommand(a *app) *cobra.Command {
 	var runbook string
 	cmd := &cobra.Command{
-		Use:   "monitoring DIR",
-		Short: "write a Prometheus configuration, alert rules and a Grafana dashboard",
+		Use:     "monitoring DIR",
+		Short:   "write a Prometheus configuration, alert rules and a Grafana dashboard",
+		Example: "  muster monitoring ./monitoring",
 		Long: `monitoring writes these files to DIR:
 
     prometheus.yml   scrapes every member of the clusters in the inventory
@@ -86,8 +87,6 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 	}
 	fmt.Fprintf(a.out, "wrote prometheus.yml, alerts.yml and dashboard.json to %s, for %s\n", dir, count(len(clusters), "cluster"))
 	fmt.Fprintln(a.out, "next: copy the directory to the Prometheus server, and import dashboard.json into Grafana")
-	fmt.Fprintln(a.err, "note: a key that this command wrote before muster 0.3.0 has full access; "+
-		"if you have one, run muster certs rotate-ca and then this command again")
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/engine"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 	"muster/provision/remote"
@@ -118,8 +119,15 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 	if dir, err := os.UserCacheDir(); err == nil {
 		o.SSH.CacheDir = filepath.Join(dir, "muster")
 	}
-	if o.Reporter != nil {
-		o.Reporter = patientReporter{&a.question, adviceReporter{a.advice, o.Reporter}}
+	if next := o.Reporter; next != nil {
+		o.Reporter = reporterFunc(func(e engine.Event) {
+			a.question.RLock() // events are held back while a question is on the terminal
+			defer a.question.RUnlock()
+			if e.Kind == engine.Started {
+				a.wait.For(e.Display().Activity)
+			}
+			adviceReporter{a.advice, next}.Report(e)
+		})
 	}
 	if a.canAskSecret() {
 		o.SSH.Prompt = func(question string) ([]byte, error) { return a.askSecret(ctx, question) }
@@ -138,6 +146,8 @@ func (a *app) askSecret(ctx context.Context, question string) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	a.wait.Reset()
+	defer a.wait.Reset()
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open the terminal: %w", err)
@@ -218,6 +228,7 @@ func (a *app) explain(err error) error {
 // readLine asks a question on standard error and reads the answer from standard input.
 func (a *app) readLine(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(a.err, question)
+	defer a.wait.Reset() // the answer has ended the line
 	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
 	if err != nil {
 		fmt.Fprintln(a.err)

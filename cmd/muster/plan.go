@@ -27,11 +27,14 @@ const planName = "plan"
 func newPlanCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	cmd := &cobra.Command{
-		Use:   planName,
-		Short: "show what apply would change, without changing anything",
+		Use:     planName,
+		Short:   "show what apply would change, without changing anything",
+		Example: "  muster plan\n  muster plan -o wide",
 		Long: `plan compares every host with the inventory and prints what apply would change:
 accounts, directories, programs, certificates, files, the systemd unit and its
 flags, and the members of the cluster.
+
+On a terminal it sums up what new hosts get; -o wide lists every change.
 
 It is read-only: it copies no file to a host, not even temporarily, takes no
 lock and creates no certificate.
@@ -63,12 +66,12 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 		return a.planFleet(ctx, flags, clusters)
 	}
 	cluster := clusters[0]
-	p, failed := provision.Plan(ctx, cluster, a.options(ctx, flags, &quietReporter{plainReporter{out: a.err}}))
+	p, failed := provision.Plan(ctx, cluster, a.options(ctx, flags, only(a.err, isTrouble)))
 	if p == nil {
 		return a.explain(failed)
 	}
 	err = a.print.Document(planJSON{p, p.Fingerprint()}, func(w io.Writer) {
-		_ = p.WriteText(w, a.colorsOn(a.out))
+		a.writePlan(w, a.out, cluster, p)
 		summary := p.Summary()
 		if failed != nil {
 			summary += " now; the plan is incomplete"

@@ -7,12 +7,13 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/progress"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/screen"
 	"muster/provision/engine"
 )
 
@@ -25,7 +26,7 @@ type reporter interface {
 // newReporter returns a live line per host on a terminal, and otherwise a lineReporter.
 func (a *app) newReporter(hosts []string) reporter {
 	if a.live() {
-		return newLiveReporter(&quietWriter{mu: &a.screen, out: raw(a.err)}, hosts, a.colorsOn(a.err))
+		return newLiveReporter(&quietWriter{mu: &a.screen, out: raw(a.err), wait: a.wait}, a.fit(a.err).wrap, hosts, a.colorsOn(a.err))
 	}
 	return a.lineReporter(a.err)
 }
@@ -37,25 +38,16 @@ func (a *app) live() bool { return a.output != outputJSON && isTerminal(a.err) }
 // or plain lines on w.
 func (a *app) lineReporter(w io.Writer) reporter {
 	if a.output == outputJSON {
-		return jsonReporter{&a.print}
+		return reporterFunc(func(e engine.Event) { _ = a.print.Notice(jsonEventOf(e), nil) })
 	}
 	return &plainReporter{out: w, brief: a.briefProgress && !a.log.Enabled(context.Background(), slog.LevelInfo)}
 }
 
-// patientReporter holds back events while a question is on the terminal.
-type patientReporter struct {
-	question *sync.RWMutex
-	next     engine.Reporter
-}
+// reporterFunc is a reporter that needs no stop.
+type reporterFunc func(engine.Event)
 
-func (r patientReporter) Report(e engine.Event) {
-	r.question.RLock()
-	defer r.question.RUnlock()
-	r.next.Report(e)
-}
-
-// jsonReporter writes one JSON object per line for every event.
-type jsonReporter struct{ print *output.Printer }
+func (f reporterFunc) Report(e engine.Event) { f(e) }
+func (reporterFunc) stop(bool)               {}
 
 // jsonEvent is the form of one line. The last line of an operation has kind
 // "result" or "error".
@@ -71,10 +63,6 @@ type jsonEvent struct {
 func jsonEventOf(e engine.Event) jsonEvent {
 	return jsonEvent{Time: e.Time, Kind: e.Kind, Cluster: e.Cluster, Step: e.Step, Host: e.Host, Text: e.Text}
 }
-
-func (r jsonReporter) Report(e engine.Event) { _ = r.print.Notice(jsonEventOf(e), nil) }
-
-func (jsonReporter) stop(bool) {}
 
 // plainReporter writes a line for every change, note, warning and failure, and now and then
 // for a long transfer. Above them it writes a heading for each step of the whole cluster.
@@ -151,47 +139,20 @@ func (r *plainReporter) Report(e engine.Event) {
 
 func (*plainReporter) stop(bool) {}
 
-// quietReporter reports only warnings and failures.
-type quietReporter struct{ plainReporter }
-
-func (r *quietReporter) Report(e engine.Event) {
-	if e.Kind == engine.Warning || e.Kind == engine.Failed {
-		r.plainReporter.Report(e)
-	}
-}
-
-// stepReporter is a quietReporter with one line for each step that changes something or waits.
-type stepReporter struct {
-	quietReporter
-	shown sync.Map
-}
-
-func (r *stepReporter) Report(e engine.Event) {
-	if e.Kind == engine.Changed || e.Kind == engine.Started && e.Display().Waits {
-		if _, shown := r.shown.LoadOrStore(e.Step, true); !shown {
-			r.plainReporter.Report(engine.Event{Kind: engine.Note, Text: e.Display().Activity})
+// only returns a plainReporter for some events.
+func only(w io.Writer, wanted func(engine.Event) bool) reporter {
+	plain := &plainReporter{out: w}
+	return reporterFunc(func(e engine.Event) {
+		if wanted(e) {
+			plain.Report(e)
 		}
-	}
-	r.quietReporter.Report(e)
+	})
 }
 
-// noteReporter reports only the notes about the whole cluster.
-type noteReporter struct{ plainReporter }
+func isTrouble(e engine.Event) bool { return e.Kind == engine.Warning || e.Kind == engine.Failed }
 
-func (r *noteReporter) Report(e engine.Event) {
-	if e.Kind == engine.Note && e.Host == "" {
-		r.plainReporter.Report(e)
-	}
-}
-
-// lateReporter reports only warnings and failures until resume, so that prompts
-// are not disturbed, and then uses the reporter that begin returns.
-type lateReporter struct {
-	quietReporter
-	begin func() reporter
-	mu    sync.Mutex
-	now   reporter
-}
+// lateReporter reports only warnings and failures until it is given another reporter, so that prompts are not disturbed.
+type lateReporter struct{ now atomic.Pointer[reporter] }
 
 // newLateReporter is newReporter for an operation that asks for confirmation: a
 // live display starts only with resume.
@@ -199,27 +160,17 @@ func (a *app) newLateReporter(hosts []string) (r reporter, resume func()) {
 	if !a.live() {
 		return a.newReporter(hosts), func() {}
 	}
-	late := &lateReporter{quietReporter: quietReporter{plainReporter{out: a.err}}, begin: func() reporter { return a.newReporter(hosts) }}
-	return late, late.resume
+	late := new(lateReporter)
+	var seen sync.Map // the hosts are checked before the question, and again after it
+	late.now.Store(new(only(a.err, func(e engine.Event) bool {
+		_, again := seen.LoadOrStore([2]string{e.Host, e.Text}, true)
+		return e.Kind == engine.Failed || e.Kind == engine.Warning && !again
+	})))
+	return late, sync.OnceFunc(func() { late.now.Store(new(a.newReporter(hosts))) })
 }
 
-func (r *lateReporter) resume() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.now = r.begin()
-}
-
-func (r *lateReporter) current() reporter {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.now == nil {
-		return &r.quietReporter
-	}
-	return r.now
-}
-
-func (r *lateReporter) Report(e engine.Event) { r.current().Report(e) }
-func (r *lateReporter) stop(ok bool)          { r.current().stop(ok) }
+func (r *lateReporter) Report(e engine.Event) { (*r.now.Load()).Report(e) }
+func (r *lateReporter) stop(ok bool)          { (*r.now.Load()).stop(ok) }
 
 // allHosts replaces the host in lines about the whole cluster.
 const allHosts = "cluster"
@@ -252,6 +203,7 @@ func plainLine(e engine.Event) (string, bool) {
 // since the start of the operation. Notes and warnings are printed above.
 type liveReporter struct {
 	writer   progress.Writer
+	wrap     func(string) string
 	mu       sync.Mutex // of trackers and hosts
 	trackers map[string]*progress.Tracker
 	hosts    []string
@@ -263,12 +215,14 @@ type liveReporter struct {
 type quietWriter struct {
 	mu  *sync.Mutex
 	out io.Writer
+	// wait is set if out is the terminal itself.
+	wait *screen.Wait
 }
 
 func (w *quietWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.out.Write(p)
+	return w.wait.Pass(w.out, p)
 }
 
 // activityWidth is the length of the longest activity of a step.
@@ -276,8 +230,8 @@ const activityWidth = 36
 
 const liveUpdate = 100 * time.Millisecond
 
-func newLiveReporter(out io.Writer, hosts []string, colors bool) *liveReporter {
-	r := &liveReporter{writer: progress.NewWriter(), trackers: map[string]*progress.Tracker{}, hosts: hosts, done: make(chan struct{})}
+func newLiveReporter(out io.Writer, wrap func(string) string, hosts []string, colors bool) *liveReporter {
+	r := &liveReporter{writer: progress.NewWriter(), wrap: wrap, trackers: map[string]*progress.Tracker{}, hosts: hosts, done: make(chan struct{})}
 	style := progress.StyleDefault
 	style.Visibility = progress.StyleVisibility{Time: true}
 	style.Options.Separator = " "
@@ -340,7 +294,7 @@ func (r *liveReporter) Report(e engine.Event) {
 		t.UpdateMessage(r.line(e.Host, e.Text))
 	case engine.Note, engine.Warning:
 		if line, ok := plainLine(e); ok {
-			r.writer.Log("%s", shown(strings.TrimPrefix(line, allHosts+": ")))
+			r.writer.Log("%s", r.wrap(shown(strings.TrimPrefix(line, allHosts+": "))))
 		}
 	}
 }

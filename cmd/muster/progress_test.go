@@ -11,7 +11,7 @@ import (
 // The live display shows the progress of a transfer, also for a host without a line.
 func TestLiveProgress(t *testing.T) {
 	out := newWaitingWriter("controller-1  musterd: 12 MiB of 29 MiB, 4.0 MiB/s")
-	r := newLiveReporter(out, []string{"controller-0"}, false)
+	r := newLiveReporter(out, textWriter{}.wrap, []string{"controller-0"}, false)
 	r.Report(engine.Event{Kind: engine.Progress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s"})
 	out.wait(t)
 	r.stop(true)

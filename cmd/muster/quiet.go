@@ -32,7 +32,7 @@ func (a *app) newJobReporter(flags operationFlags, hosts []string) reporter {
 }
 
 func (r *jobReporter) Report(e engine.Event) {
-	if e.Kind == engine.Warning || e.Kind == engine.Failed {
+	if isTrouble(e) {
 		r.warned.Store(true)
 		r.reporter.Report(e)
 	}

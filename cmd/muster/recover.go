@@ -24,8 +24,9 @@ func newRecoverCommand(a *app) *cobra.Command {
 	var bump int64
 	var newCA bool
 	cmd := &cobra.Command{
-		Use:   "recover",
-		Short: "rebuild a cluster that has lost its quorum for good, from the data of a member",
+		Use:     "recover",
+		Short:   "rebuild a cluster that has lost its quorum for good, from the data of a member",
+		Example: "  muster recover\n  muster recover --from controller-0",
 		Long: `recover rebuilds the cluster when the majority of its machines is lost for good. First
 enter new machines in the inventory in place of the lost ones, or remove those from it.
 

@@ -17,8 +17,9 @@ func newRemoveCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	var data bool
 	cmd := &cobra.Command{
-		Use:   "remove HOST",
-		Short: "take a host out of the running cluster",
+		Use:     "remove HOST",
+		Short:   "take a host out of the running cluster",
+		Example: "  muster remove controller-2",
 		Long: `remove transfers the leadership if the member of the host has it, removes the member
 from the cluster, and then removes the server, its unit and its certificates from
 the host. It lists what it will remove and asks for confirmation. Nothing is changed

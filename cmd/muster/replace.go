@@ -14,8 +14,9 @@ import (
 func newReplaceCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	cmd := &cobra.Command{
-		Use:   "replace HOST...",
-		Short: "replace the dead members of hosts",
+		Use:     "replace HOST...",
+		Short:   "replace the dead members of hosts",
+		Example: "  muster replace controller-2",
 		Long: `replace gives a host a new member if its member is dead: the machine was replaced,
 or its data is lost. The machine can have the same address, or a new one that is in
 the inventory. Several hosts can be replaced together. Other hosts with dead members

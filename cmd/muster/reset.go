@@ -23,6 +23,7 @@ func newResetCommand(a *app) *cobra.Command {
 		Use:        "reset",
 		SuggestFor: []string{"destroy", "uninstall", "delete"},
 		Short:      "remove the cluster from its hosts; keep the data unless --data is given",
+		Example:    "  muster reset -f lab.yaml --data",
 		Long: `reset stops the members and removes the server, its unit and its certificates from
 every host of the inventory. It lists what it will remove and asks for
 confirmation.

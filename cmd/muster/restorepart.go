@@ -54,7 +54,7 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 	}
 	selects := given("namespace", "prefix", "key", "undo")
 	if selects == "" {
-		if flag := given("overwrite", "yes", "etcd-prefix", "dependents", "unverified"); flag != "" {
+		if flag := given("overwrite", "etcd-prefix", "dependents", "unverified"); flag != "" {
 			return false, usage.Error(fmt.Errorf("%s needs --namespace, --prefix or --key", flag), "add one of them; a restore of the whole cluster is confirmed with --yes-lose-writes CLUSTER")
 		}
 		return false, nil

@@ -7,7 +7,9 @@ import (
 	"io"
 	"strings"
 
+	"github.com/agext/levenshtein"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/remote"
@@ -22,13 +24,14 @@ type streams struct {
 
 // run executes one command line, prints its errors and returns its exit code.
 func run(ctx context.Context, args []string, std streams) int {
-	a := &app{streams: streams{in: std.in, out: textWriter{std.out}, err: textWriter{std.err}}}
+	a := &app{streams: streams{in: std.in, out: textWriter{out: std.out}}}
+	a.err = a.fit(std.err)
 	defer a.close()
 	root := newRootCommand(a)
-	a.root = root
+	a.root, a.advice.Root = root, root
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
-	err = suggest(root, err)
+	a.command, err = cmd, suggestFlag(cmd, suggest(root, err))
 	if errors.Is(err, errDrift) {
 		a.events.end(nil)
 		return exitDrift
@@ -55,6 +58,36 @@ func suggest(root *cobra.Command, err error) error {
 		return usage.Error(err, "did you mean muster "+strings.Join(similar, " or muster ")+"?")
 	}
 	return err
+}
+
+// suggestFlag adds a hint to the error of a flag that does not exist, if another one is probably meant.
+func suggestFlag(cmd *cobra.Command, err error) error {
+	var unknown *pflag.NotExistError
+	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {
+		return err
+	}
+	best, bestScore := "", 0.6
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if score := levenshtein.Match(unknown.GetSpecifiedName(), f.Name, nil); score > bestScore && !f.Hidden {
+			best, bestScore = f.Name, score
+		}
+	})
+	if best == "" {
+		return err
+	}
+	return usage.Error(err, fmt.Sprintf("did you mean --%s? %s --help lists the flags", best, cmd.CommandPath()))
+}
+
+// acceptYes lets a script pass --yes to every command that changes something, also to one that has no such question.
+func acceptYes(root *cobra.Command) {
+	for _, name := range []string{
+		"backup", "certs csr", "certs decrypt-key", "certs encrypt-key", "certs export", "certs recover", "certs renew",
+		"heal", "image", "init", "monitoring", "recover",
+	} {
+		cmd, _, _ := root.Find(strings.Fields(name))
+		cmd.Flags().BoolP("yes", "y", false, "")
+		cmd.Flag("yes").Hidden = true
+	}
 }
 
 // addCommands groups the subcommands by purpose. cobra sorts each group.
@@ -98,7 +131,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 			if identity := cmd.Flags().Lookup("identity"); identity != nil {
 				_ = identity.Value.Set(a.pipes.path(identity.Value.String())) // it takes any string
 			}
-			return a.start(cmd.CommandPath())
+			return a.start(cmd)
 		},
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -109,7 +142,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 	flags := root.PersistentFlags()
 	flags.StringArrayVarP(&a.files, "file", "f", []string{defaultInventory}, `inventory file, or directory of inventory files; "-" reads standard input; can be repeated`)
 	flags.StringSliceVar(&a.selected, "cluster", nil, "names of the clusters to work on, if the inventory has several (default all)")
-	flags.StringVarP(&a.output, "output", "o", outputText, `output format: "text" or "json"; status also has "wide", "yaml" and "html"`)
+	flags.StringVarP(&a.output, "output", "o", outputText, `output format: "text" or "json"; "wide" for status, plan, apply, replace and backup list; "yaml" and "html" for status`)
 	flags.BoolVar(&a.json, "json", false, "same as --output json")
 	flags.StringVar(&a.logLevel, "log-level", "warn", "minimum severity of the log messages to print: debug, info, warn or error")
 	flags.StringVar(&a.logFile, "log-file", "", "append all log messages, including debug, to this file as JSON lines")
@@ -119,6 +152,8 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 	flags.BoolVar(&a.noColor, "no-color", false, "disable colors (environment: NO_COLOR)")
 
 	addCommands(root, a)
+	acceptYes(root)
+	a.addCompletions(root)
 	wrapHelp(root)
 	return root
 }

@@ -17,6 +17,7 @@ import (
 
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/engine"
 )
 
 // errUnhealthy makes status exit with 1, after the status was printed.
@@ -27,11 +28,12 @@ func newStatusCommand(a *app) *cobra.Command {
 	var flags operationFlags
 	var interval time.Duration
 	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "show the status of every member",
+		Use:     "status",
+		Short:   "show the status of every member",
+		Example: "  muster status\n  muster status --watch",
 		Long: `status says in its first line whether Kubernetes is down, whether clients can
-write now, and how many more members may fail. Then it prints one line per member
-and per kube-apiserver. HEALTH is ok, degraded (it serves, with a warning), failing,
+write now, and how many more members may fail. On a terminal, the problems follow,
+then one line per member, and last the next command. HEALTH is ok, degraded (it serves, with a warning), failing,
 or unknown (it could not be asked).
 
 status verifies that the members have the same history and the same keys,
@@ -75,7 +77,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 		return a.statusFleet(ctx, flags, clusters)
 	}
 	cluster := clusters[0]
-	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, flags, &noteReporter{plainReporter{out: a.err}}))
+	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, flags, only(a.err, func(e engine.Event) bool { return e.Kind == engine.Note && e.Host == "" })))
 	if err != nil {
 		return err
 	}
@@ -86,7 +88,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 	} else {
 		err = a.print.Document(status, func(w io.Writer) {
 			if missing == nil {
-				printStatus(w, *status, a.output == outputWide)
+				a.printStatus(w, *status)
 			} else {
 				printProblems(w, provision.Status{Findings: slices.DeleteFunc(slices.Clone(status.Findings), func(f provision.Finding) bool { return f.Code == "not-installed" })})
 			}
@@ -104,10 +106,14 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 	return nil
 }
 
-func printStatus(w io.Writer, s provision.Status, wide bool) {
+func (a *app) printStatus(w io.Writer, s provision.Status) {
+	if a.brief(a.out) {
+		printBriefStatus(w, s)
+		return
+	}
 	printVerdict(w, s)
 	fmt.Fprintf(w, "cluster %s (%s)\n\n", s.Cluster, orDash(s.ClusterID))
-	printMemberTable(w, s, wide)
+	printMemberTable(w, s, a.wide)
 	if len(s.APIServers) > 0 {
 		t := newTable("KUBE-APISERVER", "STARTED BY", "READY", "USES")
 		for _, a := range s.APIServers {
@@ -117,28 +123,30 @@ func printStatus(w io.Writer, s provision.Status, wide bool) {
 		printTable(w, t)
 	}
 	printUsage(w, s)
+	printRelaysAndBackup(w, s)
+	printProblems(w, s)
+	printMachineChanges(w, s)
+	printEmergencyPage(w, s)
+}
+
+func printRelaysAndBackup(w io.Writer, s provision.Status) {
 	printRelays(w, s.Members)
 	if text := backupText(s); text != "" {
 		fmt.Fprintln(w, text)
 	}
-	printProblems(w, s)
-	for i, line := range changeLines(s.Changes, time.Now()) {
-		if i == 0 {
-			fmt.Fprintln(w)
-		}
-		fmt.Fprintln(w, line)
-	}
-	printEmergencyPage(w, s)
 }
 
-// printEmergencyPage names the page of the manual unless the cluster is healthy, or writes and Kubernetes are known to work.
-// Unknown counts, because machines that are lost cannot be asked.
-func printEmergencyPage(w io.Writer, s provision.Status) {
-	v := s.Verdict
-	if v == nil || s.Healthy {
-		return
+func printMachineChanges(w io.Writer, s provision.Status) {
+	if lines := changeLines(s.Changes, time.Now()); len(lines) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
 	}
-	if v.Writes != "yes" || cmp.Or(v.Kubernetes, "yes") != "yes" {
+}
+
+// printEmergencyPage names the page of the manual if data is lost, or if machines that writes need cannot be asked.
+func printEmergencyPage(w io.Writer, s provision.Status) {
+	rebuilds := slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return f.Command == "recover" || f.Command == "restore" })
+	away := slices.ContainsFunc(s.Members, func(m provision.MemberStatus) bool { return m.DiskSize == 0 })
+	if v := s.Verdict; v != nil && !s.Healthy && (rebuilds || away && v.Writes != "yes") {
 		fmt.Fprintln(w, "\nif machines or data are lost, follow docs/cluster-down.md")
 	}
 }
@@ -250,7 +258,7 @@ func (a *app) watchStatus(ctx context.Context, interval time.Duration) error {
 			}
 			printVerdict(w, *s)
 			fmt.Fprintf(w, "cluster %s (%s) at %s\n\n", s.Cluster, orDash(s.ClusterID), now.Format(time.TimeOnly))
-			printMemberTable(w, *s, a.output == outputWide)
+			printMemberTable(w, *s, a.wide)
 			printProblems(w, *s)
 			printEmergencyPage(w, *s)
 			fmt.Fprintln(w)

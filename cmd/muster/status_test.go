@@ -40,18 +40,37 @@ func TestBackupTextHasTheAge(t *testing.T) {
 }
 
 func TestStatusNamesThePageForEmergencies(t *testing.T) {
-	for verdict, want := range map[provision.Verdict]bool{
-		{Writes: "yes"}:                        false,
-		{Writes: "yes", Kubernetes: "yes"}:     false,
-		{Writes: "yes", Kubernetes: "no"}:      true,
-		{Writes: "yes", Kubernetes: "unknown"}: true,
-		{Writes: "no"}:                         true,
-		{Writes: "unknown"}:                    true,
+	for name, c := range map[string]struct {
+		verdict provision.Verdict
+		disk    int64
+		command string
+		want    bool
+	}{
+		"a minority is away":        {provision.Verdict{Writes: "yes"}, 0, "status", false},
+		"the members are stopped":   {provision.Verdict{Writes: "no"}, 1, "apply", false},
+		"a kube-apiserver is down":  {provision.Verdict{Writes: "yes", Kubernetes: "no"}, 1, "logs", false},
+		"the majority is away":      {provision.Verdict{Writes: "unknown"}, 0, "status", true},
+		"the data is lost":          {provision.Verdict{Writes: "no"}, 1, "restore", true},
+		"Kubernetes has no objects": {provision.Verdict{Writes: "yes", Kubernetes: "no"}, 1, "restore", true},
 	} {
 		var out strings.Builder
-		printStatus(&out, provision.Status{Verdict: &verdict}, false)
-		if got := strings.Contains(out.String(), "docs/cluster-down.md"); got != want {
-			t.Errorf("%+v: the page is named: %v, want %v", verdict, got, want)
+		printEmergencyPage(&out, provision.Status{
+			Verdict: &c.verdict, Members: []provision.MemberStatus{{DiskSize: c.disk}}, Findings: []provision.Finding{{Command: c.command}},
+		})
+		if got := strings.Contains(out.String(), "docs/cluster-down.md"); got != c.want {
+			t.Errorf("%s: the page is named: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestQuotesAreCutToTheirCause(t *testing.T) {
+	for quote, want := range map[string]string{
+		`at noon etcd says: {"level":"fatal","ts":"1","msg":"failed to start","error":"disk full","stacktrace":"main"}`: "at noon etcd says: failed to start: disk full",
+		"at noon it says: " + strings.Repeat("x", 200) + ": open ca.crt: no such file":                                  "at noon it says: ... open ca.crt: no such file",
+		"at noon it says: open ca.crt: no such file":                                                                    "at noon it says: open ca.crt: no such file",
+	} {
+		if got := causeOfQuote(quote); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -11,12 +11,19 @@ import (
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
+
+	"muster/cmd/muster/internal/screen"
 )
 
 // textWriter writes text, parts of which come from hosts. It shows control characters as
 // \u001b, because they could change the terminal or hide other output. Basic colors
 // remain, which muster and kubeadm use.
-type textWriter struct{ out io.Writer }
+type textWriter struct {
+	out io.Writer
+	// commandLength is as in screen.Wrap. It is nil for data, whose lines must stay as they are.
+	commandLength func(string) int
+	wait          *screen.Wait
+}
 
 // color is an escape sequence that sets one of the basic colors, bold, faint or none.
 var color = regexp.MustCompile(`^\x1b\[(([01];)?([0-2]|3[0-79]))?m`)
@@ -41,19 +48,33 @@ func (w textWriter) Write(p []byte) (int, error) {
 		rest = rest[size:]
 	}
 	text := b.String()
-	if columns, _ := terminalSize(w); columns > 0 {
-		text = breakBetweenWords(text, columns)
-	}
-	if _, err := io.WriteString(w.out, text); err != nil {
+	if _, err := w.wait.Pass(w.out, []byte(w.wrap(text))); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
+func (w textWriter) wrap(text string) string {
+	if columns, _ := terminalSize(w); columns > 0 && w.commandLength != nil {
+		return screen.Wrap(text, columns, w.commandLength)
+	}
+	return text
+}
+
+// fit returns a stream for messages, which are wrapped on a terminal.
+func (a *app) fit(stream io.Writer) textWriter {
+	return textWriter{out: raw(stream), wait: a.wait, commandLength: func(text string) int { return a.advice.Length(text) }}
+}
+
+// brief reports whether a stream gets the short forms of results. Scripts always get the complete ones.
+func (a *app) brief(stream io.Writer) bool {
+	return isTerminal(stream) && a.output == outputText && !a.wide
+}
+
 // shown returns a text as textWriter writes it.
 func shown(text string) string {
 	var b strings.Builder
-	_, _ = textWriter{&b}.Write([]byte(text)) // never fails
+	_, _ = textWriter{out: &b}.Write([]byte(text)) // never fails
 	return b.String()
 }
 

@@ -21,14 +21,14 @@ func TestTextWriter(t *testing.T) {
 		"erased \x7f\b":                        `erased \u007f\u0008`,
 	} {
 		var out bytes.Buffer
-		if n, err := fmt.Fprint(textWriter{&out}, text); err != nil || n != len(text) || out.String() != want {
+		if n, err := fmt.Fprint(textWriter{out: &out}, text); err != nil || n != len(text) || out.String() != want {
 			t.Errorf("%q is written as %q, want %q (%d, %v)", text, out.String(), want, n, err)
 		}
 	}
 	// JSON has the same value.
 	var out bytes.Buffer
 	value, back := "\x1b[31m \u009b \x7f \u202e", ""
-	if err := json.NewEncoder(textWriter{&out}).Encode(value); err != nil {
+	if err := json.NewEncoder(textWriter{out: &out}).Encode(value); err != nil {
 		t.Fatal(err)
 	}
 	if err := json.Unmarshal(out.Bytes(), &back); err != nil || back != value {

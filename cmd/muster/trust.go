@@ -18,8 +18,9 @@ import (
 func newTrustCommand(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "trust",
-		Short: "add the SSH host keys of new hosts to the inventory",
+		Use:     "trust",
+		Short:   "add the SSH host keys of new hosts to the inventory",
+		Example: "  muster trust",
 		Long: `trust connects to every host, without logging in, and lists the host keys that this
 workstation does not know. After your confirmation it writes them into the inventory
 as hostKey. Everything else in the file stays as it is.

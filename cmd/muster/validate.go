@@ -13,8 +13,9 @@ import (
 
 func newValidateCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "validate",
-		Short: "check an inventory without contacting any host",
+		Use:     "validate",
+		Short:   "check an inventory without contacting any host",
+		Example: "  muster validate -f prod.yaml",
 		Long: `validate reads the inventory and reports all problems with their line and column.
 It contacts no host.`,
 		Args: noArguments,

@@ -25,9 +25,10 @@ func (b build) String() string {
 
 func newVersionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "print the version of muster",
-		Args:  noArguments,
+		Use:     "version",
+		Short:   "print the version of muster",
+		Example: "  muster version",
+		Args:    noArguments,
 		RunE: func(*cobra.Command, []string) error {
 			b := thisBuild()
 			return a.print.Line(b, output.Textf("%s\n", b))

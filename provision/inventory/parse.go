@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"sort"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -145,6 +146,9 @@ func (d *document) syntaxProblem(text []byte, err error) {
 	}
 	lines := bytes.Split(text, []byte("\n"))
 	line = min(line, len(lines))
+	if strings.HasPrefix(message, "did not find expected key") || strings.HasPrefix(message, "did not find expected '-'") {
+		line = firstBadLine(lines, line, err)
+	}
 	hint := "check the indentation, colons and quotes around this line"
 	if item := addressWithKeys(text); item > 0 {
 		line, message, hint = item, "a plain address cannot have keys below it", `write this line as "- address: ADDRESS"`
@@ -155,6 +159,19 @@ func (d *document) syntaxProblem(text []byte, err error) {
 	d.problems = append(d.problems, Problem{
 		File: d.file, Line: line, Column: len(content) - len(bytes.TrimLeft(content, " \t")) + 1,
 		Text: "not valid YAML: " + printable(message), Hint: hint,
+	})
+}
+
+// firstBadLine returns the line with which the text first has an error that yaml.v3 reports at the
+// beginning of the enclosing block, in the line given.
+func firstBadLine(lines [][]byte, given int, err error) int {
+	return given + sort.Search(len(lines)-given, func(i int) bool {
+		decoder := yaml.NewDecoder(bytes.NewReader(bytes.Join(lines[:given+i], []byte("\n"))))
+		for {
+			if found := decoder.Decode(new(yaml.Node)); found != nil {
+				return found.Error() == err.Error()
+			}
+		}
 	})
 }
 

@@ -30,6 +30,8 @@ func foreignName(key string) string {
 		return "extraSANs"
 	case "name", "clustername":
 		return "cluster"
+	case "retention", "retain", "maxage":
+		return "reach"
 	case "data-dir", "data_dir":
 		return "dataDir"
 	}

@@ -80,6 +80,17 @@ type Plan struct {
 	Recipients []string `json:"-"`
 	// Listeners has the members that are new or get another address.
 	Listeners []Listener `json:"listeners,omitempty"`
+	Overview  Overview   `json:"-"`
+}
+
+// Overview is what a person wants to know before the single changes. It is not part of the fingerprint.
+type Overview struct {
+	// Server is the server that is installed, such as "musterd 0.8.0 -> 0.9.0"; empty if it stays.
+	Server string
+	// NewHosts have no installation yet.
+	NewHosts []string
+	// Restarts are the members that restart, in their order.
+	Restarts []string
 }
 
 // Listener has the URLs on which the member of a host will listen.

@@ -89,7 +89,7 @@ func restarts(entries []journal.Entry) (events []Event) {
 	for _, e := range entries {
 		switch message := attributes(e.Message)["msg"]; {
 		case message == logReady && ended.IsZero():
-			events = append(events, Event{Time: e.Time, Kind: "start", Text: "no stop is logged before it"})
+			events = append(events, Event{Time: e.Time, Kind: "start", Text: "began to serve"})
 		case message == logReady:
 			text := fmt.Sprintf("served again after %v; %s", round(e.Time.Sub(ended)), cmp.Or(failure, requested))
 			events = append(events, Event{Time: ended, Kind: "restart", Text: text})

@@ -31,7 +31,7 @@ level=INFO msg="ready to serve client requests"
 error: the store is damaged (reason=damaged)
 musterd.service: Main process exited, code=exited, status=1/FAILURE
 {"msg":"slow period began","begin":"1970-01-01T00:00:14Z","cause":"no leader","requests":1,"longest":"1s"}`
-	const want = `0 start no stop is logged before it
+	const want = `0 start began to serve
 1 election became the leader in term 12000000
 2 slow cause: peer b; lasted 1s; slow requests: 7, up to 900ms
 4 slow cause: own disk; no end is recorded; slow requests: 1, up to 2s

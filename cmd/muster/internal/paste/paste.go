@@ -50,6 +50,25 @@ func (c Completer) Complete(text string) string {
 	return done.String() + text
 }
 
+// Length returns the length of the command of muster that a text begins with, or 0.
+func (c Completer) Length(text string) int {
+	arguments, found := strings.CutPrefix(text, "muster")
+	if !found || c.Root == nil {
+		return 0
+	}
+	length, _ := c.command(arguments)
+	if length == 0 {
+		return 0
+	}
+	if rest := arguments[length:]; strings.HasPrefix(rest, " -- ") {
+		length += len(passedOn.FindString(rest))
+	}
+	return len("muster") + length
+}
+
+// passedOn is the command for another program, up to the end of its clause.
+var passedOn = regexp.MustCompile(`^(?:'[^'\n]*'|[^;,\n])*`)
+
 // command returns the length of the arguments that a text begins with, and the flags that they lack.
 // Flags can stand anywhere before "--", so it does no harm to take an argument for prose.
 func (c Completer) command(text string) (length int, missing string) {

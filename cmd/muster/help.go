@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 )
@@ -49,27 +48,4 @@ func reflow(help string) string {
 		}
 	}
 	return strings.Join(lines, "\n")
-}
-
-var (
-	// adviceLine matches messages, also behind a name, and the verdict of status. Tables and data keep their spaces.
-	adviceLine = regexp.MustCompile(`(?m)^ *(?:\x1b\[[\d;]*m)*(?:(?:\S+:? +)?(?:error|hint|problem|warning|fix|note|waiting)(?:\x1b\[0?m)?: |\S+ serves |KUBERNETES IS|NO QUORUM|UNKNOWN whether|WRITES ARE|since ).*`)
-	colorCode  = regexp.MustCompile(`\x1b\[[\d;]*m`)
-	shellWord  = regexp.MustCompile(`(?:'[^']*'|"[^"]*")(?:\\.|'[^']*'|"[^"]*"|\S)*|\S+|\s`)
-)
-
-// breakBetweenWords fills the rows of advice with spaces, so that a terminal breaks it between words.
-// A newline would cut a command that is pasted.
-func breakBetweenWords(output string, columns int) string {
-	return adviceLine.ReplaceAllStringFunc(output, func(line string) string {
-		column := 0
-		return shellWord.ReplaceAllStringFunc(line, func(word string) string {
-			width := utf8.RuneCountInString(colorCode.ReplaceAllString(word, ""))
-			if column+width > columns && width <= columns {
-				word, column = strings.Repeat(" ", columns-column)+word, 0
-			}
-			column = (column + width) % columns
-			return word
-		})
-	})
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+
+	"muster/provision/inventory"
+	"muster/provision/plan"
+)
+
+// writePlan writes a plan to w, which stands for a stream. Only a terminal gets the short form.
+func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan) {
+	if !a.brief(stream) {
+		_ = p.WriteText(w, a.colorsOn(stream))
+		return
+	}
+	var b strings.Builder
+	isNew := func(host string) bool { return slices.Contains(p.Overview.NewHosts, host) }
+	if len(p.Overview.NewHosts) > 0 {
+		t := newTable("NEW MEMBER", "CLIENT URL", "PEER URL")
+		for _, h := range c.Hosts {
+			if isNew(h.Name) {
+				t.AppendRow(table.Row{h.Name, h.ClientURL(), h.PeerURL()})
+			}
+		}
+		printTable(&b, t)
+		b.WriteString("\n")
+	}
+	listed := listedPart(p, isNew)
+	_ = listed.WriteText(&b, a.colorsOn(stream))
+	if len(listed.Changes)+len(listed.Listeners) > 0 {
+		b.WriteString("\n")
+	}
+	fact := func(label, value string, colors ...text.Color) {
+		line := fmt.Sprintf("%-9s %s", label+":", value)
+		if a.colorsOn(stream) {
+			line = text.Colors(colors).Sprint(line)
+		}
+		if value != "" {
+			b.WriteString(line + "\n")
+		}
+	}
+	fact("server", p.Overview.Server)
+	if createsCluster(c, p) {
+		fact("CA", authorityText(c, p))
+		fact("backup", backupPlanText(c.Backup))
+	}
+	if len(p.Overview.Restarts) > 0 {
+		fact("restarts", strings.Join(p.Overview.Restarts, ", then "), text.FgYellow)
+	}
+	for _, change := range p.Changes {
+		if change.Action == plan.Remove && change.Kind == plan.Member {
+			fact("removes", "the member "+change.Name, text.FgRed)
+		}
+	}
+	if hidden := len(p.Changes) - len(listed.Changes); hidden > 0 {
+		fmt.Fprintf(&b, "-o wide also lists the %s that set up the new hosts\n", count(hidden, "change"))
+	}
+	fmt.Fprint(w, b.String())
+}
+
+func createsCluster(c *inventory.Cluster, p *plan.Plan) bool {
+	return len(p.Overview.NewHosts) == len(c.Hosts)
+}
+
+// listedPart leaves out what every new host gets, and the checksums of programs.
+func listedPart(p *plan.Plan, isNew func(host string) bool) *plan.Plan {
+	listed := &plan.Plan{Hosts: p.Hosts}
+	for _, c := range p.Changes {
+		setsUp := c.Action == plan.Create || c.Action == plan.Start || c.Task == plan.EnableUnit || c.Kind == plan.Record
+		firstCertificate := c.Host == "" && c.Kind == plan.Certificate && slices.Equal(c.Details, []string{"missing"})
+		if setsUp && isNew(c.Host) || firstCertificate && len(p.Overview.NewHosts) > 0 {
+			continue
+		}
+		if c.Task == plan.UploadProgram {
+			c.Details = nil
+		}
+		listed.Changes = append(listed.Changes, c)
+	}
+	for _, l := range p.Listeners {
+		onAllInterfaces := strings.Contains(fmt.Sprint(l), "0.0.0.0:")
+		if onAllInterfaces || !isNew(l.Host) {
+			listed.Listeners = append(listed.Listeners, l)
+		}
+	}
+	return listed
+}
+
+func authorityText(c *inventory.Cluster, p *plan.Plan) string {
+	switch {
+	case c.PKI.External:
+		return "your own, with the certificates in " + c.PKI.Dir
+	case slices.ContainsFunc(p.Of(""), func(c plan.Change) bool { return c.Action == plan.Create && c.Name == "ca.crt" }):
+		return "a new one, in " + c.PKI.Dir
+	}
+	return "the one in " + c.PKI.Dir
+}
+
+func backupPlanText(b *inventory.Backup) string {
+	switch {
+	case b == nil:
+		return "none"
+	case b.To == "":
+		return fmt.Sprintf("snapshots on each host (%s), and none off the hosts", b.Schedule)
+	}
+	return fmt.Sprintf("snapshots on each host (%s), and continuously to %s", b.Schedule, b.To)
+}
