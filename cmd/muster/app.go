@@ -78,9 +78,8 @@ type app struct {
 
 	// command is the one that has ended.
 	root, command *cobra.Command
-	// advice and hosts are set when the inventory is loaded.
+	// advice is set when the inventory is loaded.
 	advice paste.Completer
-	hosts  []inventory.Host
 
 	started bool // the command line is valid
 	// screen is locked during a prompt and during each write of the live
@@ -225,7 +224,7 @@ func (a *app) report(err error) int {
 	}
 	text := hintsIn(a.advice, errorText(err))
 	if a.brief(a.err) {
-		text = mergeCauses(text, a.hosts)
+		text = mergeCauses(text, a.advice.Hosts)
 	}
 	fmt.Fprintf(a.err, "error: %s\n", text)
 	wrongUsage := !a.started || usage.Is(err)

@@ -21,14 +21,13 @@ func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *prov
 		fmt.Fprintln(w)
 		printMemberTable(w, report.Status, false)
 	case report.Changes > 0:
-		fmt.Fprintln(w)
 		printAddresses(w, cluster, report.Status)
 	}
 	printProblems(w, report.Status)
 	if !brief {
 		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
 	} else if isNew {
-		fmt.Fprintln(w, "\nto run etcdctl: muster ctl -- member list")
+		fmt.Fprintln(w, "to run etcdctl: muster ctl -- member list")
 	}
 	if len(report.Endpoints) > 0 {
 		fmt.Fprint(w, "\n"+a.advice.Complete(followersText(report.Endpoints)))
@@ -58,7 +57,7 @@ func printAddresses(w io.Writer, cluster *inventory.Cluster, s provision.Status)
 
 // printOpenPoints numbers the points, and gives what follows the colon of a fix its own line.
 func (a *app) printOpenPoints(w io.Writer, open []provision.Finding) {
-	fmt.Fprintln(w, "\nstill open:")
+	fmt.Fprintln(w, "\nstill open (ignoreWarnings in the inventory turns a point off):")
 	for i, f := range open {
 		fix := f.Remedy
 		if colon := strings.Index(fix, ": "); colon >= 0 {
@@ -66,7 +65,7 @@ func (a *app) printOpenPoints(w io.Writer, open []provision.Finding) {
 		} else if before, command, found := strings.Cut(fix, "run muster "); found && a.advice.Length("muster "+command) == len("muster "+command) {
 			fix = before + "run:\n     muster " + command
 		}
-		fmt.Fprintf(w, "%d. %s; %s\n", i+1, f.What, fix)
+		fmt.Fprintf(w, "%d. %s: %s; %s\n", i+1, f.Code, f.What, fix)
 	}
 }
 

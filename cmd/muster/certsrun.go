@@ -162,8 +162,11 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 	return c.print.Line(map[string]any{
 		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
 	}, func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-		printMembers(w, report.Status)
+		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		if report.Changes > 0 || !c.brief(c.out) {
+			fmt.Fprintln(w)
+			printMembers(w, report.Status)
+		}
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"muster/provision"
 	"muster/provision/engine"
-	"muster/provision/inventory"
 	"muster/provision/remote"
 )
 
@@ -35,21 +34,23 @@ func errorText(err error) string {
 // listedCause is a cause below the first line of an error, and its hint.
 var listedCause = regexp.MustCompile(`\n  (\S.*)(\n    hint: .*)?`)
 
+// failedDial is the part of a failed SSH connection that differs between hosts, after their name.
+var failedDial = regexp.MustCompile(` \(\S+:\d+\): connect: dial tcp \S+ (connect: )?`)
+
 // mergeCauses writes the causes of an error that differ only in their host as one, with the names of all.
-func mergeCauses(text string, hosts []inventory.Host) string {
+func mergeCauses(text string, hosts []string) string {
 	const mark = "\x00"
 	entries := listedCause.FindAllStringSubmatch(text, -1)
 	patterns, names, hints := make([]string, len(entries)), map[string][]string{}, map[string][]string{}
 	for i, entry := range entries {
 		patterns[i] = entry[1]
-		for _, h := range hosts {
-			at := regexp.MustCompile(`(?:^| )(` + regexp.QuoteMeta(h.Name) + `)[: ]`).FindStringSubmatchIndex(entry[1])
+		for _, host := range hosts {
+			at := regexp.MustCompile(`(?:^| )(` + regexp.QuoteMeta(host) + `)[: ]`).FindStringSubmatchIndex(entry[1])
 			if at == nil {
 				continue
 			}
-			address := regexp.MustCompile(`\b` + regexp.QuoteMeta(h.Address) + `\b`)
-			patterns[i] = entry[1][:at[2]] + mark + address.ReplaceAllString(entry[1][at[3]:], "ADDRESS")
-			names[patterns[i]] = append(names[patterns[i]], h.Name)
+			patterns[i] = entry[1][:at[2]] + mark + failedDial.ReplaceAllString(entry[1][at[3]:], ": ")
+			names[patterns[i]] = append(names[patterns[i]], host)
 			if !slices.Contains(hints[patterns[i]], entry[2]) {
 				hints[patterns[i]] = append(hints[patterns[i]], entry[2])
 			}

@@ -40,9 +40,6 @@ func (a *app) loadInventories(opts ...inventory.Option) ([]*inventory.Cluster, e
 	printWarnings(a.err, warnings)
 	if err == nil {
 		a.advice = a.completer(len(a.selected) > 0, clusters...)
-		for _, c := range clusters {
-			a.hosts = append(a.hosts, c.Hosts...)
-		}
 	}
 	return clusters, err
 }

@@ -51,7 +51,7 @@ func (a *app) man(root *cobra.Command, dir string) error {
 var otherPages embed.FS
 
 // flagParagraph is how cobra writes a flag and its text, which a formatter would join.
-var flagParagraph = regexp.MustCompile(`(?m)^(?:\.PP\n)?(\\fB-.*)\n\t`)
+var flagParagraph = regexp.MustCompile(`(?m)^(?:\.PP\n)?(\\fB-.*?)(?:\[=false\]|=|=""|=\[\])?\n\t`)
 
 // completePages sets the flags apart from their texts, and adds otherPages.
 func completePages(dir string) error {

@@ -30,6 +30,7 @@ func TestInventoryManPage(t *testing.T) {
 	}
 	var page strings.Builder
 	page.WriteString(`.TH MUSTER.YAML 5 "" muster muster
+.nh
 .SH NAME
 muster.yaml \- the inventory of a cluster
 .SH DESCRIPTION

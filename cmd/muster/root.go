@@ -66,10 +66,10 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {
 		return err
 	}
-	best, bestScore := "", 0.6
+	best, least := "", cmd.Root().SuggestionsMinimumDistance+1
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if score := levenshtein.Match(unknown.GetSpecifiedName(), f.Name, nil); score > bestScore && !f.Hidden {
-			best, bestScore = f.Name, score
+		if distance := levenshtein.Distance(unknown.GetSpecifiedName(), f.Name, nil); distance < least && !f.Hidden {
+			best, least = f.Name, distance
 		}
 	})
 	if best == "" {

@@ -17,7 +17,11 @@ import (
 func printBriefStatus(w io.Writer, s provision.Status) {
 	printVerdict(w, s)
 	s.Findings = slices.Clone(s.Findings)
+	undialed := len(slices.DeleteFunc(slices.Clone(s.Findings), func(f provision.Finding) bool { return !failedDial.MatchString(f.What) }))
 	for i, f := range s.Findings {
+		if at := failedDial.FindStringIndex(f.What); at != nil && undialed > 1 { // without their addresses, the hosts share a line
+			f.What = "no SSH connection: " + f.What[at[1]:]
+		}
 		s.Findings[i].What, s.Findings[i].Quote = strings.TrimSuffix(f.What, "; "+f.Quote), causeOfQuote(f.Quote)
 	}
 	printProblems(w, s)
@@ -56,7 +60,7 @@ func printNext(w io.Writer, found []provision.Finding) {
 		fmt.Fprintf(w, "\nnext: %s\n", next)
 		return
 	}
-	fmt.Fprintf(w, "\nnext, after the fix for %s: %s\n", f.Where, next)
+	fmt.Fprintf(w, "\nnext, after the fix above: %s\n", next)
 }
 
 // quoteWidth is two lines of a terminal.

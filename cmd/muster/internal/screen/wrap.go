@@ -9,6 +9,7 @@ import (
 
 var (
 	colorCode = regexp.MustCompile(`\x1b\[[\d;]*m`)
+	number    = regexp.MustCompile(`^\d+\. `)
 	// word keeps a quoted argument whole, because further spaces would change its meaning.
 	word = regexp.MustCompile(`^(?:(?:'[^']*'|"[^"]*")(?:\\.|'[^']*'|"[^"]*"|[^ ])*|[^ ]+)`)
 )
@@ -31,7 +32,7 @@ func Wrap(text string, columns int, commandLength func(string) int) string {
 
 func wrapLine(line string, columns int, commandLength func(string) int) string {
 	var b strings.Builder
-	indent, column := min(spacesOf(line)+hang, columns/2), 0
+	indent, column := min(spacesOf(line)+max(hang, len(number.FindString(line))), columns/2), 0
 	for rest := line; strings.Trim(rest, " ") != ""; {
 		gap := spacesOf(rest)
 		rest = rest[gap:]
