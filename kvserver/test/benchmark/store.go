@@ -88,7 +88,7 @@ func (o options) measureStore(ctx context.Context, t tools, k kind, results tabl
 		measure(func() error { return s.resume(ctx) }, resumeRow),
 		measure(func() error { return s.putBesideCompaction(ctx) }, compactionRow),
 		measure(func() error { return s.timed(snapshotRow, func() error { return save(ctx, s.client, snapshot) }) }, snapshotRow, restoreRow),
-		measure(func() error { return s.restoreFrom(ctx, t, snapshot) }, restoreRow),
+		func() error { return s.restoreFrom(ctx, t, o, snapshot, pass) },
 	)
 }
 
@@ -241,11 +241,18 @@ func (s *podStore) putBesideCompaction(ctx context.Context) error {
 	return wait(ctx, removalDelay)
 }
 
-func (s *podStore) restoreFrom(ctx context.Context, t tools, snapshot string) error {
-	if err := s.stop(); err != nil {
+// restoreFrom cannot use inTurn, which reads the CPU time of members that are gone by then.
+func (s *podStore) restoreFrom(ctx context.Context, t tools, o options, snapshot string, pass func() error) error {
+	if !o.wants(restoreRow) {
+		return nil
+	}
+	if err := errors.Join(s.stop(), pass()); err != nil {
 		return err
 	}
 	restored := &largeStore{cluster: s.cluster}
 	defer func() { s.cluster = restored.cluster }()
-	return s.timed(restoreRow, func() error { return restored.restore(ctx, t.dir, snapshot, t.etcdutl) })
+	if err := s.timed(restoreRow, func() error { return restored.restore(ctx, t.dir, snapshot, t.etcdutl) }); err != nil {
+		return fmt.Errorf("%s: %w", restoreRow, err)
+	}
+	return nil
 }
