@@ -56,7 +56,12 @@ func TestElectionNeedsAQuorumWithoutLeader(t *testing.T) {
 	for _, i := range followers {
 		c.members[i].gate.block(func(from uint64) bool { return from == lost })
 	}
-	lose := func(i int) { c.members[i].detector.MarkFailed(lost, time.Now().Add(time.Hour)) }
+	lose := func(i int) {
+		// A member that has lost the first election can still ask for votes now. That counts as an election
+		// for two timeouts, which are hours here.
+		c.members[i].detector.ExtendElections(patience/2 - 2*time.Hour)
+		c.members[i].detector.MarkFailed(lost, time.Now().Add(time.Hour))
+	}
 	lose(followers[0])
 	for range 20 {
 		if c.members[followers[0]].elector.isBestCandidate(t.Context()) {
