@@ -40,9 +40,9 @@ func (c *compactor) round(stop <-chan struct{}, work time.Duration) (took time.D
 
 func TestBacklogSetsThePace(t *testing.T) {
 	for _, period := range []time.Duration{10 * time.Second, 5 * time.Minute} {
-		for _, percent := range []time.Duration{1, 10, 40} { // of the period that is work
+		for _, percent := range []int{1, 10, 40} { // of the period that is work
 			synctest.Test(t, func(t *testing.T) {
-				c, work := newCompactor(), period*percent/100
+				c, work := newCompactor(), period*time.Duration(percent)/100
 				var took time.Duration
 				var first, last float64
 				for range 5 { // the first rounds expect the period of Kubernetes

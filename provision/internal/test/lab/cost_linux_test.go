@@ -51,7 +51,7 @@ func TestInstallerCost(t *testing.T) {
 // machineCPU returns the CPU time of all processes since the boot.
 func machineCPU(t *testing.T) time.Duration {
 	const tick = 10 * time.Millisecond
-	var user, nice, system time.Duration
+	var user, nice, system int64
 	text, err := os.ReadFile("/proc/stat")
 	if err == nil {
 		_, err = fmt.Sscanf(string(text), "cpu %d %d %d", &user, &nice, &system)
@@ -59,5 +59,5 @@ func machineCPU(t *testing.T) time.Duration {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return (user + nice + system) * tick
+	return time.Duration(user+nice+system) * tick
 }
