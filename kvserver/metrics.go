@@ -59,7 +59,8 @@ func (s *Server) registerState(clientTLS *tls.Config) {
 		Name: "muster_watch_delay_seconds", Help: "Time for which the watch that is furthest behind has been waiting for events.",
 	}, func() float64 { return s.watches.Delay().Seconds() }))
 	s.metrics.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "muster_bulk_write_delay_seconds_total", Help: "Time for which transactions with many writes have waited for the removal of compacted history.",
+		Name: "muster_bulk_write_delay_seconds_total",
+		Help: "Time for which transactions with many writes have waited for the removal of compacted history.",
 	}, func() float64 { return s.load.Slowed().Seconds() }))
 	s.metrics.registry.MustRegister(&s.clientCerts)
 	metrics.RegisterDisk(s.metrics.registry, s.config.DataDir)

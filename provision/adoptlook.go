@@ -55,7 +55,8 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 		return problems.OrNil()
 	})
 	// The facts have the addresses of the host.
-	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing, engine.EachHost("facts", converge.Glance)); err != nil {
+	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing,
+		engine.EachHost("facts", converge.Glance)); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != found.Kubeadm }

@@ -156,8 +156,8 @@ func formatsOf(command string) []string {
 
 // printsData reports whether the standard output of a command may be copied into a file, or comes from another program.
 func printsData(command string) bool {
-	return slices.ContainsFunc([]string{"backup diff", "backup history", "certs export", "completion", "ctl", "exec", "init", "kubeadm", "logs", "top"},
-		func(name string) bool { return strings.HasPrefix(command, "muster "+name) })
+	names := []string{"backup diff", "backup history", "certs export", "completion", "ctl", "exec", "init", "kubeadm", "logs", "top"}
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(command, "muster "+name) })
 }
 
 // meetsNewMachines is false for the commands that have to answer quickly although a host is down.

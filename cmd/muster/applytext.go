@@ -15,7 +15,8 @@ import (
 // printApplied prints the end of apply and replace. isNew says that the run has created the cluster.
 func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *provision.Report, isNew bool) {
 	brief := a.brief(a.out)
-	fmt.Fprintf(w, "cluster %s is verified: %s in %v\n%s", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), outdatedText(report))
+	fmt.Fprintf(w, "cluster %s is verified: %s in %v\n%s",
+		cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), outdatedText(report))
 	switch {
 	case !brief:
 		fmt.Fprintln(w)
@@ -25,7 +26,8 @@ func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *prov
 	}
 	printProblems(w, report.Status)
 	if !brief {
-		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n", fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
+		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n",
+			fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
 	} else if isNew {
 		fmt.Fprintln(w, "to run etcdctl: muster ctl -- member list")
 	}
@@ -60,10 +62,12 @@ func (a *app) printOpenPoints(w io.Writer, open []provision.Finding) {
 	fmt.Fprintln(w, "\nstill open (ignoreWarnings in the inventory turns a point off):")
 	for i, f := range open {
 		fix := f.Remedy
+		before, arguments, _ := strings.Cut(fix, "run muster ")
+		command := "muster " + arguments
 		if colon := strings.Index(fix, ": "); colon >= 0 {
 			fix = fix[:colon] + ":\n     " + fix[colon+2:]
-		} else if before, command, found := strings.Cut(fix, "run muster "); found && a.advice.Length("muster "+command) == len("muster "+command) {
-			fix = before + "run:\n     muster " + command
+		} else if endsWithCommand := a.advice.Length(command) == len(command); endsWithCommand {
+			fix = before + "run:\n     " + command
 		}
 		fmt.Fprintf(w, "%d. %s: %s; %s\n", i+1, f.Code, f.What, fix)
 	}
@@ -83,7 +87,8 @@ func outdatedText(r *provision.Report) string {
 	if len(r.OutdatedLists) == 0 {
 		return ""
 	}
-	return "NOT DONE: a kube-apiserver has other members than the cluster; on one machine at a time:\n  " + strings.Join(r.OutdatedLists, "\n  ") + "\n"
+	return "NOT DONE: a kube-apiserver has other members than the cluster; on one machine at a time:\n  " +
+		strings.Join(r.OutdatedLists, "\n  ") + "\n"
 }
 
 func openText(open []provision.Finding) string {

@@ -162,7 +162,8 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 	return c.print.Line(map[string]any{
 		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
 	}, func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n",
+			cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
 		if report.Changes > 0 || !c.brief(c.out) {
 			fmt.Fprintln(w)
 			printMembers(w, report.Status)
@@ -316,13 +317,21 @@ func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 	case phase == pki.Trusting && delivered != "":
 		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
 	case phase == pki.Trusting:
-		return fmt.Sprintf("every member trusts both CAs.\nnext: copy %s/ca.crt, which contains both, to all other clients"+whichExports+";\nrestart every kube-apiserver, which reads it only when it starts;\nthen run muster certs rotate-ca to continue", cluster.PKI.Dir)
+		return fmt.Sprintf("every member trusts both CAs.\n"+
+			"next: copy %s/ca.crt, which contains both, to all other clients"+whichExports+
+			";\nrestart every kube-apiserver, which reads it only when it starts;\nthen run muster certs rotate-ca to continue",
+			cluster.PKI.Dir)
 	case phase == pki.Issuing && delivered != "":
-		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients"+whichExports+";\nthen run muster certs rotate-ca to drop the old CA", delivered)
+		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; "+
+			"a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients"+whichExports+
+			";\nthen run muster certs rotate-ca to drop the old CA",
+			delivered)
 	case phase == pki.Issuing:
-		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients" + whichExports + ";\nthen run muster certs rotate-ca to drop the old CA"
+		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients" +
+			whichExports + ";\nthen run muster certs rotate-ca to drop the old CA"
 	case phase == pki.Settled:
-		return fmt.Sprintf("next: replace your safe copy of %s, which has the old CA;\nclients that still have files of the old CA are locked out"+whichExports, cluster.PKI.Dir)
+		return fmt.Sprintf("next: replace your safe copy of %s, which has the old CA;\n"+
+			"clients that still have files of the old CA are locked out"+whichExports, cluster.PKI.Dir)
 	}
 	return ""
 }

@@ -57,7 +57,8 @@ func (a *app) completeHosts(_ *cobra.Command, given []string, _ string) (names [
 		names = append(names, hostNames(cluster)...)
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(given, name) }), cobra.ShellCompDirectiveNoFileComp
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(given, name) })
+	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
 // clustersToComplete reads neither standard input nor the SSH configuration, whose commands could ask a question.
@@ -65,6 +66,7 @@ func (a *app) clustersToComplete(selected []string) []*inventory.Cluster {
 	if slices.Contains(a.files, standardInput) {
 		return nil
 	}
-	clusters, _, _ := inventories.Source{Files: a.files, Selected: selected}.Read(inventory.WithoutSSH(), inventory.OptionalStoreKeys()) // an invalid one offers nothing
+	source := inventories.Source{Files: a.files, Selected: selected}
+	clusters, _, _ := source.Read(inventory.WithoutSSH(), inventory.OptionalStoreKeys()) // an invalid one offers nothing
 	return clusters
 }

@@ -70,7 +70,9 @@ func TestDetailsText(t *testing.T) {
 
 func TestASharedCauseIsPrintedOnce(t *testing.T) {
 	hosts := []string{"n1", "n11", "n2"}
-	got := mergeCauses("3 hosts failed\n  connect: n1 (10.0.0.1:22): connect: dial tcp 10.0.0.1:22: connect: refused\n    hint: start sshd\n  connect: n2: timeout\n  connect: n11 (10.0.0.11:22): connect: dial tcp 10.0.0.11:22: connect: refused\n    hint: start sshd", hosts)
+	got := mergeCauses("3 hosts failed\n  connect: n1 (10.0.0.1:22): connect: dial tcp 10.0.0.1:22: connect: refused\n    hint: start sshd\n"+
+		"  connect: n2: timeout\n"+
+		"  connect: n11 (10.0.0.11:22): connect: dial tcp 10.0.0.11:22: connect: refused\n    hint: start sshd", hosts)
 	if want := "3 hosts failed\n  connect: n1, n11: refused\n    hint: start sshd\n  connect: n2: timeout"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -74,11 +74,13 @@ func keyless(script func(procedure.ControlPlane, string) (string, error)) script
 
 func (a *app) procedureCommand(script scriptWriter, use, purpose, details string) *cobra.Command {
 	var yes bool
+	example := strings.NewReplacer("VERSION", "v1.34.3", "HOST", "controller-1", "FILE", "kubeadm.yaml")
 	cmd := &cobra.Command{
 		Use:     use,
-		Example: "  muster kubeadm " + strings.NewReplacer("VERSION", "v1.34.3", "HOST", "controller-1", "FILE", "kubeadm.yaml").Replace(use) + " >steps.sh",
+		Example: "  muster kubeadm " + example.Replace(use) + " >steps.sh",
 		Short:   "print the commands that " + purpose,
-		Long:    "The output is a shell script with the commands that " + purpose + ".\nRead it, and run it on this workstation. Printing it contacts no host.\n\n" + details,
+		Long: "The output is a shell script with the commands that " + purpose +
+			".\nRead it, and run it on this workstation. Printing it contacts no host.\n\n" + details,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(fmt.Errorf("kubeadm %s needs one argument", cmd.Name()), "run muster kubeadm "+use)

@@ -231,7 +231,9 @@ const activityWidth = 36
 const liveUpdate = 100 * time.Millisecond
 
 func newLiveReporter(out io.Writer, wrap func(string) string, hosts []string, colors bool) *liveReporter {
-	r := &liveReporter{writer: progress.NewWriter(), wrap: wrap, trackers: map[string]*progress.Tracker{}, hosts: hosts, done: make(chan struct{})}
+	r := &liveReporter{
+		writer: progress.NewWriter(), wrap: wrap, trackers: map[string]*progress.Tracker{}, hosts: hosts, done: make(chan struct{}),
+	}
 	style := progress.StyleDefault
 	style.Visibility = progress.StyleVisibility{Time: true}
 	style.Options.Separator = " "

@@ -77,7 +77,8 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 		return a.statusFleet(ctx, flags, clusters)
 	}
 	cluster := clusters[0]
-	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, flags, only(a.err, func(e engine.Event) bool { return e.Kind == engine.Note && e.Host == "" })))
+	notes := only(a.err, func(e engine.Event) bool { return e.Kind == engine.Note && e.Host == "" })
+	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, flags, notes))
 	if err != nil {
 		return err
 	}

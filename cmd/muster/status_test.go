@@ -64,13 +64,14 @@ func TestStatusNamesThePageForEmergencies(t *testing.T) {
 }
 
 func TestQuotesAreCutToTheirCause(t *testing.T) {
-	for quote, want := range map[string]string{
-		`at noon etcd says: {"level":"fatal","ts":"1","msg":"failed to start","error":"disk full","stacktrace":"main"}`: "at noon etcd says: failed to start: disk full",
-		"at noon it says: " + strings.Repeat("x", 200) + ": open ca.crt: no such file":                                  "at noon it says: ... open ca.crt: no such file",
-		"at noon it says: open ca.crt: no such file":                                                                    "at noon it says: open ca.crt: no such file",
+	const source = "at noon it says: "
+	for line, want := range map[string]string{
+		`{"level":"fatal","msg":"no start","error":"disk full","stacktrace":"main"}`: "no start: disk full",
+		strings.Repeat("x", 200) + ": open ca.crt: no such file":                     "... open ca.crt: no such file",
+		"open ca.crt: no such file":                                                  "open ca.crt: no such file",
 	} {
-		if got := causeOfQuote(quote); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		if got := causeOfQuote(source + line); got != source+want {
+			t.Errorf("got %q, want %q", got, source+want)
 		}
 	}
 }

@@ -32,7 +32,9 @@ func printBriefStatus(w io.Writer, s provision.Status) {
 		if !m.CertificateExpires.IsZero() {
 			left = count(int(time.Until(m.CertificateExpires).Round(day)/day), "day")
 		}
-		t.AppendRow(table.Row{m.Name, row[4], row[8], row[3], row[5], percent(m.DBInUse, m.Quota), percent(m.DiskSize-m.DiskFree, m.DiskSize), left})
+		quota, disk := percent(m.DBInUse, m.Quota), percent(m.DiskSize-m.DiskFree, m.DiskSize)
+		version, role, size, health := row[3], row[4], row[5], row[8]
+		t.AppendRow(table.Row{m.Name, role, health, version, size, quota, disk, left})
 	}
 	fmt.Fprintln(w)
 	printTable(w, t)

@@ -15,7 +15,8 @@ import (
 // showWaits lets the terminal show what the command waits for, until close.
 func (a *app) showWaits(cmd *cobra.Command) {
 	// These commands wait for a person or for new output, or leave the terminal to another program.
-	endless := slices.Contains([]string{"ctl", "demo", "logs", "practice"}, cmd.Name()) || cmd.Flags().Changed("watch") || cmd.Flags().Changed("every")
+	repeats := cmd.Flags().Changed("watch") || cmd.Flags().Changed("every")
+	endless := repeats || slices.Contains([]string{"ctl", "demo", "logs", "practice"}, cmd.Name())
 	terminal, isFile := raw(a.err).(*os.File)
 	canErase := os.Getenv("TERM") != "" && os.Getenv("TERM") != "dumb"
 	if endless || !isFile || !canErase || !a.live() || !isTerminal(a.out) || !a.canAskSecret() {

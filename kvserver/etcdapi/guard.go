@@ -149,7 +149,8 @@ func (a *api) askForRoot(ctx context.Context, route *relay.Route) (answered bool
 // needsQuorum reports whether a method for root changes the cluster, and not only this member.
 func needsQuorum(method string) bool {
 	return strings.HasPrefix(method, "/etcdserverpb.Cluster/") || slices.Contains([]string{
-		pb.KV_Compact_FullMethodName, pb.Maintenance_Alarm_FullMethodName, pb.Maintenance_MoveLeader_FullMethodName, pb.Maintenance_Downgrade_FullMethodName,
+		pb.KV_Compact_FullMethodName, pb.Maintenance_Alarm_FullMethodName,
+		pb.Maintenance_MoveLeader_FullMethodName, pb.Maintenance_Downgrade_FullMethodName,
 	}, method)
 }
 

@@ -83,7 +83,8 @@ func (s *kvService) streamRange(ctx context.Context, r *pb.RangeRequest, stream 
 		if err != nil {
 			return err
 		}
-		return stream.SendMsg(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()}})
+		response := &pb.RangeResponse{Header: s.stamp(counted.GetHeader()), Count: counted.GetCount()}
+		return stream.SendMsg(&pb.RangeStreamResponse{RangeResponse: response})
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -172,7 +173,8 @@ func (l *streamedList) next(ctx context.Context) (message any, last bool, _ erro
 		response.Header, response.Count, response.More = l.stamp(&pb.ResponseHeader{Revision: l.revision}), l.count, chunk.Next != nil
 	}
 	if response.GetMore() {
-		left, err := l.store.Range(ctx, &pb.RangeRequest{Key: rest.GetKey(), RangeEnd: r.GetRangeEnd(), Revision: rest.GetRevision(), CountOnly: true})
+		count := &pb.RangeRequest{Key: rest.GetKey(), RangeEnd: r.GetRangeEnd(), Revision: rest.GetRevision(), CountOnly: true}
+		left, err := l.store.Range(ctx, count)
 		if err != nil {
 			return nil, false, err
 		}

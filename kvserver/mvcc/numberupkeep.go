@@ -38,7 +38,8 @@ func (s *Store) loadNumbering(head Head) error {
 	if numbered == nil || int64(binary.BigEndian.Uint64(numbered)) != head.Current {
 		s.numbering = []byte{versionPrefix}
 		batch := s.db.NewBatch()
-		return errors.Join(batch.Set(metaKey(metaNumbering), s.numbering, nil), putNumbered(batch, head), s.db.Apply(batch, pebble.NoSync), batch.Close())
+		return errors.Join(batch.Set(metaKey(metaNumbering), s.numbering, nil), putNumbered(batch, head),
+			s.db.Apply(batch, pebble.NoSync), batch.Close())
 	}
 	next, closer, err := s.db.Get(metaKey(metaNumbering))
 	if errors.Is(err, pebble.ErrNotFound) {

@@ -80,27 +80,16 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 		if err != nil {
 			return false, err
 		}
+		var took bool
 		if encode {
+			took, err = addEncoded(encoded, meter, raw)
+		} else {
+			took, err = addDecoded(resp, r, meter, raw)
+		}
+		if took {
 			taken++
-			if err := meter.Collect(len(raw)); err != nil {
-				return false, err
-			}
-			encoded.Add(fieldKvs, raw)
-			return true, nil
 		}
-		record, err := decodeRecord(raw)
-		if err != nil {
-			return false, err
-		}
-		if isFiltered(r, record) {
-			return true, nil
-		}
-		if err := meter.Collect(decodedSize(record)); err != nil {
-			return false, err
-		}
-		resp.Kvs = append(resp.Kvs, record.KeyValue())
-		taken++
-		return true, nil
+		return err == nil, err
 	})
 	if err != nil {
 		return nil, counted{}, err
@@ -118,6 +107,27 @@ func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts known
 		}
 	}
 	return resp, count, nil
+}
+
+func addEncoded(encoded Fields, meter Meter, raw []byte) (added bool, _ error) {
+	if err := meter.Collect(len(raw)); err != nil {
+		return false, err
+	}
+	encoded.Add(fieldKvs, raw)
+	return true, nil
+}
+
+// addDecoded adds a record to a response, unless the request filters it out.
+func addDecoded(resp *pb.RangeResponse, r *pb.RangeRequest, meter Meter, raw []byte) (added bool, _ error) {
+	record, err := decodeRecord(raw)
+	if err != nil || isFiltered(r, record) {
+		return false, err
+	}
+	if err := meter.Collect(decodedSize(record)); err != nil {
+		return false, err
+	}
+	resp.Kvs = append(resp.Kvs, record.KeyValue())
+	return true, nil
 }
 
 // resolve returns the revision that a range at rev reads.

@@ -32,8 +32,8 @@ func (t *tables) measure(bytes, versions int64) {
 	t.large.Store(t.bytes > t.versions*largeVersion)
 }
 
-// policy ends a table where the versions, the sums with the records of this package, the numbers, or the history end. New history follows the
-// old, but a table that also has versions overlaps all of it, and merging them would write all of it again. The
+// policy ends a table where the versions, the sums with the records of this package, the numbers, or the history end. New history
+// follows the old, but a table that also has versions overlaps all of it, and merging them would write all of it again. The
 // same is true of versions of ascending keys, and the records that every table has.
 func (t *tables) policy(start []byte) (policy pebble.SpanPolicy, end []byte, _ error) {
 	policy.DisableValueSeparationBySuffix = !t.large.Load()

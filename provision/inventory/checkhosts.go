@@ -122,7 +122,9 @@ func (d *document) checkAddress(field, value string, several bool) {
 	if fault == nil && several && !d.allowLoopback && isLoopback(value) {
 		fault = &addressProblem{"is a loopback address, which other members cannot reach", "write an address that every member can reach"}
 		if strings.HasSuffix(field, ".clientAddress") {
-			fault = &addressProblem{"is a loopback address, which clients on other machines cannot reach", "write an address that every client can reach"}
+			fault = &addressProblem{
+				"is a loopback address, which clients on other machines cannot reach", "write an address that every client can reach",
+			}
 		}
 	}
 	if fault != nil {

@@ -13,7 +13,8 @@ import (
 // The errors of a transaction whose lists do not fit into the memory of the member.
 var (
 	ErrLists        = hint.Add(errors.New("etcdserver: the lists of this transaction need too much memory"), "read them one by one")
-	ErrListsOfWrite = hint.Add(errors.New("etcdserver: the transaction was applied, but its lists need too much memory"), "read them one by one")
+	ErrListsOfWrite = hint.Add(errors.New("etcdserver: the transaction was applied, but its lists need too much memory"),
+		"read them one by one")
 )
 
 // ListsLimit is how many bytes the lists of one transaction may have beside the largest. They are in memory twice.

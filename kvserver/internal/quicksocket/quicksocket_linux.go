@@ -45,8 +45,9 @@ type transfer struct {
 
 func (t *transfer) call(number, fd uintptr) (n int) {
 	rest := t.buffer[t.moved:]
+	size := uintptr(min(len(rest), mostBytes))
 	for {
-		result, _, errno := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), mostBytes))) //nolint:gosec // rest is alive during the call
+		result, _, errno := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&rest[0])), size) //nolint:gosec // rest stays alive
 		if t.failure = errno; errno == 0 {
 			t.moved += int(result)
 			return int(result)

@@ -81,7 +81,8 @@ func main() {
 	flag.StringVar(&o.against, "against", "", "compare musterd with a variant of itself in place of etcd: the flags of that variant, separated by spaces")
 	flag.StringVar(&o.released, "released", "", "also compare musterd with this binary of another release")
 	flag.IntVar(&o.gib, "gib", 1, "size of the store in the parts size and recovery, in GiB")
-	flag.IntVar(&o.noisyKeys, "noisy-keys", 100_000, "number of keys of the noisy clients in the parts neighbours and compaction; at least 10000")
+	flag.IntVar(&o.noisyKeys, "noisy-keys", 100_000,
+		"number of keys of the noisy clients in the parts neighbours and compaction; at least 10000")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -156,9 +157,11 @@ func run(ctx context.Context, o options) error {
 	}
 	rewritten := step{"rewritten keys", with(3, measureRewrites)}
 	steps := map[string][]step{
-		"faults":         {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, results) }}},
-		"outages":        {{"outages", func(k kind, _ func() error) error { return o.measureOutages(ctx, tools, k, results) }}},
-		"store":          {{"Pods with scattered names", func(k kind, pass func() error) error { return o.measureStore(ctx, tools, k, results, pass) }}},
+		"faults":  {{"faults", func(k kind, _ func() error) error { return measureFaults(ctx, tools, k, results) }}},
+		"outages": {{"outages", func(k kind, _ func() error) error { return o.measureOutages(ctx, tools, k, results) }}},
+		"store": {{"Pods with scattered names", func(k kind, pass func() error) error {
+			return o.measureStore(ctx, tools, k, results, pass)
+		}}},
 		"compaction":     {{"a large compaction", with(3, o.measureCompaction)}},
 		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
 		"rewrites":       {rewritten, rewritten},
@@ -171,8 +174,10 @@ func run(ctx context.Context, o options) error {
 		"lists":          {{"Kubernetes with lists", with(3, o.measureLists)}},
 		"large-deletion": {{"a large deletion", with(1, measureLargeDeletion)}},
 		"size":           {{"a large store", func(k kind, _ func() error) error { return o.measureLargeStore(ctx, tools.dir, k, results) }}},
-		"recovery":       {{"hash, snapshot and restore", func(k kind, _ func() error) error { return o.measureRecovery(ctx, tools, k, results) }}},
-		"growth":         {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
+		"recovery": {{"hash, snapshot and restore", func(k kind, _ func() error) error {
+			return o.measureRecovery(ctx, tools, k, results)
+		}}},
+		"growth": {{"growth", func(k kind, _ func() error) error { return measureGrowth(ctx, tools.dir, k, keys, growth) }}},
 	}
 	for _, size := range sizes {
 		steps["requests"] = append(steps["requests"], step{fmt.Sprintf("requests, %d member(s)", size), func(k kind, pass func() error) error { return measureRequests(ctx, tools, k, size, o, results, pass) }})
@@ -188,7 +193,9 @@ func run(ctx context.Context, o options) error {
 			}})
 		}
 	}
-	rowsOf := map[string][]string{"apiserver": kubernetesRows, "store": storeRows, "compaction": {"beside " + neighbours.InBackground}, "outages": outageRows}
+	rowsOf := map[string][]string{
+		"apiserver": kubernetesRows, "store": storeRows, "compaction": {"beside " + neighbours.InBackground}, "outages": outageRows,
+	}
 	begun := time.Now()
 	for round := range o.rounds {
 		for part := range strings.SplitSeq(o.parts, ",") {

@@ -21,7 +21,9 @@ func (o options) measureCompaction(ctx context.Context, c *cluster, client *clie
 	return o.besideNoise(ctx, c, client, neighbours.InBackground, results, pass)
 }
 
-func (o options) besideNoise(ctx context.Context, c *cluster, client *clientv3.Client, only string, results table, pass func() error) error {
+func (o options) besideNoise(
+	ctx context.Context, c *cluster, client *clientv3.Client, only string, results table, pass func() error,
+) error {
 	quiet, err := connect(c.endpoints()...)
 	if err != nil {
 		return err

@@ -31,7 +31,8 @@ ctr() { echo "$1 $2"; }
 dir=$1 flags=$2 sign=$3
 image_ctr images ls`
 		for _, sign := range []string{"=", " "} {
-			if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, c.flags, sign).CombinedOutput(); string(out) != c.want+"\n" {
+			out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", dir, c.flags, sign).CombinedOutput()
+			if string(out) != c.want+"\n" {
 				t.Errorf("%s, with %q after a flag: ctr gets %q (%v), want %q", name, sign, out, err, c.want)
 			}
 		}

@@ -46,7 +46,8 @@ rm "$3"/etc/systemd/system/*.wants/containerd.service`, *etcds+"/"+in.version+"/
 		s.writeNeighbours(h)
 		h.Boot()
 		if in.urls == "separate" {
-			h.Write("/etc/systemd/system/peers.service", "[Service]\nType=oneshot\nExecStart=ip address replace "+s.peerAddress(h)+"/24 dev eth0\n[Install]\nWantedBy=basic.target\n")
+			h.Write("/etc/systemd/system/peers.service",
+				"[Service]\nType=oneshot\nExecStart=ip address replace "+s.peerAddress(h)+"/24 dev eth0\n[Install]\nWantedBy=basic.target\n")
 			h.Must("systemctl enable --now peers")
 		}
 		h.Must(fmt.Sprintf(`useradd --system etcd; dirs="%s %s %s %s"; mkdir -p -m 0700 $dirs; chown -R %s: $dirs`, path.Dir(in.ca), in.data, s.walParent(), in.disk, in.user))
@@ -157,7 +158,8 @@ func (s *site) flags(h *realhost.Host) map[string]string {
 		cluster = append(cluster, s.memberName(h)+"="+peer(h))
 	}
 	set(!s.has("relative"), "data-dir", s.data, "wal-dir", s.wal)
-	set(!s.has("defaults"), "initial-cluster", strings.Join(cluster, ","), "initial-advertise-peer-urls", peer(h), "listen-peer-urls", s.peerURL(s.peerAddress(h)),
+	set(!s.has("defaults"), "initial-cluster", strings.Join(cluster, ","), "initial-advertise-peer-urls", peer(h),
+		"listen-peer-urls", s.peerURL(s.peerAddress(h)),
 		"advertise-client-urls", s.clientURL(s.address(h)), "listen-client-urls", choose(s.urls == "loopback", "", s.clientURL(h.Address)+",")+s.localURL())
 	set(s.urls == "names" || s.urls == "mixed", "advertise-client-urls", s.clientURL(h.Name+".example.test"))
 	set(s.urls == "everywhere", "listen-client-urls", s.clientURL("0.0.0.0"))
