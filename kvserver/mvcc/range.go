@@ -42,7 +42,9 @@ func (v View) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse,
 // rangeCounted is Range with the help of what is known. It returns what was
 // counted, too, for the caller to remember. If encoded is not nil, it gets the
 // keys that it takes.
-func (v View) rangeCounted(ctx context.Context, r *pb.RangeRequest, counts knownCounts, encoded Fields) (_ *pb.RangeResponse, _ counted, err error) {
+func (v View) rangeCounted(
+	ctx context.Context, r *pb.RangeRequest, counts knownCounts, encoded Fields,
+) (_ *pb.RangeResponse, _ counted, err error) {
 	rev, err := v.resolve(r.Revision)
 	if err != nil {
 		return nil, counted{}, err
