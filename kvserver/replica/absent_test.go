@@ -40,7 +40,7 @@ func TestWhatIsKeptForAnAbsentVoter(t *testing.T) {
 	}
 }
 
-// roomyDisk has room for a longer log until it is told otherwise.
+// roomyDisk reports enough free space for a longer log, until the test fills the disk.
 type roomyDisk struct {
 	vfs.FS
 	filled atomic.Bool
