@@ -13,7 +13,8 @@ GO ?= go
 # Everything is compiled as it is shipped, and so only once. Without gRPC's trace
 # pages, which nothing serves, the linker can leave out what nobody calls.
 export CGO_ENABLED := 0
-export GOFLAGS := $(GOFLAGS) -trimpath -tags=grpcnotrace
+# The compiler needs a third less CPU time without DWARF, which -s -w drops anyway, and with fewer garbage collections.
+export GOFLAGS := $(GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 
 VERSION ?= $(shell sed -n 's/^const stamp = .*<\(.*\)>.*/\1/p' kvserver/report/release.go)
 LDFLAGS := -s -w
@@ -94,7 +95,7 @@ CHAOS_RELEASES ?= $(RELEASED_PROGRAMS) .cache/released-a92ea7adcfd919d4ded676515
 # The files of real test hosts belong to root, so they stay outside the checkout.
 ROOTFS ?= /var/cache/muster-test
 AS_ROOT := $(if $(filter 0,$(shell id -u)),env,sudo --preserve-env env "PATH=$(PATH)")
-LAB_TEST = $(GO) test -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/test/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
+LAB_TEST = $(GO) test -vet=off -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/test/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
 
 ##@ Build
 
@@ -107,6 +108,9 @@ version:
 build: ## build muster, musterd and musterctl into bin/
 	@mkdir -p bin
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./cmd/%)
+
+demo: build ## run a demo cluster on this machine; needs only Go
+	bin/muster demo --once
 
 install: build man ## install them with manual pages into PREFIX (/usr/local)
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,bin lib/muster share/man/man1 share/man/man5 share/bash-completion/completions share/zsh/site-functions share/fish/vendor_completions.d)
@@ -125,9 +129,9 @@ install: build man ## install them with manual pages into PREFIX (/usr/local)
 man: build
 	bin/muster man bin/man
 
-# PLATFORMS="linux/amd64 ..." selects platforms.
+# PLATFORMS="linux/amd64 ..." selects the workstations, and HOST_ARCHS the hosts.
 dist: $(NFPM) $(SBOM) ## create archives, packages and the image in dist/
-	NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
+	HOST_ARCHS='$(HOST_ARCHS)' NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
 
 # It needs vuln.go.dev. The workflows run it.
 vulnerabilities:
@@ -138,11 +142,10 @@ clean: ## remove bin/, dist/ and .cache/
 
 ##@ Before a commit
 
-check: ## run go vet and the short tests; needs only Go
-	$(GO) vet -tags clients,grpcnotrace $(or $(CHECK_ONLY),./...)
+# make lint runs go vet, and make test runs the modules of the test tools.
+check: ## run the short tests; needs only Go
 	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
-	CI= $(GO) test -short $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
-	for module in $(if $(CHECK_ONLY),,$(TESTED_MODULES)); do $(GO) -C $$module vet ./...; CI= $(GO) -C $$module test -short $(TESTFLAGS) ./...; done
+	CI= $(GO) test -short -vet=off $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
 
 test-changed: ## run the tests that the changes since BASE (main) can affect
 	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(GO) run ./provision/internal/test/changed); \
@@ -161,6 +164,7 @@ test-suites:
 lint: $(LINT) $(APIDIFF) ## check the released Go API; run golangci-lint and shellcheck
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet -tags clients,grpcnotrace ./...
+	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; done
 	$(LINT) run ./...
 	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
@@ -183,11 +187,11 @@ test: ## run setup and the tests of CI
 	@for part in setup test-unit test-clusters test-chaos-short test-lab test-manual; do SECONDS=0; $(MAKE) $$part; echo "$$part has passed in $$SECONDS s"; done
 
 test-unit:
-	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -timeout 40m $(TESTFLAGS) $$packages
-	for module in $(TESTED_MODULES); do $(GO) -C $$module test $(TESTFLAGS) ./...; done
+	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -vet=off -timeout 40m $(TESTFLAGS) $$packages
+	for module in $(TESTED_MODULES); do $(GO) -C $$module test -vet=off $(TESTFLAGS) ./...; done
 
 test-clusters:
-	$(GO) test -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
+	$(GO) test -vet=off -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
 
 test-chaos-short:
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
@@ -200,7 +204,7 @@ test-manual: build $(ROOTFS)/lab ## run the examples of the manual (a part of ma
 	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestManual
 
 test-readme: $(ROOTFS)/minimal
-	TESTED_MODULES='$(TESTED_MODULES)' CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)
+	CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)
 
 ##@ Before a release (docs/testing.md lists the long tests and the measurements)
 

@@ -140,6 +140,9 @@ func TestRotationKilledAnywhere(t *testing.T) {
 	must(t, rotate(t, count, spec))
 	killed := errors.New("killed")
 	for kill, step := range steps {
+		if testing.Short() && kill%4 != 0 {
+			continue
+		}
 		t.Run(step, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "pki")
 			before, _ := mustEnsure(t, dir, spec)

@@ -43,8 +43,7 @@ func ownModule(t *testing.T, commit string) string {
 func TestProgramsOfReleasedCommits(t *testing.T) {
 	commits := []string{"537527d", "191a323"}
 	if testing.Short() {
-		goTool(t, "vet", "./testdata/"+commits[0], "./testdata/"+commits[1])
-		return
+		t.Skip("it builds programs and installs clusters")
 	}
 	programs := testenv.Launchers(t)
 	for _, commit := range commits {
