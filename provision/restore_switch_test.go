@@ -53,7 +53,10 @@ func (l *lab) mustHaveNoWorkingFiles() {
 	l.t.Helper()
 	for _, h := range l.hosts {
 		all, _ := filepath.Glob(h.Path("/var/lib") + "/muster.*")
-		if all = slices.DeleteFunc(all, func(name string) bool { return strings.Contains(name, ".before-") }); len(all) > 0 {
+		isData := func(name string) bool {
+			return strings.Contains(name, ".before-") || strings.Contains(name, ".replaced-")
+		}
+		if all = slices.DeleteFunc(all, isData); len(all) > 0 {
 			l.t.Errorf("%q are left", all)
 		}
 	}
@@ -82,7 +85,8 @@ func TestRestoreResumesAfterEachChange(t *testing.T) {
 	l.put(0, "k1", "v")
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
 	last := l.put(0, "k2", "v")
-	for _, change := range []string{"copied the snapshot", "built the new store", "stopped", "removed the cluster ID", "moved the data in", "moved the new store", "started"} {
+	for _, change := range []string{"copied the snapshot", "built the new database", "stopped", "removed the cluster ID",
+		"moved the data in", "moved the new database", "started"} {
 		l.cutRestore(saved.Path, change)
 	}
 	report, _ := l.restoreByDefault(saved.Path)
@@ -162,7 +166,7 @@ func TestAdoptMovesOnlyTheChangesInItsPause(t *testing.T) {
 		a.mustAdopt()
 		a.mustHaveKeys("k1")
 		a.mustHaveNoWorkingFiles()
-		if again := strings.Contains(fmt.Sprint(a.events.texts(engine.Changed)), "built the new store"); again != compacts {
+		if again := strings.Contains(fmt.Sprint(a.events.texts(engine.Changed)), "built the new database"); again != compacts {
 			t.Errorf("compacted: %t, but loaded twice: %t", compacts, again)
 		}
 	}

@@ -248,7 +248,7 @@ func (l *lab) interruptRestores() {
 		l.opts.Reporter = reporter
 		record, _ := os.ReadFile(l.hosts[0].Path("/etc/muster/restore.json"))
 		if len(record) > 0 && !strings.Contains(string(record), `"moved"`) {
-			if _, err := l.apply(); err == nil || !strings.Contains(err.Error(), "run muster restore again with the same file (SHA-256 "+saved.SHA256[:16]+"...) and --bump-revision 1000000") {
+			if _, err := l.apply(); err == nil || !strings.Contains(err.Error(), "run muster restore again to finish it") {
 				t.Errorf("apply beside an interrupted restore: %v", err)
 			}
 		}

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,5 +165,6 @@ func aside(h *engine.Host) string {
 	for _, earlier := range h.Facts.Aside {
 		taken = append(taken, earlier.Path)
 	}
-	return h.DataDir().Unused(hostdata.ReplacedMark+h.Facts.Record.MemberID, taken)
+	// An interrupted restore has taken the ID out of the record.
+	return h.DataDir().Unused(hostdata.ReplacedMark+cmp.Or(h.Facts.Record.MemberID, "unknown"), taken)
 }
