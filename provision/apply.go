@@ -184,6 +184,8 @@ type Report struct {
 	OutdatedLists []string
 	// KubernetesDown has the causes if no kube-apiserver can write although the members work.
 	KubernetesDown []Finding
+	// KubernetesUnknown says that no kube-apiserver is known to work or to fail.
+	KubernetesUnknown bool
 }
 
 // Apply makes the hosts what the inventory says and verifies the cluster they
@@ -285,17 +287,18 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 	}
 	if o.AskKubernetes && !creates && len(kube.Machines(s.Run)) > 0 {
-		report.KubernetesDown = kubernetesDown(ctx, s)
+		report.askKubernetes(ctx, s)
 	}
 	return report, s.Changes(), nil
 }
 
-func kubernetesDown(ctx context.Context, s *converge.State) []Finding {
+func (r *Report) askKubernetes(ctx context.Context, s *converge.State) {
 	seen := observe.Run(ctx, s, observe.Options{APIServers: true, Undecided: true})
-	if diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes != diagnosis.WritesFail {
-		return nil
+	writes := diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
+	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
+	if writes == diagnosis.WritesFail {
+		r.KubernetesDown = findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 	}
-	return findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 }
 
 func openPoints(s *converge.State) diagnosis.Findings {

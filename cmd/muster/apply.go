@@ -50,7 +50,7 @@ inventory, and resumes a run that failed or was killed.
     leader last. If the first one does not start with the new files, it is
     rolled back.
   - Data is never deleted.
-  - A minority of hosts that cannot be reached, or are unfit, is left out. apply
+  - A minority of hosts that cannot be reached, or fail a check, is left out. apply
     makes the changes that cannot cost the quorum, and exits with 1.
   - If no host has data, but this workstation or the continuous backup shows that
     the cluster existed, apply stops. Run muster restore, or pass --new-cluster.

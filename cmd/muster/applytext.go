@@ -8,41 +8,52 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"muster/cmd/muster/internal/paste"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
 // printApplied prints the end of apply and replace. isNew says that the run has created the cluster.
 func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *provision.Report, isNew bool) {
-	brief := a.brief(a.out)
-	fmt.Fprintf(w, "cluster %s is verified: %s in %v\n%s",
+	verified := fmt.Sprintf("cluster %s is verified: %s in %v\n%s",
 		cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), outdatedText(report))
-	switch {
-	case !brief:
-		fmt.Fprintln(w)
-		printMemberTable(w, report.Status, false)
-	case report.Changes > 0:
-		printAddresses(w, cluster, report.Status)
-	}
-	printProblems(w, report.Status)
-	if !brief {
-		fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a controller, as root:\n  %s\n",
-			fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster))
-	} else if isNew {
-		fmt.Fprintln(w, "to run etcdctl: muster ctl -- member list")
-	}
+	followers := ""
 	if len(report.Endpoints) > 0 {
-		fmt.Fprint(w, "\n"+a.advice.Complete(followersText(report.Endpoints)))
+		followers = "\n" + a.advice.Complete(followersText(report.Endpoints))
 	}
-	if len(report.Open) > 0 && brief {
-		a.printOpenPoints(w, report.Open)
-	} else if len(report.Open) > 0 {
+	if a.brief(a.out) { // the result is last, so that it stays on the screen
+		if report.Changes > 0 {
+			printAddresses(w, cluster, report.Status)
+		}
+		if isNew {
+			fmt.Fprintln(w, "to run etcdctl: muster ctl -- member list")
+		}
+		printProblems(w, report.Status)
+		fmt.Fprint(w, followers, a.numberedPoints(report.Open), verified, kubernetesText(a.advice, report))
+		return
+	}
+	fmt.Fprintln(w, verified)
+	printMemberTable(w, report.Status, false)
+	printProblems(w, report.Status)
+	fmt.Fprintf(w, "\nto list the members from this workstation:\n  %s\nor on a host of the cluster, as root:\n  %s\n%s",
+		fromHere(inventoryFlags(cluster, len(a.selected) > 0)), onController(cluster), followers)
+	if len(report.Open) > 0 {
 		fmt.Fprint(w, "\n"+openText(report.Open))
 	}
-	if len(report.KubernetesDown) > 0 {
-		fmt.Fprintln(w, "\nKUBERNETES IS DOWN, although the members work")
-		printProblems(w, provision.Status{Findings: report.KubernetesDown})
+	fmt.Fprint(w, kubernetesText(a.advice, report))
+}
+
+// kubernetesText follows the word "verified", which is only about the members.
+func kubernetesText(advice paste.Completer, report *provision.Report) string {
+	var b strings.Builder
+	if report.KubernetesUnknown {
+		b.WriteString("\nUNKNOWN whether Kubernetes works; to see what could not be read, run muster status\n")
 	}
+	if len(report.KubernetesDown) > 0 {
+		b.WriteString("\nKUBERNETES IS DOWN, although the members work\n")
+		printProblems(&b, provision.Status{Findings: report.KubernetesDown})
+	}
+	return advice.Complete(b.String())
 }
 
 func printAddresses(w io.Writer, cluster *inventory.Cluster, s provision.Status) {
@@ -57,9 +68,14 @@ func printAddresses(w io.Writer, cluster *inventory.Cluster, s provision.Status)
 	printTable(w, t)
 }
 
-// printOpenPoints numbers the points, and gives what follows the colon of a fix its own line.
-func (a *app) printOpenPoints(w io.Writer, open []provision.Finding) {
-	fmt.Fprintln(w, "\nstill open (ignoreWarnings in the inventory turns a point off):")
+const openHeading = "still open (ignoreWarnings in the inventory turns a point off):\n"
+
+// numberedPoints gives what follows the colon of a fix its own line.
+func (a *app) numberedPoints(open []provision.Finding) string {
+	if len(open) == 0 {
+		return ""
+	}
+	text := "\n" + openHeading
 	for i, f := range open {
 		fix := f.Remedy
 		before, arguments, _ := strings.Cut(fix, "run muster ")
@@ -69,8 +85,9 @@ func (a *app) printOpenPoints(w io.Writer, open []provision.Finding) {
 		} else if endsWithCommand := a.advice.Length(command) == len(command); endsWithCommand {
 			fix = before + "run:\n     " + command
 		}
-		fmt.Fprintf(w, "%d. %s: %s; %s\n", i+1, f.Code, f.What, fix)
+		text += fmt.Sprintf("%d. %s: %s; %s\n", i+1, f.Code, f.What, fix)
 	}
+	return text + "\n"
 }
 
 // followersText names what has the addresses of the members, and is not changed by muster.
@@ -95,7 +112,7 @@ func openText(open []provision.Finding) string {
 	var b strings.Builder
 	for i, f := range open {
 		if i == 0 {
-			b.WriteString("still open (ignoreWarnings in the inventory turns a point off):\n")
+			b.WriteString(openHeading)
 		}
 		fmt.Fprintf(&b, "  %s: %s; %s\n", f.Code, f.What, f.Remedy)
 	}

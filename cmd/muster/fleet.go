@@ -123,6 +123,7 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 		} else {
 			o.Show = func(p *plan.Plan) { f.showPlan(c, p) }
 		}
+		o.AskKubernetes = a.output == outputText
 		o.Reporter = changeCounter{&changes, o.Reporter}
 		report, err := provision.Apply(ctx, c, o)
 		if err != nil {
@@ -290,8 +291,10 @@ func (f *fleet) printVerified(c *inventory.Cluster, report *provision.Report) {
 	defer f.printing.Unlock()
 	f.ended++
 	result := newAppliedResult(f.completer(true, c), report)
-	_ = f.print.Line(result,
-		output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s", c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), outdatedText(report)+f.completer(true, c).Complete(followersText(result.Endpoints))+openText(result.Open)))
+	advice := f.completer(true, c)
+	remarks := outdatedText(report) + advice.Complete(followersText(result.Endpoints)) + openText(result.Open) + kubernetesText(advice, report)
+	_ = f.print.Line(result, output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s",
+		c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), remarks))
 }
 
 func (f *fleet) printFailure(c *inventory.Cluster, err error) {

@@ -51,7 +51,7 @@ func TestScreens(t *testing.T) {
 	if rows := screen("first-plan", "NEW MEMBER", "plan", "--binary-dir", w.programs); strings.Count(rows, "\n") > 25 {
 		t.Errorf("the first plan is too long:\n%s", rows)
 	}
-	screen("first-apply", "cluster practice is verified", "apply", "--binary-dir", w.programs)
+	screen("first-apply", "NAME  ", "apply", "--binary-dir", w.programs)
 	screen("second-apply", "cluster practice is verified", "apply", "--binary-dir", w.programs)
 	screen("status", "practice serves", "status")
 	screen("refusal", "error: ", "recover", "--binary-dir", w.programs)

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"muster/cmd/muster/internal/paste"
+	"muster/provision"
+	"muster/provision/inventory"
+)
+
+func TestApplyDoesNotEndWithVerifiedAlone(t *testing.T) {
+	down := provision.Finding{Where: "cp1", What: "the kube-apiserver lacks its certificate", Remedy: "run muster certs renew"}
+	cluster, _, err := inventory.Load("muster.yaml", strings.NewReader("cluster: a\ncontrollers: [192.0.2.1]\n"), inventory.WithoutSSH())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, report := range map[string]*provision.Report{
+		"KUBERNETES IS DOWN":               {KubernetesDown: []provision.Finding{down}},
+		"muster certs renew -f other.yaml": {KubernetesDown: []provision.Finding{down}},
+		"UNKNOWN whether Kubernetes works": {KubernetesUnknown: true},
+		"muster status -f other.yaml":      {KubernetesUnknown: true},
+	} {
+		a := &app{streams: streams{out: io.Discard, err: io.Discard}}
+		a.advice = paste.Completer{Root: newRootCommand(a), Flags: []paste.Flag{{Long: "--file", Short: "-f", Values: []string{"other.yaml"}}}}
+		var out strings.Builder
+		a.printApplied(&out, cluster, report, false)
+		if _, after, _ := strings.Cut(out.String(), "is verified"); !strings.Contains(after, want) {
+			t.Errorf("%q does not follow the result:\n%s", want, &out)
+		}
+	}
+}
