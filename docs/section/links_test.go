@@ -1,12 +1,16 @@
 package section
 
 import (
+	"flag"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
+
+var root = flag.String("links.root", checkout, "directory with the pages, such as that of a package")
 
 var (
 	link    = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
@@ -23,13 +27,29 @@ func anchors(text string) map[string]bool {
 	return found
 }
 
-// Every link from a page to another file of the repository leads somewhere.
-func TestLinks(t *testing.T) {
-	pages, err := filepath.Glob("../*.md")
-	if err != nil || len(pages) < 10 {
+func allPages(t *testing.T) (pages []string) {
+	t.Helper()
+	err := filepath.WalkDir(*root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if isBuilt := strings.HasPrefix(entry.Name(), ".") || entry.Name() == "dist"; isBuilt && entry.IsDir() && path != *root {
+			return fs.SkipDir
+		}
+		if filepath.Ext(path) == ".md" {
+			pages = append(pages, path)
+		}
+		return nil
+	})
+	if err != nil || len(pages) < 20 {
 		t.Fatalf("only %d pages were found: %v", len(pages), err)
 	}
-	for _, page := range append(pages, "../../README.md", "../../CONTRIBUTING.md", "../../SECURITY.md", "../../examples/README.md") {
+	return pages
+}
+
+// Every link from a page to another file leads somewhere.
+func TestLinks(t *testing.T) {
+	for _, page := range allPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -47,8 +67,22 @@ func TestLinks(t *testing.T) {
 				continue
 			}
 			if err != nil || l[2] != "" && !anchors(string(content))[l[2]] {
-				t.Errorf("%s: %s%s leads nowhere (%v)", filepath.Base(page), l[1], l[2], err)
+				t.Errorf("%s: %s%s leads nowhere (%v)", page, l[1], l[2], err)
 			}
+		}
+	}
+}
+
+// Released binaries print these places, so they must stay. Package templates checks the anchors of the alerts.
+func TestPrintedPlacesStay(t *testing.T) {
+	for _, place := range []string{
+		"adopt.md", "backup-restore.md", "cluster-down.md#a-lost-control-plane", "kubernetes.md#if-the-script-fails",
+		"runbook.md", "security.md", "sizing.md#network", "upgrading.md",
+	} {
+		page, anchor, _ := strings.Cut(place, "#")
+		text, err := os.ReadFile(filepath.Join("..", page))
+		if err != nil || anchor != "" && !anchors(string(text))["#"+anchor] {
+			t.Errorf("docs/%s is gone (%v)", place, err)
 		}
 	}
 }
