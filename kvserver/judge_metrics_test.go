@@ -37,7 +37,7 @@ var mixin = []string{
 // the reason.
 const (
 	listOfFamilies = "testdata/etcd-metrics.txt"
-	compatibility  = "../docs/etcd-compatibility.md"
+	compatibility  = "../docs/musterd.md"
 )
 
 // Monitoring made for etcd works: every metric of etcd has the same type and labels
@@ -115,7 +115,7 @@ func TestMetricsAreEtcds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	explained := regexp.MustCompile("(?m)^\\| `([a-z_*]+)`").FindAllStringSubmatch(string(page), -1)
+	explained := regexp.MustCompile("(?m)(?:^\\||,) `([a-z_*]+)`").FindAllStringSubmatch(string(page), -1)
 	// Some are there only once something was counted.
 	registered, all := make(chan *prometheus.Desc, 1000), ""
 	ours.server.metrics.registry.Describe(registered)

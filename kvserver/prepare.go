@@ -49,7 +49,7 @@ func Prepare(ctx context.Context, snapshot, dir string, changes etcdsnap.Changes
 	}
 	prepared, err := measureStore(ctx, store)
 	if err != nil {
-		return prepared, fmt.Errorf("read the new store: %w", err)
+		return prepared, fmt.Errorf("read the new database: %w", err)
 	}
 	text, err := json.Marshal(prepared)
 	if err != nil {
@@ -124,10 +124,11 @@ func openPrepared(path string) (preparedDir, error) {
 		err = json.Unmarshal(text, &record)
 	}
 	if err != nil {
-		return preparedDir{}, fmt.Errorf("read the prepared store in %s: %w", path, err)
+		return preparedDir{}, fmt.Errorf("read the prepared database in %s: %w", path, err)
 	}
 	if record.Format != preparedFormat {
-		return preparedDir{}, hint.Add(fmt.Errorf("the prepared store in %s has format %d", path, record.Format), "use the release that has begun the restore")
+		return preparedDir{}, hint.Add(fmt.Errorf("the prepared database in %s has format %d", path, record.Format),
+			"use the release that has begun the restore")
 	}
 	return preparedDir{path, fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, record.Revision, record.Keys, record.Hash)))}, nil
 }

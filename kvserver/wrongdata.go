@@ -27,7 +27,7 @@ func (s *Server) findWrongData(ctx context.Context, service *comparison.Service)
 		OnDamage: s.alarmOfDamage, Logger: s.config.Logger, Load: s.load,
 	})
 	service.Answer(s.checker)
-	s.serve("verification of the store", func() error { s.checker.Verify(ctx); return nil })
+	s.serve("verification of the database", func() error { s.checker.Verify(ctx); return nil })
 	s.serve("confirmation of copies", func() error { s.checker.ConfirmCopies(ctx); return nil })
 	if s.config.CompareMembers {
 		s.serve("check of the data", func() error { return s.recordWrongData(s.checker.Compare(ctx)) })

@@ -71,7 +71,7 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		engine.Together("authority", a.ImportCA),
 		engine.Together("certificates", a.MakeCertificates),
 	}
-	steps = append(steps, installSteps(a.State, engine.EachHost("check the program", a.CheckProgram))...)
+	steps = append(steps, installSteps(a.State, engine.EachHost("check the binary", a.CheckProgram))...)
 	steps = append(steps, engine.EachHost("prepare", a.Prepare), engine.Together("user", a.AddUser))
 	if a.InPlace() {
 		return append(steps,

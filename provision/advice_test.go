@@ -118,7 +118,7 @@ func TestApplyKeepsTheEvidenceOfLostWrites(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(data), os.Rename(image, data)); err != nil {
 		t.Fatal(err)
 	}
-	l.mustFail("the members were set back", "muster recover --from controller-0")
+	l.mustFail("the members were rolled back", "muster recover --from controller-0")
 	l.put(0, "k3", "v")
 	l.put(0, "k4", "v")
 	if found := l.status().Findings; len(found) == 0 || found[0].Code != "set-back" {
@@ -154,7 +154,7 @@ func TestUnreadHistoryIsNoSuccess(t *testing.T) {
 		}
 	})
 	for range 2 {
-		l.mustFail("not known whether the members were set back")
+		l.mustFail("not known whether the members were rolled back")
 		if s := l.status(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Code != "not-compared" {
 			t.Errorf("healthy: %v, findings: %+v", s.Healthy, s.Findings)
 		}

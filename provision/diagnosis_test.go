@@ -111,7 +111,7 @@ func TestOnlyMemberThatWasSetBack(t *testing.T) {
 	for range 2 {
 		l.mustSuggest("muster recover --from controller-0")
 	}
-	l.mustFail("the members were set back")
+	l.mustFail("the members were rolled back")
 	l.mustRecover(RecoverOptions{From: "controller-0", AboveKnown: true, BumpRevision: 1000})
 	if s := l.status(); !s.Healthy {
 		t.Errorf("%+v", s)

@@ -12,5 +12,5 @@
 //	converge            compares desired with observed, and makes the plan
 //	engine              takes the steps; steps.go declares them, and facts.go keeps the facts true
 //
-// docs/architecture.md has the whole map, and how to add a key, a finding or a step.
+// docs/development/architecture.md has the whole map, and how to add a key, a finding or a step.
 package provision

@@ -60,7 +60,7 @@ func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
 		found = observe.Run(ctx, s, observe.Options{Looked: true, Compare: len(s.Replaces) > 0})
 	}
 	if err := found.Evidence.Ledger.Err(); err != nil && begun {
-		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were set back")
+		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
 	}
 	s.Findings = found.Findings
 	return found
@@ -101,7 +101,8 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 		case found:
 			return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
 		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves }):
-			return engine.Local(hint.Add(errors.New("it is not known whether the members were set back: none of them answers now"), "run muster status"))
+			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
+				"run muster status"))
 		}
 		observe.Remember(s, seen)
 		return nil

@@ -43,7 +43,7 @@ func TestMachineIsSetBackToBeforeARestore(t *testing.T) {
 		"status after the restores of a colleague": {func(l *lab) { l.asColleague(func() { restore(l); restore(l) }); l.status() }, start},
 		"backup after the restore of a colleague":  {func(l *lab) { l.asColleague(func() { restore(l) }); l.saveSnapshot() }, start},
 		"backup of the replaced cluster":           {restore, backup},
-		"apply starts the replaced cluster":        {restore, func(l *lab) { l.mustFail("the members were set back") }},
+		"apply starts the replaced cluster":        {restore, func(l *lab) { l.mustFail("the members were rolled back") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

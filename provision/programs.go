@@ -127,7 +127,7 @@ func (p *programs) imagePrograms(ctx context.Context, source, arch string) (imag
 }
 
 // ErrNoProgram is wrapped when a program to install is nowhere to be found.
-var ErrNoProgram = errors.New("no program to install")
+var ErrNoProgram = errors.New("no binary to install")
 
 func (p *programs) find(ctx context.Context, w wanted) (*remote.Payload, error) {
 	if w.source != "" {
@@ -212,7 +212,8 @@ const noticeable = time.Second
 func (p *programs) build(ctx context.Context, root string, w wanted) (*remote.Payload, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return nil, hint.Add(fmt.Errorf("find a cache directory for %s: %w", w.program, err), "set XDG_CACHE_HOME, or pass a directory that has the programs with --binary-dir")
+		return nil, hint.Add(fmt.Errorf("find a cache directory for %s: %w", w.program, err),
+			"set XDG_CACHE_HOME, or pass a directory that has the binaries with --binary-dir")
 	}
 	dir := filepath.Join(cache, "muster", w.os+"-"+w.arch)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -95,7 +95,8 @@ func TestRecoverGoesOn(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
-	for round, end := range []string{"stopped musterd.service", "copied the snapshot", "built the new store", "moved the data in", "started "} {
+	for round, end := range []string{"stopped musterd.service", "copied the snapshot", "built the new database", "moved the data in",
+		"started "} {
 		l.put(round%3, fmt.Sprintf("k%d", round), "v")
 		want := l.keys(0)
 		l.console(l.hosts[1], "systemctl stop musterd")

@@ -104,7 +104,7 @@ func TestBareHostsAreRefused(t *testing.T) {
 	l.row("no program", func(t *testing.T) {
 		change(t, &l.opts.BinaryDir, t.TempDir())
 		before := l.snapshot()
-		err := l.mustFail("preflight: no program to install")
+		err := l.mustFail("preflight: no binary to install")
 		var failure *Failure
 		if !errors.Is(err, ErrNoProgram) || !errors.As(err, &failure) || failure.Details() != "" {
 			t.Errorf("error %v with details\n%s", err, failure.Details())

@@ -43,7 +43,7 @@ func (c releaseChange) Check() error {
 	case c.Rebuilds, c.Alone && !c.Downgrades(): // a release opens the data of every earlier one
 		return nil
 	case c.From.Major != c.To.Major:
-		return hint.Add(c.unsupported(), "follow docs/upgrading.md of the newer release, and use its programs")
+		return hint.Add(c.unsupported(), "follow docs/upgrading.md of the newer release, and use its binaries")
 	case distance > limit:
 		return c.through(c.From.Minor + limit)
 	case distance < -limit:

@@ -33,7 +33,7 @@ func TestChangeOfTheServerIsGivenUp(t *testing.T) {
 	for _, fromEtcd := range []bool{true, false} {
 		l := newLab(t, 1)
 		old, next := "server: {binary: "+buildEtcd(t)+"}\n", "server: {flags: {snapshot-count: 999}}\n"
-		built := "built the new store"
+		built := "built the new database"
 		if !fromEtcd {
 			old, next, built = next, old, "unpacked the snapshot"
 		}
@@ -78,7 +78,7 @@ func TestAbortAfterTwoSnapshots(t *testing.T) {
 		l.put(0, key, "v")
 	}
 	for _, file := range files {
-		l.cutRestore(file, "moved the new store")
+		l.cutRestore(file, "moved the new database")
 	}
 	l.mustAbort()
 	l.mustHaveKeys("k1", "k2")

@@ -80,14 +80,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The members of cluster {{ $labels.cluster }} have different histories
-          description: A disk was set back or copied, and acknowledged writes may be missing. Run muster status.
+          description: A disk was rolled back or copied, and acknowledged writes may be missing. Run muster status.
           runbook: docs/runbook.md#musterhistoriesdiffer
       - alert: MusterClusterBehindBackup
         expr: max by (cluster) (muster_backup_missing_revisions{job=~"muster-.+"}) > 0
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.cluster }} lacks writes that its continuous backup has
-          description: The cluster was set back by {{ $value }} revisions. Run muster status.
+          description: The cluster was rolled back by {{ $value }} revisions. Run muster status.
           runbook: docs/runbook.md#musterclusterbehindbackup
       - alert: MusterDiskAlmostFull
         expr: muster_disk_free_bytes{job=~"muster-.+"} / muster_disk_size_bytes{job=~"muster-.+"} < 0.1
@@ -110,7 +110,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ or $labels.host $labels.instance }} in cluster {{ $labels.cluster }} is slow
-          description: The 99th percentile of a sync is {{ $value | humanizeDuration }}. Every write waits for it.
+          description: The 99th percentile of an fsync is {{ $value | humanizeDuration }}. Every write waits for it.
           runbook: docs/runbook.md#musterslowdisk
       - alert: MusterSlowWrites
         expr: histogram_quantile(0.99, sum by (cluster, host, instance, le) (rate(muster_write_duration_seconds_bucket{job=~"muster-.+"}[5m]) or rate(etcd_server_request_duration_seconds_bucket{job=~"muster-.+", type=~"Put|DeleteRange|Txn"}[5m]))) > 1
@@ -142,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A watch on {{ or $labels.host $labels.instance }} in cluster {{ $labels.cluster }} is {{ $value | humanizeDuration }} late
-          description: A kube-apiserver with a late watch sends its lists to the store. Run muster top.
+          description: A kube-apiserver with a late watch sends its lists to the members. Run muster top.
           runbook: docs/runbook.md#musterwatchdelayed
       - alert: MusterCertificateExpires
         expr: muster_certificate_expiry_timestamp_seconds{job=~"muster-.+"} - time() < 14 * 24 * 3600
@@ -181,5 +181,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The continuous backup of cluster {{ $labels.cluster }} lacks the newest writes
-          description: Run muster status to see the error of the store.
+          description: Run muster status to see the error of the backup location.
           runbook: docs/runbook.md#mustercontinuousbackupbehind

@@ -152,7 +152,7 @@ to the old members. Writes are refused until all data is verified on them.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&flags.identityFile, "identity-file", "", "with hosts: SSH private key file")
-	f.StringVar(&flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the program at this path")
+	f.StringVar(&flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the binary at this path")
 	f.StringVar(&flags.caKey, "ca-key", "", "CA key file, if the key is on no host")
 	f.BoolVar(&flags.newCA, "new-ca", false, "create a CA, although each client then needs new certificates")
 	f.BoolVar(&flags.dropV2, "drop-v2", false, "move the cluster without its data of the v2 API")

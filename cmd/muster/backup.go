@@ -38,7 +38,7 @@ describes the content.
 
 The format is that of "etcdctl snapshot save". The file contains all secrets of
 the cluster. With backup.recipient in the inventory it is encrypted and ends in
-.age, unless FILE has another ending. Otherwise store it where only you can read it.`,
+.age, unless FILE has another ending. Otherwise keep it where only you can read it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep) },
 	}

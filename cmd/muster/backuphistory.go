@@ -26,7 +26,7 @@ func newBackupHistoryCommand(a *app) *cobra.Command {
 	var keep int
 	var etcdPrefix string
 	cmd := &cobra.Command{
-		Use:   "history KEY [PLACE]",
+		Use:   "history KEY [LOCATION]",
 		Short: "show when a key was created, changed and deleted",
 		Long: `history lists the changes of one key in the continuous backup, without their values.
 If the key was deleted, it prints the command that restores the state before, also of

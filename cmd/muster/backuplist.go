@@ -25,7 +25,7 @@ import (
 func newBackupListCommand(a *app) *cobra.Command {
 	var source backups.Source
 	cmd := &cobra.Command{
-		Use:     "list [PLACE]",
+		Use:     "list [LOCATION]",
 		Short:   "list the snapshots on this workstation and on the hosts, and the times in the continuous backup",
 		Example: "  muster backup list",
 		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times

@@ -17,7 +17,7 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 	var source backups.Source
 	var flags operationFlags
 	cmd := &cobra.Command{
-		Use:     "verify [FILE|PLACE]",
+		Use:     "verify [FILE|LOCATION]",
 		Short:   "restore a backup on this machine, and compare it with the cluster",
 		Example: "  muster backup verify\n  muster backup verify prod.db",
 		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of

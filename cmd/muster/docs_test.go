@@ -98,7 +98,7 @@ func readmeShows(t *testing.T, story string) {
 		t.Fatal("README.md shows no demo")
 	}
 	if *update {
-		shown := regexp.MustCompile(`(?sm)^NAME .*?^get greeting [^\n]*`).FindString(story)
+		shown := regexp.MustCompile(`(?sm)^\d of \d members started.*?^get greeting [^\n]*`).FindString(story)
 		shown = regexp.MustCompile(`(?m)^.`).ReplaceAllString(shown, "    $0")
 		if err := os.WriteFile("../../README.md", []byte(strings.Replace(string(readme), sample, shown, 1)), 0o644); err != nil {
 			t.Fatal(err)

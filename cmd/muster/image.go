@@ -23,7 +23,7 @@ func newImageCommand(a *app) *cobra.Command {
 		Example: "  muster image musterd.tar --arch amd64",
 		Long: `image writes the container image of the server to FILE, a tar archive in the OCI
 image layout. The image contains only etcd (which is musterd), etcdctl, etcdutl
-and sh. Its name is derived from its content: the same programs produce the same
+and sh. Its name is derived from its content: the same binaries produce the same
 bytes and the same name.
 
 No registry is needed; import the file into the container runtime of a host:

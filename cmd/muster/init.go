@@ -37,7 +37,8 @@ Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
 	cmd.Flags().StringVar(&starter.IdentityFile, "identity-file", "", "SSH private key file")
 	cmd.Flags().StringVar(&starter.Topology, "topology", "", "external (systemd runs the members; the default) or stacked (static pods on the control plane)")
 	cmd.Flags().StringSliceVar(&starter.APIServers, "apiserver", nil, "machine that runs a kube-apiserver, as [user@]address[:SSH port]; can be repeated")
-	cmd.Flags().StringVar(&starter.BackupTo, "backup-to", "", "place of the continuous backup: s3://BUCKET/PREFIX, or in the external topology a directory that all hosts share")
+	cmd.Flags().StringVar(&starter.BackupTo, "backup-to", "",
+		"location of the continuous backup: s3://BUCKET/PREFIX, or in the external topology a directory that all hosts share")
 	return cmd
 }
 

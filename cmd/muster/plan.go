@@ -31,7 +31,7 @@ func newPlanCommand(a *app) *cobra.Command {
 		Short:   "show what apply would change, without changing anything",
 		Example: "  muster plan\n  muster plan -o wide",
 		Long: `plan compares every host with the inventory and prints what apply would change:
-accounts, directories, programs, certificates, files, the systemd unit and its
+accounts, directories, binaries, certificates, files, the systemd unit and its
 flags, and the members of the cluster.
 
 On a terminal it sums up what new hosts get; -o wide lists every change.

@@ -119,7 +119,8 @@ func findText(f recovery.Find) string {
 		fmt.Fprintf(&b, "%s: no data\n", name)
 	}
 	if f.Complete {
-		b.WriteString("the copy has every acknowledged write\n  (unless a disk was set back to an earlier state: nothing that is left shows that)\n")
+		b.WriteString("the copy has every acknowledged write\n  (unless a disk was rolled back to an earlier state: " +
+			"nothing that is left shows that)\n")
 	} else if len(f.Without) == 0 && len(f.Copies) >= f.Copies[0].Voters && f.Copies[0].Voters > 0 {
 		fmt.Fprintf(&b, "WRITES THAT THE COPY ON %s LACKS ARE LOST\n", f.Copies[0].Host)
 	} else {

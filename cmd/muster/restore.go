@@ -35,7 +35,7 @@ func newRestoreCommand(a *app) *cobra.Command {
 	var source backups.Source
 	var part partFlags
 	cmd := &cobra.Command{
-		Use:   "restore [FILE|PLACE]",
+		Use:   "restore [FILE|LOCATION]",
 		Short: "create the cluster again from a backup, or bring back a namespace or some keys",
 		Long: `restore does one of two different things:
 
@@ -57,7 +57,7 @@ selects the state at a time. If several histories could be meant, for example af
 the cluster was created again, restore lists them and asks; scripts pass --history.
 
 restore names the source, shows what will be lost and, if a host has data, asks for the
-name of the cluster (scripts: --yes-lose-writes CLUSTER). Each host builds the new store
+name of the cluster (scripts: --yes-lose-writes CLUSTER). Each host builds the new database
 beside its running member. Then restore stops all members, moves their data aside and
 starts a cluster with a new cluster ID. Afterwards it saves the replaced state on this
 workstation, and prints the command that returns to it. The old data stays on the

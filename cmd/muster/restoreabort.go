@@ -45,7 +45,7 @@ func (a *app) abortRestore(ctx context.Context, given *pflag.FlagSet, flags oper
 	return a.print.Line(result, func(w io.Writer) {
 		switch {
 		case !report.Aborted:
-			fmt.Fprintf(w, "no restore of cluster %s is in its switch; nothing was changed\n", cluster.Name)
+			fmt.Fprintf(w, "no restore of cluster %s has stopped the members; nothing was changed\n", cluster.Name)
 			fmt.Fprintln(w, a.advice.Complete("next: muster status"))
 		case report.Status == nil:
 			fmt.Fprintln(w, "the restore is given up, and the hosts have their old data; the old cluster is not verified")

@@ -35,12 +35,12 @@ func (p *partFlags) addTo(f *pflag.FlagSet) {
 	f.StringArrayVar(&p.Namespaces, "namespace", nil, "restore only this namespace of Kubernetes, while the cluster runs; can be repeated")
 	f.StringArrayVar(&p.Prefixes, "prefix", nil, "restore only the keys with this prefix, while the cluster runs; can be repeated")
 	f.StringArrayVar(&p.Keys, "key", nil, "restore only this key, while the cluster runs; can be repeated")
-	f.BoolVar(&p.Overwrite, "overwrite", false, "for a part: also reset the keys that have changed")
-	f.BoolVarP(&p.yes, "yes", "y", false, "for a part: skip the confirmation")
-	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "", "for a part: "+etcdPrefixUsage)
-	f.BoolVar(&p.Dependents, "dependents", false, "for a part: also restore the objects that the selected ones own")
-	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "for a part: refuse, skip or write the keys that may harm the cluster")
-	f.StringVar(&p.undo, "undo", "", "undo the restore of a part that has printed this file")
+	f.BoolVar(&p.Overwrite, "overwrite", false, "partial restore: also reset the keys that have changed")
+	f.BoolVarP(&p.yes, "yes", "y", false, "partial restore: skip the confirmation")
+	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "", "partial restore: "+etcdPrefixUsage)
+	f.BoolVar(&p.Dependents, "dependents", false, "partial restore: also restore the objects that the selected ones own")
+	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "partial restore: refuse, skip or write the keys that may harm the cluster")
+	f.StringVar(&p.undo, "undo", "", "undo the partial restore that has printed this file")
 }
 
 // wanted reports whether a part is restored. A command line with flags of both kinds of restore,
@@ -60,7 +60,8 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		return false, nil
 	}
 	if flag := given("yes-lose-writes", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
-		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a part", flag, selects), "omit "+flag+"; a restore of a part is confirmed with --yes")
+		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a partial one", flag, selects),
+			"omit "+flag+"; a partial restore is confirmed with --yes")
 	}
 	if slices.Contains(slices.Concat(p.Namespaces, p.Prefixes, p.Keys), "") {
 		return false, usage.Error(errors.New("--namespace, --prefix or --key is empty"), "pass a name such as bank, or a prefix such as /registry/secrets/bank/")

@@ -114,7 +114,7 @@ func newRootCommand(a *app) *cobra.Command {
 		Use:   "muster",
 		Short: "install and operate an etcd-compatible cluster",
 		Long: `muster installs and operates an etcd-compatible key-value cluster. It reads a
-YAML inventory of the controllers, connects to each of them over SSH, installs
+YAML inventory of the hosts, connects to each of them over SSH, installs
 the server with its own CA and certificates, starts it, and verifies that every
 member is healthy.
 

@@ -40,7 +40,7 @@ status verifies that the members have the same history and the same keys,
 and changes nothing on the hosts. For each problem it prints the cause and the next
 command, and what has changed on the machine since it last worked. The exit code is 1
 unless every member is healthy, all agree, and the backups of the inventory work. It
-is also 1 if no kube-apiserver can store, or Kubernetes has lost its objects.
+is also 1 if no kube-apiserver can write, or Kubernetes has lost its objects.
 VERSION is the release of musterd, or of etcd.
 
 -o wide adds the IDs and endpoints of the members, the state of raft, and when each

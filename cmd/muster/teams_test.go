@@ -27,7 +27,7 @@ import (
 	"muster/provision/simulated"
 )
 
-// team is the people of docs/teams.md. Each has a home directory with a clone of one repository.
+// team is the people of docs/security.md. Each has a home directory with a clone of one repository.
 type team struct {
 	t     *testing.T
 	dir   string
@@ -161,7 +161,7 @@ func newTeam(t *testing.T, inventoryText string) *team {
 
 func TestTeamsPage(t *testing.T) {
 	t.Parallel()
-	page := manual.Read(t, "../../docs/teams.md")
+	page := manual.Read(t, "../../docs/security.md")
 	w := newTeam(t, page.File("yaml", ""))
 	sessions := slices.DeleteFunc(page.Blocks, func(b *manual.Block) bool { return b.Language != "console" })
 	for i, session := range sessions {
@@ -182,7 +182,7 @@ func TestTeamsPage(t *testing.T) {
 func (w *team) checkMissingSecrets() {
 	w.expect("bob", "muster validate", "warning: ...backup.credentials: ...no such file or directory")
 	w.expect("bob", "muster exec controller-0 -- true")
-	w.expect("bob", "muster backup list", "error: reading s3://backups/prod needs the keys of the store: ...", "hint: get the keys ...")
+	w.expect("bob", "muster backup list", "error: reading s3://backups/prod needs the keys of the bucket: ...", "hint: get the keys ...")
 	for _, command := range []string{"apply --yes", "certs rotate-ca --yes", "certs recover", "certs export --client app ../out", "reset --yes", "recover"} {
 		w.expect("bob", "muster "+command, "error: decrypt ...: no identity in ... is among its recipients", "hint: pass the private key ...")
 	}

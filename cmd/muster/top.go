@@ -38,8 +38,8 @@ const topRows = 10
 func newTopCommand(a *app) *cobra.Command {
 	var flags topFlags
 	cmd := &cobra.Command{
-		Use:   "top [FILE|PLACE]",
-		Short: "show what fills the store, and what is written most",
+		Use:   "top [FILE|LOCATION]",
+		Short: "show what fills the database, and what is written most",
 		Long: `top shows keys, live bytes, bytes of old versions and writes per second, by resource
 and by namespace, and the largest and the most frequently written keys. Keys that are
 not of Kubernetes are grouped by their prefix. It also shows the share of the quota,

@@ -37,12 +37,12 @@ small object. changes writes the changes of a key to FILE as JSON, with their va
   --history ID        the history, as list prints it, if several clusters have written here
   --key KEY           the key for changes
   --related REGEXP    for changes: also say when other keys that match were created and deleted
-  --endpoint URL      S3-compatible store (default AWS)
-  --credentials FILE  keys for the store, in the format of ~/.aws/credentials
-  --ca FILE           certificate of the store's CA
+  --endpoint URL      S3-compatible service (default AWS)
+  --credentials FILE  keys for the bucket, in the format of ~/.aws/credentials
+  --ca FILE           certificate of the S3 service's CA
   --region NAME       region of the bucket
   --addressing STYLE  path or virtual (default auto)
-  --proxy URL         proxy for the store
+  --proxy URL         proxy for the bucket
   --identity FILE     age identity file that decrypts the backup
   --keep-free BYTES   give up when the disk of FILE has less free space
 `

@@ -8,7 +8,7 @@ import (
 	"muster/docs/section"
 )
 
-// TestFlagsPage compares docs/etcd-compatibility.md with the table of flags.
+// TestFlagsPage compares docs/musterd.md with the table of flags.
 func TestFlagsPage(t *testing.T) {
 	var page strings.Builder
 	page.WriteString("| flag | reason |\n|---|---|\n")
@@ -23,5 +23,5 @@ func TestFlagsPage(t *testing.T) {
 			}
 		}
 	}
-	section.Check(t, "../../docs/etcd-compatibility.md", page.String(), *update)
+	section.Check(t, "../../docs/musterd.md", page.String(), *update)
 }

@@ -22,7 +22,7 @@ const prepareHelp = `usage: musterd prepare [--revision N] [--disarm] [--admit U
        musterd prepare --sequel-after N SNAPSHOT FILE
        musterd prepare --excerpt SNAPSHOT FILE
 
-muster runs this command during a restore. It builds the store of a new member in DIR, and
+muster runs this command during a restore. It builds the database of a new member in DIR, and
 prints its revision, number of keys and hash.
 
   --revision N      begin at this revision, with all earlier ones compacted

@@ -52,8 +52,8 @@ func (o *options) table() []group {
 }
 
 const (
-	oneStore      = "the raft log and the store manage their own files"
-	bolt          = "the store is not bbolt"
+	oneStore      = "the raft log and the database manage their own files"
+	bolt          = "the database is not bbolt"
 	noV2Discovery = "v2 discovery is not supported: v3 discovery uses --discovery-endpoints"
 )
 
@@ -72,8 +72,10 @@ func (o *options) memberRows() []row {
 		{name: "listen-client-http-urls", value: urls{&c.ListenClientHTTPURLs}, usage: "URLs to listen on for HTTP clients only. If set, --listen-client-urls serves only gRPC."},
 		{name: "max-snapshots", value: number[uint]{new(uint(5))}, usage: "Number of snapshot files to keep.", noEffect: oneStore},
 		{name: "max-wals", value: number[uint]{new(uint(5))}, usage: "Number of raft log files to keep.", noEffect: oneStore},
-		{name: "memory-mlock", old: []string{"experimental-memory-mlock"}, value: boolean{new(false)}, usage: "Lock the memory pages of the store in RAM.", noEffect: "the store has its own cache and is not mapped into memory"},
-		{name: "quota-backend-bytes", value: signed{&c.QuotaBackendBytes}, usage: "Maximum amount of data in the store in bytes; writes are refused above it. 0 means 2 GiB, a negative value means no limit."},
+		{name: "memory-mlock", old: []string{"experimental-memory-mlock"}, value: boolean{new(false)},
+			usage: "Lock the memory pages of the database in RAM.", noEffect: "the database has its own cache and is not mapped into memory"},
+		{name: "quota-backend-bytes", value: signed{&c.QuotaBackendBytes},
+			usage: "Maximum amount of data in the database in bytes; writes are refused above it. 0 means 2 GiB, a negative value means no limit."},
 		{name: "compress-raft-log", value: boolean{&c.CompressRaftLog}, usage: "Compress the raft log, on disk and between the members that have this flag. Start once without it before you go back to musterd 0.3.0."},
 		{name: "auto-disarm-nospace", value: boolean{&c.AutoDisarmNoSpace}, usage: "Let kube-apiserver compact under the alarm NOSPACE, and disarm the alarm when there is space again. The default is true if the environment has " + autoDisarmDefault + "."},
 		{name: "limit-growth", value: boolean{&c.LimitGrowth}, usage: "Shortly before the quota, refuse only the growth of the resource that is filling it."},
@@ -82,8 +84,10 @@ func (o *options) memberRows() []row {
 		{name: "compare-members", value: boolean{&c.CompareMembers}, usage: "Compare the keys with those of the other members every minute, and stop if the own ones are wrong. The default is true if the environment has " + compareDefault + "."},
 		{name: "response-budget-bytes", value: signed{&c.ResponseBudgetBytes}, usage: "Memory for large responses in bytes; further large reads wait. 0 means a quarter of the memory of the cgroup or machine, at most 512 MiB; a negative value means no limit."},
 		{name: "backend-bbolt-freelist-type", old: []string{"experimental-backend-bbolt-freelist-type"}, value: choice{new("map"), []string{"array", "map"}}, usage: "Type of the bbolt freelist: array or map.", noEffect: bolt},
-		{name: "backend-batch-interval", value: span{new(time.Duration)}, usage: "Maximum time before writes are committed to the store.", noEffect: "each batch of log entries is committed to the store at once"},
-		{name: "backend-batch-limit", value: number[int]{new(0)}, usage: "Maximum number of operations before writes are committed to the store.", noEffect: "each batch of log entries is committed to the store at once"},
+		{name: "backend-batch-interval", value: span{new(time.Duration)}, usage: "Maximum time before writes are committed to the database.",
+			noEffect: "each batch of log entries is committed to the database at once"},
+		{name: "backend-batch-limit", value: number[int]{new(0)}, usage: "Maximum number of operations before writes are committed to the " +
+			"database.", noEffect: "each batch of log entries is committed to the database at once"},
 		{name: "max-txn-ops", value: number[int]{&c.MaxTxnOps}, usage: "Maximum number of operations in a transaction."},
 		{name: "max-request-bytes", value: number[int]{&c.MaxRequestBytes}, usage: "Maximum size of a client request in bytes; at most 63 MiB."},
 		{name: "max-concurrent-streams", value: number[uint32]{&c.MaxConcurrentStreams}, usage: "Maximum number of concurrent requests on one client connection."},
@@ -92,7 +96,8 @@ func (o *options) memberRows() []row {
 		{name: "grpc-keepalive-timeout", value: span{&c.GRPCKeepAliveTimeout}, usage: "How long to wait for the response to a keepalive ping before the connection is closed."},
 		{name: "socket-reuse-port", value: boolean{&c.SocketReusePort}, usage: "Let other processes listen on the same ports (SO_REUSEPORT)."},
 		{name: "socket-reuse-address", value: boolean{new(false)}, usage: "Listen on ports that are in TIME_WAIT state (SO_REUSEADDR).", noEffect: "always on"},
-		{name: "client-front", value: choice{&c.ClientFront, []string{"grpc", "own"}}, usage: "Server for the frequent gRPC requests: own, or grpc for grpc-go, which needs more processor time."},
+		{name: "client-front", value: choice{&c.ClientFront, []string{"grpc", "own"}},
+			usage: "Server for the frequent gRPC requests: own, or grpc for grpc-go, which needs more CPU time."},
 		{name: "enable-grpc-gateway", value: boolean{&c.EnableGRPCGateway}, usage: "Serve the API as JSON over HTTP (gRPC gateway)."},
 		{name: "raft-read-timeout", value: span{new(5 * time.Second)}, usage: "Read timeout of peer connections.", noEffect: "peer timeouts are derived from --election-timeout"},
 		{name: "raft-write-timeout", value: span{new(5 * time.Second)}, usage: "Write timeout of peer connections.", noEffect: "peer timeouts are derived from --election-timeout"},
@@ -229,7 +234,9 @@ func (o *options) featureRows() []row {
 		{name: "compaction-batch-limit", old: []string{"experimental-compaction-batch-limit"}, value: number[int]{new(1000)}, usage: "Maximum number of revisions removed in one step of a compaction.", noEffect: "old revisions are removed in the background in small steps"},
 		{name: "watch-progress-notify-interval", old: []string{"experimental-watch-progress-notify-interval"}, value: span{&c.WatchProgressNotifyInterval}, usage: "Interval between progress notifications of an idle watch."},
 		{name: "warning-apply-duration", old: []string{"experimental-warning-apply-duration"}, value: span{&c.WarningApplyDuration}, usage: "Log a warning for batches of requests that take longer to apply."},
-		{name: "bootstrap-defrag-threshold-megabytes", old: []string{"experimental-bootstrap-defrag-threshold-megabytes"}, value: number[uint]{new(uint(0))}, usage: "Defragment at start if this frees at least this many megabytes.", noEffect: "the store frees disk space automatically"},
+		{name: "bootstrap-defrag-threshold-megabytes", old: []string{"experimental-bootstrap-defrag-threshold-megabytes"},
+			value: number[uint]{new(uint(0))}, usage: "Defragment at start if this frees at least this many megabytes.",
+			noEffect: "the database frees disk space automatically"},
 		{name: "max-learners", old: []string{"experimental-max-learners"}, value: number[int]{&c.MaxLearners}, usage: "Maximum number of learners in the cluster."},
 		{name: "compaction-sleep-interval", old: []string{"experimental-compaction-sleep-interval"}, value: span{new(10 * time.Millisecond)}, usage: "Pause between two steps of a compaction.", noEffect: "old revisions are removed in the background in small steps"},
 		{name: "downgrade-check-time", old: []string{"experimental-downgrade-check-time"}, value: span{new(5 * time.Second)}, usage: "Interval between checks of a running downgrade.", noEffect: "musterd serves only one version of the API"},
@@ -248,15 +255,20 @@ func (o *options) backupRows() []row {
 	c := &o.config.Archive
 	return []row{
 		{name: "backup-to", value: text{&c.Place.URL}, usage: "Where the leader writes a continuous backup: s3://BUCKET/PREFIX, or the absolute path of a directory that all members share."},
-		{name: "backup-endpoint", value: text{&c.Place.Endpoint}, usage: "URL of an S3-compatible store. Default: AWS."},
-		{name: "backup-credentials", value: text{&c.Place.Credentials}, usage: "File with the keys for the store, in the format of ~/.aws/credentials. Default: the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the role of the machine."},
-		{name: "backup-ca", value: text{&c.Place.CA}, usage: "File with the certificate of the store's CA, trusted beside those of the system."},
-		{name: "backup-region", value: text{&c.Place.Region}, usage: "Region of the bucket. Default: the store is asked."},
+		{name: "backup-endpoint", value: text{&c.Place.Endpoint}, usage: "URL of an S3-compatible service. Default: AWS."},
+		{name: "backup-credentials", value: text{&c.Place.Credentials},
+			usage: "File with the keys for the bucket, in the format of ~/.aws/credentials. Default: " +
+				"the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the role of the machine."},
+		{name: "backup-ca", value: text{&c.Place.CA},
+			usage: "File with the certificate of the S3 service's CA, trusted beside those of the system."},
+		{name: "backup-region", value: text{&c.Place.Region}, usage: "Region of the bucket. Default: the S3 service is asked."},
 		{name: "backup-addressing", value: text{&c.Place.Addressing}, usage: "Where requests name the bucket: path, or virtual for the host name. Default: auto."},
-		{name: "backup-proxy", value: text{&c.Place.Proxy}, usage: "URL of the proxy for the store. Default: the environment variable HTTPS_PROXY."},
-		{name: "backup-backlog-bytes", value: number[uint64]{&c.BacklogBytes}, usage: "How large the raft log may grow to keep changes during an outage of the store."},
+		{name: "backup-proxy", value: text{&c.Place.Proxy},
+			usage: "URL of the proxy for the bucket. Default: the environment variable HTTPS_PROXY."},
+		{name: "backup-backlog-bytes", value: number[uint64]{&c.BacklogBytes},
+			usage: "How large the raft log may grow to keep changes during an outage of the backup location."},
 		{name: "backup-every", value: ownSpan{span{&c.Every}}, usage: "How often new writes are added to the backup."},
-		{name: "backup-keep", value: ownSpan{span{&c.Keep}}, usage: "How long the backup reaches back, such as 7d."},
+		{name: "backup-keep", value: ownSpan{span{&c.Keep}}, usage: "Retention of the backup, such as 7d."},
 		{name: "backup-recipient", value: text{&c.Recipient}, usage: "age public key that encrypts the backup. Default: no encryption."},
 	}
 }

@@ -14,7 +14,8 @@ import (
 // errDamaged is wrapped when an object is missing, or is not what was written.
 var errDamaged = errors.New("the backup is damaged")
 
-var errShortList = hint.Add(errors.New("the store does not list all its objects"), "check the store, and any proxy or cache before it")
+var errShortList = hint.Add(errors.New("the backup location does not list all its objects"),
+	"check the backup location, and any proxy or cache before it")
 
 // extend adds an object that was written. A snapshot may be older than the last log.
 func (p *position) extend(sum checksum) {

@@ -25,7 +25,7 @@ var errEmpty = errors.New("there is no backup")
 // named returns the spans of the point's history, or all. There is at least one.
 func (p Point) named(all []Span) ([]Span, error) {
 	if len(all) == 0 {
-		return nil, hint.Add(errEmpty, "check the place, and that the cluster has written its first backup")
+		return nil, hint.Add(errEmpty, "check the backup location, and that the cluster has written its first backup")
 	}
 	named := slices.DeleteFunc(slices.Clone(all), func(s Span) bool { return p.History != "" && s.History != p.History })
 	if len(named) == 0 {
@@ -47,12 +47,13 @@ func (p Point) resolve(all []Span) (Span, time.Time, error) {
 		return replaced || !slices.ContainsFunc(h, begun)
 	})
 	if len(fitting) == 0 {
-		return Span{}, at, hint.Add(fmt.Errorf("the backup does not reach back to %s", at.Format(time.RFC3339)), "use a time from %s on", all[0].From.Format(time.RFC3339))
+		return Span{}, at, hint.Add(fmt.Errorf("the backup does not go back to %s", at.Format(time.RFC3339)), "use a time from %s on",
+			all[0].From.Format(time.RFC3339))
 	}
 	last := fitting[len(fitting)-1]
 	for _, h := range fitting[:len(fitting)-1] {
 		if !h[len(h)-1].To.Before(last[0].From) || h[0].series.succeeds(last[0].series) {
-			return Span{}, at, hint.Add(fmt.Errorf("the clusters %s and %s both write their backup to this place", h[0].History, last[0].History),
+			return Span{}, at, hint.Add(fmt.Errorf("the clusters %s and %s both write their backup to this location", h[0].History, last[0].History),
 				"choose one with --history: %s", describe(fitting))
 		}
 	}

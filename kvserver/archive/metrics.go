@@ -57,7 +57,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		}),
 		missing: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: report.BackupMissing,
-			Help: "On the leader: revisions of this cluster that are in the continuous backup and not in its data, which was set back.",
+			Help: "On the leader: revisions of this cluster that are in the continuous backup and not in its data, which was rolled back.",
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: report.BackupFailures, Help: "Failed attempts to write the continuous backup.",

@@ -73,7 +73,7 @@ func findProbe(ctx context.Context, store objectstore.Store, name string) error 
 		return fmt.Errorf("read a probe object: %w", err)
 	}
 	if string(text) != name {
-		return hint.Add(errors.New("read a probe object: its content has changed"), "check that the endpoint is that of an S3 store")
+		return hint.Add(errors.New("read a probe object: its content has changed"), "check that the endpoint is that of an S3 service")
 	}
 	listed, err := store.Entries(ctx, name, "")
 	if err == nil && len(listed) == 0 {

@@ -54,16 +54,18 @@ func (p Place) Check() error {
 		return nil
 	}
 	if u, ok := plainURL(p.URL, "s3"); !ok || u.Port() != "" {
-		return hint.Add(fmt.Errorf("%q is not the place of a backup", p.URL), "use s3://BUCKET/PREFIX or an absolute path")
+		return hint.Add(fmt.Errorf("%q is not a backup location", p.URL), "use s3://BUCKET/PREFIX or an absolute path")
 	}
 	if u, ok := plainURL(p.Endpoint, "http", "https"); p.Endpoint != "" && (!ok || strings.Trim(u.Path, "/") != "") {
-		return hint.Add(fmt.Errorf("%q is not the endpoint of an S3 store", p.Endpoint), "use a URL without a path, such as https://s3.example.com")
+		return hint.Add(fmt.Errorf("%q is not the endpoint of an S3 service", p.Endpoint),
+			"use a URL without a path, such as https://s3.example.com")
 	}
 	if !slices.Contains([]string{"", "auto", "path", "virtual"}, p.Addressing) {
 		return hint.Add(fmt.Errorf("%q is not an addressing style", p.Addressing), "use auto, path or virtual")
 	}
 	if _, ok := plainURL(p.Proxy, "http", "https", "socks5"); p.Proxy != "" && !ok {
-		return hint.Add(errors.New("the proxy of the store is not a plain URL"), "use one such as http://proxy.example.com:3128; for a password, set HTTPS_PROXY")
+		return hint.Add(errors.New("the proxy for the bucket is not a plain URL"),
+			"use one such as http://proxy.example.com:3128; for a password, set HTTPS_PROXY")
 	}
 	return nil
 }

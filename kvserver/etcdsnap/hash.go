@@ -18,7 +18,7 @@ import (
 func Hash(ctx context.Context, image *machine.Image) (uint32, error) {
 	h := &hasher{crc: crc32.New(crc32.MakeTable(crc32.Castagnoli))}
 	if err := contents(image, h, func() error { return history(ctx, image, h) }); err != nil {
-		return 0, fmt.Errorf("hash the store: %w", err)
+		return 0, fmt.Errorf("hash the database: %w", err)
 	}
 	return h.crc.Sum32(), nil
 }

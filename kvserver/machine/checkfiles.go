@@ -18,7 +18,7 @@ import (
 func CheckFiles(dir string) (exists bool, err error) {
 	name, err := atomicfs.ReadMarker(vfs.Default, dir, markerName)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return false, fmt.Errorf("find the current store in %s: %w", dir, err)
+		return false, fmt.Errorf("find the current database in %s: %w", dir, err)
 	}
 	current := filepath.Join(dir, cmp.Or(name, storeName(1)))
 	if _, err := os.Stat(current); errors.Is(err, os.ErrNotExist) {

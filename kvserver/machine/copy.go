@@ -31,7 +31,7 @@ func (h History) ConfirmCopy(number uint64) error {
 		return nil
 	}
 	if err := disk.WriteFile(h.m.dir.fs, h.m.dir.confirmation(number), nil); err != nil {
-		return fmt.Errorf("confirm the copy of the store: %w", err)
+		return fmt.Errorf("confirm the copy of the database: %w", err)
 	}
 	g.unconfirmed.Store(0)
 	return nil

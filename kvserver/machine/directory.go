@@ -44,7 +44,7 @@ func storeName(number uint64) string { return fmt.Sprintf("%s%06d", storePrefix,
 // directory it has create make one.
 func openDirectory(fs vfs.FS, path string, create func(path string) error) (_ *directory, err error) {
 	if err := makeDir(fs, path); err != nil {
-		return nil, fmt.Errorf("create the store directory: %w", err)
+		return nil, fmt.Errorf("create the database directory: %w", err)
 	}
 	d := &directory{fs: fs, path: path}
 	if d.lock, err = pebble.LockDirectory(path, fs); err != nil {
@@ -52,7 +52,7 @@ func openDirectory(fs vfs.FS, path string, create func(path string) error) (_ *d
 	}
 	var name string
 	if d.marker, name, err = atomicfs.LocateMarker(fs, path, markerName); err != nil {
-		return nil, errors.Join(fmt.Errorf("find the current store in %s: %w", path, err), d.lock.Close())
+		return nil, errors.Join(fmt.Errorf("find the current database in %s: %w", path, err), d.lock.Close())
 	}
 	if name == "" {
 		if name, err = d.first(create); err != nil {
@@ -60,7 +60,7 @@ func openDirectory(fs vfs.FS, path string, create func(path string) error) (_ *d
 		}
 	}
 	if _, err := fmt.Sscanf(name, storePrefix+"%d", &d.number); err != nil {
-		return nil, errors.Join(fmt.Errorf("find the current store in %s: %q is not the name of a store: %w", path, name, err), d.close())
+		return nil, errors.Join(fmt.Errorf("find the current database in %s: %q is not the name of a database: %w", path, name, err), d.close())
 	}
 	d.current = fs.PathJoin(path, name)
 	return d, nil
@@ -78,22 +78,23 @@ func (d *directory) first(create func(path string) error) (string, error) {
 	case len(stores) == 0:
 		creating := d.fs.PathJoin(d.path, creatingDir)
 		if err := d.fs.RemoveAll(creating); err != nil {
-			return "", fmt.Errorf("create the first store: %w", err)
+			return "", fmt.Errorf("create the first database: %w", err)
 		}
 		if err := create(creating); err != nil {
-			return "", fmt.Errorf("create the first store: %w", err)
+			return "", fmt.Errorf("create the first database: %w", err)
 		}
 		if err := d.fs.Rename(creating, d.fs.PathJoin(d.path, name)); err != nil {
-			return "", fmt.Errorf("create the first store: %w", err)
+			return "", fmt.Errorf("create the first database: %w", err)
 		}
 		if err := disk.SyncDir(d.fs, d.path); err != nil {
-			return "", fmt.Errorf("create the first store: %w", err)
+			return "", fmt.Errorf("create the first database: %w", err)
 		}
 	case len(stores) > 1 || stores[0] != name:
-		return "", hint.Add(report.Damaged.Wrap(fmt.Errorf("%s contains stores (%s), but no marker.%s.* file that names the current one", d.path, strings.Join(stores, ", "), markerName)), "replace this member")
+		return "", hint.Add(report.Damaged.Wrap(fmt.Errorf("%s contains databases (%s), but no marker.%s.* file that names the current one",
+			d.path, strings.Join(stores, ", "), markerName)), "replace this member")
 	}
 	if err := d.marker.Move(name); err != nil {
-		return "", fmt.Errorf("create the first store: %w", err)
+		return "", fmt.Errorf("create the first database: %w", err)
 	}
 	return name, nil
 }
@@ -128,7 +129,7 @@ func (d *directory) removeOthers() error {
 			continue
 		}
 		if err := d.fs.RemoveAll(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("remove an unused store: %w", err)
+			return fmt.Errorf("remove an unused database: %w", err)
 		}
 	}
 	return nil
@@ -163,7 +164,7 @@ func (d *directory) stage(from string) (storeDir, error) {
 }
 
 // errInDoubt is returned when it is unknown which store the marker names.
-var errInDoubt = errors.New("it is unknown which store is current until the next start")
+var errInDoubt = errors.New("it is unknown which database is current until the next start")
 
 // makeCurrent moves the marker to s and returns the store it was at before.
 // After an error the marker is where it was, unless the error is errInDoubt.

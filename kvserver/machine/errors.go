@@ -58,13 +58,13 @@ var (
 // Errors of the machine itself.
 var (
 	// ErrClosed is returned by every call after Close.
-	ErrClosed = errors.New("machine: the store is closed")
+	ErrClosed = errors.New("machine: the database is closed")
 	// ErrNotReadOnly is returned when ReadTxn is given a transaction that is
 	// not read-only.
 	ErrNotReadOnly = errors.New("machine: the transaction is not read-only")
 	// ErrNotNew is returned when members are seeded into a store that already
 	// holds a cluster.
-	ErrNotNew = errors.New("machine: the store already holds a cluster")
+	ErrNotNew = errors.New("machine: the database already holds a cluster")
 	// ErrBadBatch is returned when a payload is not a batch this version can
 	// read.
 	ErrBadBatch = errors.New("machine: malformed batch")

@@ -29,7 +29,7 @@ func openGeneration(path string, opts mvcc.Options) (*generation, *state, error)
 	}
 	s, err := loadState(store.DB(), store.Head().Current)
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("open the store in %s: %w", path, err), store.Close())
+		return nil, nil, errors.Join(fmt.Errorf("open the database in %s: %w", path, err), store.Close())
 	}
 	g := &generation{store: store, closed: make(chan struct{})}
 	g.refs.Store(1) // the machine's own
@@ -185,7 +185,7 @@ func (m *Machine) Install(dir string) error {
 	old.onLast = func() error {
 		err := replaced.remove()
 		if err != nil {
-			m.log.Warn("cannot remove the replaced store; the next start removes it", "path", replaced.path, "error", err)
+			m.log.Warn("cannot remove the replaced database; the next start removes it", "path", replaced.path, "error", err)
 		}
 		return nil
 	}

@@ -127,14 +127,16 @@ func NewReplica(registry prometheus.Registerer) *Replica {
 	f.count("etcd_mvcc_delete_total", "Number of deleted keys.", operations.Deletes.Load)
 	f.count("etcd_mvcc_range_total", "Number of range requests served by this member.", operations.Ranges.Load)
 	f.count("etcd_mvcc_txn_total", "Number of transactions, including read-only ones.", operations.Txns.Load)
-	f.count("muster_store_write_stalls_total", "Number of times that writes waited for the store to flush or merge its files.", operations.Stalls.Count.Load)
+	f.count("muster_store_write_stalls_total", "Number of times that writes waited for the database to flush or merge its files.",
+		operations.Stalls.Count.Load)
 	f.NewCounterFunc(prometheus.CounterOpts{Name: "muster_store_write_stall_seconds_total", Help: "Duration of the write stalls that have ended."},
 		func() float64 { return time.Duration(operations.Stalls.Nanoseconds.Load()).Seconds() })
 	return &Replica{
-		Operations:        operations,
-		FsyncSeconds:      f.histogram("etcd_disk_wal_fsync_duration_seconds", "Duration of writing and syncing entries to the raft log.", short()),
-		LogBytes:          f.gauge("etcd_disk_wal_write_bytes_total", "Number of bytes written to the raft log."),
-		CommitSeconds:     f.histogram("etcd_disk_backend_commit_duration_seconds", "Duration of committing a batch of requests to the store.", short()),
+		Operations:   operations,
+		FsyncSeconds: f.histogram("etcd_disk_wal_fsync_duration_seconds", "Duration of writing and syncing entries to the raft log.", short()),
+		LogBytes:     f.gauge("etcd_disk_wal_write_bytes_total", "Number of bytes written to the raft log."),
+		CommitSeconds: f.histogram("etcd_disk_backend_commit_duration_seconds",
+			"Duration of committing a batch of requests to the database.", short()),
 		SlowApplies:       f.counter("etcd_server_slow_apply_total", "Number of request batches that were slow to apply."),
 		WriteSeconds:      f.histogram("muster_write_duration_seconds", "Duration of a write through this member, until it was applied.", short()),
 		ReadSeconds:       f.histogram("muster_read_duration_seconds", "Time that a linearizable read through this member waited for the quorum check.", short()),

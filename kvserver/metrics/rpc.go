@@ -43,13 +43,13 @@ func NewRPC(registry prometheus.Registerer, extensive bool) *RPC {
 	m := &RPC{
 		sent:          f.counter("etcd_network_client_grpc_sent_bytes_total", "Number of bytes sent to gRPC clients."),
 		received:      f.counter("etcd_network_client_grpc_received_bytes_total", "Number of bytes received from gRPC clients."),
-		defragmenting: f.gauge("etcd_disk_defrag_inflight", "1 while the store is being defragmented."),
+		defragmenting: f.gauge("etcd_disk_defrag_inflight", "1 while the database is being defragmented."),
 		promoted:      f.counter("etcd_server_learner_promote_successes", "Number of learners promoted by this member."),
 		notPromoted:   f.counters("etcd_server_learner_promote_failures", "Number of learners that this member could not promote.", "Reason"),
 		durations: map[string]prometheus.Observer{
 			pb.Maintenance_Defragment_FullMethodName: f.histogram("etcd_disk_backend_defrag_duration_seconds", "Duration of defragmentation.", prometheus.ExponentialBuckets(0.1, 2, 13)),
 			pb.Maintenance_Snapshot_FullMethodName:   f.histogram("etcd_disk_backend_snapshot_duration_seconds", "Duration of sending a snapshot to a client.", prometheus.ExponentialBuckets(0.01, 2, 17)),
-			pb.Maintenance_Hash_FullMethodName:       f.histogram("etcd_mvcc_hash_duration_seconds", "Duration of hashing the store.", longer),
+			pb.Maintenance_Hash_FullMethodName:       f.histogram("etcd_mvcc_hash_duration_seconds", "Duration of hashing the database.", longer),
 			pb.Maintenance_HashKV_FullMethodName:     f.histogram("etcd_mvcc_hash_rev_duration_seconds", "Duration of hashing the keys up to a revision.", longer),
 		},
 	}

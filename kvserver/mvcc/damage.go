@@ -42,6 +42,6 @@ func openError(dir string, err error) error {
 	case strings.Contains(err.Error(), "unknown format major version"): // Pebble has no error of its own for it
 		return hint.Add(fmt.Errorf("%w: %w", ErrFormat, err), "run the version that wrote it")
 	default:
-		return fmt.Errorf("open the store in %s: %w", dir, err)
+		return fmt.Errorf("open the database in %s: %w", dir, err)
 	}
 }

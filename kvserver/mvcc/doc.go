@@ -28,7 +28,7 @@ var (
 
 	// ErrFormat is returned when a directory holds a store this build cannot
 	// read: one written by a newer version, or no store of ours at all.
-	ErrFormat = errors.New("mvcc: unsupported store format")
+	ErrFormat = errors.New("mvcc: unsupported database format")
 
 	// ErrDamaged is returned when stored bytes cannot be decoded. The member must
 	// stop; its data must be replaced from another member.

@@ -28,7 +28,7 @@ type Loader struct {
 // Finish or Discard.
 func (s *Store) NewLoader() (*Loader, error) {
 	if head := s.Head(); head != (Head{Current: 1, Compacted: noRevision}) {
-		return nil, fmt.Errorf("fill the store: it is not empty, it is at revision %d", head.Current)
+		return nil, fmt.Errorf("fill the database: it is not empty, it is at revision %d", head.Current)
 	}
 	return &Loader{store: s, batch: s.db.NewBatch(), leased: new(make(filterPart, filterWords)), seed: maphash.MakeSeed()}, nil
 }
@@ -82,7 +82,7 @@ func (l *Loader) Add(c Change) error {
 
 func (l *Loader) flush() error {
 	if err := l.store.db.Apply(l.batch, pebble.NoSync); err != nil {
-		return fmt.Errorf("fill the store: %w", err)
+		return fmt.Errorf("fill the database: %w", err)
 	}
 	l.batch.Reset()
 	return nil
@@ -95,7 +95,7 @@ func (l *Loader) Finish(compacted int64) error {
 	head := Head{Current: max(l.last.Main, compacted, 1), Compacted: max(compacted, noRevision)}
 	if head != l.store.Head() {
 		if err := l.batch.Set(metaKey(metaHead), head.encode(), nil); err != nil {
-			return fmt.Errorf("write the store's head: %w", err)
+			return fmt.Errorf("write the database's head: %w", err)
 		}
 		if err := putNumbered(l.batch, head); err != nil {
 			return err

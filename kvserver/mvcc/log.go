@@ -57,7 +57,7 @@ func newPebbleListener(log pebbleLogger, files *files) *pebble.EventListener {
 
 // errFatal is a failure after which Pebble cannot continue, for example a failed
 // sync of its manifest.
-var errFatal = errors.New("the store failed")
+var errFatal = errors.New("the database failed")
 
 // Fatalf must not return, and nothing may be acknowledged after it. With
 // Options.OnFatal the owner stops the process in an orderly way while the caller

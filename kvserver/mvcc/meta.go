@@ -102,11 +102,11 @@ func readMeta(r pebble.Reader, name string, size int) ([]byte, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the store's %s: %w", name, err)
+		return nil, fmt.Errorf("read the database's %s: %w", name, err)
 	}
 	b := append([]byte{}, v...)
 	if err := closer.Close(); err != nil {
-		return nil, fmt.Errorf("read the store's %s: %w", name, err)
+		return nil, fmt.Errorf("read the database's %s: %w", name, err)
 	}
 	if len(b) != size {
 		return nil, fmt.Errorf("%w: %s has %d bytes, want %d", ErrDamaged, name, len(b), size)

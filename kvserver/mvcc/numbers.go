@@ -113,7 +113,7 @@ func (r *recordReader) close(err error) error {
 func openPrefix(ctx context.Context, reader pebble.Reader, prefix byte) (*pebble.Iterator, error) {
 	it, err := reader.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: []byte{prefix}, UpperBound: []byte{prefix + 1}})
 	if err != nil {
-		return nil, fmt.Errorf("read the store: %w", err)
+		return nil, fmt.Errorf("read the database: %w", err)
 	}
 	return it, nil
 }

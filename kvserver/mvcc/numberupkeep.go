@@ -21,7 +21,7 @@ const (
 
 func putNumbered(batch *pebble.Batch, head Head) error {
 	if err := batch.Set(metaKey(metaNumbered), binary.BigEndian.AppendUint64(nil, uint64(head.Current)), nil); err != nil {
-		return fmt.Errorf("write the store's head: %w", err)
+		return fmt.Errorf("write the database's head: %w", err)
 	}
 	return nil
 }

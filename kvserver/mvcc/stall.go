@@ -30,7 +30,8 @@ func (w *stallWatch) begin(reason string) {
 	if w.began.Sub(w.logged) >= stallLogEvery {
 		w.logged = w.began
 		// Pebble holds its lock, and the log may be on the slow disk.
-		go w.log.Warn("writes wait for the store", "reason", reason, "stalls", count, "hint", "write less, or give the member a faster disk or more processors")
+		go w.log.Warn("writes wait for the database", "reason", reason, "stalls", count, "hint",
+			"write less, or give the member a faster disk or more CPUs")
 	}
 }
 

@@ -27,7 +27,7 @@ func (d *stalledDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 }
 
 func (d *stalledDisk) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "writes wait for the store") {
+	if strings.Contains(string(line), "writes wait for the database") {
 		close(d.logged)
 	}
 	return len(line), nil

@@ -137,7 +137,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		aheadAfter:  aheadAfter,
 	}
 	if err := s.load(opts); err != nil {
-		return nil, errors.Join(fmt.Errorf("open the store in %s: %w", dir, err), files.close(db))
+		return nil, errors.Join(fmt.Errorf("open the database in %s: %w", dir, err), files.close(db))
 	}
 	if !opts.ReadOnly {
 		s.startFilter()
@@ -195,11 +195,11 @@ func (s *Store) load(opts Options) error {
 func create(db *pebble.DB, mustExist bool) (err error) {
 	it, err := db.NewIter(nil)
 	if err != nil {
-		return fmt.Errorf("read the new store: %w", err)
+		return fmt.Errorf("read the new database: %w", err)
 	}
 	empty := !it.First()
 	if err := it.Close(); err != nil {
-		return fmt.Errorf("read the new store: %w", err)
+		return fmt.Errorf("read the new database: %w", err)
 	}
 	if !empty || mustExist {
 		return hint.Add(fmt.Errorf("%w: the directory contains data without a format version", ErrFormat), "use another data directory")
@@ -306,7 +306,7 @@ func (s *Store) Commit(w *Writer) error {
 		return errors.Join(err, w.Discard())
 	}
 	if err := s.db.Apply(w.batch, pebble.NoSync); err != nil {
-		return errors.Join(fmt.Errorf("commit to the store: %w", err), w.Discard())
+		return errors.Join(fmt.Errorf("commit to the database: %w", err), w.Discard())
 	}
 	complete := !w.ahead.begun() // written has all changed keys
 	w.ahead = ahead{}
@@ -338,7 +338,7 @@ func (s *Store) Flush() error { return flush(s.db) }
 
 func flush(db *pebble.DB) error {
 	if err := db.Flush(); err != nil {
-		return fmt.Errorf("flush the store: %w", err)
+		return fmt.Errorf("flush the database: %w", err)
 	}
 	return nil
 }
@@ -351,7 +351,7 @@ func (s *Store) Checkpoint(dir string) error {
 		return err
 	}
 	if err := s.db.Checkpoint(dir); err != nil {
-		return fmt.Errorf("checkpoint the store to %s: %w", dir, err)
+		return fmt.Errorf("checkpoint the database to %s: %w", dir, err)
 	}
 	return nil
 }
@@ -362,7 +362,7 @@ func (s *Store) Close() error {
 	s.filter.close()
 	s.points.reset(nil)
 	if err := s.files.close(s.db); err != nil {
-		return fmt.Errorf("close the store: %w", err)
+		return fmt.Errorf("close the database: %w", err)
 	}
 	return nil
 }

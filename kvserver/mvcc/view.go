@@ -35,7 +35,7 @@ type PinnedView struct {
 // Close releases the view.
 func (v *PinnedView) Close() error {
 	if err := v.snapshot.Close(); err != nil {
-		return fmt.Errorf("release a view of the store: %w", err)
+		return fmt.Errorf("release a view of the database: %w", err)
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (v View) scanPiece(ctx context.Context, it *pebble.Iterator, rev int64, fn 
 // the failure of a step when it is closed.
 func closeIter(it *pebble.Iterator, err error) error {
 	if closeErr := it.Close(); closeErr != nil && err == nil {
-		return fmt.Errorf("read the store: %w", closeErr)
+		return fmt.Errorf("read the database: %w", closeErr)
 	}
 	return err
 }

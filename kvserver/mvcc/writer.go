@@ -256,7 +256,7 @@ func (w *Writer) closeBefore() error {
 // finish completes the batch.
 func (w *Writer) finish() (Head, error) {
 	if w.changes > 0 {
-		return Head{}, errors.New("commit to the store: the last transaction was not ended")
+		return Head{}, errors.New("commit to the database: the last transaction was not ended")
 	}
 	if w.ahead.begun() {
 		if err := putFormat(w.batch, formatVersion); err != nil {
@@ -272,7 +272,7 @@ func (w *Writer) finish() (Head, error) {
 		return w.head, nil
 	}
 	if err := w.batch.Set(metaKey(metaHead), w.head.encode(), nil); err != nil {
-		return Head{}, fmt.Errorf("write the store's head: %w", err)
+		return Head{}, fmt.Errorf("write the database's head: %w", err)
 	}
 	return w.head, putNumbered(w.batch, w.head)
 }

@@ -83,7 +83,7 @@ func TestDataDirectoryIsRefused(t *testing.T) {
 		}, ErrWiped, "its raft log is missing"},
 		"lost store": {func(t *testing.T, config *Config) {
 			remove(t, config.Dir, "kv")
-		}, ErrWiped, "its store is missing"},
+		}, ErrWiped, "its database is missing"},
 		"lost identity": {func(t *testing.T, config *Config) {
 			remove(t, config.Dir, identityFile)
 		}, ErrForeignData, "musterd does not overwrite unknown data"},

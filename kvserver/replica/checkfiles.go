@@ -83,7 +83,7 @@ func checkFiles(config Config) error {
 	}
 	exists, err := machine.CheckFiles(filepath.Join(dir, "kv"))
 	if err == nil && !exists {
-		return missingData(dir, "store")
+		return missingData(dir, "database")
 	}
 	return err
 }

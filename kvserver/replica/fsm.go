@@ -165,7 +165,7 @@ type flushedSnapshot struct {
 
 func (s *flushedSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.machine.Flush(); err != nil {
-		return fmt.Errorf("flush the store: %w", err)
+		return fmt.Errorf("flush the database: %w", err)
 	}
 	if own, ok := sink.(*snapshotstore.Sink); ok {
 		own.SetApplied(s.applied)

@@ -130,10 +130,10 @@ func (r *Replica) open() error {
 	r.leadership = newLeadership(r.Member())
 	r.leadership.onNew = r.config.Metrics.LeaderChanges.Inc
 	if r.machine, err = machine.Open(filepath.Join(r.config.Dir, "kv"), machine.Options{FS: r.config.disk, Logger: r.logger, OnFatal: r.fail, Operations: r.config.Metrics.Operations}); err != nil {
-		return fmt.Errorf("open the store: %w", err)
+		return fmt.Errorf("open the database: %w", err)
 	}
 	if r.identity.Founded && len(r.machine.Members()) == 0 {
-		return missingData(r.config.Dir, "store")
+		return missingData(r.config.Dir, "database")
 	}
 	if r.snapshots, err = snapshotstore.Open(r.config.disk, filepath.Join(r.config.Dir, "snapshots"), r.machine, r.logger); err != nil {
 		return err

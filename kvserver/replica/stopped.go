@@ -90,10 +90,10 @@ func InspectReplayed(dir, copied string, logger *slog.Logger) (_ *Extent, replay
 
 func (s *Stopped) openStore(original string, logger *slog.Logger) (err error) {
 	if s.machine, err = machine.Open(filepath.Join(s.dir, "kv"), machine.Options{Logger: logger}); err != nil {
-		return fmt.Errorf("open the store: %w", err)
+		return fmt.Errorf("open the database: %w", err)
 	}
 	if len(s.machine.Members()) == 0 {
-		return missingData(original, "store")
+		return missingData(original, "database")
 	}
 	s.snapshots.Attach(s.machine)
 	if err = s.snapshots.Finish(); errors.Is(err, snapshotstore.ErrDiscarded) { // the data ends before the index that Inspect has reported

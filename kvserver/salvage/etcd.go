@@ -30,7 +30,7 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 		return state, err
 	}
 	if o.Etcd == "" {
-		return nil, hint.Add(errors.New("only etcd can apply its own log"), "name the program that has written the data with --etcd")
+		return nil, hint.Add(errors.New("only etcd can apply its own log"), "name the binary that has written the data with --etcd")
 	}
 	work := o.workDir()
 	if err := os.RemoveAll(work); err != nil {
@@ -122,7 +122,7 @@ func checkStore(path string) error {
 	case err == nil:
 		return store.Close()
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
-		return fmt.Errorf("open the store %s: %w", path, err)
+		return fmt.Errorf("open the database %s: %w", path, err)
 	}
 	return nil
 }

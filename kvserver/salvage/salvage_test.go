@@ -147,7 +147,7 @@ func TestLostLog(t *testing.T) {
 			}
 			state, err := Run(context.Background(), Options{Dir: dir, File: file, Logger: slog.New(slog.DiscardHandler)})
 			if pattern == "kv/*" {
-				if err == nil || !strings.Contains(err.Error(), "its store is missing") {
+				if err == nil || !strings.Contains(err.Error(), "its database is missing") {
 					t.Errorf("error %v", err)
 				}
 				return

@@ -113,7 +113,7 @@ func (a examination) checkOldData(e *preflight.Exam) error {
 	case e.Facts.Data == observed.DataLink:
 		e.Problem(dir+" is a symbolic link", moveHint)
 	case e.Server.Binary == "":
-		e.Problem("musterd cannot use the data of etcd in "+dir, moveHint+", or set server.binary to an etcd program")
+		e.Problem("musterd cannot use the data of etcd in "+dir, moveHint+", or set server.binary to an etcd binary")
 	case old == nil || e.Facts.Adoption.Done:
 	case !old.HasData:
 		e.Problem(dir+" does not contain the data of a member", "set dataDir to the data directory of the etcd on this host")

@@ -106,7 +106,7 @@ func (e *GivenBackError) Unwrap() error { return e.Cause }
 
 // Hint says what to do about it.
 func (e *GivenBackError) Hint() string {
-	return "no data was lost; correct the flags or the program in the inventory and run muster adopt again"
+	return "no data was lost; correct the flags or the binary in the inventory and run muster adopt again"
 }
 
 // returnToOld starts the old member again, with the data that it had.

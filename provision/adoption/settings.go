@@ -69,7 +69,8 @@ func (a examination) surroundings(h *engine.Host, old *Old) (notes []string) {
 	}
 	for _, p := range old.seen.Kubernetes {
 		if servers := p.Flags["etcd-servers"]; strings.Contains(servers, "http:") || servers != "" && a.whyNewCA() != "" {
-			notes = append(notes, fmt.Sprintf("the kube-apiserver loses its store until it has --etcd-servers=%s, --etcd-cafile, --etcd-certfile and --etcd-keyfile", h.ClientURL()))
+			notes = append(notes, fmt.Sprintf("the kube-apiserver loses its database until it has --etcd-servers=%s, --etcd-cafile, "+
+				"--etcd-certfile and --etcd-keyfile", h.ClientURL()))
 		}
 	}
 	if old.closedDir != "" {

@@ -49,7 +49,7 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 	if h.Unit().IsPod() {
 		script += "systemctl stop " + path.Base(hostdata.ImageUnitPath) + " 2>/dev/null\nimage_tidy ''\n"
 	}
-	return h.ChangeByScript(ctx, "removed the programs and units of muster", remote.Command{
+	return h.ChangeByScript(ctx, "removed the binaries and units of muster", remote.Command{
 		Label: "remove the installed files", Functions: runner.ImageFunctions, Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,
 	})
 }

@@ -101,7 +101,7 @@ func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string
 
 // ErrPlatform is returned on a workstation that cannot run musterd.
 var ErrPlatform = hint.Add(errors.New("a continuous backup can be read only on Linux and macOS"),
-	"run muster on a Linux machine, or run musterd archive on a controller")
+	"run muster on a Linux machine, or run musterd archive on a host of the cluster")
 
 func (r Reader) run(ctx context.Context, result any, flags []string, command, file string) error {
 	args := append([]string{r.Program, "archive"}, flags...)

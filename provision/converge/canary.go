@@ -82,7 +82,7 @@ func (e *RolledBackError) Unwrap() error { return e.Cause }
 // Hint says what to do about it.
 func (e *RolledBackError) Hint() string {
 	if e.Healthy && e.PeerURL == "" {
-		return "the cluster runs as before; correct the flags or the program in the inventory and run the same command again"
+		return "the cluster runs as before; correct the flags or the binary in the inventory and run the same command again"
 	}
 	return "run muster status, and muster logs " + e.Host + " to see why the member is not ready; the other members run as before"
 }

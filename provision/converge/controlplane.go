@@ -66,7 +66,7 @@ func (s roller) readStoreUse(ctx context.Context, query evidence.LeaseQuery) evi
 			return nil, err
 		}
 		defer c.Close()
-		err = c.Until(ctx, "look for kube-apiservers in the store", func(ctx context.Context) error {
+		err = c.Until(ctx, "look for kube-apiservers in the database", func(ctx context.Context) error {
 			views := c.AskAll(ctx).Views
 			serving := s.Only(func(h *engine.Host) bool { return views[h.Name].Leader != 0 && !views[h.Name].Learner })
 			if len(serving) == 0 {

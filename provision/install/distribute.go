@@ -54,7 +54,7 @@ func (p Programs) Distribute(ctx context.Context, r *engine.Run, hosts []*engine
 		}
 		source, err := stage(ctx, first, programs)
 		if err != nil {
-			r.Log.Debug("the programs are not distributed", "error", err)
+			r.Log.Debug("the binaries are not distributed", "error", err)
 			continue
 		}
 		source.Copy(ctx, r, others, func(h *engine.Host, origins []remote.Origin) error {

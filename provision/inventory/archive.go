@@ -54,7 +54,8 @@ func (d *document) checkArchivePlace(c *Cluster) {
 	}
 	switch {
 	case !inBucket && !filepath.IsAbs(b.To):
-		d.problem(f, fmt.Sprintf("%q is not the place of a backup", printable(b.To)), "write s3://BUCKET/PREFIX, or the absolute path of a directory that all hosts share")
+		d.problem(f, fmt.Sprintf("%q is not a backup location", printable(b.To)),
+			"write s3://BUCKET/PREFIX, or the absolute path of a directory that all hosts share")
 	case !inBucket && c.Topology == Stacked:
 		d.problem(f, "a member in a static pod cannot write to a directory of the host", "write s3://BUCKET/PREFIX")
 	case !inBucket:
@@ -78,7 +79,8 @@ func (d *document) checkStoreAccess(b *Backup, inBucket bool) {
 	case strings.Contains(b.Endpoint, "@"):
 		d.problem("backup.endpoint", "an inventory must not contain a password", "write the keys into the file of backup.credentials")
 	case !inBucket || !ok:
-		d.problem("backup.endpoint", fmt.Sprintf("%q is not the endpoint of an S3 store", printable(b.Endpoint)), "write a URL such as https://s3.example.com, with to: s3://BUCKET/PREFIX")
+		d.problem("backup.endpoint", fmt.Sprintf("%q is not the endpoint of an S3 service", printable(b.Endpoint)),
+			"write a URL such as https://s3.example.com, with to: s3://BUCKET/PREFIX")
 	case strings.Trim(endpoint.Path, "/") != "":
 		d.problem("backup.endpoint", fmt.Sprintf("%q has a path, which is not supported", printable(b.Endpoint)), "write only the scheme and the host; bucket and prefix belong in backup.to")
 	}

@@ -176,9 +176,9 @@ func (d *document) checkServer(field string, s Server) {
 	}
 	if f := join(field, "binary"); d.given(f) {
 		if fault := regularFileFault(s.Binary); fault != "" {
-			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server program for Linux")
+			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server binary for Linux")
 		} else if fault := programFault(s.Binary); d.checkFiles && fault != "" {
-			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server program for Linux on amd64 or arm64")
+			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server binary for Linux on amd64 or arm64")
 		}
 	}
 }
@@ -187,11 +187,11 @@ func (d *document) checkServer(field string, s Server) {
 func programFault(path string) string {
 	program, err := elf.Open(path)
 	if err != nil {
-		return "is not a program for Linux"
+		return "is not a binary for Linux"
 	}
 	defer program.Close() //nolint:errcheck // it was only read
 	if m := program.Machine; m != elf.EM_X86_64 && m != elf.EM_AARCH64 {
-		return "is a program for " + strings.ToLower(strings.TrimPrefix(m.String(), "EM_"))
+		return "is a binary for " + strings.ToLower(strings.TrimPrefix(m.String(), "EM_"))
 	}
 	return ""
 }

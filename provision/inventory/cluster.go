@@ -208,13 +208,13 @@ type Server struct {
 	// Flags are further etcd flags, by name without dashes. Flags that muster
 	// sets itself are not allowed, nor values that musterd refuses.
 	Flags map[string]string `yaml:"flags,omitempty" json:"flags,omitempty"`
-	// Binary is the path, on the workstation, of the server program to
+	// Binary is the path, on the workstation, of the server binary to
 	// install. Defaults to the musterd that comes with muster.
 	Binary string `yaml:"binary,omitempty" json:"binary,omitempty"`
-	// ProgramDir is the directory of the programs on the host. Defaults to
+	// ProgramDir is the directory of the binaries on the host. Defaults to
 	// /usr/local/bin, or /opt/bin where that is read-only.
 	ProgramDir string `yaml:"programDir,omitempty" json:"programDir,omitempty"`
-	// Resources has the requests and limits of processor time and memory.
+	// Resources has the requests and limits of CPU and memory.
 	Resources Resources `yaml:"resources,omitempty" json:"resources,omitzero"`
 }
 

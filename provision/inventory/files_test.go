@@ -21,7 +21,7 @@ func TestProgram(t *testing.T) {
 	if err := os.WriteFile(foreign, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{program: "", "load.go": "is not a program for Linux", foreign: "is a program for riscv"} {
+	for path, want := range map[string]string{program: "", "load.go": "is not a binary for Linux", foreign: "is a binary for riscv"} {
 		_, _, err := Load("a.yaml", strings.NewReader(small+"server: {binary: "+path+"}\n"), CheckFiles())
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", path, err, want)

@@ -89,7 +89,7 @@ func (d *document) checkResources(field string, r Resources) {
 func (d *document) checkAmounts(field string, a Amounts, leastBytes int64) {
 	const leastMilliCPU = 10 // systemd counts in percent
 	if f := join(field, "cpu"); d.given(f) && a.MilliCPU() < leastMilliCPU {
-		d.problem(f, fmt.Sprintf("%q is not a number of processors of at least 10m", printable(a.CPU)), "write a number such as 2, 0.5 or 500m")
+		d.problem(f, fmt.Sprintf("%q is not a number of CPUs of at least 10m", printable(a.CPU)), "write a number such as 2, 0.5 or 500m")
 	}
 	if f := join(field, "memory"); d.given(f) && a.Bytes() < leastBytes {
 		d.problem(f, fmt.Sprintf("%q is not a size of at least %dMi", printable(a.Memory), leastBytes>>20),

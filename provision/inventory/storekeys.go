@@ -23,7 +23,7 @@ func (d *document) readStoreKeys(b *Backup) {
 	b.Credentials = d.expandPath(b.Credentials)
 	text, err := os.ReadFile(b.Credentials)
 	if err != nil {
-		d.keysMissing(b, f, err.Error(), "write the path of a file with the keys for the store")
+		d.keysMissing(b, f, err.Error(), "write the path of a file with the keys for the bucket")
 		return
 	}
 	values, ok := d.chooseProfile(b, profilesIn(decoded(text)))
@@ -101,7 +101,7 @@ func (d *document) chooseProfile(b *Backup, profiles map[string]map[string]strin
 
 // readStoreCA keeps only the certificates of the file, which may also have a private key.
 func (d *document) readStoreCA(b *Backup, field string) {
-	const fix = "write the path of the certificate of the store's CA, in PEM format"
+	const fix = "write the path of the certificate of the S3 service's CA, in PEM format"
 	b.CA = d.expandPath(b.CA)
 	text, err := os.ReadFile(b.CA)
 	if err != nil {

@@ -18,7 +18,8 @@ func Together(clusters []*Cluster) error {
 	for n, c := range clusters {
 		t.taken(c, t.names, c.Name, "cluster", fmt.Sprintf("%q is already the name of", c.Name), "give each cluster a unique name")
 		if b := c.Backup; b != nil && b.To != "" {
-			t.taken(c, t.backups, b.Endpoint+" "+b.To, "backup.to", fmt.Sprintf("%q already has the continuous backup of", b.To), "write a separate place for each cluster, such as one that ends in /"+c.Name)
+			t.taken(c, t.backups, b.Endpoint+" "+b.To, "backup.to", fmt.Sprintf("%q already has the continuous backup of", b.To),
+				"write a separate location for each cluster, such as one that ends in /"+c.Name)
 		}
 		for _, earlier := range clusters[:n] {
 			if earlier.PKI.Dir == c.PKI.Dir && earlier != c {

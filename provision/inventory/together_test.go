@@ -56,7 +56,8 @@ func TestTogether(t *testing.T) {
 			"a.yaml:7:6: pki: the settings differ from those of cluster prod (a.yaml:1), which has the same pki.dir; write the same settings"},
 		"a backup twice": {"controllers: [10.0.0.10, 10.0.0.11, 10.0.0.12]\nkubernetes: {apiservers: [10.0.0.10, 10.0.0.20]}\n---\ncluster: events",
 			"controllers: [10.0.0.10, 10.0.0.11, 10.0.0.12]\nbackup: {to: \"s3://all\"}\nkubernetes: {apiservers: [10.0.0.10, 10.0.0.20]}\n---\ncluster: events\nbackup: {to: \"s3://all\"}",
-			`a.yaml:7:14: backup.to: "s3://all" already has the continuous backup of cluster prod (a.yaml:1); write a separate place for each cluster, such as one that ends in /events`},
+			`a.yaml:7:14: backup.to: "s3://all" already has the continuous backup of cluster prod (a.yaml:1); ` +
+				`write a separate location for each cluster, such as one that ends in /events`},
 		"a machine twice": {"10.0.0.30", "10.0.0.12",
 			`a.yaml:6:41: controllers[0].address: "10.0.0.12" is already a controller of cluster prod (a.yaml:1); write another machine`},
 		"a machine twice, and a port": {"controllers: [{name: events-0, address: 10.0.0.30}]", "instance: events\ncontrollers: [{name: events-0, address: 10.0.0.12, server: {clientPort: 3379, peerPort: 3380}}]",

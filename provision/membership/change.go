@@ -217,7 +217,10 @@ func (c *Conversation) remove(ctx context.Context, now Roster, move plan.Move) e
 	})
 	if err == nil && !move.Replaced {
 		first := c.Hosts[0]
-		c.Report(engine.Note, first.Step(), "", fmt.Sprintf("%s at %s is no longer a member. Its host is not in the inventory and was not changed: if the host still exists, it has %s, the programs, /etc/muster and its data directory (to remove them, write an inventory with only that host beside this one, and run muster reset --data -f THAT-INVENTORY)", move.Name, move.PeerURL, first.Unit().Title()))
+		c.Report(engine.Note, first.Step(), "", fmt.Sprintf("%s at %s is no longer a member. "+
+			"Its host is not in the inventory and was not changed: if the host still exists, it has %s, the binaries, "+
+			"/etc/muster and its data directory (to remove them, write an inventory with only that host beside this one, "+
+			"and run muster reset --data -f THAT-INVENTORY)", move.Name, move.PeerURL, first.Unit().Title()))
 	}
 	return err
 }

@@ -48,7 +48,8 @@ func StoreKeys(e *Exam) error {
 	if _, installed := e.Facts.Files[desired.StoreKeys(e.run.Cluster)]; !installed {
 		e.Problem("this host needs the keys of the continuous backup: "+missing.Text, "get the keys that backup.credentials names")
 	} else if backup.CA == "" && strings.Contains(e.Facts.Files[e.Unit().Path].Text, "--backup-ca") {
-		e.Problem("the CA of the backup store may be named in the credentials, which are missing: "+missing.Text, "write the path of that CA as backup.ca, or get the keys that backup.credentials names")
+		e.Problem("the CA of the S3 service may be named in the credentials, which are missing: "+missing.Text,
+			"write the path of that CA as backup.ca, or get the keys that backup.credentials names")
 	}
 	return nil
 }

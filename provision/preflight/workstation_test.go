@@ -26,7 +26,7 @@ func TestStoreKeys(t *testing.T) {
 		"":                         {keys: {}, unit: {Text: "--backup-to s3://backups/prod"}},
 		"this host needs the keys": {},
 		// The profile has named it, and the unit would lose the flag.
-		"the CA of the backup store": {keys: {}, unit: {Text: "--backup-ca /etc/muster/pki/backup-ca.pem"}},
+		"the CA of the S3 service": {keys: {}, unit: {Text: "--backup-ca /etc/muster/pki/backup-ca.pem"}},
 	} {
 		run := &engine.Run{Cluster: cluster}
 		run.AddHosts()

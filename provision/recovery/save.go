@@ -29,7 +29,8 @@ func (r *Recovery) Resume(ctx context.Context) error {
 	case state.Phase == phase.Switched && !phase.IsRecovery(state.Record): // an ordinary cluster
 		return nil
 	case !phase.IsRecovery(state.Record) || state.Record.Aborting: // its snapshot may be the wrong one
-		cause := fmt.Errorf("the restore that started at %s has ended in its switch", state.Record.Begun.Local().Format(time.DateTime))
+		cause := fmt.Errorf("the restore that started at %s was interrupted after it had stopped the members",
+			state.Record.Begun.Local().Format(time.DateTime))
 		return engine.Local(hint.Add(cause, diagnosis.WaysOn(state.CanAbort, state.Record.Aborting)))
 	case state.Phase == phase.Switched && observe.DamageSince(ctx, r.State, state) != nil:
 		return ctx.Err()

@@ -123,7 +123,7 @@ func (r *Removal) describe(h *engine.Host) []string {
 	if others := r.voters[h.Name]; others > 0 {
 		lines = append(lines, fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum (muster remove %s takes it out of the cluster first)", others, h.Name))
 	} else if r.Host == "" && r.Roster.Views[h.Name].Leader != 0 {
-		lines = slices.Insert(lines, 0, "CLUSTER "+r.Cluster.Name+" IS SERVING: its clients, such as Kubernetes, lose their store")
+		lines = slices.Insert(lines, 0, "CLUSTER "+r.Cluster.Name+" IS SERVING: its clients, such as Kubernetes, lose their database")
 	}
 	lines = append(lines, plan.BackupLeftovers(h.Want.Paths, h.Facts)...)
 	lines = append(lines, installed(h)...)
@@ -298,7 +298,7 @@ func (r *Removal) RemoveFiles(ctx context.Context, h *engine.Host) error {
 		return nil
 	}
 	r.Log.Debug("remove", "host", h.Name, "paths", paths)
-	if err := h.ChangeByScript(ctx, fmt.Sprintf("removed the programs, the unit and the certificates (%d files)", len(paths)), remote.Command{
+	if err := h.ChangeByScript(ctx, fmt.Sprintf("removed the binaries, the unit and the certificates (%d files)", len(paths)), remote.Command{
 		Label:     "remove the installed files",
 		Functions: runner.Functions(h.Want), Script: `rm -f -- "$@" && unit_reload && rm -f ` + h.Want.Paths.RestartMark,
 		Args: append(paths, picture.HostFile(r.Cluster.Name)),

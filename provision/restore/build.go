@@ -53,10 +53,11 @@ func (s *Restore) compareBuilt() error {
 		got, first := s.builtOn(h), s.builtOn(hosts[0])
 		switch {
 		case got.Revision != s.Contents.Revision || got.Keys != int64(s.Contents.Keys):
-			return engine.Local(withBuildHint(fmt.Errorf("the new store of %s has %s at revision %d, but should have %d at revision %d",
+			return engine.Local(withBuildHint(fmt.Errorf("the new database of %s has %s at revision %d, but should have %d at revision %d",
 				h.Name, plural.Of(got.Keys, "key"), got.Revision, s.Contents.Keys, s.Contents.Revision)))
 		case got.Hash != first.Hash:
-			return engine.Local(hint.Add(fmt.Errorf("the new stores of %s and %s differ", hosts[0].Name, h.Name), "no data was replaced; check the memory and the disks of both hosts"))
+			return engine.Local(hint.Add(fmt.Errorf("the new databases of %s and %s differ", hosts[0].Name, h.Name),
+				"no data was replaced; check the memory and the disks of both hosts"))
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (s buildingMusterd) build(ctx context.Context, h *engine.Host) error {
 	if s.Contents.Revision != s.Saved.Revision {
 		flags = append(flags, fmt.Sprint("--revision=", s.Contents.Revision))
 	}
-	return h.Change(ctx, "built the new store in "+sources.BuiltDir(h), func(ctx context.Context) (err error) {
+	return h.Change(ctx, "built the new database in "+sources.BuiltDir(h), func(ctx context.Context) (err error) {
 		*s.builtOn(h), err = s.tools().StartBuild(ctx, s.State, placedOn(h), flags...).Finish(nil)
 		return err
 	})
@@ -68,7 +68,7 @@ func (s buildingMusterd) switchOver(ctx context.Context, h *engine.Host, retire 
 	if err := retire(); err != nil {
 		return err
 	}
-	return s.stage(ctx, h, "the new store", sources.BuiltDir(h))
+	return s.stage(ctx, h, "the new database", sources.BuiltDir(h))
 }
 
 // loadingMusterd builds nothing: it loads the snapshot at its start, as all releases before 0.7.0 do.

@@ -153,7 +153,7 @@ tests:
           - exp_labels: {severity: warning, cluster: prod, instance: "a:2379"}
             exp_annotations:
               summary: The disk of a:2379 in cluster prod is slow
-              description: The 99th percentile of a sync is 1.019s. Every write waits for it.
+              description: The 99th percentile of an fsync is 1.019s. Every write waits for it.
               runbook: docs/runbook.md#musterslowdisk
   - name: free pages count only for etcd
     interval: 1m
@@ -212,7 +212,7 @@ tests:
           - exp_labels: {severity: warning, cluster: prod}
             exp_annotations:
               summary: The continuous backup of cluster prod lacks the newest writes
-              description: Run muster status to see the error of the store.
+              description: Run muster status to see the error of the backup location.
               runbook: docs/runbook.md#mustercontinuousbackupbehind
   - interval: 1m
     input_series:
@@ -306,7 +306,7 @@ tests:
           - exp_labels: {severity: warning, job: muster-prod, cluster: prod, instance: "a:2379"}
             exp_annotations:
               summary: A watch on a:2379 in cluster prod is 5s late
-              description: A kube-apiserver with a late watch sends its lists to the store. Run muster top.
+              description: A kube-apiserver with a late watch sends its lists to the members. Run muster top.
               runbook: docs/runbook.md#musterwatchdelayed
   - name: differing histories
     interval: 1m
@@ -326,7 +326,7 @@ tests:
           - exp_labels: {severity: critical, cluster: prod}
             exp_annotations:
               summary: The members of cluster prod have different histories
-              description: A disk was set back or copied, and acknowledged writes may be missing. Run muster status.
+              description: A disk was rolled back or copied, and acknowledged writes may be missing. Run muster status.
               runbook: docs/runbook.md#musterhistoriesdiffer
       - eval_time: 3m
         alertname: MusterClusterBehindBackup
@@ -334,7 +334,7 @@ tests:
           - exp_labels: {severity: critical, cluster: prod}
             exp_annotations:
               summary: Cluster prod lacks writes that its continuous backup has
-              description: The cluster was set back by 40 revisions. Run muster status.
+              description: The cluster was rolled back by 40 revisions. Run muster status.
               runbook: docs/runbook.md#musterclusterbehindbackup
   - name: a disk fills up
     interval: 1m

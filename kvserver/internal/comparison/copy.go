@@ -40,7 +40,7 @@ func (c *Checker) confirmCopy(ctx context.Context) bool {
 	}
 	err := c.config.Store.ConfirmCopy(copied)
 	if err != nil && ctx.Err() == nil {
-		c.config.Logger.Warn("cannot record that the store equals that of the other members; retrying", "error", err)
+		c.config.Logger.Warn("cannot record that the database equals that of the other members; retrying", "error", err)
 	}
 	return err == nil
 }

@@ -45,11 +45,11 @@ func (c *Checker) verifyStep(ctx context.Context, now time.Time) time.Duration {
 		return min(restFactor*time.Since(now), longestRest)
 	case errors.Is(err, mvcc.ErrDamaged):
 		if c.damage.Swap(&err) == nil {
-			c.config.Logger.Error("the store is damaged", "error", err)
+			c.config.Logger.Error("the database is damaged", "error", err)
 		}
 		c.config.OnDamage(ctx)
 	case ctx.Err() == nil:
-		c.config.Logger.Warn("cannot verify the store; retrying", "error", err)
+		c.config.Logger.Warn("cannot verify the database; retrying", "error", err)
 		c.notVerified.Store(new("its values cannot be read: " + err.Error()))
 	}
 	return c.config.Interval

@@ -92,14 +92,14 @@ func (c BucketConfig) transport() (*http.Transport, error) {
 	}
 	text, err := os.ReadFile(c.CA)
 	if err != nil {
-		return nil, fmt.Errorf("read the CA of the store: %w", err)
+		return nil, fmt.Errorf("read the CA of the S3 service: %w", err)
 	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, hint.Add(fmt.Errorf("%s has no certificate", c.CA), "use the certificate of the store's CA, in PEM format")
+		return nil, hint.Add(fmt.Errorf("%s has no certificate", c.CA), "use the certificate of the S3 service's CA, in PEM format")
 	}
 	transport.TLSClientConfig.RootCAs = roots
 	return transport, nil
@@ -113,7 +113,7 @@ type keyFile struct{ credentials.FileAWSCredentials }
 func (f *keyFile) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
 	file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, InsensitiveKeys: true, SkipUnrecognizableLines: true}, f.Filename)
 	if err != nil {
-		return credentials.Value{}, hint.Add(fmt.Errorf("read the keys of the store: %w", err), "correct %s", f.Filename)
+		return credentials.Value{}, hint.Add(fmt.Errorf("read the keys of the bucket: %w", err), "correct %s", f.Filename)
 	}
 	profiles := slices.DeleteFunc(file.Sections(), func(s *ini.Section) bool { return len(s.Keys()) == 0 })
 	for _, name := range []string{os.Getenv("AWS_PROFILE"), "default"} {
@@ -122,7 +122,8 @@ func (f *keyFile) RetrieveWithCredContext(c *credentials.CredContext) (credentia
 		}
 	}
 	if len(profiles) != 1 {
-		return credentials.Value{}, hint.Add(fmt.Errorf("%s has no default profile", f.Filename), "set AWS_PROFILE to the profile with the keys for the store")
+		return credentials.Value{}, hint.Add(fmt.Errorf("%s has no default profile", f.Filename),
+			"set AWS_PROFILE to the profile with the keys for the bucket")
 	}
 	values := profiles[0].KeysHash()
 	if values["aws_access_key_id"] == "" || values["aws_secret_access_key"] == "" { // another program may provide them

@@ -46,10 +46,10 @@ func explain(err error) error {
 		return hint.Add(err, "name the region of the bucket in backup.region (musterd: --backup-region)")
 	}
 	if answer.StatusCode == http.StatusInsufficientStorage || strings.Contains(answer.Code, "QuotaExceeded") {
-		return hint.Add(unavailable{err}, "free space in the store, or raise its quota")
+		return hint.Add(unavailable{err}, "free space at the backup location, or raise its quota")
 	}
 	if status := answer.StatusCode; status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError {
-		return hint.Add(fmt.Errorf("%w: %w", ErrUnavailable, err), "check that the store runs, and the endpoint, proxy and firewall")
+		return hint.Add(fmt.Errorf("%w: %w", ErrUnavailable, err), "check that the S3 service runs, and the endpoint, proxy and firewall")
 	}
 	return hint.Add(err, "check the endpoint, the keys and the settings of the bucket")
 }

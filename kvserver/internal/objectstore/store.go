@@ -36,7 +36,7 @@ type Entry struct {
 
 // ErrUnavailable is wrapped by errors that say nothing about an object: the store is unreachable
 // or overloaded, or does not accept the keys.
-var ErrUnavailable = errors.New("the store is unavailable")
+var ErrUnavailable = errors.New("the backup location is unavailable")
 
 // unavailable is an ErrUnavailable with a text of its own.
 type unavailable struct{ error }

@@ -7,7 +7,8 @@ import (
 	"muster/kvserver/hint"
 )
 
-var errNoKeys = hint.Add(unavailable{errors.New("the store needs keys, but there is no credentials file, no AWS_ACCESS_KEY_ID and no role of this machine")},
+var errNoKeys = hint.Add(unavailable{errors.New("the bucket needs keys, but there is no credentials file, " +
+	"no AWS_ACCESS_KEY_ID and no role of this machine")},
 	"give the machine a role, or name a file with keys in backup.credentials (musterd: --backup-credentials)")
 
 // unsignedRefusal names the cause when the store refuses a request without a signature. minio-go

@@ -40,7 +40,8 @@ func (w *Watchdog) Run(ctx context.Context, stalled func(error), work func(conte
 			case <-time.After(left):
 			}
 		}
-		err := hint.Add(fmt.Errorf("%w for %v", ErrStalled, limit.Round(time.Millisecond)), "check the store, the network to it, and the disk of the member")
+		err := hint.Add(fmt.Errorf("%w for %v", ErrStalled, limit.Round(time.Millisecond)),
+			"check the backup location, the network to it, and the disk of the member")
 		cancel(err)
 		stalled(err)
 	})

@@ -193,7 +193,7 @@ func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 		f.Remedy = "if its member has just returned, wait two minutes for it to reconnect; otherwise " + f.Remedy
 		f.Remedy += "; " + f.Next.String() + " tests the connections from there; with authentication on, its user needs a role (docs/security.md)"
 	case a.NoOverride:
-		f.What = "the kube-apiserver can use this cluster, but not a store of its --etcd-servers-overrides, such as that for events"
+		f.What = "the kube-apiserver can use this cluster, but not a cluster in its --etcd-servers-overrides, such as that for events"
 		f.Remedy = "check that cluster with its own status"
 	case a.Stopped != "":
 		f.What = "the kube-apiserver does not run: " + a.Stopped
@@ -216,7 +216,7 @@ func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 	case a.Run.keepsCrashing():
 		f.What = "the kube-apiserver keeps crashing"
 	case a.NotReady != "" && d.Stores(a) == WritesWork:
-		f.What = "the kube-apiserver stores, but its health check fails: " + a.NotReady
+		f.What = "the kube-apiserver can write, but its health check fails: " + a.NotReady
 	case a.NotReady != "":
 		f.What = "it is not known whether the kube-apiserver can use the members: " + a.NotReady
 	}

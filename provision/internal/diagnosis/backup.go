@@ -31,12 +31,14 @@ func (d *diagnosis) backups() {
 	add := func(what, remedy string, warning bool) {
 		d.add(Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
 	}
-	broken := func(what string, warning bool) { add(what, "check the store; muster logs has the reason", warning) }
+	broken := func(what string, warning bool) {
+		add(what, "check the backup location; muster logs has the reason", warning)
+	}
 	behind := func(what string, warning bool) {
 		if b.Error == "" {
 			broken(what, warning)
 		} else {
-			add(what+": "+b.Error, cmp.Or(b.Hint, "check the store; muster doctor tests it from each host"), warning)
+			add(what+": "+b.Error, cmp.Or(b.Hint, "check the backup location; muster doctor tests it from each host"), warning)
 		}
 	}
 	late := func(since time.Time) bool { return d.Now.Sub(since) > min(lateBackup*b.Every, 2*b.Every+lateMargin) }
@@ -71,7 +73,7 @@ func (d *diagnosis) backups() {
 		broken("has no recent snapshot, so a restore takes longer", true)
 	}
 	if b.PruneFailed {
-		broken("keeps old objects, because the store refuses to delete them", true)
+		broken("keeps old objects, because the backup location refuses to delete them", true)
 	}
 }
 

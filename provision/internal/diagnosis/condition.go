@@ -36,7 +36,7 @@ func (d *diagnosis) slowSyncOf(h host) string {
 		return ""
 	}
 	fastest := slices.MinFunc(d.only(measured), func(a, b host) int { return cmp.Compare(a.Member.Sync, b.Member.Sync) })
-	text := fmt.Sprintf("a sync takes %v", h.Member.Sync.Round(time.Millisecond))
+	text := fmt.Sprintf("an fsync takes %v", h.Member.Sync.Round(time.Millisecond))
 	switch {
 	case h.Member.Sync >= max(suspectSync, slowFactor*fastest.Member.Sync):
 		return fmt.Sprintf("%s, and %v on %s", text, fastest.Member.Sync.Round(10*time.Microsecond), fastest.Name)
@@ -66,8 +66,8 @@ func (d *diagnosis) starved() {
 		next := onHost(h, "top -b -n 1")
 		d.add(Finding{
 			Where: h.Name, Code: SlowProcessor, Warning: true, Needs: Inspection, Next: next,
-			What:   "the member is slow, because it waits for a processor",
-			Remedy: "stop or limit the other programs on that host, or give it more processors; to see them, " + next.run(),
+			What:   "the member is slow, because it waits for a CPU",
+			Remedy: "stop or limit the other programs on that host, or give it more CPUs; to see them, " + next.run(),
 		})
 	}
 }

@@ -101,7 +101,7 @@ func (d *diagnosis) sound() []host {
 
 var (
 	// ofInstallation matches errors about the content of files that apply writes. status does not compare that.
-	ofInstallation = regexp.MustCompile(`certificates: |private key|PEM|its program does not run|/etc/muster|/etc/kubernetes/pki/etcd`)
+	ofInstallation = regexp.MustCompile(`certificates: |private key|PEM|its binary does not run|/etc/muster|/etc/kubernetes/pki/etcd`)
 	// ofMachine matches errors that a new member on the same machine would have, too.
 	ofMachine = regexp.MustCompile(`permission denied|not permitted|no space|quota exceeded|read-only|too many open|input/output|` +
 		`cannot allocate|temporarily unavailable|\block(ed)?\b|in use|format|--[a-z]`)

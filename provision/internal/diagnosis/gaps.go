@@ -17,7 +17,7 @@ const (
 	Readiness         Topic = "the readiness of the member"
 	MemberHistory     Topic = "the history of the member"
 	MemberMetrics     Topic = "the metrics of the member"
-	MemberCondition   Topic = "the sync times of the member"
+	MemberCondition   Topic = "the fsync times of the member"
 	MemberLog         Topic = "the log of the member"
 	MemberContents    Topic = "the revision of the member"
 	KeyHash           Topic = "the hash of the keys"

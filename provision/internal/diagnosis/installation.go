@@ -48,7 +48,7 @@ func (h host) obstacles() []string {
 		all = slices.Clone(h.Trial.Value)
 	}
 	if program := h.Surroundings.MissingProgram; program != "" {
-		all = append(all, "the program "+program+" is missing, or cannot be run")
+		all = append(all, "the binary "+program+" is missing, or cannot be run")
 	}
 	return all
 }

@@ -104,7 +104,7 @@ func table() []rule {
 				Cause: "A host belongs to [another cluster](hosts.md#an-inventory-that-does-not-fit), is a clone, or was renamed. Or the cluster runs on other machines.",
 				Fix:   "Correct the inventory."},
 			{Code: RestoredByHand, Effects: WrongHosts | WrongData,
-				Cause: "A person has [given a member other data](backup-restore.md#restore-by-hand).",
+				Cause: "A person has [given a member other data](restore.md#restore-by-hand).",
 				Fix:   "`recover --from HOST`"},
 			{Code: NotInstalled, Effects: NotForDoctor,
 				Cause: "No host has a member.",
@@ -112,7 +112,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).splitOff, kinds: []Kind{
 			{Code: Split, Effects: LostMember | LeavesOut,
-				Cause: "A member serves another cluster than the majority, as after a [restore by hand](backup-restore.md#restore-by-hand).",
+				Cause: "A member serves another cluster than the majority, as after a [restore by hand](restore.md#restore-by-hand).",
 				Fix:   "`replace`"},
 		}},
 		{find: (*diagnosis).clocks, kinds: []Kind{
@@ -136,7 +136,7 @@ func table() []rule {
 				Cause: "The certificate directory is gone.",
 				Fix:   "Get the current one, or `certs recover`."},
 			{Code: PKIOutdated, Effects: CoversCertificates,
-				Cause: "The certificate directory has another CA than the hosts. A warning: it is [behind the hosts](teams.md#an-outdated-copy).",
+				Cause: "The certificate directory has another CA than the hosts. A warning: it is [behind the hosts](security.md#an-outdated-copy).",
 				Fix:   "Get the current one, or `certs recover`."},
 		}},
 		{find: (*diagnosis).unmounted, kinds: []Kind{
@@ -161,7 +161,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).interrupted, kinds: []Kind{
 			{Code: Interrupted, Effects: KeepsLedger,
-				Cause: "A restore, recovery or adoption has ended [in its switch](backup-restore.md#an-interrupted-restore).",
+				Cause: "A restore, recovery or adoption was interrupted [while the members were stopped](restore.md#an-interrupted-restore).",
 				Fix:   "the same command, `restore --abort` or `adopt --undo`"},
 		}},
 		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
@@ -183,7 +183,8 @@ func table() []rule {
 				Fix:   "`restore`, or `recover --from`"},
 			{Code: MajorityLost, Effects: LostQuorum | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
 				Cause: "Too few members have the data.",
-				Fix:   "Bring the machines back, or `recover`; `restore` if a backup has more. A backup store that does not answer comes first: it may have newer writes."},
+				Fix: "Bring the machines back, or `recover`; `restore` if a backup has more. A backup location that does not answer comes first: " +
+					"it may have newer writes."},
 			{Code: DataLost, Effects: LostQuorum | Existed | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
 				Cause: "No host has usable data.",
 				Fix:   "`restore`"},
@@ -280,8 +281,9 @@ func table() []rule {
 				Cause: "A kube-apiserver started before its CA file changed, its `--etcd-servers` differs from the members, or its next start lacks a file or has other flags. This is a warning.",
 				Fix:   "`apply`; for a systemd unit, set the printed flag"},
 			{Code: APIServerNotReady, Effects: ShowsChanges,
-				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its events, or is not ready. This is a warning unless no kube-apiserver can store.",
-				Fix:   "Correct what the quoted error names."},
+				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its events, " +
+					"or is not ready. This is a warning unless no kube-apiserver can write.",
+				Fix: "Correct what the quoted error names."},
 		}},
 		{find: (*diagnosis).lostKubernetes, repair: true, kinds: []Kind{
 			{Code: KubernetesLost, Effects: ShowsChanges,
@@ -292,8 +294,9 @@ func table() []rule {
 		{find: (*diagnosis).rivals, repair: true},
 		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
 			{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
-				Cause: "The member runs, but its unit is disabled, it lacks its program, its account or a file, or a trial of its start fails. This is a warning. Do not reboot the host.",
-				Fix:   "`apply`"},
+				Cause: "The member runs, but its unit is disabled, it lacks its binary, its account or a file, or a trial of its start fails. " +
+					"This is a warning. Do not reboot the host.",
+				Fix: "`apply`"},
 		}},
 		{find: (*diagnosis).growthLimited, repair: true, kinds: []Kind{
 			{Code: GrowthLimited, Alerts: []string{"MusterGrowthLimited"},
@@ -317,13 +320,15 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).starved, kinds: []Kind{
 			{Code: SlowProcessor, Effects: Degrades, Alerts: []string{"MusterSlowWrites"},
-				Cause: "The member is [much slower than the others](slow-members.md) or has slow syncs, because it waits for a processor. This is a warning.",
-				Fix:   "Stop or limit other programs."},
+				Cause: "The member is [much slower than the others](guarantees.md#slow-members) or has slow fsyncs, because it waits for a CPU. " +
+					"This is a warning.",
+				Fix: "Stop or limit other programs."},
 		}},
 		{find: (*diagnosis).slowDisks, kinds: []Kind{
 			{Code: SlowDisk, Effects: Degrades, Alerts: []string{"MusterSlowDisk", "MusterSlowWrites"},
-				Cause: "The median of the latest syncs takes 100 ms, or 25 ms and ten times as long as on another member. This is a warning. If the others are fast, [they take over](slow-members.md).",
-				Fix:   "`doctor`"},
+				Cause: "The median of the latest fsyncs takes 100 ms, or 25 ms and ten times as long as on another member. This is a warning. " +
+					"If the others are fast, [they take over](guarantees.md#slow-members).",
+				Fix: "`doctor`"},
 		}},
 		{find: (*diagnosis).lagging, kinds: []Kind{
 			{Code: MemberLags, Effects: Degrades | Unexplained,
@@ -367,7 +372,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).relatives, kinds: []Kind{
 			{Code: IsCopy, Effects: NotForDoctor,
-				Cause: "The cluster is a [copy](backup-restore.md#copies-a-drill-or-staging) without a continuous backup. This is a warning.",
+				Cause: "The cluster is a [copy](restore.md#a-drill-or-staging) without a continuous backup. This is a warning.",
 				Fix:   "Set another `backup.to`."},
 		}},
 		{find: (*diagnosis).expiring, hiddenBy: noCertificates, kinds: []Kind{
@@ -409,13 +414,14 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).unfinished, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
 			{Code: NotFinished,
-				Cause: "A restore, recovery or adoption has ended before or after its switch. This is a warning unless Kubernetes may still need its restart.",
-				Fix:   "`apply`; for an adoption `adopt`"},
+				Cause: "A restore, recovery or adoption was interrupted before it stopped the members, or after it started the new ones. " +
+					"This is a warning unless Kubernetes may still need its restart.",
+				Fix: "`apply`; for an adoption `adopt`"},
 		}},
 		// Of adds these in any case.
 		{kinds: []Kind{
 			{Code: AccessRemains,
-				Cause: "A [removed person](teams.md#remove-a-person) still has keys that work. This is a warning.",
+				Cause: "A [removed person](security.md#remove-a-person) still has keys that work. This is a warning.",
 				Fix:   "`apply`, then `certs rotate-ca`"},
 			{Code: RotationUnfinished,
 				Cause: "A replacement of the CA has not ended. This is a warning.",
@@ -448,7 +454,7 @@ func table() []rule {
 				Cause: "A check or a measurement was not possible.",
 				Fix:   "Correct the cause, then `doctor`."},
 			{Code: NoGrowthLimit, Only: Doctor,
-				Cause: "The inventory does not decide on [`limitGrowth`](isolation.md#a-runaway-resource). This is a warning.",
+				Cause: "The inventory does not decide on [`limitGrowth`](guarantees.md#a-runaway-resource). This is a warning.",
 				Fix:   "Set it."},
 			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
 				Cause: "No backup is known to be off the hosts. This is a warning.",

@@ -65,7 +65,7 @@ func (d *diagnosis) kubernetesDown() {
 		if g.Topic == KubeAPIServer && !d.told(g) {
 			d.add(Finding{
 				Where: g.Where, Code: APIServerNotReady, Needs: Machine, Next: status,
-				What:   "no kube-apiserver renews its lease in the store, and " + g.cause(),
+				What:   "no kube-apiserver renews its lease in the database, and " + g.cause(),
 				Remedy: "start the machine, or repair the access to it; if it is lost, follow docs/cluster-down.md#a-lost-control-plane",
 			})
 		}
@@ -73,7 +73,7 @@ func (d *diagnosis) kubernetesDown() {
 	if _, found := d.found.First(); !found {
 		d.add(Finding{
 			Where: Cluster, Code: APIServerNotReady, Needs: Inspection, Next: status,
-			What: "no kube-apiserver renews its lease in the store, and muster does not know why", Remedy: "read the logs of the kube-apiservers",
+			What: "no kube-apiserver renews its lease in the database, and muster does not know why", Remedy: "read the logs of the kube-apiservers",
 		})
 	}
 }
@@ -96,7 +96,7 @@ func (d *diagnosis) apiServerNotFound(a APIServer) (Finding, bool) {
 
 // withKubernetes puts the state of Kubernetes into a verdict on the members, unless it works.
 func (d *diagnosis) withKubernetes(v Verdict) Verdict {
-	down := "KUBERNETES IS DOWN: no kube-apiserver can store"
+	down := "KUBERNETES IS DOWN: no kube-apiserver can write"
 	if slices.ContainsFunc(d.APIServers, func(a APIServer) bool { return a.Fails }) { // it may still accept some requests
 		down = "KUBERNETES IS DOWN: no kube-apiserver is ready"
 	}

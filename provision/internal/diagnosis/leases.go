@@ -21,7 +21,7 @@ func (u StoreUse) of(lease string) Writes {
 	return WritesUnknown
 }
 
-const noLease = "it does not renew its lease in the store"
+const noLease = "it does not renew its lease in the database"
 
 // leasesEnded reports that no kube-apiserver stores, whatever its health check says. That check only reads.
 func (o Observation) leasesEnded() bool {

@@ -15,7 +15,7 @@ func (d *diagnosis) rebuild() {
 	}
 	if len(d.found) == before && len(serving) > 0 && d.applyRefuses() && !d.has(PKIMissing, PKIOutdated) && d.Workstation.Outdated == "" &&
 		!slices.ContainsFunc(serving, func(h host) bool { return !h.Distrusts }) {
-		what := "the members were set back to before the replacement of the CA, so none of them can be asked for a repair" + d.losses()
+		what := "the members were rolled back to before the replacement of the CA, so none of them can be asked for a repair" + d.losses()
 		d.addRebuild(Finding{Where: Cluster, Code: SetBack, Blocks: true, What: what}, Rebuild(d.Observation, Request{}))
 	}
 	// A member whose files were deleted serves only until it stops.
@@ -108,7 +108,7 @@ func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 			f.Remedy += "; " + decision.Losses[0].Loss() + ", so restore a later backup instead if you have one"
 		}
 	case b != nil && b.ReadError != "":
-		f.Next, f.Remedy = Command{Verb: Restore}, "run muster restore (with a snapshot file if the store is lost)"
+		f.Next, f.Remedy = Command{Verb: Restore}, "run muster restore (with a snapshot file if the backup location is lost)"
 	default:
 		f.Next, f.Needs, f.Remedy = Command{Restore, "FILE"}, Snapshot, "run muster restore FILE with the last backup"
 		if b != nil {
@@ -122,7 +122,8 @@ func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 		f.What += "; " + doubt
 	}
 	if b != nil && b.ReadError != "" {
-		f.Needs, f.Remedy = BackupStore, "check the backup store first, which may have newer writes than the members, and ask again; if it is lost, "+f.Remedy
+		f.Needs, f.Remedy = BackupStore, "check the backup location first, which may have newer writes than the members, and ask again; "+
+			"if it is lost, "+f.Remedy
 		if len(d.serving()) > 0 {
 			f.Next = status
 		}
@@ -158,7 +159,7 @@ func (d *diagnosis) unreadHistory() {
 	}
 	d.add(Finding{
 		Where: serving[0].Name, Code: NotCompared, Needs: Inspection, Next: status,
-		What:   "it is not known whether the members were set back: " + serving[0].Member.HistoryError,
+		What:   "it is not known whether the members were rolled back: " + serving[0].Member.HistoryError,
 		Remedy: "check that the host can connect to its own metrics port, and run " + status.String(),
 	})
 }
@@ -186,14 +187,15 @@ func (d *diagnosis) lostWrites() {
 		f.Code, f.Blocks = HistoryDiffers, kept.Losses[0].Holds.Cluster == cluster
 		f.What = fmt.Sprintf("the members serve different histories: %s and %s", kept.Source, places[0])
 	case len(places) > 0:
-		f.What = fmt.Sprintf("the members were set back: at revision %d they lack writes that are in %s", live.Member.Revision, strings.Join(places, " and in "))
+		f.What = fmt.Sprintf("the members were rolled back: at revision %d they lack writes that are in %s", live.Member.Revision,
+			strings.Join(places, " and in "))
 		if kept.Losses[0].Kind == Copy {
 			f.Where, f.Code, f.Needs = kept.Losses[0].Name, HistoryDiffers, ""
 		}
 	case d.replaced(cluster):
-		f.What = fmt.Sprintf("the members were set back: they serve cluster %s, which a restore has replaced", cluster)
+		f.What = fmt.Sprintf("the members were rolled back: they serve cluster %s, which a restore has replaced", cluster)
 	case b != nil && b.Missing > 0:
-		f.What = fmt.Sprintf("the members were set back: the continuous backup has %d or more revisions that they have lost", b.Missing)
+		f.What = fmt.Sprintf("the members were rolled back: the continuous backup has %d or more revisions that they have lost", b.Missing)
 	default:
 		return
 	}

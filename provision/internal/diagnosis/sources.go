@@ -187,7 +187,7 @@ func (d *diagnosis) flaws(s Source) (doubts []string) {
 		doubts = append(doubts, fmt.Sprintf("%s may belong to another cluster of the same name, so check its contents first", s))
 	}
 	if s.Data.LogLost {
-		doubts = append(doubts, "the raft log on "+s.Name+" has lost entries, and the copy lacks the newest writes unless its store has them")
+		doubts = append(doubts, "the raft log on "+s.Name+" has lost entries, and the copy lacks the newest writes unless its database has them")
 	}
 	if s.Data.WrongData != "" {
 		doubts = append(doubts, "the data on "+s.Name+" has a wrong value, which all members would get: "+s.Data.WrongData)

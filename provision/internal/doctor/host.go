@@ -80,7 +80,7 @@ func (d *doctor) programs(ctx context.Context, h *engine.Host) {
 	}
 	found, err := d.run.ExaminePrograms(ctx, []*engine.Host{h})
 	if err != nil {
-		d.findError(diagnosis.NotChecked, h.Name, "cannot check whether the programs can run: ", err)
+		d.findError(diagnosis.NotChecked, h.Name, "cannot check whether the binaries can run: ", err)
 		return
 	}
 	for _, p := range found.Problems {

@@ -26,7 +26,7 @@ var (
 	// ErrNoStore is returned if a kube-apiserver says that it cannot use its store.
 	ErrNoStore = errors.New("its check of etcd fails")
 	// ErrNoOverride is returned if it can use that store, but not one of --etcd-servers-overrides.
-	ErrNoOverride = errors.New("its check of a store in --etcd-servers-overrides fails")
+	ErrNoOverride = errors.New("its check of a cluster in --etcd-servers-overrides fails")
 	// ErrPrivate is returned if the process runs, and shows its health to no anonymous client.
 	ErrPrivate = errors.New("its health check is not open to muster")
 )

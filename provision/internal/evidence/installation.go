@@ -72,7 +72,7 @@ func installationOf(h *Host) (to diagnosis.Installation) {
 	case f.Unit.NeedsReload:
 		to.Differences = append(to.Differences, unit.Path+" has changed, but systemd has not reloaded it")
 	case f.RestartPending:
-		to.Differences = append(to.Differences, "the member still runs with the previous program or configuration")
+		to.Differences = append(to.Differences, "the member still runs with the previous binary or configuration")
 	}
 	timerStopped := want.Backup != nil && (!f.Timer.Active || !f.Timer.Enabled)
 	if timerStopped || sameRelease && plan.BackupStale(want.Paths, want.Backup, f) {

@@ -105,7 +105,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	h.Trial, h.Witness, h.Run = of.Trial, of.Witness.Value, of.Log.Value.Run
 	h.Surroundings, h.Paths, h.Surplus = of.Settings.Value.Surroundings, of.Paths, of.Surplus
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
-		h.Installed, h.Started, h.UnitState = false, false, "without its program "+program
+		h.Installed, h.Started, h.UnitState = false, false, "without its binary "+program
 	}
 	h.SnapshotLog, h.Scheduled = of.SnapshotLog.Value, manifests(of.Scheduled.Value)
 	h.Data, h.DataError = of.Data.Value.Found, of.Data.Value.Unusable

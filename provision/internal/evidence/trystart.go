@@ -49,7 +49,7 @@ func trialOf(output string) Reading[[]string] {
 	case checked && (len(faults) > 0 || status == "exit status 0"):
 		return readingOf(faults, nil)
 	case !checked && status != "exit status 124":
-		return readingOf([]string{"its program does not run: " + oneLine(lines[0])}, nil)
+		return readingOf([]string{"its binary does not run: " + oneLine(lines[0])}, nil)
 	}
 	return readingOf(faults, errors.New(oneLine(strings.Join(lines[:min(2, len(lines))], ": "))))
 }

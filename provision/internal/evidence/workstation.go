@@ -30,7 +30,8 @@ type Certificates struct {
 func ReadLedger(cluster *inventory.Cluster) Reading[workstation.Ledger] {
 	r := readingOf(workstation.ReadLedger(cluster))
 	if r.State == Failed && r.Hint == "" {
-		r.Hint = "without it muster cannot tell whether the members were set back: put back a readable copy, or check the data and delete " + workstation.LedgerPath(cluster)
+		r.Hint = "without it muster cannot tell whether the members were rolled back: put back a readable copy, " +
+			"or check the data and delete " + workstation.LedgerPath(cluster)
 	}
 	return r
 }

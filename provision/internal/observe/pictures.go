@@ -73,7 +73,7 @@ func (p *Pictures) save(machines []*machinePictures) {
 		return
 	}
 	if err := workstation.WritePictures(p.s.Cluster, p.saved); err != nil {
-		p.s.Log.Debug("save the pictures", "error", err)
+		p.s.Log.Debug("save the state of the machines", "error", err)
 	}
 }
 

@@ -62,7 +62,8 @@ func Take(ctx context.Context, host *remote.Host, cluster string, owners []strin
 	ctx, cancel := context.WithTimeout(ctx, host.Limit(limit))
 	defer cancel()
 	result, err := host.Run(ctx, remote.Command{
-		Label: "take a picture of the machine", Functions: hostdata.APIServerUnitsFunction, Script: script, Args: append([]string{string(mode), HostFile(cluster)}, owners...),
+		Label: "record the state of the machine", Functions: hostdata.APIServerUnitsFunction, Script: script,
+		Args: append([]string{string(mode), HostFile(cluster)}, owners...),
 	})
 	if err != nil {
 		return now, kept, err

@@ -50,7 +50,8 @@ func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
 // of an inventory names, it gets the same keys and certificates as the hosts. backup may be nil.
 func Here(ctx context.Context, programs install.Source, backup *inventory.Backup, place archive.Place, do func(archive.Reader) error) error {
 	if missing := backup.MissingKeys(); missing != nil && place.Credentials == backup.Credentials && !path.IsAbs(place.URL) {
-		return hint.Add(fmt.Errorf("reading %s needs the keys of the store: %s", place.URL, missing.Text), "get the keys that backup.credentials names")
+		return hint.Add(fmt.Errorf("reading %s needs the keys of the bucket: %s", place.URL, missing.Text),
+			"get the keys that backup.credentials names")
 	}
 	dir, remove, err := scratch.Dir("", "muster-archive-")
 	if err != nil {
@@ -110,7 +111,8 @@ func platformOf(goos, goarch string) (string, error) {
 }
 
 // ErrEmpty is returned when no host has a backup in the directory.
-var ErrEmpty = hint.Add(errors.New("there is no backup"), "check the place, that the hosts have mounted it, and that the cluster has written its first backup")
+var ErrEmpty = hint.Add(errors.New("there is no backup"),
+	"check the backup location, that the hosts have mounted it, and that the cluster has written its first backup")
 
 // WithBackup calls do with a reader of the place. It uses the hosts that are connected; their facts
 // must be known. The caller tidies up after the tools.

@@ -83,7 +83,8 @@ func (r *Reader) StartBuild(ctx context.Context, s *converge.State, f Held, flag
 			return
 		}
 		b.result, b.err = prepared(runMetered(ctx, f.Host, remote.Command{
-			Label: "build the new store", Script: `umask 077; exec "$@"`, Args: append(append([]string{program, "prepare"}, flags...), f.Path, BuiltDir(f.Host)),
+			Label: "build the new database", Script: `umask 077; exec "$@"`,
+			Args:  append(append([]string{program, "prepare"}, flags...), f.Path, BuiltDir(f.Host)),
 			Stdin: input, Stdout: onOutput(sync.OnceFunc(func() { close(b.loaded) })),
 		}))
 	}()

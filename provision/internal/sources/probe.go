@@ -39,7 +39,7 @@ const (
 )
 
 // errNoProbe is returned for a member of an earlier release, or without a continuous backup.
-var errNoProbe = errors.New("this member cannot test the store of the continuous backup")
+var errNoProbe = errors.New("this member cannot test the location of the continuous backup")
 
 // VerifyBackup has every member write, read and list an object in the store, and waits until the leader
 // has completed the backup.
@@ -178,9 +178,10 @@ func withStore(b *inventory.Backup, label string, program []string, args ...stri
 func probeInventory(ctx context.Context, s *converge.State, tools *Reader, h *engine.Host) error {
 	program, err := tools.Program(ctx, s, h)
 	if err != nil {
-		return fmt.Errorf("the store of the continuous backup cannot be tested: %w", err)
+		return fmt.Errorf("the location of the continuous backup cannot be tested: %w", err)
 	}
-	_, err = h.Remote.Run(ctx, withStore(s.Cluster.Backup, "test the store of the continuous backup", []string{program, "archive"}, "probe", s.Cluster.Backup.To))
+	_, err = h.Remote.Run(ctx, withStore(s.Cluster.Backup, "test the location of the continuous backup", []string{program, "archive"},
+		"probe", s.Cluster.Backup.To))
 	var failed *remote.CommandError
 	if errors.As(err, &failed) && strings.HasPrefix(failed.Stderr, "error: ") {
 		cause, fix, _ := strings.Cut(strings.TrimSpace(strings.TrimPrefix(failed.Stderr, "error: ")), "\nhint: ")

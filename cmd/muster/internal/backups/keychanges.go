@@ -47,7 +47,7 @@ type Moment struct {
 func (s Source) KeyChanges(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key, etcdPrefix string) (*KeyChanges, error) {
 	want, err := s.request(cluster)
 	if errors.Is(err, errNoArchive) {
-		err = usage.Error(err, "pass the place of a continuous backup, or compare two snapshots with muster backup diff --keys")
+		err = usage.Error(err, "pass the location of a continuous backup, or compare two snapshots with muster backup diff --keys")
 	}
 	if err == nil {
 		err = s.CheckPast()

@@ -60,7 +60,8 @@ func (s Source) local(ctx context.Context, cluster *inventory.Cluster, o provisi
 	return provision.FetchSnapshot(ctx, cluster, o, host, file)
 }
 
-var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"), "pass a snapshot that muster backup list shows, or the place of a continuous backup")
+var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"),
+	"pass a snapshot that muster backup list shows, or the location of a continuous backup")
 
 // Place returns where the continuous backup is.
 func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {

@@ -92,7 +92,7 @@ func (b Opened) gap(cluster *inventory.Cluster) error {
 		return nil
 	}
 	return hint.Add(fmt.Errorf("the continuous backup has a gap from %s to %s; its newest state can be restored", spans[1].To.Add(time.Second-1).Local().Format(ZonedFormat), spans[0].From.Local().Format(ZonedFormat)),
-		"muster logs has the cause, such as an outage or an expiry rule of the store; the gap is reported until it is older than backup.reach")
+		"muster logs has the cause, such as an outage or an expiry rule of the bucket; the gap is reported until it is older than backup.reach")
 }
 
 func load(ctx context.Context, o provision.Options, file, goos string) (loaded, error) {

@@ -15,7 +15,8 @@ func Adopted(etcd *provision.FoundEtcd) ([]byte, error) {
 	var out bytes.Buffer
 	out.WriteString("# Written by muster adopt from what it found on the hosts.\n")
 	if etcd.Inventory.Server.Binary == "" {
-		out.WriteString("# The cluster moves to musterd. To keep running etcd, set its program and its\n# current data directory: server: {binary: path/to/etcd, dataDir: /var/lib/etcd}\n")
+		out.WriteString("# The cluster moves to musterd. To keep running etcd, set its binary and its\n# current data directory: server: " +
+			"{binary: path/to/etcd, dataDir: /var/lib/etcd}\n")
 	}
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)

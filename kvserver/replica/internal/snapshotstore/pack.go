@@ -134,7 +134,7 @@ func unpack(r io.Reader, files vfs.FS, dir string) error {
 		}
 		name := filepath.FromSlash(header.Name)
 		if !filepath.IsLocal(name) || header.Typeflag != tar.TypeReg || strings.ContainsRune(name, 0) {
-			return fmt.Errorf("the stream contains %q, which is not a regular file of the store", header.Name)
+			return fmt.Errorf("the stream contains %q, which is not a regular file of the database", header.Name)
 		}
 		path := filepath.Join(dir, name)
 		if err := files.MkdirAll(filepath.Dir(path), 0o700); err != nil {

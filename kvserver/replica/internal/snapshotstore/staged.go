@@ -26,7 +26,8 @@ func (s *Store) Finish() error {
 		}
 	}
 	if applied, _ := s.machine.Applied(); s.current != nil && applied < s.current.Applied {
-		return hint.Add(report.Damaged.Wrap(fmt.Errorf("the store has applied index %d, but the snapshot record says index %d: the data directory is damaged", applied, s.current.Applied)), "restore it from a backup or replace the member")
+		return hint.Add(report.Damaged.Wrap(fmt.Errorf("the database has applied index %d, but the snapshot record says index %d: "+
+			"the data directory is damaged", applied, s.current.Applied)), "restore it from a backup or replace the member")
 	}
 	return s.removeStaged()
 }
@@ -45,7 +46,7 @@ func (s *Store) installLocked() error {
 	if applied, _ := s.machine.Applied(); applied >= s.current.Applied {
 		// The store may have the entries in memory only, and raft deletes its log next.
 		if err := s.machine.Flush(); err != nil {
-			return fmt.Errorf("flush the store: %w", err)
+			return fmt.Errorf("flush the database: %w", err)
 		}
 	} else if err := s.machine.Install(filepath.Join(s.dir, StagedDir)); err != nil {
 		return s.discardLocked(fmt.Errorf("install the received snapshot at index %d: %w", s.current.Index, err))
@@ -78,7 +79,7 @@ func (s *Store) discardLocked(cause error) error {
 func (s *Store) recordStoreLocked() error {
 	position := s.machine.Position()
 	if err := s.machine.Flush(); err != nil {
-		return fmt.Errorf("flush the store: %w", err)
+		return fmt.Errorf("flush the database: %w", err)
 	}
 	if position.Index > 0 {
 		return s.recordLocked(recordAt(position))

@@ -199,7 +199,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 	position, err := s.machine.Checkpoint(dir)
 	if err != nil {
-		return nil, nil, fmt.Errorf("create a checkpoint of the store for another member: %w", err)
+		return nil, nil, fmt.Errorf("create a checkpoint of the database for another member: %w", err)
 	}
 	stream, size, err := packDirectory(s.files, dir)
 	if err != nil {

@@ -29,7 +29,7 @@ func sickDisk(ctx context.Context, t *trial) error {
 		what string
 		disk.Trouble
 	}{
-		{"has slow syncs", disk.Trouble{SyncDelay: 300 * time.Millisecond}},
+		{"has slow fsyncs", disk.Trouble{SyncDelay: 300 * time.Millisecond}},
 		{"has very slow syncs", disk.Trouble{SyncDelay: 1500 * time.Millisecond}},
 		{"has hanging syncs", disk.Trouble{SyncDelay: hanging}},
 		{"has slow reads", disk.Trouble{ReadDelay: 100 * time.Millisecond}},

@@ -17,7 +17,7 @@ import (
 	"muster/provision/shellword"
 )
 
-// format is that of a saved version; docs/upgrading.md lists it.
+// format is that of a saved version; docs/development/formats.md lists it.
 const format = 1
 
 // ErrNone is returned by Files if no version is saved.

@@ -26,18 +26,19 @@ var builds = map[string][]string{
 
 // reads has the prefixes of the files of other directories that a suite reads. The empty prefix is that of all files.
 var reads = map[string][]string{
-	"cmd/muster":                      {"README.md", "docs/commands.md", "docs/teams.md"},
-	"cmd/musterd":                     {"docs/etcd-compatibility.md"},
-	"docs/section":                    {""},
-	"provision/internal/test/changed": {""},
-	"kvserver":                        {"docs/etcd-compatibility.md"},
-	"kvserver/hint":                   {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},
-	"kvserver/test/faults":            {"docs/upgrading.md", "kvserver/test/formats/testdata/"},
-	"provision/internal/diagnosis":    {"docs/runbook.md", "templates/alerts.yml"},
-	"provision/internal/test/lab":     {"README.md", "docs/"},
-	"provision/internal/test/shell":   {""},
-	"provision/inventory":             {"docs/inventory.md"},
-	"templates":                       {"docs/runbook.md"},
+	"cmd/muster":                       {"README.md", "docs/commands.md", "docs/security.md"},
+	"cmd/musterd":                      {"docs/musterd.md"},
+	"docs/section":                     {""},
+	"provision/internal/test/changed":  {""},
+	"kvserver":                         {"docs/musterd.md"},
+	"kvserver/hint":                    {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},
+	"kvserver/test/faults":             {"docs/upgrading.md", "kvserver/test/formats/testdata/"},
+	"provision/internal/diagnosis":     {"docs/runbook.md", "templates/alerts.yml"},
+	"provision/internal/test/lab":      {"README.md", "docs/"},
+	"provision/internal/test/released": {"docs/development/formats.md"},
+	"provision/internal/test/shell":    {""},
+	"provision/inventory":              {"docs/inventory.md"},
+	"templates":                        {"docs/runbook.md"},
 }
 
 // suite is a package of the main module, or another module as a whole.

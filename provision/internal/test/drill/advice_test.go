@@ -25,7 +25,7 @@ func (r *repair) disagreement(f finding) string {
 	case plan.code != 1 && !slices.Contains([]string{"recover", "restore"}, command):
 	case plan.code == 1 && command != "apply" && f.Needs != "backup-store" && strings.Contains(last, f.Next):
 	case plan.code == 1 && command == "apply" && partialPlan.MatchString(plan.text):
-	case plan.code == 1 && f.Needs == "backup-store" && strings.Contains(last, "check the backup store"):
+	case plan.code == 1 && f.Needs == "backup-store" && strings.Contains(last, "check the backup location"):
 	default:
 		return fmt.Sprintf("status: %s; plan exits with %d: %s", describe(f), plan.code, last)
 	}

@@ -4,5 +4,5 @@
 // and watch, and causes one to three accidents. Then an operator runs only what muster suggests.
 // The programs are a black box, so the drill also runs with those of an earlier release.
 //
-// docs/testing.md lists the accidents, the checks and their limits.
+// docs/development/testing.md lists the accidents, the checks and their limits.
 package drill

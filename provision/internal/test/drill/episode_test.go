@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// verdict is a kind of failure. Its number is that of the check in docs/testing.md.
+// verdict is a kind of failure. Its number is that of the check in docs/development/testing.md.
 type verdict string
 
 const (

@@ -86,7 +86,7 @@ func (m *machines) checkPicture(out string) {
 	}
 }
 
-var hint = regexp.MustCompile(`or on a controller, as root:\n *(etcdctl .*)\n`)
+var hint = regexp.MustCompile(`or on a host of the cluster, as root:\n *(etcdctl .*)\n`)
 
 // checkHint types on a machine what muster says can be typed there.
 func (m *machines) checkHint(out string) {

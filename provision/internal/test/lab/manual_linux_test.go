@@ -55,7 +55,7 @@ func part(t *testing.T, name string, test func(*testing.T)) {
 func TestManual(t *testing.T) {
 	part(t, "tutorial", func(t *testing.T) {
 		r := newReader(t, 10, 11, 12, 20, 21, 22)
-		r.follow("docs/tutorial.md", "docs/troubleshooting.md", "docs/certificates.md", "docs/partial-restore.md", "docs/backup-restore.md", "README.md")
+		r.follow("docs/tutorial.md", "docs/runbook.md", "docs/certificates.md", "docs/restore.md")
 		r.follow("docs/hosts.md") // moves the cluster to other machines
 	})
 	part(t, "disasters", func(t *testing.T) {

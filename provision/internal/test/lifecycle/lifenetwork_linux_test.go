@@ -12,7 +12,7 @@ import (
 
 func numberOf(m *realhost.Host) int { return int(netip.MustParseAddr(m.Address).As4()[3]) }
 
-// firewall admits only the ports of docs/files-and-ports.md, those of the second cluster, and that of Kubernetes.
+// firewall admits only the ports of docs/inventory.md, those of the second cluster, and that of Kubernetes.
 const firewall = `nft -f - <<END
 table inet lab {
 	chain in {

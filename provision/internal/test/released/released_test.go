@@ -24,7 +24,7 @@ func goTool(t *testing.T, args ...string) {
 func ownModule(t *testing.T, commit string) string {
 	dir := t.TempDir()
 	checkout, err1 := filepath.Abs("../../../..")
-	page, err2 := os.ReadFile(filepath.Join(checkout, "docs/upgrading.md"))
+	page, err2 := os.ReadFile(filepath.Join(checkout, "docs/development/formats.md"))
 	sums, err3 := os.ReadFile(filepath.Join(checkout, "go.sum"))
 	directives := strings.Join(regexp.MustCompile(`(?m)^ +replace .*=>.*\n`).FindAllString(string(page), -1), "")
 	module := "module example\ngo 1.26.0\nrequire muster v0.0.0\n" + strings.Replace(directives, "PATH-OF-A-CLONE", strconv.Quote(checkout), 1)

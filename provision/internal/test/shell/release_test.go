@@ -38,10 +38,10 @@ func TestLongTargetsHaveSamplesAndRows(t *testing.T) {
 	if diff := cmp.Diff(targets(long), targets(ofCheckout(t, ".ci/samples"))); diff != "" {
 		t.Errorf("-long targets of the Makefile, +parts in .ci/samples:\n%s", diff)
 	}
-	manual := ofCheckout(t, "docs/testing.md")
+	manual := ofCheckout(t, "docs/development/testing.md")
 	for _, target := range targets(rest) {
 		if !strings.Contains(manual, "| `"+target+"` |") {
-			t.Errorf("docs/testing.md has no row for %s", target)
+			t.Errorf("docs/development/testing.md has no row for %s", target)
 		}
 	}
 }
