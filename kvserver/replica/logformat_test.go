@@ -15,6 +15,7 @@ import (
 
 	"muster/kvserver/machine"
 	"muster/kvserver/replica/internal/compressed"
+	"muster/kvserver/replica/internal/raftlog"
 	"muster/kvserver/test/support/testlog"
 )
 
@@ -63,7 +64,9 @@ func TestOnlyMembersThatAgreeGetCompressedEntries(t *testing.T) {
 	if compressedEntries(t, c.members[back].config.Dir) == 0 {
 		t.Error("the follower has no compressed entry")
 	}
-	c.put(c.leader(), "missed", compressible)
+	for range 2 * recentEntries { // the leader reads most of them from its disk
+		c.put(c.leader(), "missed", compressible)
+	}
 	c.members[back].config.CompressLog = false
 	c.start(back)
 	c.awaitReady(back)
@@ -88,6 +91,10 @@ func TestCompressedLogIsReadAsPlainEntries(t *testing.T) {
 	last := forBackup[len(forBackup)-1]
 	if !bytes.Contains(last.Data, []byte(compressible)) {
 		t.Error("the continuous backup gets a compressed entry")
+	}
+	var forRaft raft.Log
+	if err := (raftlog.Checked{Log: m.log}).GetLog(last.Index, &forRaft); err != nil || len(forRaft.Data) >= len(last.Data) {
+		t.Errorf("raft gets %d of %d bytes, so a follower that catches up gets plain entries: %v", len(forRaft.Data), len(last.Data), err)
 	}
 	last.Data = compressed.Batch(last.Data)
 	if m.history.contradiction([]*raft.Log{last}) != nil {

@@ -268,6 +268,14 @@ func sealed(logs []*raft.Log) []*raft.Log {
 // reported instead of applied or replicated. raft-wal still finds deleted
 // entries in the segment it writes to; here they are gone. The entry is never compressed.
 func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
+	if err := l.getAsStored(index, log); err != nil {
+		return err
+	}
+	log.Data, err = compressed.Plain(log)
+	return err
+}
+
+func (l *Log) getAsStored(index uint64, log *raft.Log) error {
 	if first, err := l.FirstIndex(); err != nil {
 		return err
 	} else if index < first {
@@ -283,8 +291,7 @@ func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
 		return fmt.Errorf("entry %d: %w", index, errChecksum)
 	}
 	log.Extensions = nil
-	log.Data, err = compressed.Plain(log)
-	return err
+	return nil
 }
 
 // Checked is the log for raft, which would repeat a failed read for ever while a follower waits for the entry.
@@ -293,10 +300,11 @@ type Checked struct {
 	OnDamage func(error)
 }
 
-// GetLog implements raft.LogStore.
+// GetLog implements raft.LogStore. The entry may be compressed, like those in raft's cache: raft reads
+// many more entries for a follower than one message takes, and reads others only for their term.
 func (c Checked) GetLog(index uint64, log *raft.Log) (err error) {
 	for range 2 { // the first read can meet the deletion of its segment
-		if err = c.Log.GetLog(index, log); err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
+		if err = c.getAsStored(index, log); err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
 			return err
 		}
 	}
