@@ -206,7 +206,7 @@ test-manual: build $(ROOTFS)/lab ## run the examples of the manual (a part of ma
 test-readme: $(ROOTFS)/minimal
 	CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)
 
-##@ Before a release (docs/testing.md lists the long tests and the measurements)
+##@ Before a release (docs/development/testing.md lists the long tests and the measurements)
 
 # The seed stays the same until the release, so a part that is repeated after a fix tries the same cases.
 test-release: setup ## run a sample of each long test (root); PARTS="A B" selects
@@ -218,7 +218,7 @@ test-all: test $(LONG_TESTS) ## run make test and the whole long tests (root; ma
 list-test-all:
 	@echo test $(LONG_TESTS)
 
-# Long tests. Each needs a line in .ci/samples and a row in docs/testing.md, and runs go test with -v.
+# Long tests. Each needs a line in .ci/samples and a row in docs/development/testing.md, and runs go test with -v.
 
 test-repeated:
 	$(MAKE) drill EPISODES=0
@@ -368,7 +368,7 @@ fuzz:
 	  $(GO) test -v -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) ./$${file%/*}; \
 	done
 
-# Measurements. Each needs a row in docs/testing.md.
+# Measurements. Each needs a row in docs/development/testing.md.
 
 test-fleet:
 	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)

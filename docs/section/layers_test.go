@@ -23,7 +23,7 @@ type place struct{ column, layer int }
 // diagram returns the text of the architecture page, and the places of the packages in its tables.
 func diagram(t *testing.T) (page string, places map[string]place) {
 	t.Helper()
-	text, err := os.ReadFile("../architecture.md")
+	text, err := os.ReadFile("../development/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestPackagesFollowTheLayers(t *testing.T) {
 		own, drawn := places[dir]
 		if !drawn {
 			if !strings.Contains(forTests, "`"+dir+"`") {
-				t.Errorf("docs/architecture.md has %s neither in a layer nor among the packages for tests", dir)
+				t.Errorf("docs/development/architecture.md has %s neither in a layer nor among the packages for tests", dir)
 			}
 			return nil
 		}
