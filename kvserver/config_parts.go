@@ -98,7 +98,7 @@ func (c *Config) clientTLS(connections *tlsfiles.Connections) (*tls.Config, func
 	}
 	credentials, err := c.credentials(c.ClientTLS, "client", slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs))
 	if err != nil {
-		return nil, nil, fmt.Errorf("client certificates: %w", err)
+		return nil, nil, fmt.Errorf("client port certificates: %w", err)
 	}
 	return credentials.MonitoredServer(clientport.Protocols()...), connections.Tracker(credentials), nil
 }

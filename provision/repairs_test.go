@@ -60,7 +60,8 @@ func TestApplyRepairs(t *testing.T) {
 	}
 	l.row("missing program", func(t *testing.T) {
 		l.console(l.hosts[0], "systemctl stop musterd && rm /usr/local/bin/musterd && systemctl start --no-block musterd")
-		if s := l.status(); len(s.Findings) == 0 || s.Findings[0].Next != "muster apply" || !strings.Contains(s.Findings[0].What, "without its program") {
+		if s := l.status(); len(s.Findings) == 0 || s.Findings[0].Next != "muster apply" ||
+			!strings.Contains(s.Findings[0].What, "without its binary") {
 			t.Errorf("%+v", s.Findings)
 		}
 		l.mustApply()

@@ -344,10 +344,12 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	}
 	return a.print.Line(adoptResult{newApplyResult(report.Changes, report.Elapsed, report.Status), report.Pause.Seconds()}, func(w io.Writer) {
 		if flags.undo {
-			fmt.Fprintf(w, "cluster %s is back on its old members: %s in %v%s\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
+			fmt.Fprintf(w, "cluster %s is back on its old members: %s in %v%s\n", cluster.Name, count(report.Changes, "change"),
+				a.worked(report.Elapsed), pauseText(report.Pause))
 			return
 		}
-		fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), pauseText(report.Pause))
+		fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"),
+			a.worked(report.Elapsed), pauseText(report.Pause))
 		printMembers(w, report.Status)
 		fmt.Fprintf(w, "\nFrom now on only muster renews the certificates of etcd. kubeadm upgrade and kubeadm certs renew do not.\nTo keep them valid, %s\n", provision.RenewalAdvice(cluster))
 		advice := a.completer(len(a.selected) > 0, cluster)

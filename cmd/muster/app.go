@@ -87,6 +87,8 @@ type app struct {
 	screen sync.Mutex
 	// question is locked during a prompt, and for reading while progress is reported.
 	question sync.RWMutex
+	// answering is how long the operator has taken for the questions.
+	answering time.Duration
 	// wait is nil unless the terminal shows what the command waits for.
 	wait      *screen.Wait
 	stopWaits func()
@@ -244,6 +246,9 @@ func (a *app) report(err error) int {
 		fmt.Fprintf(a.err, "hint: run %s --help for its arguments and flags\n", a.command.CommandPath())
 	case wrongUsage:
 		fmt.Fprintln(a.err, "hint: run muster --help for the commands and their flags")
+	}
+	if a.brief(a.err) && lostHalf(err, len(a.advice.Hosts)) && a.command.Name() != "status" {
+		fmt.Fprintln(a.err, a.advice.Complete("\nif these machines are down, a cluster on them has no quorum\nnext: muster status"))
 	}
 	if wrongUsage {
 		return exitUsage

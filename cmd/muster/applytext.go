@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
@@ -16,13 +15,14 @@ import (
 // printApplied prints the end of apply and replace. isNew says that the run has created the cluster.
 func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *provision.Report, isNew bool) {
 	verified := fmt.Sprintf("cluster %s is verified: %s in %v\n%s",
-		cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), outdatedText(report))
+		cluster.Name, count(report.Changes, "change"), a.worked(report.Elapsed), outdatedText(report))
 	followers := ""
 	if len(report.Endpoints) > 0 {
 		followers = "\n" + a.advice.Complete(followersText(report.Endpoints))
 	}
 	if a.brief(a.out) { // the result is last, so that it stays on the screen
 		if report.Changes > 0 {
+			fmt.Fprintln(w)
 			printAddresses(w, cluster, report.Status)
 		}
 		if isNew {
@@ -68,7 +68,7 @@ func printAddresses(w io.Writer, cluster *inventory.Cluster, s provision.Status)
 	printTable(w, t)
 }
 
-const openHeading = "still open (ignoreWarnings in the inventory turns a point off):\n"
+const openHeading = "still open (to ignore a point, list its name under ignoreWarnings):\n"
 
 // numberedPoints gives what follows the colon of a fix its own line.
 func (a *app) numberedPoints(open []provision.Finding) string {

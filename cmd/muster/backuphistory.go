@@ -88,6 +88,10 @@ func (a *app) keyChanges(ctx context.Context, source backups.Source, key, etcdPr
 			args := a.restoreArgs(source, changes, *changes.BeforeDeletion, selection)
 			fmt.Fprintf(w, "\nto restore the state before the last deletion:\n  %s\n", a.commandLine(cluster, args))
 		}
+		if changes.BeforeDeletion == nil && changes.BeforeEdit == nil && len(changes.Spans) > 0 && a.brief(a.out) {
+			fmt.Fprintf(w, "\nthe backup ends at %s; if the key was changed just now, run this again\n",
+				roundedUp(changes.Spans[len(changes.Spans)-1].To))
+		}
 		if changes.BeforeEdit != nil {
 			flags := append(partial.Selection{Keys: []string{key}, EtcdPrefix: etcdPrefix}.Flags(), "--overwrite")
 			what := "edit"

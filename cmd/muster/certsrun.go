@@ -20,6 +20,7 @@ import (
 	"muster/pki"
 	"muster/pki/userkey"
 	"muster/provision"
+	"muster/provision/engine"
 	"muster/provision/inventory"
 )
 
@@ -146,7 +147,12 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 		which.All = true
 	}
 	r := c.newJobReporter(flags, names)
-	report, err := provision.RenewCertificates(ctx, cluster, c.options(ctx, flags, r), which)
+	shown := reporterFunc(func(e engine.Event) {
+		if isSerial := e.Kind == engine.Note && strings.HasPrefix(e.Text, "serves "); !isSerial || !c.brief(c.err) {
+			r.Report(e)
+		}
+	})
+	report, err := provision.RenewCertificates(ctx, cluster, c.options(ctx, flags, shown), which)
 	r.stop(err == nil)
 	if job, quiet := r.(*jobReporter); quiet && err == nil {
 		return job.result()
@@ -163,10 +169,12 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
 	}, func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n",
-			cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+			cluster.Name, count(report.Changes, "change"), c.worked(report.Elapsed))
 		if report.Changes > 0 || !c.brief(c.out) {
 			fmt.Fprintln(w)
 			printMembers(w, report.Status)
+		} else if c.command.Name() == "renew" {
+			fmt.Fprintln(w, "no certificate is due")
 		}
 	})
 }

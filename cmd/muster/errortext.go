@@ -35,7 +35,7 @@ func errorText(err error) string {
 var listedCause = regexp.MustCompile(`\n  (\S.*)(\n    hint: .*)?`)
 
 // failedDial is the part of a failed SSH connection that differs between hosts, after their name.
-var failedDial = regexp.MustCompile(` \(\S+:\d+\): connect: dial tcp \S+ (connect: )?`)
+var failedDial = regexp.MustCompile(` \((\S+:\d+)\): connect: dial tcp \S+ (connect: )?`)
 
 // mergeCauses writes the causes of an error that differ only in their host as one, with the names of all.
 func mergeCauses(text string, hosts []string) string {
@@ -81,6 +81,21 @@ func finalHint(err error) string {
 		return "correct the causes and run the same command again"
 	}
 	return hintOf(err)
+}
+
+// lostHalf reports whether an operation has failed because half of the hosts, or more, do not answer.
+func lostHalf(err error, hosts int) bool {
+	var failure *provision.Failure
+	if !errors.As(err, &failure) {
+		return false
+	}
+	silent := 0
+	for _, cause := range failure.Errors {
+		if text := cause.Error(); failedDial.MatchString(text) || strings.Contains(text, "no answer within") {
+			silent++
+		}
+	}
+	return silent > 0 && 2*silent >= hosts
 }
 
 // isNewHost reports whether a host was refused because its key is not known yet.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -75,5 +76,36 @@ func TestASharedCauseIsPrintedOnce(t *testing.T) {
 		"  connect: n11 (10.0.0.11:22): connect: dial tcp 10.0.0.11:22: connect: refused\n    hint: start sshd", hosts)
 	if want := "3 hosts failed\n  connect: n1, n11: refused\n    hint: start sshd\n  connect: n2: timeout"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+const refusedDial = "%s (192.0.2.%d:22): connect: dial tcp 192.0.2.1:22: connect: connection refused"
+
+func TestLostHalf(t *testing.T) {
+	dial := &engine.Error{Step: "connect", Err: fmt.Errorf(refusedDial, "a", 1)}
+	other := &engine.Error{Step: "connect", Err: errors.New("the host refuses the offered key")}
+	for name, c := range map[string]struct {
+		causes []*engine.Error
+		want   bool
+	}{
+		"one of three":   {[]*engine.Error{dial}, false},
+		"two of three":   {[]*engine.Error{dial, dial}, true},
+		"refused logins": {[]*engine.Error{other, other, dial}, false},
+	} {
+		if got := lostHalf(&provision.Failure{Errors: c.causes}, 3); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestShortStatusHasTheAddressesOfLostHosts(t *testing.T) {
+	var s provision.Status
+	for i, host := range []string{"a", "b"} {
+		s.Findings = append(s.Findings, provision.Finding{Where: host, Code: "host-unreachable", What: fmt.Sprintf(refusedDial, host, i+1)})
+	}
+	var out strings.Builder
+	printBriefStatus(&out, s)
+	if want := "problem: a, b: no SSH connection to 192.0.2.1:22, 192.0.2.2:22: connection refused\n"; !strings.Contains(out.String(), want) {
+		t.Errorf("%q is not in\n%s", want, &out)
 	}
 }

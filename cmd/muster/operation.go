@@ -229,12 +229,18 @@ func (a *app) explain(err error) error {
 func (a *app) readLine(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(a.err, question)
 	defer a.wait.Reset() // the answer has ended the line
+	defer func(asked time.Time) { a.answering += time.Since(asked) }(time.Now())
 	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
 	if err != nil {
 		fmt.Fprintln(a.err)
 		return "", fmt.Errorf("read the answer: %w", err)
 	}
 	return strings.TrimSpace(text), nil
+}
+
+// worked is the time of an operation without that at its questions.
+func (a *app) worked(elapsed time.Duration) time.Duration {
+	return max(elapsed-a.answering, 0).Round(10 * time.Millisecond)
 }
 
 // errorLine is the last line of the JSON output of an operation that failed.

@@ -54,8 +54,14 @@ func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan)
 		fact("restarts", strings.Join(p.Overview.Restarts, ", then "), text.FgYellow)
 	}
 	for _, change := range p.Changes {
-		if change.Action == plan.Remove && change.Kind == plan.Member {
+		comesBack := slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return h.Name == change.Name })
+		switch removes := change.Action == plan.Remove && change.Kind == plan.Member; {
+		case removes && comesBack:
+			fact("replaces", "the member "+change.Name, text.FgRed)
+		case removes:
 			fact("removes", "the member "+change.Name, text.FgRed)
+		case change.Task == plan.MoveDataAside:
+			fact("old data", "is kept on "+change.Host+", and only renamed")
 		}
 	}
 	if hidden := len(p.Changes) - len(listed.Changes); hidden > 0 {

@@ -89,7 +89,8 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 		return a.explain(err)
 	}
 	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"), count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"),
+			count(report.Changes, "change"), a.worked(report.Elapsed))
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
 	})
@@ -111,7 +112,7 @@ func findText(f recovery.Find) string {
 			b.WriteString(" (another history: ITS WRITES ARE LOST)")
 		}
 		if i == 0 {
-			b.WriteString(" (used)")
+			b.WriteString(" (the source)")
 		}
 		b.WriteString("\n")
 	}
@@ -133,6 +134,7 @@ func findText(f recovery.Find) string {
 		fmt.Fprintf(&b, "THE CONTINUOUS BACKUP HAS NEWER WRITES than the copy, up to %s: muster restore --history %s keeps them\n", s.To.Local().Format(timeFormat), s.Name())
 	}
 	b.WriteString(movesText(f.Moves))
-	b.WriteString("recover will stop all members and create the cluster again from this copy; it keeps the data of all hosts\n")
+	fmt.Fprintf(&b, "\nrecover will stop all members and create cluster %s again from the data on %s; it keeps the data of all hosts\n",
+		f.Cluster, f.Copies[0].Host)
 	return b.String()
 }

@@ -170,7 +170,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		return a.explain(err)
 	}
 	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
+		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision,
+			count(report.Changes, "change"), a.worked(report.Elapsed))
 		if report.Revision != report.Snapshot.Revision {
 			fmt.Fprintf(w, "%s at revision %d\n", first, report.Revision)
 		}
@@ -217,7 +218,7 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 func restartsText(cluster *inventory.Cluster) string {
 	if machines := controlPlaneNames(cluster); machines != "" {
 		return "afterwards muster restarts the kube-apiserver, kube-controller-manager and kube-scheduler of this cluster, one at a time, on " + machines + "\n" +
-			"a kube-apiserver in a static pod gets the hosts of the inventory, if its list has other members\n"
+			"muster also updates --etcd-servers of each kube-apiserver in a static pod\n"
 	}
 	return ""
 }
@@ -235,7 +236,7 @@ func movesText(m restore.Moves) string {
 		b.WriteString("the machines of these former members must stay off, or be erased; together they could serve the old data:\n")
 	}
 	for _, left := range m.LeftBehind {
-		fmt.Fprintf(&b, "  %s (%s)\n", left.Name, left.ClientURL)
+		fmt.Fprintf(&b, "  %s (formerly %s)\n", left.ClientURL, left.Name)
 	}
 	if len(m.Gone) > 0 {
 		fmt.Fprintf(&b, "every client that uses %s needs the new endpoints, also Prometheus (muster monitoring DIR) and a kube-apiserver that muster has not changed (--etcd-servers):\n  %s\n", strings.Join(m.Gone, " or "), strings.Join(m.Endpoints, ","))

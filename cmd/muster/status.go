@@ -148,7 +148,7 @@ func printEmergencyPage(w io.Writer, s provision.Status) {
 	rebuilds := slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return f.Command == "recover" || f.Command == "restore" })
 	away := slices.ContainsFunc(s.Members, func(m provision.MemberStatus) bool { return m.DiskSize == 0 })
 	if v := s.Verdict; v != nil && !s.Healthy && (rebuilds || away && v.Writes != "yes") {
-		fmt.Fprintln(w, "\nif machines or data are lost, follow docs/cluster-down.md")
+		fmt.Fprintln(w, "\nif machines or data are lost, follow docs/cluster-down.md of muster's manual")
 	}
 }
 

@@ -17,10 +17,16 @@ import (
 func printBriefStatus(w io.Writer, s provision.Status) {
 	printVerdict(w, s)
 	s.Findings = slices.Clone(s.Findings)
-	undialed := len(slices.DeleteFunc(slices.Clone(s.Findings), func(f provision.Finding) bool { return !failedDial.MatchString(f.What) }))
+	undialed := map[string][]string{} // the addresses for each cause
+	for _, f := range s.Findings {
+		if at := failedDial.FindStringSubmatchIndex(f.What); at != nil {
+			undialed[f.What[at[1]:]] = append(undialed[f.What[at[1]:]], f.What[at[2]:at[3]])
+		}
+	}
 	for i, f := range s.Findings {
-		if at := failedDial.FindStringIndex(f.What); at != nil && undialed > 1 { // without their addresses, the hosts share a line
-			f.What = "no SSH connection: " + f.What[at[1]:]
+		if at := failedDial.FindStringIndex(f.What); at != nil { // hosts with the same text share a line
+			cause := f.What[at[1]:]
+			f.What = "no SSH connection to " + strings.Join(undialed[cause], ", ") + ": " + cause
 		}
 		s.Findings[i].What, s.Findings[i].Quote = strings.TrimSuffix(f.What, "; "+f.Quote), causeOfQuote(f.Quote)
 	}

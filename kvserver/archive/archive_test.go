@@ -166,7 +166,8 @@ func TestEveryTimeCanBeRestored(t *testing.T) {
 	if _, err := archive.Restore(ctx, store, time.Time{}, filepath.Join(t.TempDir(), "work"), nil, use); err == nil || !strings.Contains(err.Error(), "is encrypted") {
 		t.Errorf("without the key: %v", err)
 	}
-	if _, err := archive.Restore(ctx, store, time.Now().Add(-time.Hour), filepath.Join(t.TempDir(), "work"), nil, use); err == nil || !strings.Contains(err.Error(), "does not reach back") {
+	if _, err := archive.Restore(ctx, store, time.Now().Add(-time.Hour), filepath.Join(t.TempDir(), "work"), nil, use); err == nil ||
+		!strings.Contains(err.Error(), "does not go back") {
 		t.Errorf("an hour ago: %v", err)
 	}
 }

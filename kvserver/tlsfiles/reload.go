@@ -89,6 +89,9 @@ func (r *reloaded[T]) read(now []version) error {
 	}
 	value, err := r.parse(contents)
 	if err != nil {
+		if strings.Contains(r.what, r.paths[0]) {
+			return fmt.Errorf("read %s: %w", r.what, err)
+		}
 		return fmt.Errorf("read %s (%s): %w", r.what, strings.Join(r.paths, ", "), err)
 	}
 	r.value = value

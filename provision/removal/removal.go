@@ -123,7 +123,11 @@ func (r *Removal) describe(h *engine.Host) []string {
 	if others := r.voters[h.Name]; others > 0 {
 		lines = append(lines, fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum (muster remove %s takes it out of the cluster first)", others, h.Name))
 	} else if r.Host == "" && r.Roster.Views[h.Name].Leader != 0 {
-		lines = slices.Insert(lines, 0, "CLUSTER "+r.Cluster.Name+" IS SERVING: its clients, such as Kubernetes, lose their database")
+		serving := "CLUSTER " + r.Cluster.Name + " IS SERVING: its clients, such as Kubernetes, lose their database"
+		if h.Facts.Record.Copy { // a drill has the name of its original
+			serving = "THIS COPY OF CLUSTER " + r.Cluster.Name + " IS SERVING: its clients lose their database; the original is not changed"
+		}
+		lines = slices.Insert(lines, 0, serving)
 	}
 	lines = append(lines, plan.BackupLeftovers(h.Want.Paths, h.Facts)...)
 	lines = append(lines, installed(h)...)

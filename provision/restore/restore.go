@@ -271,5 +271,5 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 // stays. The record goes last.
 func (s *Restore) Tidy(ctx context.Context, h *engine.Host) error {
 	program, salvaged := sources.Temporary(h) // a run that was killed may have left them
-	return h.ChangeByScript(ctx, "removed the snapshot "+Placed(h), standby.RemoveAll(h, program, salvaged))
+	return h.ChangeByScript(ctx, "removed the temporary file "+Placed(h), standby.RemoveAll(h, program, salvaged))
 }

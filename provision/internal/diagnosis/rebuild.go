@@ -60,7 +60,7 @@ func (d *diagnosis) majority() {
 			Remedy: "get access to these hosts, and " + status.run(),
 		})
 	case mayReturn:
-		edit, verb := "enter new ones in the inventory", Restore
+		edit, verb := "replace their addresses in the inventory", Restore
 		if d.Stacked && len(away) < len(d.hosts) {
 			edit = "delete them from the inventory"
 		}

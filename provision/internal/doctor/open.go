@@ -48,7 +48,7 @@ func kubernetesKeys(c *inventory.Cluster) diagnosis.Findings {
 	case len(c.Resources()) > 0 || c.Topology != inventory.Stacked && len(c.APIServers()) == 0:
 	case !kubekeys.Wanted(c):
 		return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, what,
-			"set kubernetes.saveKeys in the inventory and run muster apply ("+c.PKI.Dir+" then opens every Secret), or keep them yourself")}
+			"set kubernetes.saveKeys in the inventory and run muster apply ("+c.PKI.Dir+" then opens every Secret), or copy those keys yourself")}
 	case !kubekeys.Exist(c):
 		return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, "the keys of Kubernetes are not saved yet", "when the control plane runs, run muster apply")}
 	}
