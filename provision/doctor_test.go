@@ -186,7 +186,7 @@ func TestDoctor(t *testing.T) {
 	c.finds(t, "controller-0", "/etc/muster/pki/peer.crt: not a certificate")
 	c.finds(t, "controller-0", "does not start at boot", "muster apply")
 	c.finds(t, "controller-1", "files are missing: /usr/local/bin/musterd, /etc/muster/pki/peer.key", "muster apply")
-	c.finds(t, "controller-1", "musterd.service is without its program", "muster logs controller-1")
+	c.finds(t, "controller-1", "musterd.service is without its binary", "muster logs controller-1")
 	c.finds(t, "controller-2", "/etc/muster/pki/server.crt: ", "CA", "muster certs renew")
 	c.lists(t, "controller-1 stop: stopped on request", "election: became the leader")
 

@@ -35,7 +35,7 @@ func TestMachineIsSetBackToBeforeARestore(t *testing.T) {
 	backup := func(l *lab) {
 		start(l)
 		l.saveSnapshot()
-		if warnings := l.events.texts(engine.Warning); len(warnings) != 1 || !strings.Contains(warnings[0], "set back") {
+		if warnings := l.events.texts(engine.Warning); len(warnings) != 1 || !strings.Contains(warnings[0], "rolled back") {
 			l.t.Errorf("warnings: %q", warnings)
 		}
 	}
