@@ -157,6 +157,9 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	if job, quiet := r.(*jobReporter); quiet && err == nil {
 		return job.result()
 	}
+	if err == nil && report.Changes == 0 && c.brief(c.out) {
+		fmt.Fprintln(c.out, c.advice.Complete("no certificate was renewed; muster certs check shows when they end"))
+	}
 	return c.done(cluster, report, err)
 }
 
@@ -173,8 +176,6 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 		if report.Changes > 0 || !c.brief(c.out) {
 			fmt.Fprintln(w)
 			printMembers(w, report.Status)
-		} else if c.command.Name() == "renew" {
-			fmt.Fprintln(w, "no certificate is due")
 		}
 	})
 }

@@ -54,6 +54,7 @@ func TestScreens(t *testing.T) {
 	screen("first-apply", "NAME  ", "apply", "--binary-dir", w.programs)
 	screen("second-apply", "cluster practice is verified", "apply", "--binary-dir", w.programs)
 	screen("status", "practice serves", "status")
+	screen("nothing-due", "no certificate", "certs", "renew")
 	screen("refusal", "error: ", "recover", "--binary-dir", w.programs)
 	w.onTerminal(t, dir, []string{"backup"})
 	screen("backup-list", "saved by", "backup", "list")
