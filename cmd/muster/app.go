@@ -247,7 +247,8 @@ func (a *app) report(err error) int {
 	case wrongUsage:
 		fmt.Fprintln(a.err, "hint: run muster --help for the commands and their flags")
 	}
-	if a.brief(a.err) && lostHalf(err, len(a.advice.Hosts)) && a.command.Name() != "status" {
+	hasEnded := a.command != nil // heal --every reports while it runs
+	if hasEnded && a.command.Name() != "status" && a.brief(a.err) && lostHalf(err, len(a.advice.Hosts)) {
 		fmt.Fprintln(a.err, a.advice.Complete("\nif these machines are down, a cluster on them has no quorum\nnext: muster status"))
 	}
 	if wrongUsage {
