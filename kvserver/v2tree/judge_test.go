@@ -256,10 +256,10 @@ func (g *generator) request(index uint64) *v2pb.Request {
 		r.Recursive = g.IntN(3) == 0
 	}
 	r.Dir = g.IntN(4) == 0
+	// Each node expires at another time: etcd removes nodes that expire together in
+	// random order.
+	g.expires++
 	if g.IntN(5) == 0 {
-		// Each node expires at another time: etcd removes nodes that expire together in
-		// random order.
-		g.expires++
 		r.Expires = g.now.Add(time.Duration(g.IntN(60))*time.Second).UnixNano()/1e6*1e6 + g.expires
 	}
 	if g.IntN(30) == 0 {
