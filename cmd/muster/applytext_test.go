@@ -31,3 +31,21 @@ func TestApplyDoesNotEndWithVerifiedAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestFleetDoesNotEndWithVerifiedAlone(t *testing.T) {
+	a := &app{streams: streams{out: io.Discard, err: io.Discard}}
+	a.print.Out, a.root = io.Discard, newRootCommand(a)
+	f := &fleet{app: a}
+	for name, report := range map[string]*provision.Report{
+		"works":  {},
+		"down-1": {KubernetesDown: []provision.Finding{{}}},
+		"down-2": {KubernetesDown: []provision.Finding{{}}},
+		"unread": {KubernetesUnknown: true},
+	} {
+		f.printVerified(&inventory.Cluster{Name: name}, report)
+	}
+	want := "UNKNOWN whether Kubernetes works on unread; see above\nKUBERNETES IS DOWN on down-1, down-2; the fixes are above\n"
+	if got := f.kubernetesSummary(); got != want {
+		t.Errorf("the output ends with %q, want %q", got, want)
+	}
+}

@@ -32,6 +32,8 @@ type fleet struct {
 
 	printing sync.Mutex
 	ended    int
+	// down and unknown name the verified clusters whose Kubernetes does not work, or is not known to.
+	down, unknown []string
 }
 
 func (a *app) newFleet(ctx context.Context, flags operationFlags, clusters []*inventory.Cluster) (*fleet, error) {
@@ -137,7 +139,8 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 	}
 	total, elapsed, names := int(changes.Load()), time.Since(begun), f.named(failed)
 	err = a.print.Line(fleetResult{time.Now(), "fleet", len(clusters), total, elapsed.Seconds(), names},
-		output.Textf("%d of %d clusters are verified: %s in %v\n", len(clusters)-len(names), len(clusters), count(total, "change"), elapsed.Round(10*time.Millisecond)))
+		output.Textf("%d of %d clusters are verified: %s in %v\n%s",
+			len(clusters)-len(names), len(clusters), count(total, "change"), elapsed.Round(10*time.Millisecond), f.kubernetesSummary()))
 	return cmp.Or(f.failure(ctx, failed), err)
 }
 
@@ -290,11 +293,29 @@ func (f *fleet) printVerified(c *inventory.Cluster, report *provision.Report) {
 	f.printing.Lock()
 	defer f.printing.Unlock()
 	f.ended++
+	if len(report.KubernetesDown) > 0 {
+		f.down = append(f.down, c.Name)
+	}
+	if report.KubernetesUnknown {
+		f.unknown = append(f.unknown, c.Name)
+	}
 	result := newAppliedResult(f.completer(true, c), report)
 	advice := f.completer(true, c)
 	remarks := outdatedText(report) + advice.Complete(followersText(result.Endpoints)) + openText(result.Open) + kubernetesText(advice, report)
 	_ = f.print.Line(result, output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s",
 		c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), remarks))
+}
+
+// kubernetesSummary ends the output, because the remarks about a cluster scroll away while the others run.
+func (f *fleet) kubernetesSummary() string {
+	text := ""
+	if len(f.unknown) > 0 {
+		text += "UNKNOWN whether Kubernetes works on " + strings.Join(slices.Sorted(slices.Values(f.unknown)), ", ") + "; see above\n"
+	}
+	if len(f.down) > 0 {
+		text += "KUBERNETES IS DOWN on " + strings.Join(slices.Sorted(slices.Values(f.down)), ", ") + "; the fixes are above\n"
+	}
+	return text
 }
 
 func (f *fleet) printFailure(c *inventory.Cluster, err error) {
