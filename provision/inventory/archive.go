@@ -24,7 +24,7 @@ func (d *document) checkArchive(c *Cluster) {
 	if !d.given("backup.to") {
 		for _, key := range append([]string{"endpoint", "credentials", "every", "reach"}, bucketKeys...) {
 			if f := join("backup", key); d.given(f) {
-				d.problem(f, "belongs to a continuous backup, which has no place", "write to: s3://BUCKET/PREFIX beside it")
+				d.problem(f, "belongs to a continuous backup, which has no location", "write to: s3://BUCKET/PREFIX beside it")
 			}
 		}
 		return

@@ -31,32 +31,32 @@ type Backup struct {
 	Keep int `yaml:"keep,omitempty" json:"keep,omitempty"`
 	// To is where the leader writes a continuous backup: s3://BUCKET/PREFIX, or the
 	// absolute path of a directory that all hosts share. Each cluster needs a
-	// separate place.
+	// separate location.
 	To string `yaml:"to,omitempty" json:"to,omitempty"`
-	// Endpoint is the URL of an S3-compatible store. Defaults to AWS.
+	// Endpoint is the URL of an S3-compatible service. Defaults to AWS.
 	Endpoint string `yaml:"endpoint,omitempty" json:"endpoint,omitempty"`
 	// Credentials is the path, on the workstation, of a file with the keys for the
-	// store, in the format of ~/.aws/credentials. muster installs the keys of one
+	// bucket, in the format of ~/.aws/credentials. muster installs the keys of one
 	// profile on the hosts. Defaults to the role of the machines.
 	Credentials string `yaml:"credentials,omitempty" json:"credentials,omitempty"`
 	// Profile is the profile in the credentials. Defaults to the profile named
 	// default, or else the only profile.
 	Profile string `yaml:"profile,omitempty" json:"profile,omitempty"`
 	// CA is the path, on the workstation, of the certificate of a private CA that
-	// has signed that of the store. Defaults to the ca_bundle of the profile.
+	// has signed that of the endpoint. Defaults to the ca_bundle of the profile.
 	CA string `yaml:"ca,omitempty" json:"ca,omitempty"`
-	// Region is the region of the bucket. Defaults to the one that the store names.
+	// Region is the region of the bucket. Defaults to the one that the endpoint names.
 	Region string `yaml:"region,omitempty" json:"region,omitempty"`
 	// Addressing is where requests name the bucket: path, or virtual for the host
 	// name. Defaults to auto.
 	Addressing string `yaml:"addressing,omitempty" json:"addressing,omitempty"`
-	// Proxy is the URL of the proxy through which the hosts reach the store. The
+	// Proxy is the URL of the proxy through which the hosts reach the bucket. The
 	// workstation uses its own HTTPS_PROXY.
 	Proxy string `yaml:"proxy,omitempty" json:"proxy,omitempty"`
 	// Every is how often new writes are added to the continuous backup. Defaults
 	// to 10s.
 	Every Lifetime `yaml:"every,omitempty" json:"every,omitempty"`
-	// Reach is how long the continuous backup reaches back. Defaults to 1w.
+	// Reach is the retention of the continuous backup. Defaults to 1w.
 	Reach Lifetime `yaml:"reach,omitempty" json:"reach,omitempty"`
 	// Recipient is the public key (age or SSH) that encrypts the continuous backup and the
 	// snapshots. Defaults to no encryption.

@@ -62,11 +62,11 @@ type Cluster struct {
 	// Name of the cluster, a DNS label. The default PKI directory and the
 	// default token contain it.
 	Name string `yaml:"cluster" json:"cluster"`
-	// Topology is external (systemd runs the members) or stacked (the kubelet
+	// Topology is either external (systemd runs the members) or stacked (the kubelet
 	// of each control-plane node runs a member as a static pod). Defaults to
 	// external.
 	Topology Topology `yaml:"topology,omitempty" json:"topology,omitempty"`
-	// Token is etcd's --initial-cluster-token: clusters with different tokens
+	// Token is the --initial-cluster-token: clusters with different tokens
 	// never mix, even when their addresses overlap. Defaults to
 	// etcd-cluster-NAME, and to etcd's own default for a stacked cluster.
 	Token string `yaml:"token,omitempty" json:"token,omitempty"`

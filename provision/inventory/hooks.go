@@ -10,7 +10,7 @@ import (
 type Hook struct {
 	// On is when the command runs: before- or after-, followed by connect (to
 	// each host), host (before its first change, and after the operation),
-	// upgrade (of the programs of a host), apply, replace, restore, reset,
+	// upgrade (of the binaries of a host), apply, replace, restore, reset,
 	// backup or certs.
 	On string `yaml:"on,omitempty" json:"on,omitempty"`
 	// Run is a command for sh. It runs in the directory of the inventory. The

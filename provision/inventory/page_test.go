@@ -33,7 +33,7 @@ func TestInventoryPage(t *testing.T) {
 func describe(page *strings.Builder, name string, s *jsonschema.Schema) {
 	fmt.Fprintf(page, "\n## %s\n\n| key | type | default | meaning |\n|---|---|---|---|\n", name)
 	for p := s.Properties.Oldest(); p != nil; p = p.Next() {
-		meaning, standard := split(p.Key, p.Value.Description)
+		meaning, standard := split(p.Value.Description)
 		if slices.Contains(s.Required, p.Key) {
 			standard = "required"
 		}
@@ -43,23 +43,14 @@ func describe(page *strings.Builder, name string, s *jsonschema.Schema) {
 
 var defaultTo = regexp.MustCompile(`\s*Defaults to (.+?)\.(\s|$)`)
 
-// split takes the default out of a comment, and the name of the field from its
-// beginning.
-func split(key, comment string) (meaning, standard string) {
+// split takes the default out of a comment.
+func split(comment string) (meaning, standard string) {
 	text := strings.ReplaceAll(strings.Join(strings.Fields(comment), " "), "|", `\|`)
 	if found := defaultTo.FindStringSubmatch(text); found != nil {
 		standard = strings.NewReplacer(", and to ", "; ", "otherwise to ", "otherwise ").Replace(found[1])
 		text = strings.TrimSpace(defaultTo.ReplaceAllString(text, " "))
 	}
-	subject, rest, _ := strings.Cut(text, " ")
-	verb, object, _ := strings.Cut(rest, " ")
-	if !strings.EqualFold(subject, key) || object == "" {
-		return text, standard
-	}
-	if slices.Contains([]string{"is", "are", "has"}, verb) {
-		rest = object
-	}
-	return strings.ToUpper(rest[:1]) + rest[1:], standard
+	return text, standard
 }
 
 func typeOf(s *jsonschema.Schema) string {

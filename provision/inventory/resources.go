@@ -10,7 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// Resources are the processor time and the memory of a member, as in a container of Kubernetes.
+// Resources are the CPU time and the memory of a member, as in a container of Kubernetes.
 type Resources struct {
 	// Requests are kept for the member when the host is busy. A stacked cluster
 	// defaults to kubeadm's 100m and 100Mi.
@@ -21,7 +21,7 @@ type Resources struct {
 
 // Amounts are those of the requests or of the limits.
 type Amounts struct {
-	// CPU is a number of processors, such as 2, 0.5 or 500m.
+	// CPU is a number of CPUs, such as 2, 0.5 or 500m.
 	CPU string `yaml:"cpu,omitempty" json:"cpu,omitempty"`
 	// Memory is a size, such as 2Gi or 512Mi.
 	Memory string `yaml:"memory,omitempty" json:"memory,omitempty"`

@@ -43,6 +43,9 @@ func schema(t *testing.T) []byte {
 	if err := r.AddGoComments("muster/provision/inventory", "."); err != nil {
 		t.Fatal(err)
 	}
+	for field, comment := range r.CommentMap {
+		r.CommentMap[field] = withoutName(field[strings.LastIndex(field, ".")+1:], comment)
+	}
 	s := r.Reflect(&Cluster{})
 	s.ID = ""
 	s.Title = "muster inventory"
@@ -73,6 +76,16 @@ func schema(t *testing.T) []byte {
 		t.Fatal(err)
 	}
 	return append(text, '\n')
+}
+
+// withoutName drops the Go name that begins a comment, because the reader of an inventory knows only the key.
+func withoutName(name, comment string) string {
+	for _, subject := range []string{name + " is ", name + " are ", name + " has ", name + " "} {
+		if rest, ok := strings.CutPrefix(comment, subject); ok && !strings.HasPrefix(rest, "of ") {
+			return strings.ToUpper(rest[:1]) + rest[1:]
+		}
+	}
+	return comment
 }
 
 // mapType describes the types whose Go form differs from what is written.
