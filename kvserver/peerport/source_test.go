@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,7 +50,7 @@ func TestOtherSourcesNeedTheKeyOfTheRunningMember(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(bundle.CA)
 	elsewhere := errors.New("the connection comes from elsewhere")
-	var owner Owner
+	var owner atomic.Pointer[Owner]
 	member := func(name string, id uint64) *Port {
 		pair, err := tls.X509KeyPair(bundle.Hosts[name].Peer.Cert, bundle.Hosts[name].Peer.Key)
 		if err != nil {
@@ -59,7 +60,7 @@ func TestOtherSourcesNeedTheKeyOfTheRunningMember(t *testing.T) {
 		port, _ := open(t, Config{
 			Cluster: 7, Member: id, ServerTLS: config, ClientTLS: config,
 			CheckAddress: func(context.Context, *x509.Certificate, net.Addr) error { return elsewhere },
-			Owners:       func(*x509.Certificate) []Owner { return []Owner{owner} },
+			Owners:       func(*x509.Certificate) []Owner { return []Owner{*owner.Load()} },
 		})
 		return port
 	}
@@ -76,7 +77,7 @@ func TestOtherSourcesNeedTheKeyOfTheRunningMember(t *testing.T) {
 		{"a member that joins asks for them", former, Join, false, true},
 		{"it opens another protocol", former, RPC, false, false},
 	} {
-		owner = Owner{Addresses: []string{b.Addr().String()}, Started: c.started}
+		owner.Store(&Owner{Addresses: []string{b.Addr().String()}, Started: c.started})
 		conn, err := c.from.Dial(t.Context(), c.protocol, a.Addr().String(), 1)
 		if (err == nil) != c.admitted || err != nil && !errors.Is(err, ErrRefused) {
 			t.Errorf("%s: %v", c.name, err)
