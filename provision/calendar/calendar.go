@@ -5,6 +5,7 @@
 package calendar
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -171,15 +172,18 @@ func (s span) valid(text string, fromEnd bool) bool {
 	return true
 }
 
-// holds checks one element. stop is -1 without a range, and does not matter if the step is
-// longer than the range. A repetition without a range must occur at least once.
+// holds checks one element. stop is -1 without a range, which ends at the last value that its
+// step reaches. A repetition without a range must occur at least once.
 func (s span) holds(start, stop, step int64, fromEnd bool) bool {
 	switch {
 	case start < s.from || start > s.to:
 		return false
 	case stop >= 0:
 		length := stop - start
-		return length >= 0 && (step > length || stop <= s.to && (step > 0 || length >= s.length))
+		if length < 0 || step == 0 && length < s.length {
+			return false
+		}
+		return stop-length%cmp.Or(step, s.length, 1) <= s.to
 	case fromEnd:
 		return start-step >= s.from
 	}
