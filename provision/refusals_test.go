@@ -114,6 +114,26 @@ func TestBareHostsAreRefused(t *testing.T) {
 	l.mustApply()
 }
 
+// The copy may have become production, so its warning must not be milder than that of the original.
+func TestResetOfACopyWarnsOfItsClients(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.loadHosts("", l.hosts[0])
+	l.mustApply()
+	saved := l.saveSnapshot()
+	l.loadHosts("", l.hosts[1])
+	l.restoreByDefault(saved)
+	var question string
+	_, err := l.reset(ResetOptions{Data: true, Confirm: func(removal map[string][]string) (bool, error) {
+		question = fmt.Sprint(removal)
+		return false, nil
+	}})
+	const want = "THIS COPY OF CLUSTER test IS SERVING: its clients, such as Kubernetes, lose their database"
+	if !errors.Is(err, ErrDeclined) || !strings.Contains(question, want) {
+		t.Errorf("error %v after the question %s", err, question)
+	}
+}
+
 func TestInstalledHostIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)

@@ -124,8 +124,9 @@ func (r *Removal) describe(h *engine.Host) []string {
 		lines = append(lines, fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum (muster remove %s takes it out of the cluster first)", others, h.Name))
 	} else if r.Host == "" && r.Roster.Views[h.Name].Leader != 0 {
 		serving := "CLUSTER " + r.Cluster.Name + " IS SERVING: its clients, such as Kubernetes, lose their database"
-		if h.Facts.Record.Copy { // a drill has the name of its original
-			serving = "THIS COPY OF CLUSTER " + r.Cluster.Name + " IS SERVING: its clients lose their database; the original is not changed"
+		// A drill has the name of its original. The warning stays whole, because a copy may have become production.
+		if h.Facts.Record.Copy {
+			serving = "THIS COPY OF " + serving
 		}
 		lines = slices.Insert(lines, 0, serving)
 	}
