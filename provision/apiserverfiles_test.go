@@ -105,3 +105,24 @@ func TestFilesOfAnAPIServer(t *testing.T) {
 		})
 	}
 }
+
+func TestApplyReportsTheStateOfKubernetes(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 2), 1}
+	a.describe("", "")
+	a.opts.AskKubernetes = true
+	if report := a.mustApply(); report.KubernetesUnknown || len(report.KubernetesDown) > 0 {
+		t.Errorf("before Kubernetes is installed: %+v", report)
+	}
+
+	a.usesDelivered(a.cluster.Hosts[0].ClientURL())
+	if report := a.mustApply(); !report.KubernetesUnknown || len(report.KubernetesDown) > 0 {
+		t.Errorf("with a kube-apiserver that shows no health: %+v", report)
+	}
+
+	a.console(a.hosts[a.host], "rm -r /proc/7")
+	a.put(0, "/registry/namespaces/kube-system", "v")
+	if report := a.mustApply(); report.KubernetesUnknown || !strings.Contains(fmt.Sprint(report.KubernetesDown), "no process, unit or manifest") {
+		t.Errorf("with the data of Kubernetes and no kube-apiserver: %+v", report)
+	}
+}
