@@ -87,8 +87,8 @@ type app struct {
 	screen sync.Mutex
 	// question is locked during a prompt, and for reading while progress is reported.
 	question sync.RWMutex
-	// answering is how long the operator has taken for the questions.
-	answering time.Duration
+	// answers are the waits for the operator at the questions.
+	answers []answerTime
 	// wait is nil unless the terminal shows what the command waits for.
 	wait      *screen.Wait
 	stopWaits func()

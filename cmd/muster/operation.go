@@ -229,7 +229,7 @@ func (a *app) explain(err error) error {
 func (a *app) readLine(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(a.err, question)
 	defer a.wait.Reset() // the answer has ended the line
-	defer func(asked time.Time) { a.answering += time.Since(asked) }(time.Now())
+	defer func(asked time.Time) { a.answers = append(a.answers, answerTime{asked, time.Now()}) }(time.Now())
 	text, err := answer(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
 	if err != nil {
 		fmt.Fprintln(a.err)
@@ -238,9 +238,17 @@ func (a *app) readLine(ctx context.Context, question string) (string, error) {
 	return strings.TrimSpace(text), nil
 }
 
-// worked is the time of an operation without that at its questions.
+type answerTime struct{ asked, answered time.Time }
+
+// worked is the time of an operation that has just ended, without that at its questions.
 func (a *app) worked(elapsed time.Duration) time.Duration {
-	return max(elapsed-a.answering, 0).Round(10 * time.Millisecond)
+	begun := time.Now().Add(-elapsed)
+	for _, t := range a.answers {
+		if t.answered.After(begun) { // an earlier question, as between the phases of rotate-ca, is not in elapsed
+			elapsed -= t.answered.Sub(t.asked)
+		}
+	}
+	return max(elapsed, 0).Round(10 * time.Millisecond)
 }
 
 // errorLine is the last line of the JSON output of an operation that failed.
