@@ -196,8 +196,12 @@ func (c certs) recover(ctx context.Context) error {
 		for _, m := range recovery.Missing {
 			fmt.Fprintf(w, "still missing: %s\n", m)
 		}
+		lostKey := slices.Contains(recovery.Missing, "ca.key")
+		if lostKey && slices.ContainsFunc(recovery.Changes, func(c pki.Change) bool { return c.Path == "ca.crt" }) {
+			fmt.Fprintln(w, "note: the list of exports was lost with the directory, so muster cannot name the other clients that need the files of a new CA")
+		}
 		switch {
-		case slices.Contains(recovery.Missing, "ca.key"):
+		case lostKey:
 			fmt.Fprintln(w, "next: restore ca.key from a copy; if there is none, replace the CA with muster certs rotate-ca, without downtime")
 		case len(recovery.Missing) > 0:
 			fmt.Fprintln(w, "next: run muster apply to create the missing files")
