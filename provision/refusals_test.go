@@ -114,23 +114,34 @@ func TestBareHostsAreRefused(t *testing.T) {
 	l.mustApply()
 }
 
-// The copy may have become production, so its warning must not be milder than that of the original.
-func TestResetOfACopyWarnsOfItsClients(t *testing.T) {
+func TestResetOfACopy(t *testing.T) {
 	t.Parallel()
+	const location = "/var/lib/muster-test-store"
+	const backup = "backup: {to: " + location + ", every: 1s}\n"
 	l := newLab(t, 2)
-	l.loadHosts("", l.hosts[0])
+	l.loadHosts(backup, l.hosts[0])
 	l.mustApply()
+	l.awaitArchived(l.put(0, "k1", "v"), 1)
 	saved := l.saveSnapshot()
-	l.loadHosts("", l.hosts[1])
+	l.await("the spare host has the backup", func() bool { // the original goes on writing
+		mounted := l.hosts[1].Path(location)
+		return errors.Join(os.RemoveAll(mounted), os.CopyFS(mounted, os.DirFS(l.hosts[0].Path(location)))) == nil
+	})
+	l.loadHosts(backup, l.hosts[1])
 	l.restoreByDefault(saved)
-	var question string
-	_, err := l.reset(ResetOptions{Data: true, Confirm: func(removal map[string][]string) (bool, error) {
-		question = fmt.Sprint(removal)
-		return false, nil
-	}})
-	const want = "THIS COPY OF CLUSTER test IS SERVING: its clients, such as Kubernetes, lose their database"
-	if !errors.Is(err, ErrDeclined) || !strings.Contains(question, want) {
-		t.Errorf("error %v after the question %s", err, question)
+
+	var question, kept string
+	l.mustReset(ResetOptions{
+		Data:    true,
+		Confirm: func(removal map[string][]string) (bool, error) { question = fmt.Sprint(removal); return true, nil },
+		Kept:    func(k KeptData) { kept += k.Path + ": " + k.What + "\n" },
+	})
+	// The copy may have become production, so its warning must not be milder than that of the original.
+	if !strings.Contains(question, "THIS COPY OF CLUSTER test IS SERVING: its clients, such as Kubernetes, lose their database") {
+		t.Errorf("the question is about %s", question)
+	}
+	if !strings.Contains(kept, location+": DO NOT DELETE") {
+		t.Errorf("the data that stays:\n%s", kept)
 	}
 }
 
