@@ -213,7 +213,7 @@ func sharedDirectories() []string {
 var pathShape = regexp.MustCompile(`^[A-Za-z0-9/._-]+$`)
 
 func (d *document) checkDataDir(field, dir, example string) {
-	inside := func(parent string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }
+	shared := slices.IndexFunc(sharedDirectories(), func(parent string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") })
 	switch {
 	case !path.IsAbs(dir):
 		d.problem(field, fmt.Sprintf("%q is not an absolute path", printable(dir)), "write a path that starts with /, such as "+example)
@@ -223,8 +223,8 @@ func (d *document) checkDataDir(field, dir, example string) {
 		d.problem(field, fmt.Sprintf("%q is not a normalized path", printable(dir)), "write "+path.Clean(dir))
 	case slices.Contains([]string{"/", "/var", "/var/lib", "/opt", "/srv", "/mnt", "/media"}, dir):
 		d.problem(field, fmt.Sprintf("%q is shared with other programs", dir), "write a separate directory, such as "+example)
-	case slices.ContainsFunc(sharedDirectories(), inside):
-		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), "write a separate directory, such as "+example)
+	case shared >= 0:
+		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), "write a directory outside "+sharedDirectories()[shared]+", such as "+example)
 	}
 }
 
