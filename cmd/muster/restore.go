@@ -144,7 +144,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
 	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart\n"+
-		"a run that only finishes an interrupted restore says so below, and keeps the data", cluster)
+		"if this run only finishes an interrupted restore, it keeps the data and says so below", cluster)
 	r := a.lineReporter(a.err)
 	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, r), &how, func(states []provision.ArchivedState) (int, error) {
 		return a.chooseHistory(ctx, cluster, states)
