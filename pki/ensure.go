@@ -262,7 +262,8 @@ func (r *issuing) unlock() error {
 	if r.ca.sealed == nil {
 		ifLost := "run muster certs rotate-ca to create a new CA without downtime"
 		if now, err := r.dir.rotation(); err == nil && now.Phase == Trusting { // the next phase locks out clients that lack the new CA
-			ifLost = "copy " + r.dir.path(caCert) + " to all other clients, and then run muster certs rotate-ca to continue: the new CA signs from its next phase on"
+			ifLost = "copy " + r.dir.path(caCert) + " to all other clients, and then run muster certs rotate-ca to continue: " +
+				"the new CA signs from its next phase on"
 		}
 		return &Error{
 			err:  fmt.Errorf("%w: %s does not exist", ErrKeyMissing, r.dir.path(caKey)),

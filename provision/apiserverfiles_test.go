@@ -122,7 +122,8 @@ func TestApplyReportsTheStateOfKubernetes(t *testing.T) {
 
 	a.console(a.hosts[a.host], "rm -r /proc/7")
 	a.put(0, "/registry/namespaces/kube-system", "v")
-	if report := a.mustApply(); report.KubernetesUnknown || !strings.Contains(fmt.Sprint(report.KubernetesDown), "no process, unit or manifest") {
+	report := a.mustApply()
+	if report.KubernetesUnknown || !strings.Contains(fmt.Sprint(report.KubernetesDown), "no process, unit or manifest") {
 		t.Errorf("with the data of Kubernetes and no kube-apiserver: %+v", report)
 	}
 }

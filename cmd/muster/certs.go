@@ -198,7 +198,7 @@ func (c certs) recover(ctx context.Context) error {
 		}
 		lostKey := slices.Contains(recovery.Missing, "ca.key")
 		if lostKey && slices.ContainsFunc(recovery.Changes, func(c pki.Change) bool { return c.Path == "ca.crt" }) {
-			fmt.Fprintln(w, "note: the list of exports was lost with the directory, so muster cannot name the other clients that need the files of a new CA")
+			fmt.Fprintln(w, "note: the list of exports was lost with the directory, so muster cannot name the clients that need a new CA")
 		}
 		switch {
 		case lostKey:

@@ -224,7 +224,8 @@ func (d *document) checkDataDir(field, dir, example string) {
 	case slices.Contains([]string{"/", "/var", "/var/lib", "/opt", "/srv", "/mnt", "/media"}, dir):
 		d.problem(field, fmt.Sprintf("%q is shared with other programs", dir), "write a separate directory, such as "+example)
 	case shared >= 0:
-		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), "write a directory outside "+sharedDirectories()[shared]+", such as "+example)
+		fix := "write a directory outside " + sharedDirectories()[shared] + ", such as " + example
+		d.problem(field, fmt.Sprintf("%q is not suitable for persistent data", dir), fix)
 	}
 }
 
