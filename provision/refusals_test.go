@@ -143,6 +143,12 @@ func TestResetOfACopy(t *testing.T) {
 	if !strings.Contains(kept, location+": DO NOT DELETE") {
 		t.Errorf("the data that stays:\n%s", kept)
 	}
+
+	kept = ""
+	l.mustReset(ResetOptions{Data: true, Kept: func(k KeptData) { kept += k.Path + ": " + k.What + "\n" }})
+	if !strings.Contains(kept, location+": DO NOT DELETE") {
+		t.Errorf("the data that stays after a second reset:\n%s", kept)
+	}
 }
 
 func TestInstalledHostIsRefused(t *testing.T) {

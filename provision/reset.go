@@ -74,7 +74,6 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 
 // spareAPIServers leaves the certificates on the machines whose kube-apiserver outlives the hosts of the inventory.
 func spareAPIServers(ctx context.Context, r *removal.Removal) error {
-	r.FindCopy()
 	return r.On(r.APIServers, func(a *engine.Host) error {
 		if len(apiserver.Delivered(a, r.PKI)) == 0 {
 			return nil

@@ -47,6 +47,7 @@ type Removal struct {
 
 // Look finds data directories that earlier operations have moved aside, and other copies of the data.
 func (r *Removal) Look(ctx context.Context) error {
+	r.FindCopy()
 	r.copies, r.leftovers = map[string][]string{}, map[string]leftovers{}
 	for _, h := range r.Hosts {
 		for _, aside := range h.Facts.Aside {
