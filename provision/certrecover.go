@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"muster/pki"
 	"muster/provision/apiserver"
@@ -24,6 +25,8 @@ type Recovery struct {
 	Changes []pki.Change
 	// Missing is what no host has, by path.
 	Missing []string
+	// ExportsUnknown reports that the directory has no record of an export, or that the records cannot be read.
+	ExportsUnknown bool
 }
 
 // RecoverCertificates rebuilds the directory on the workstation from what the
@@ -83,7 +86,8 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 			r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s is in pki.recipients, and can decrypt the recovered keys", recipient))
 		}
 	}
-	return &Recovery{Changes: changes, Missing: missing}, nil
+	exports, err := r.PKI.Copies(time.Now())
+	return &Recovery{Changes: changes, Missing: missing, ExportsUnknown: err != nil || len(exports) == 0}, nil
 }
 
 // trustedCAs returns the CAs that all hosts trust, and those that only some do, as after an

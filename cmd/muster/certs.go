@@ -197,8 +197,8 @@ func (c certs) recover(ctx context.Context) error {
 			fmt.Fprintf(w, "still missing: %s\n", m)
 		}
 		lostKey := slices.Contains(recovery.Missing, "ca.key")
-		if lostKey && slices.ContainsFunc(recovery.Changes, func(c pki.Change) bool { return c.Path == "ca.crt" }) {
-			fmt.Fprintln(w, "note: the list of exports was lost with the directory, so muster cannot name the clients that need a new CA")
+		if lostKey && recovery.ExportsUnknown {
+			fmt.Fprintln(w, "note: the list of exports was lost with the directory, or is empty, so muster cannot name the clients that need a new CA")
 		}
 		switch {
 		case lostKey:
