@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"muster/pki"
 	"muster/provision/apiserver"
@@ -25,8 +24,6 @@ type Recovery struct {
 	Changes []pki.Change
 	// Missing is what no host has, by path.
 	Missing []string
-	// ExportsUnknown reports that the directory has no record of an export, or that the records cannot be read.
-	ExportsUnknown bool
 }
 
 // RecoverCertificates rebuilds the directory on the workstation from what the
@@ -86,8 +83,7 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 			r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s is in pki.recipients, and can decrypt the recovered keys", recipient))
 		}
 	}
-	exports, err := r.PKI.Copies(time.Now())
-	return &Recovery{Changes: changes, Missing: missing, ExportsUnknown: err != nil || len(exports) == 0}, nil
+	return &Recovery{Changes: changes, Missing: missing}, nil
 }
 
 // trustedCAs returns the CAs that all hosts trust, and those that only some do, as after an

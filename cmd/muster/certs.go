@@ -186,6 +186,8 @@ func (c certs) recover(ctx context.Context) error {
 	if err != nil {
 		return c.explain(err)
 	}
+	exports, err := c.certificates(ctx, cluster).Copies(time.Now())
+	exportsUnknown := err != nil || len(exports) == 0
 	return c.print.Line(map[string]any{"time": time.Now(), "kind": "result", "changes": len(recovery.Changes), "missing": recovery.Missing}, func(w io.Writer) {
 		for _, change := range recovery.Changes {
 			fmt.Fprintf(w, "recovered %s\n", change.Path)
@@ -197,8 +199,9 @@ func (c certs) recover(ctx context.Context) error {
 			fmt.Fprintf(w, "still missing: %s\n", m)
 		}
 		lostKey := slices.Contains(recovery.Missing, "ca.key")
-		if lostKey && recovery.ExportsUnknown {
-			fmt.Fprintln(w, "note: the list of exports was lost with the directory, or is empty, so muster cannot name the clients that need a new CA")
+		if lostKey && exportsUnknown {
+			fmt.Fprintln(w, "note: the list of exports was lost with the directory, or is empty, "+
+				"so muster cannot name the clients that need a new CA")
 		}
 		switch {
 		case lostKey:
