@@ -17,6 +17,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/membership"
+	"muster/kvserver/replica/internal/raftconfig"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
@@ -25,6 +26,7 @@ import (
 const (
 	testElection = 400 * time.Millisecond
 	patience     = 30 * time.Second
+	never        = time.Hour // an election timeout that no test reaches
 )
 
 // testCluster is a cluster of members in this process, each behind a gate that
@@ -84,11 +86,41 @@ func newCluster(t *testing.T, n int, adjust ...func(*Config)) *testCluster {
 func startCluster(t *testing.T, n int, adjust ...func(*Config)) *testCluster {
 	t.Helper()
 	c := newCluster(t, n, adjust...)
+	c.found()
+	return c
+}
+
+// found starts the members for the first time, and waits until all are ready.
+func (c *testCluster) found() {
+	c.t.Helper()
+	if c.members[0].config.ElectionTimeout == never {
+		c.foundWithoutTimers()
+		return
+	}
 	c.startAll()
-	for i := range n {
+	for i := range c.members {
 		c.awaitReady(i)
 	}
-	return c
+}
+
+// foundWithoutTimers avoids what a first election leaves behind, and only a timer would end.
+func (c *testCluster) foundWithoutTimers() {
+	c.t.Helper()
+	// In a bare quorum each member needs the answers of all others, so only one stands.
+	// A second one would lose, and stay a candidate until raft's timer fires.
+	quorum := raftconfig.Quorum(len(c.members))
+	for i := range quorum {
+		c.start(i)
+	}
+	for i, m := range c.members {
+		if i >= quorum {
+			c.start(i)
+		}
+		c.awaitReady(i)
+		// The announcement or vote request of the winner can arrive after its entries. That counts
+		// as an election until the next heartbeat, or for two timeouts.
+		m.detector.ExtendElections(patience/2 - 2*never)
+	}
 }
 
 // startAll starts every member at once, as a founding cluster is.

@@ -14,10 +14,7 @@ import (
 // startOnSlowDisks starts three members whose syncs the test controls.
 func startOnSlowDisks(t *testing.T, adjust ...func(*Config)) (c *testCluster, disks []*testlog.SlowDisk) {
 	c, disks = newClusterOnSlowDisks(t, 3, adjust...)
-	c.startAll()
-	for i := range c.members {
-		c.awaitReady(i)
-	}
+	c.found()
 	return c, disks
 }
 

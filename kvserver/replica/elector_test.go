@@ -11,7 +11,7 @@ import (
 )
 
 // hasty has no election begin by a timeout.
-func hasty(config *Config) { config.ElectionTimeout, config.HastenElection = time.Hour, true }
+func hasty(config *Config) { config.ElectionTimeout, config.HastenElection = never, true }
 
 // kill ends a member for the others: nobody listens at its address, and its
 // connections are gone.
@@ -49,19 +49,14 @@ func TestElectionNeedsAQuorumWithoutLeader(t *testing.T) {
 	followers := c.followers(leader)
 	for _, i := range followers {
 		wait.Eventually(t, "a message of the leader to each follower", func() bool {
-			return c.members[i].Status().Leader == lost && !c.members[i].detector.Electing(time.Hour)
+			return c.members[i].Status().Leader == lost && !c.members[i].detector.Electing(never)
 		})
 	}
 	// What the leader sends does not arrive any more.
 	for _, i := range followers {
 		c.members[i].gate.block(func(from uint64) bool { return from == lost })
 	}
-	lose := func(i int) {
-		// A member that has lost the first election can still ask for votes now. That counts as an election
-		// for two timeouts, which are hours here.
-		c.members[i].detector.ExtendElections(patience/2 - 2*time.Hour)
-		c.members[i].detector.MarkFailed(lost, time.Now().Add(time.Hour))
-	}
+	lose := func(i int) { c.members[i].detector.MarkFailed(lost, time.Now().Add(time.Hour)) }
 	lose(followers[0])
 	for range 20 {
 		if c.members[followers[0]].elector.isBestCandidate(t.Context()) {

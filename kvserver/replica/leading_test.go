@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -49,7 +48,7 @@ func TestProposeLeading(t *testing.T) {
 // timeout, after the founding and after every start.
 func TestLoneVoterLeadsAtOnce(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, func(config *Config) { config.ElectionTimeout, config.HastenElection = time.Hour, true })
+	c := newCluster(t, 1, hasty)
 	for range 2 {
 		c.start(0)
 		c.awaitReady(0)
@@ -61,16 +60,10 @@ func TestLoneVoterLeadsAtOnce(t *testing.T) {
 }
 
 // A new cluster has no leader whose sign of life it could wait for: it elects
-// as soon as its founding members are there, long before the election timeout.
+// as soon as a quorum is there, long before the election timeout.
 func TestNewClusterElectsAtOnce(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(config *Config) { config.ElectionTimeout, config.HastenElection = time.Hour, true })
-	for i := range c.members {
-		c.start(i)
-	}
-	for i := range c.members {
-		c.awaitReady(i)
-	}
+	c := startCluster(t, 3, hasty)
 	if err := c.tryPut(0, "k", "v", patience); err != nil {
 		t.Fatal(err)
 	}
