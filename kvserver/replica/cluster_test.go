@@ -118,7 +118,7 @@ func (c *testCluster) foundWithoutTimers() {
 		}
 		c.awaitReady(i)
 		// The announcement or vote request of the winner can arrive after its entries. That counts
-		// as an election until the next heartbeat, or for two timeouts.
+		// as an election until the next heartbeat, or for two timeouts, which this cuts to half the patience.
 		m.detector.ExtendElections(patience/2 - 2*never)
 	}
 }

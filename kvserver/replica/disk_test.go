@@ -118,10 +118,7 @@ func TestFullDiskStopsTheLeader(t *testing.T) {
 		disks = append(disks, newFaultyDisk())
 		m.config.disk = disks[len(disks)-1]
 	}
-	c.startAll()
-	for i := range c.members {
-		c.awaitReady(i)
-	}
+	c.found()
 	leader := c.leader()
 	c.put(leader, "before", "v")
 	disks[leader].set(syscall.ENOSPC)

@@ -49,10 +49,7 @@ func TestLeaderCountsItsOwnCopyWhenSynced(t *testing.T) {
 		for _, m := range c.members {
 			m.config.ElectionTimeout = 2 * time.Second // the leader is to keep its place meanwhile
 		}
-		c.startAll()
-		for i := range c.members {
-			c.awaitReady(i)
-		}
+		c.found()
 		leader := c.members[c.leader()]
 		disk := disks[c.leader()]
 		c.put(c.leader(), "before", "1")
@@ -132,10 +129,7 @@ func TestFailedLogWriteStopsTheMember(t *testing.T) {
 func TestHangingLeaderGivesWay(t *testing.T) {
 	t.Parallel()
 	c, disks := newClusterOnSlowDisks(t, 3)
-	c.startAll()
-	for i := range c.members {
-		c.awaitReady(i)
-	}
+	c.found()
 	old := c.leader()
 	disks[old].Hold()
 	unknown := wait.Background(func() { _ = c.tryPut(old, "unknown", "v", patience) })

@@ -41,10 +41,7 @@ func TestAlarmBeforeTheDisksAreFull(t *testing.T) {
 		disks = append(disks, &fillingDisk{FS: vfs.Default})
 		m.config.disk = disks[len(disks)-1]
 	}
-	c.startAll()
-	for i := range c.members {
-		c.awaitReady(i)
-	}
+	c.found()
 	disks[0].full.Store(true)
 	wait.Eventually(t, "m0 notices that its disk is almost full", c.members[0].space.short.Load)
 	if !c.members[0].space.othersHaveRoom(t.Context()) {
