@@ -39,6 +39,17 @@ func TestReleaseChange(t *testing.T) {
 	}
 }
 
+// As text, 0.10.0 comes before 0.9.0.
+func TestTenthReleaseFollowsTheNinth(t *testing.T) {
+	ninth, tenth := *semver.New("0.9.0"), *semver.New("0.10.0")
+	if up := (releaseChange{From: ninth, To: tenth, Muster: tenth}); up.Downgrades() || up.Check() != nil {
+		t.Errorf("the upgrade is taken for a downgrade: %v", up.Check())
+	}
+	if err := (releaseChange{From: tenth, To: ninth, Muster: ninth}).Check(); !strings.Contains(hint.Of(err), "--allow-downgrade") {
+		t.Errorf("the downgrade: %v", err)
+	}
+}
+
 func TestThisReleaseReplacesEveryEarlierOne(t *testing.T) {
 	present := *semver.New(report.Release())
 	if err := (releaseChange{From: *semver.New("0.1.0"), To: present, Muster: present}).Check(); err != nil {
