@@ -158,24 +158,55 @@ func TestLeaderCannotOverwriteAppliedEntries(t *testing.T) {
 	}
 }
 
+// restore lets a stopped member begin a cluster that replaces its present one.
+func (c *testCluster) restore(i int) *Config {
+	config := &c.members[i].config
+	build := func(_ context.Context, dir string, options machine.Options) error {
+		empty, err := machine.Open(c.t.TempDir(), options)
+		if err != nil {
+			return err
+		}
+		_, err = empty.Checkpoint(dir)
+		return errors.Join(err, empty.Close())
+	}
+	config.Restore = &Restore{Snapshot: "restored", Replaces: []uint64{config.Cluster.ID}, Build: build}
+	config.Dir, config.Cluster = c.t.TempDir(), config.Cluster.FromSnapshot("restored")
+	return config
+}
+
+func TestRestoreWithoutAQuorumRetiresNoMember(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.put(0, "a", "1")
+	c.stopAll()
+	c.restore(0)
+	c.start(0)
+	c.start(1)
+	c.start(2)
+	if err := c.awaitStop(0); !strings.Contains(err.Error(), "a restore that has not ended") {
+		t.Errorf("the restored member ends with %v", err)
+	}
+	c.put(1, "b", "2")
+
+	// The restore can still be finished, and then it does retire the last old member.
+	c.stopAll()
+	c.restore(1)
+	c.start(0)
+	c.start(1)
+	c.put(0, "c", "3")
+	if err := c.awaitStop(2); !errors.Is(err, peerport.ErrReplaced) {
+		t.Errorf("the old member ends with %v", err)
+	}
+}
+
 func TestMembersLeftBehindByARestoreStop(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.put(0, "a", "1")
 	c.stopAll()
 
-	current := &c.members[0].config
-	old := current.Cluster.ID
-	current.Dir, current.Cluster = t.TempDir(), current.Cluster.FromSnapshot("restored")
+	current := c.restore(0)
 	current.Cluster.Peers = append(current.Cluster.Peers[:0:0], current.Self)
-	current.Restore = &Restore{Snapshot: "restored", Replaces: []uint64{old}, Build: func(_ context.Context, dir string, options machine.Options) error {
-		empty, err := machine.Open(t.TempDir(), options)
-		if err != nil {
-			return err
-		}
-		_, err = empty.Checkpoint(dir)
-		return errors.Join(err, empty.Close())
-	}}
 	c.start(0)
 	c.awaitReady(0)
 	c.stop(0)

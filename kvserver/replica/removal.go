@@ -46,7 +46,29 @@ func replacedError(dir string) error {
 	return hint.Add(fmt.Errorf("%w, so it cannot serve the data in %s", peerport.ErrReplaced, dir), "turn this machine off, or enter it in the inventory and run muster status")
 }
 
-func (g *guard) replaces(cluster uint64) bool { return slices.Contains(g.machine.Replaces(), cluster) }
+// hasHadQuorum reports whether the data of this member is a history: only a quorum can commit an entry.
+func (g *guard) hasHadQuorum() bool {
+	applied, _ := g.machine.Applied()
+	return applied > bootstrapIndex
+}
+
+// replaces is false before the first quorum. Until then the restore can be given up, and the old
+// members may be the only ones with the writes of the clients.
+func (g *guard) replaces(cluster uint64) bool {
+	return g.hasHadQuorum() && slices.Contains(g.machine.Replaces(), cluster)
+}
+
+// giveWay stops a restored member that has never had a quorum, if so many old members run in the place of its
+// peers that it cannot get one. It records nothing, because the restore may still be finished.
+func (g *guard) giveWay(oldMembers int) {
+	members := len(g.machine.Members())
+	if oldMembers == 0 || 2*oldMembers < members || g.hasHadQuorum() {
+		return
+	}
+	cause := fmt.Errorf("the data in %s is from a restore that has not ended, and %d of the %d members are still in the old cluster",
+		g.config.Dir, oldMembers, members)
+	g.fail(hint.Add(cause, "run muster status"))
+}
 
 // retire stops this member at once, because clients must not reach a second cluster.
 func (g *guard) retire(toldBy string) {
@@ -101,6 +123,7 @@ func (g *guard) queryMembers(ctx context.Context) {
 			continue
 		}
 		var told []machine.Member
+		oldMembers := 0
 		for _, member := range g.machine.Members() {
 			if member.ID == g.Member() {
 				continue
@@ -109,12 +132,18 @@ func (g *guard) queryMembers(ctx context.Context) {
 			if client, err := g.peers.client(member.ID, member.PeerURLs); err == nil {
 				_, _ = client.Term(attempt, &peerpb.TermRequest{}) // to connect is what matters
 			}
-			if response, err := askMembers(attempt, &g.config, member.PeerURLs); err == nil && response.GetCluster() == g.Cluster() {
-				told = append(told, membersOfInfos(response.GetMembers())...)
-			}
+			response, err := askMembers(attempt, &g.config, member.PeerURLs)
 			cancel()
+			switch {
+			case err != nil:
+			case response.GetCluster() == g.Cluster():
+				told = append(told, membersOfInfos(response.GetMembers())...)
+			case slices.Contains(g.machine.Replaces(), response.GetCluster()):
+				oldMembers++
+			}
 		}
 		g.told.Store(&told)
+		g.giveWay(oldMembers)
 	}
 }
 
