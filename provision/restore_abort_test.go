@@ -33,9 +33,8 @@ func TestChangeOfTheServerIsGivenUp(t *testing.T) {
 	for _, fromEtcd := range []bool{true, false} {
 		l := newLab(t, 1)
 		old, next := "server: {binary: "+buildEtcd(t)+"}\n", "server: {flags: {snapshot-count: 999}}\n"
-		built := "built the new database"
 		if !fromEtcd {
-			old, next, built = next, old, "unpacked the snapshot"
+			old, next = next, old
 		}
 		l.load(old)
 		cluster := l.mustApply().Status.ClusterID
@@ -43,10 +42,11 @@ func TestChangeOfTheServerIsGivenUp(t *testing.T) {
 		l.put(0, "k1", "v")
 		before, running := l.installation(), l.processes()
 		l.load(next)
-		if l.cutRestore(saved.Path, built); l.installation() != before || !slices.Equal(running, l.processes()) {
+		if l.cutRestore(saved.Path, "build", 1); l.installation() != before || !slices.Equal(running, l.processes()) {
 			t.Fatal("the old member was touched before the switch")
 		}
-		if fix := l.cutRestore(saved.Path, "replaced /usr/local/bin/musterd"); !strings.Contains(fix, "muster restore --abort") {
+		// The third change replaces the binary.
+		if fix := l.cutRestore(saved.Path, "put aside", 3); !strings.Contains(fix, "muster restore --abort") {
 			t.Errorf("the hint in the switch is %q", fix)
 		}
 		if _, err := l.recover(RecoverOptions{}); !strings.Contains(hint.Of(err), "muster restore --abort") {
@@ -77,13 +77,13 @@ func TestAbortAfterTwoSnapshots(t *testing.T) {
 		files = append(files, l.mustBackup(snapshot.Place{Dir: l.dir, File: key + ".db"}).Path)
 		l.put(0, key, "v")
 	}
-	for _, file := range files {
-		l.cutRestore(file, "moved the new database")
-	}
+	// Both end when the new database is in place. The second finds the old data moved.
+	l.cutRestore(files[0], "put aside", 3)
+	l.cutRestore(files[1], "put aside", 2)
 	l.mustAbort()
 	l.mustHaveKeys("k1", "k2")
 
-	l.cutRestore(files[0], "recorded the cluster and member ID")
+	l.cutRestore(files[0], "verify", 1)
 	l.put(0, "k3", "v")
 	if _, err := AbortRestore(l.context(), l.cluster, l.opts); !strings.Contains(hint.Of(err), "muster apply") {
 		t.Fatalf("after the point of no return: %v", err)
@@ -131,7 +131,7 @@ func TestHostReturnsWithTheRecordOfAnEarlierRestore(t *testing.T) {
 	l := newLab(t, 2)
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
-	l.cutRestore(saved.Path, "moved the data in")
+	l.cutRestore(saved.Path, "put aside", 2) // the old data is moved
 	l.loadHosts("", l.hosts[0])
 	l.restoreByDefault(saved.Path)
 	l.put(0, "k1", "v")

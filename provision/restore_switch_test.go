@@ -28,16 +28,16 @@ func (l *lab) atStep(step string, do func()) {
 	})
 }
 
-// cutRestore interrupts a restore after a change.
-func (l *lab) cutRestore(file, change string) (fix string) {
+// cutRestore interrupts a restore after so many changes of a step on the first host.
+func (l *lab) cutRestore(file, step string, count int) (fix string) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: l.t}, text: change, cancel: cancel}
+	opts.Reporter = cutAt(l.t, point{step, count, "controller-0"}, cancel)
 	_, err := Restore(ctx, l.cluster, opts, RestoreOptions{File: file, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree})
 	if ctx.Err() == nil {
-		l.t.Fatalf("the restore has ended before %q: %v", change, err)
+		l.t.Fatalf("the restore has ended before change %d of %q: %v", count, step, err)
 	}
 	return hint.Of(err)
 }
@@ -85,17 +85,19 @@ func TestRestoreResumesAfterEachChange(t *testing.T) {
 	l.put(0, "k1", "v")
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
 	last := l.put(0, "k2", "v")
-	for _, change := range []string{"copied the snapshot", "built the new database", "stopped", "removed the cluster ID",
-		"moved the data in", "moved the new database", "started"} {
-		l.cutRestore(saved.Path, change)
+	// "put aside" removes the cluster ID, if it is still there, and then moves the old data and the new database.
+	for _, step := range []string{"snapshot", "build", "stop", "put aside", "put aside"} {
+		l.cutRestore(saved.Path, step, 1)
 	}
+	l.cutRestore(saved.Path, "put aside", 2)
+	l.cutRestore(saved.Path, "start", 1)
 	report, _ := l.restoreByDefault(saved.Path)
 	l.mustHaveKeys("k1")
 	l.mustEndAt(report.Before, last)
 
 	// The operator changes to another snapshot in the middle.
 	last = l.put(0, "k3", "v")
-	l.cutRestore(saved.Path, "moved the data in")
+	l.cutRestore(saved.Path, "put aside", 2) // the old data is moved
 	report, _ = l.restoreByDefault(report.Before)
 	l.mustHaveKeys("k1", "k2")
 	l.mustEndAt(report.Before, last)
@@ -109,7 +111,7 @@ func TestRestoreResumesOneWithoutABuild(t *testing.T) {
 	l.load("server: {binary: " + filepath.Join(testenv.Launchers(t), "musterd") + "}\n")
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
-	l.cutRestore(saved.Path, "recorded the cluster and member ID")
+	l.cutRestore(saved.Path, "verify", 1)
 	l.put(0, "k1", "v")
 	l.load("")
 	l.restoreByDefault(saved.Path)

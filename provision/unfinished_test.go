@@ -23,7 +23,7 @@ func TestInterruptionBeforeTheSwitchStartsTheMembers(t *testing.T) {
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
 	l.put(0, "k1", "v")
-	l.cutRestore(saved.Path, "stopped")
+	l.cutRestore(saved.Path, "stop", 1)
 	l.mustHaveKeys("k1")
 	isNamed := func() bool {
 		return slices.ContainsFunc(l.status().Findings, func(f Finding) bool { return f.Code == "unfinished" })
@@ -42,7 +42,7 @@ func TestSwitchedRestoreLetsAMemberBeReplaced(t *testing.T) {
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
 	last := l.put(0, "k1", "v")
-	l.cutRestore(saved.Path, "recorded the cluster and member ID")
+	l.cutRestore(saved.Path, "verify", 1)
 	l.put(0, "k2", "v")
 	l.sh(0, "systemctl stop musterd && rm -rf /var/lib/muster")
 	l.put(1, "k3", "v")
@@ -79,7 +79,7 @@ func TestRecoveryOffersNoStateOfAnEarlierRestore(t *testing.T) {
 	l := newLab(t, 2)
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
-	l.cutRestore(saved.Path, "recorded the cluster and member ID")
+	l.cutRestore(saved.Path, "verify", 1)
 	l.put(0, "k1", "v")
 	l.sh(1, "systemctl stop musterd && rm -rf /var/lib/muster")
 	l.sh(0, "systemctl stop musterd")
@@ -142,7 +142,7 @@ func TestNewMachineHasNoUnitBeforeItsData(t *testing.T) {
 	l.mustApply()
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
 	l.load("")
-	l.cutRestore(saved.Path, "stopped")
+	l.cutRestore(saved.Path, "stop", 1)
 	if l.hosts[1].UnitState("musterd")["UnitFileState"] == "enabled" {
 		t.Error("a reboot would start an empty member")
 	}

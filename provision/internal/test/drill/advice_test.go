@@ -55,7 +55,7 @@ func (r *repair) followFinding(f finding, args []string) {
 	// The cluster can change between two commands. A refusal counts if status then says the same.
 	if r.followed, r.refusal = f, ""; outcome.killed {
 		r.followed = finding{}
-	} else if outcome.code != 0 && !changeLine.MatchString(outcome.text) {
+	} else if outcome.code != 0 && outcome.changes == 0 {
 		r.refusal = adviceRefused
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,6 +23,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"muster/provision/engine"
 	"muster/provision/internal/test/testenv"
 )
 
@@ -113,7 +116,9 @@ func (e *episode) writeInventoryOf(file string, machines []*machine) {
 type result struct {
 	code   int
 	killed bool
-	stdout []byte
+	// changes counts those on hosts.
+	changes int
+	stdout  []byte
 	// text is both outputs.
 	text string
 }
@@ -137,13 +142,23 @@ func (e *episode) run(killAfter int, program string, args ...string) result {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var stdout bytes.Buffer
-	both := &progress{left: killAfter, kill: kill}
+	both := &bothOutputs{}
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(&stdout, both), both
+	events, sink, err := os.Pipe()
+	e.must(err)
+	defer events.Close()
+	if program == e.programs.muster {
+		cmd.Args, cmd.ExtraFiles = slices.Insert(cmd.Args, 1, "--events=/dev/fd/3"), []*os.File{sink}
+	}
 	began := time.Now()
-	if err := cmd.Run(); cmd.ProcessState == nil {
+	err = cmd.Start()
+	sink.Close()
+	e.must(err)
+	changes := countChanges(events, args[0], killAfter, kill)
+	if err := cmd.Wait(); cmd.ProcessState == nil {
 		e.must(err)
 	}
-	r := result{code: cmd.ProcessState.ExitCode(), stdout: stdout.Bytes(), text: both.text.String()}
+	r := result{code: cmd.ProcessState.ExitCode(), changes: changes, stdout: stdout.Bytes(), text: both.text.String()}
 	r.killed = r.code < 0
 	fmt.Fprintf(&e.transcript, "$ %s %s\n%s[exit %d after %v]\n", filepath.Base(program), strings.Join(args, " "), r.text, r.code, time.Since(began).Round(time.Millisecond))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -161,23 +176,31 @@ func (e *episode) mustRun(args ...string) {
 	}
 }
 
-// progress collects the output of a command, and kills it after some lines about changes of hosts.
-type progress struct {
+// bothOutputs collects the text of a command.
+type bothOutputs struct {
 	mu   sync.Mutex
 	text bytes.Buffer
-	left int
-	kill func()
 }
 
-var changeLine = regexp.MustCompile(`(?m)^controller-\d: [a-z]+(ed|ote|ept) `)
+func (o *bothOutputs) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(b)
+}
 
-func (p *progress) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.left > 0 {
-		if p.left -= len(changeLine.FindAll(b, -1)); p.left <= 0 {
-			p.kill()
+// countChanges returns how many changes of hosts the events have, and calls kill at number killAfter.
+func countChanges(events io.Reader, command string, killAfter int, kill func()) (count int) {
+	for lines := json.NewDecoder(events); ; {
+		var c change
+		if lines.Decode(&c) != nil {
+			return count
+		}
+		// apply begins with so many routine changes that no kill would come after them.
+		routine := command == "apply" && engine.Event{Step: c.Step}.Display().Routine
+		if c.Kind == "changed" && c.Host != "" && !routine {
+			if count++; count == killAfter {
+				kill()
+			}
 		}
 	}
-	return p.text.Write(b)
 }
