@@ -205,23 +205,29 @@ func TestCutOffAdoptionOfAPodIsUndone(t *testing.T) {
 	a.fill()
 	a.load(stacked)
 	before, manifest := a.count("/"), a.sh(0, "cat /etc/kubernetes/manifests/etcd.yaml")
-	for _, last := range []string{"recorded how to start the old etcd", "moved /etc/kubernetes/manifests/etcd.yaml", "moved the data in /var/lib/etcd aside", "wrote /etc/muster/etcd.yaml", "started the static pod etcd"} {
+	for _, last := range []point{
+		{step: "note", count: 1},      // the way back is recorded
+		{step: "stop", count: 1},      // the manifest is moved
+		{step: "put aside", count: 2}, // the data is moved
+		{step: "unit", count: 1},      // the new manifest is written
+		{step: "start", count: 1},     // the new pod runs
+	} {
 		ctx, cancel := context.WithCancel(a.context())
 		opts := a.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: last, cancel: cancel}
+		opts.Reporter = cutAt(t, last, cancel)
 		if _, err := Adopt(ctx, a.cluster, opts, AdoptOptions{}); err == nil {
-			t.Fatalf("the run that was to end with %q succeeded", last)
+			t.Fatalf("the run that was to end with %v succeeded", last)
 		}
 		cancel()
 		a.undo()
 		if now := a.count("/"); now != before {
-			t.Errorf("cut off after %q: %d keys, there were %d", last, now, before)
+			t.Errorf("cut off after %v: %d keys, there were %d", last, now, before)
 		}
 		if now := a.sh(0, "cat /etc/kubernetes/manifests/etcd.yaml"); now != manifest {
-			t.Errorf("cut off after %q: the manifest is\n%s", last, now)
+			t.Errorf("cut off after %v: the manifest is\n%s", last, now)
 		}
-		if _, err := a.clients[0].Put(a.context(), "/registry/pods/0", last); err != nil {
-			t.Errorf("cut off after %q: %v", last, err)
+		if _, err := a.clients[0].Put(a.context(), "/registry/pods/0", last.step); err != nil {
+			t.Errorf("cut off after %v: %v", last, err)
 		}
 	}
 }
@@ -231,33 +237,42 @@ func TestGivingBackGoesOn(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, found.Kubeadm, 1)
 	a.load(stacked)
-	ends := []string{"blocked writes on all members", "stopped and disabled", "restored the data of the old member", "the old members accept writes", "recorded the snapshot for the old", "unpacked the snapshot", "recorded that the old member", "moved /etc/kubernetes/etcd.yaml.before-muster back"}
+	ends := []point{
+		{step: "seal", count: 1},      // writes are blocked
+		{step: "stop", count: 1},      // the pod is stopped
+		{step: "give back", count: 1}, // the old member has the data
+		{step: "unseal", count: 1},    // it accepts writes
+		{step: "note", count: 1},      // the snapshot is recorded
+		{step: "build", count: 1},     // it is unpacked
+		{step: "give back", count: 2}, // the return of the data is recorded
+		{step: "start", count: 1},     // the old manifest is back
+	}
 	if *adopted < 3 {
 		ends = ends[1:4]
 	}
 	a.fill()
 	for i, last := range ends {
 		a.mustAdopt()
-		if _, err := a.clients[0].Put(a.context(), fmt.Sprintf("/registry/round/%d", i), last); err != nil {
+		if _, err := a.clients[0].Put(a.context(), fmt.Sprintf("/registry/round/%d", i), last.step); err != nil {
 			t.Fatal(err)
 		}
 		before := a.count("/registry/")
 		ctx, cancel := context.WithCancel(a.context())
 		opts := a.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: last, cancel: cancel}
+		opts.Reporter = cutAt(t, last, cancel)
 		if _, err := Adopt(ctx, a.cluster, opts, AdoptOptions{Undo: true}); err == nil {
-			t.Fatalf("the run that was to end with %q succeeded", last)
+			t.Fatalf("the run that was to end with %v succeeded", last)
 		}
 		cancel()
 		if strings.Contains(a.sh(0, "cat /etc/muster/adopted.json"), "returning") {
 			a.mustFail("run muster adopt --undo again")
 			if _, err := a.adopt(AdoptOptions{}); err == nil || !strings.Contains(err.Error(), "run muster adopt --undo again") {
-				t.Errorf("cut off after %q: adopt again: %v", last, err)
+				t.Errorf("cut off after %v: adopt again: %v", last, err)
 			}
 		}
 		a.undo()
 		if now := a.count("/registry/"); now != before {
-			t.Errorf("cut off after %q: %d keys, there were %d", last, now, before)
+			t.Errorf("cut off after %v: %d keys, there were %d", last, now, before)
 		}
 	}
 }

@@ -72,19 +72,22 @@ func TestNewAddressesAfterAnInterruptedRun(t *testing.T) {
 	l.mustApply()
 	ports := freePorts(t, 3)
 	same := func(int) string { return "127.0.0.1" }
-	for _, end := range []string{"wrote /etc/systemd", "restarted "} {
+	for _, end := range []point{
+		{step: "roll", count: 1}, // a member has its new unit
+		{step: "roll", count: 2}, // a member has restarted
+	} {
 		l.loadAddresses(same, ports)
 		ctx, cancel := context.WithCancel(l.context())
 		opts := l.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: end, cancel: cancel}
+		opts.Reporter = cutAt(t, end, cancel)
 		_, err := Apply(ctx, l.cluster, opts)
 		cancel()
 		if err == nil {
-			t.Fatalf("the run that was to end with %q succeeded", end)
+			t.Fatalf("the run that was to end with %v succeeded", end)
 		}
 		l.mustApply()
 		if notes := l.events.texts(engine.Note); !slices.ContainsFunc(notes, func(s string) bool { return strings.Contains(s, "saved ") }) {
-			t.Errorf("after %q the members were restarted together: %q", end, l.events.all())
+			t.Errorf("after %v the members were restarted together: %v", end, l.events.all())
 		}
 		l.mustBeDone()
 		ports = freePorts(t, 3)

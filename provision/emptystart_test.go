@@ -96,7 +96,7 @@ func TestEmptiedMemberOfAnOlderReleaseDoesNotStart(t *testing.T) {
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: t}, text: "removed the cluster ID", cancel: cancel}
+	opts.Reporter = cutAt(t, point{step: "put aside", count: 1}, cancel) // the cluster ID is removed
 	if _, err := Restore(ctx, l.cluster, opts, RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, Confirm: agree}); err == nil {
 		t.Fatal("the restore was not interrupted")
 	}
@@ -146,7 +146,7 @@ func TestEmptiedMajorityCreatesNoCluster(t *testing.T) {
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: t}, text: "removed the cluster ID", cancel: cancel}
+	opts.Reporter = cutAt(t, point{step: "make room", count: 1}, cancel) // the cluster ID is removed
 	if _, err := Replace(ctx, l.cluster, opts, "controller-0"); err == nil {
 		t.Fatal("the replacement was not interrupted")
 	}

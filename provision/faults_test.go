@@ -244,20 +244,6 @@ func TestUnitIsRefused(t *testing.T) {
 	l.mustBeTidy()
 }
 
-// interrupter cancels a run when it reports a certain change.
-type interrupter struct {
-	*recorder
-	host, text string
-	cancel     context.CancelFunc
-}
-
-func (i *interrupter) Report(e engine.Event) {
-	i.recorder.Report(e)
-	if e.Kind == engine.Changed && e.Host == i.host && strings.HasPrefix(e.Text, i.text) {
-		i.cancel()
-	}
-}
-
 // A run that ends when one member was started is finished by the next one.
 func TestPartialCluster(t *testing.T) {
 	t.Parallel()
@@ -265,7 +251,7 @@ func TestPartialCluster(t *testing.T) {
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &interrupter{recorder: &recorder{t: t}, host: "controller-1", text: "started ", cancel: cancel}
+	opts.Reporter = cutAt(t, point{step: "start", count: 1, host: "controller-1"}, cancel)
 	if _, err := Apply(ctx, l.cluster, opts); err == nil {
 		t.Fatal("the interrupted run succeeded")
 	}

@@ -89,15 +89,15 @@ func (l *lab) crash(before string, operation func() error) {
 	}
 }
 
-// cut ends an operation at the change that begins with a text.
-func (l *lab) cut(text string, operation func(context.Context, Options) error) {
+// cut ends an operation at a change.
+func (l *lab) cut(at point, operation func(context.Context, Options) error) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: l.t}, text: text, cancel: cancel}
+	opts.Reporter = cutAt(l.t, at, cancel)
 	if err := operation(ctx, opts); err == nil {
-		l.t.Fatalf("the operation has not reported %q", text)
+		l.t.Fatalf("the operation has not reported the change %v", at)
 	}
 }
 
@@ -119,11 +119,9 @@ func TestResetLeavesOnlyWhatItNames(t *testing.T) {
 		l.cluster.Hosts[0].Server.DataDir = ssd
 		return func() error { _, err := l.apply(); return err }
 	}
-	cutMove := func(text string) func(*lab) {
-		return func(l *lab) {
-			moving(l)
-			l.cut(text, func(ctx context.Context, o Options) error { _, err := Apply(ctx, l.cluster, o); return err })
-		}
+	moveUpToTheUnit := func(l *lab) {
+		moving(l)
+		l.cut(point{step: "move data", count: 3}, func(ctx context.Context, o Options) error { _, err := Apply(ctx, l.cluster, o); return err })
 	}
 	// These programs run to their end on a simulated host, so the test writes what a kill leaves.
 	killed := func(file string) func(*lab) {
@@ -142,9 +140,9 @@ func TestResetLeavesOnlyWhatItNames(t *testing.T) {
 		"continuous backup, read":   {killed("/var/tmp/muster-archive-ABC234/state.db"), "/var/tmp/muster-archive-*"},
 		"scheduled snapshot":        {killed("/var/backups/muster/.test.part"), "/var/backups/muster/.test.part"},
 		"move, in the copy":         {func(l *lab) { l.crash("sync -f "+ssd, moving(l)) }, ssd},
-		"move, after the unit":      {cutMove("wrote /etc/systemd/system/musterd.service"), ssd},
+		"move, after the unit":      {moveUpToTheUnit, ssd},
 		"move, after the start":     {func(l *lab) { l.crash("mv -fT "+data+" ", moving(l)) }, ssd},
-		"move, given up":            {func(l *lab) { cutMove("wrote /etc/systemd/system/musterd.service")(l); l.load("") }, ssd},
+		"move, given up":            {func(l *lab) { moveUpToTheUnit(l); l.load("") }, ssd},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

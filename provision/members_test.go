@@ -83,32 +83,23 @@ func TestAddingGoesOn(t *testing.T) {
 	all := l.hosts
 	l.loadHosts("", all[0])
 	l.mustApply()
-	for i, end := range []string{"added controller-1 as a learner", "wrote /etc/systemd", "started ", "controller-4 has caught up"} {
+	for i, end := range []point{
+		{step: "members", count: 1},                       // controller-1 is a learner
+		{step: "members", count: 1, host: "controller-2"}, // it has its unit
+		{step: "members", count: 3, host: "controller-3"}, // it runs
+		{step: "members", count: 5},                       // controller-4 votes
+	} {
 		l.loadHosts("", all[:i+2]...)
 		ctx, cancel := context.WithCancel(l.context())
 		opts := l.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: end, cancel: cancel}
+		opts.Reporter = cutAt(t, end, cancel)
 		_, err := Apply(ctx, l.cluster, opts)
 		cancel()
 		if err == nil {
-			t.Fatalf("the run that was to end with %q succeeded", end)
+			t.Fatalf("the run that was to end with %v succeeded", end)
 		}
 		l.mustApply()
 		l.mustBeDone()
-	}
-}
-
-// cutter cancels a run when it reports a certain change, on whichever host.
-type cutter struct {
-	*recorder
-	text   string
-	cancel context.CancelFunc
-}
-
-func (c *cutter) Report(e engine.Event) {
-	c.recorder.Report(e)
-	if e.Kind == engine.Changed && strings.HasPrefix(e.Text, c.text) {
-		c.cancel()
 	}
 }
 

@@ -125,7 +125,7 @@ func TestAdoptAtAMountPoint(t *testing.T) {
 	ctx, cancel := context.WithCancel(a.context())
 	defer cancel()
 	opts := a.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: t}, text: "started the static pod etcd", cancel: cancel}
+	opts.Reporter = cutAt(t, point{step: "start", count: 1}, cancel) // the new pod runs
 	if _, err := Adopt(ctx, a.cluster, opts, AdoptOptions{}); err == nil {
 		t.Fatal("the adoption was not interrupted")
 	}

@@ -46,13 +46,18 @@ func TestClusterMovesToNewHosts(t *testing.T) {
 
 	l.loadHosts("", next...)
 	l.console(old[2], "systemctl stop musterd") // it is removed before a new member can save the snapshot
-	for _, end := range []string{"added controller-3 as a learner", "started ", "controller-3 has caught up", "removed the member"} {
+	for _, end := range []point{
+		{step: "members", count: 1},                       // controller-3 is a learner
+		{step: "members", count: 3, host: "controller-3"}, // it runs
+		{step: "members", count: 1},                       // it votes
+		{step: "members", count: 6},                       // controller-4 votes, and an old member is removed
+	} {
 		ctx, cancel := context.WithCancel(l.context())
 		opts := l.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: end, cancel: cancel}
+		opts.Reporter = cutAt(t, end, cancel)
 		_, err := Apply(ctx, l.cluster, opts)
 		if cut := ctx.Err() != nil; err == nil || !cut {
-			t.Fatalf("the run that was to end with %q: %v", end, err)
+			t.Fatalf("the run that was to end with %v: %v", end, err)
 		}
 		cancel()
 	}

@@ -42,15 +42,21 @@ func TestMembersHaveBothAddressesWhileTheyMove(t *testing.T) {
 	l.moveToNetwork(71)
 	l.mustApply()
 
-	// applyUntil ends a run at a change. It returns how many members have restarted.
-	applyUntil := func(end string, count int, want string) (restarts int) {
+	// applyUntil ends a run when so many members have restarted. It returns how many have by the end of the run.
+	applyUntil := func(count int, want string) (restarts int) {
 		t.Helper()
 		ctx, cancel := context.WithCancel(l.context())
 		defer cancel()
 		o := l.opts
+		running := l.processes()
 		o.Reporter = reporterFunc(func(e engine.Event) {
-			restarted := strings.HasPrefix(e.Text, "restarted ")
-			if e.Kind != engine.Changed || !restarted && !strings.HasPrefix(e.Text, "changed the peer URL") {
+			if e.Kind != engine.Changed || e.Step != "roll" {
+				return
+			}
+			before := running
+			running = l.processes()
+			restarted := !slices.Equal(before, running)
+			if !restarted && e.Host != "" { // the change without a host is that of the peer URL
 				return
 			}
 			if have := l.peerNetworks(71, 72); have != want {
@@ -59,14 +65,12 @@ func TestMembersHaveBothAddressesWhileTheyMove(t *testing.T) {
 			if restarted {
 				restarts++
 			}
-			if strings.HasPrefix(e.Text, end) {
-				if count--; count == 0 {
-					cancel()
-				}
+			if restarts == count {
+				cancel()
 			}
 		})
-		if _, err := Apply(ctx, l.cluster, o); count > 0 || err == nil {
-			t.Fatalf("apply was not interrupted at %q: %v", end, err)
+		if _, err := Apply(ctx, l.cluster, o); restarts < count || err == nil {
+			t.Fatalf("apply was not interrupted after %d restarts: %v", count, err)
 		}
 		return restarts
 	}
@@ -82,11 +86,11 @@ func TestMembersHaveBothAddressesWhileTheyMove(t *testing.T) {
 	if want := []string{"for the former and the new address, before the first member moves", "without 127.0.71.2, after all members have moved"}; !slices.Equal(listed, want) {
 		t.Errorf("the plan has %q", listed)
 	}
-	restarts := applyUntil("restarted ", 1, both)
+	restarts := applyUntil(1, both)
 	if s := l.status(); slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Code == "pki-outdated" }) {
 		t.Errorf("%+v", s.Findings)
 	}
-	if restarts += applyUntil("restarted ", 2, both); restarts != 3 {
+	if restarts += applyUntil(2, both); restarts != 3 {
 		t.Errorf("%d restarts", restarts)
 	}
 	if p := l.mustPlan(); p.Len() != 3 || plan.Restarts(p.Changes) {
@@ -99,9 +103,9 @@ func TestMembersHaveBothAddressesWhileTheyMove(t *testing.T) {
 
 	// A move is given up halfway. The members that have not moved need both addresses for the way back, too.
 	l.moveToNetwork(71)
-	applyUntil("restarted ", 1, both)
+	applyUntil(1, both)
 	l.moveToNetwork(72)
-	applyUntil("restarted ", 1, both)
+	applyUntil(1, both)
 	p := l.mustPlan()
 	if report := l.mustApply(); report.Changes != p.Len() || l.peerNetworks(71, 72) != "[[72] [72] [72]]" {
 		t.Errorf("%d changes were planned and %d made, and the certificates are for the networks %s", p.Len(), report.Changes, l.peerNetworks(71, 72))

@@ -38,7 +38,7 @@ func TestRecoverOfRunningMembersKeepsEveryWrite(t *testing.T) {
 			l.emptyDataDirs(emptied...)
 			others, late := l.client(0), ""
 			l.opts.Reporter = reporterFunc(func(e engine.Event) {
-				if !strings.HasPrefix(e.Text, "saved ") || !strings.Contains(e.Text, "/running-") {
+				if e.Step != "save" || !strings.Contains(e.Text, "/running-") {
 					return
 				}
 				if !strings.HasSuffix(e.Text, "from controller-2") {
@@ -88,15 +88,19 @@ func TestInterruptedRecoverOfARunningMember(t *testing.T) {
 	l.mustBackup(snapshot.Place{Dir: workstation.BackupsBesidePKI(l.cluster)})
 	l.emptyDataDirs(0)
 	next := ""
-	for _, step := range []struct{ after, next string }{
-		{"blocked ", "muster recover --from controller-0"},
-		{"saved ", "muster recover --from controller-0"},
-		{"stopped ", "/running-"},
+	for _, step := range []struct {
+		after string
+		event engine.Event
+		next  string
+	}{
+		{"blocked ", engine.Event{Kind: engine.Changed, Step: "stop"}, "muster recover --from controller-0"},
+		{"saved ", engine.Event{Kind: engine.Note, Step: "save"}, "muster recover --from controller-0"},
+		{"stopped ", engine.Event{Kind: engine.Changed, Step: "stop", Host: "controller-0"}, "/running-"},
 	} {
 		ctx, cancel := context.WithCancel(l.context())
 		o := l.opts
 		o.Reporter = reporterFunc(func(e engine.Event) {
-			if strings.HasPrefix(e.Text, step.after) {
+			if e.Kind == step.event.Kind && e.Step == step.event.Step && e.Host == step.event.Host {
 				cancel()
 			}
 		})
@@ -139,10 +143,10 @@ func TestRecoverFromAFollowerThatLags(t *testing.T) {
 		if e.Step == "stop" && e.Kind == engine.Started {
 			time.AfterFunc(lag, resume)
 		}
-		if e.Kind == engine.Changed && strings.HasPrefix(e.Text, "blocked writes") {
+		if e.Kind == engine.Changed && e.Step == "stop" && e.Host == "" {
 			blocked.Store(true)
 		}
-		if e.Kind == engine.Changed && strings.HasPrefix(e.Text, "stopped ") && !blocked.Load() {
+		if e.Kind == engine.Changed && e.Step == "stop" && e.Host != "" && !blocked.Load() {
 			t.Errorf("%s was stopped before the chosen member had all writes", e.Host)
 		}
 	})

@@ -95,8 +95,13 @@ func TestRecoverGoesOn(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
-	for round, end := range []string{"stopped musterd.service", "copied the snapshot", "built the new database", "moved the data in",
-		"started "} {
+	for round, end := range []point{
+		{step: "stop", count: 1},                            // a member is stopped
+		{step: "snapshot", count: 1},                        // a host has the snapshot
+		{step: "build", count: 1},                           // a host has the new database
+		{step: "put aside", count: 2, host: "controller-0"}, // the old data is moved
+		{step: "start", count: 1},                           // a member runs
+	} {
 		l.put(round%3, fmt.Sprintf("k%d", round), "v")
 		want := l.keys(0)
 		l.console(l.hosts[1], "systemctl stop musterd")
@@ -104,7 +109,7 @@ func TestRecoverGoesOn(t *testing.T) {
 		before := len(l.asides(0))
 		ctx, cancel := context.WithCancel(l.context())
 		opts := l.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: end, cancel: cancel}
+		opts.Reporter = cutAt(t, end, cancel)
 		complete := false
 		_, err := Recover(ctx, l.cluster, opts, RecoverOptions{BumpRevision: bumpRevision, Confirm: func(f recovery.Find) (bool, error) {
 			complete = f.Complete
@@ -112,17 +117,17 @@ func TestRecoverGoesOn(t *testing.T) {
 		}})
 		cancel()
 		if err == nil {
-			t.Fatalf("the run that was to end with %q succeeded", end)
+			t.Fatalf("the run that was to end with %v succeeded", end)
 		}
 		if !complete {
 			t.Error("two of three copies have every acknowledged write")
 		}
 		l.mustRecover(RecoverOptions{})
 		if got := l.keys(round % 3); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("after %q: keys %v, want %v", end, got, want)
+			t.Errorf("after %v: keys %v, want %v", end, got, want)
 		}
 		if kept := len(l.asides(0)); kept != before+1 {
-			t.Errorf("after %q: %d copies are kept on controller-0, want %d", end, kept, before+1)
+			t.Errorf("after %v: %d copies are kept on controller-0, want %d", end, kept, before+1)
 		}
 	}
 }

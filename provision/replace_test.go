@@ -66,21 +66,27 @@ func TestReplaceGoesOn(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
-	for _, end := range []string{"removed the member controller-2", "moved the data", "removed the cluster ID", "added controller-2", "started "} {
+	for _, end := range []point{
+		{step: "prune members", count: 1},                 // the member is removed
+		{step: "make room", count: 1},                     // its data is moved
+		{step: "make room", count: 3},                     // its cluster ID is removed
+		{step: "members", count: 1},                       // it is a learner
+		{step: "members", count: 1, host: "controller-2"}, // it runs
+	} {
 		old := l.status().Members[2].ID
 		// The member cannot run with what it has.
 		l.console(l.hosts[2], "systemctl stop musterd && rm -rf /var/lib/muster && install -d -m 0700 -o muster -g muster /var/lib/muster && echo broken > /var/lib/muster/identity.json")
 		ctx, cancel := context.WithCancel(l.context())
 		opts := l.opts
-		opts.Reporter = &cutter{recorder: &recorder{t: t}, text: end, cancel: cancel}
+		opts.Reporter = cutAt(t, end, cancel)
 		_, err := Replace(ctx, l.cluster, opts, "controller-2")
 		cancel()
 		if err == nil {
-			t.Fatalf("the run that was to end with %q succeeded", end)
+			t.Fatalf("the run that was to end with %v succeeded", end)
 		}
 		l.mustReplace("controller-2")
 		if out := l.sh(2, fmt.Sprintf("cat /var/lib/muster.replaced-%s/identity.json", old)); out != "broken\n" {
-			t.Errorf("after %q: the old data holds %q", end, out)
+			t.Errorf("after %v: the old data holds %v", end, out)
 		}
 	}
 }

@@ -212,7 +212,7 @@ func TestInterruptedRemovalIsNotSentToReplace(t *testing.T) {
 		_, err := Remove(ctx, l.cluster, o, "controller-2", ResetOptions{})
 		return err
 	}
-	l.cut("removed the member", remove)
+	l.cut(point{step: "leave", count: 2}, remove) // the member is out of the list
 	l.mustSuggest("muster remove controller-2")
 	if err := remove(l.context(), l.opts); err != nil {
 		l.fatal(err)
@@ -229,7 +229,7 @@ func TestUndoOfAnInterruptedAdoptionInPlace(t *testing.T) {
 	a := newAdoption(t, found.Etcdadm, 3)
 	a.load(a.inPlace())
 	load := a.loaded()
-	a.cut(AdoptOptions{}, "recorded that the member was taken over", false)
+	a.cut(AdoptOptions{}, point{step: "take over", count: 7}, false) // the first host is done
 	if _, err := a.adopt(AdoptOptions{Undo: true}); err != nil {
 		a.fatal(err)
 	}

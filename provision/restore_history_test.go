@@ -164,7 +164,7 @@ func TestInterruptedRestoreIsFoundAgain(t *testing.T) {
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: t}, text: "recorded the cluster and member ID", cancel: cancel}
+	opts.Reporter = cutAt(t, point{step: "verify", count: 1}, cancel) // the new IDs are recorded
 	how := RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, AboveKnown: true, Source: restore.Source{Request: "noon"}, Confirm: agree}
 	if _, err := Restore(ctx, l.cluster, opts, how); err == nil {
 		t.Fatal("the restore was not interrupted")

@@ -56,7 +56,7 @@ func TestRestartThatDidNotHappenIsMadeUpFor(t *testing.T) {
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
 	opts := l.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: t}, text: "wrote /etc/systemd", cancel: cancel}
+	opts.Reporter = cutAt(t, point{step: "roll", count: 1}, cancel) // the unit is written
 	if _, err := Apply(ctx, l.cluster, opts); err == nil {
 		t.Fatal("the interrupted run succeeded")
 	}

@@ -90,18 +90,18 @@ func TestRecoveryOffersNoStateOfAnEarlierRestore(t *testing.T) {
 }
 
 // cut interrupts an adoption after a change. If the run is killed, it cannot undo anything.
-func (a *adoptionLab) cut(how AdoptOptions, change string, killed bool) {
+func (a *adoptionLab) cut(how AdoptOptions, at point, killed bool) {
 	a.t.Helper()
 	ctx, cancel := context.WithCancel(a.context())
 	defer cancel()
 	opts := a.opts
-	opts.Reporter = &cutter{recorder: &recorder{t: a.t}, text: change, cancel: func() {
+	opts.Reporter = cutAt(a.t, at, func() {
 		if cancel(); killed {
 			a.hosts[0].Inject(simulated.Faults{FailCommands: map[string]string{"systemctl": "the run was killed"}})
 		}
-	}}
+	})
 	if _, err := Adopt(ctx, a.cluster, opts, how); err == nil {
-		a.t.Fatalf("the run that was to end with %q succeeded", change)
+		a.t.Fatalf("the run that was to end with %v succeeded", at)
 	}
 	a.hosts[0].Inject(simulated.Faults{})
 }
@@ -116,11 +116,11 @@ func TestInterruptedAdoptionKeepsWritesGoing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.cut(AdoptOptions{}, "blocked writes", false)
+	a.cut(AdoptOptions{}, point{step: "seal", count: 1}, false)
 	mustPut("k1")
 
 	// A person disarms the alarm of the new member. The old data lacks the next write.
-	a.cut(AdoptOptions{}, "started musterd", true)
+	a.cut(AdoptOptions{}, point{step: "start", count: 1}, true)
 	a.await(a.clients...)
 	if _, err := a.clients[0].AlarmDisarm(a.context(), &clientv3.AlarmMember{}); err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestInterruptedAdoptionKeepsWritesGoing(t *testing.T) {
 	a.mustAdopt()
 	a.hosts[0].Inject(simulated.Faults{})
 
-	a.cut(AdoptOptions{Undo: true}, "blocked writes", false)
+	a.cut(AdoptOptions{Undo: true}, point{step: "seal", count: 1}, false)
 	mustPut("k3")
 	a.mustHaveKeys("k1", "k2", "k3")
 }
