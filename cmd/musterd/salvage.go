@@ -29,7 +29,7 @@ term, and then the highest index, has every acknowledged write that the others h
                      different histories, so that each may have writes that the other lacks
   --keep-free BYTES  give up when the disk has less free space; use it beside a running member
   --stream           print the size of the snapshot in one line, and then the snapshot;
-                     only for data of musterd, and without FILE
+                     only without FILE
 `
 
 func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -48,8 +48,8 @@ func runSalvage(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	if err == nil && (flags.NArg() < 1 || flags.NArg() > 2) {
 		err = errors.New("salvage needs a data directory and at most one file")
 	}
-	if err == nil && *stream && flags.Arg(1)+options.Etcd+options.Compare != "" {
-		err = errors.New("--stream takes no file, --etcd or --compare")
+	if err == nil && *stream && flags.Arg(1)+options.Compare != "" {
+		err = errors.New("--stream takes no file and no --compare")
 	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd salvage --help")}

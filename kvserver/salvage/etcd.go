@@ -1,18 +1,18 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
 	"time"
 
-	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
@@ -23,11 +23,26 @@ import (
 	"muster/kvserver/hint"
 )
 
-// etcd is Run for the data of an etcd. Its own program applies the log.
+// etcd is Run for the data of an etcd.
 func (o Options) etcd(ctx context.Context) (*State, error) {
+	if o.File == "" {
+		return etcdState(filepath.Join(o.Dir, "member"))
+	}
+	return o.withEtcdSnapshot(ctx, func(size int64, write func(io.Writer) error) error {
+		if o.KeepFree > 0 {
+			if err := o.checkRoom(size, filepath.Dir(o.File)); err != nil {
+				return err
+			}
+		}
+		return save(o.File, write)
+	})
+}
+
+// withEtcdSnapshot has etcd apply its log in a copy of the data, and calls use for the snapshot of the result.
+func (o Options) withEtcdSnapshot(ctx context.Context, use func(size int64, write func(io.Writer) error) error) (*State, error) {
 	state, err := etcdState(filepath.Join(o.Dir, "member"))
-	if err != nil || o.File == "" {
-		return state, err
+	if err != nil {
+		return nil, err
 	}
 	if o.Etcd == "" {
 		return nil, hint.Add(errors.New("only etcd can apply its own log"), "name the binary that has written the data with --etcd")
@@ -37,7 +52,7 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(work) //nolint:errcheck // the next run removes it
-	if err := os.CopyFS(filepath.Join(work, "member"), os.DirFS(filepath.Join(o.Dir, "member"))); err != nil {
+	if err := o.copyEtcdData(work); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", o.Dir, err)
 	}
 	if err := setCommitted(filepath.Join(work, "member", "wal"), math.MaxUint64); err != nil {
@@ -51,7 +66,11 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 		return nil, err
 	}
 	defer database.Close()
-	return state, save(o.File, func(w io.Writer) error {
+	info, err := database.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return state, use(info.Size()+sha256.Size, func(w io.Writer) error {
 		sum := sha256.New()
 		if _, err := io.Copy(io.MultiWriter(w, sum), database); err != nil {
 			return err
@@ -59,6 +78,28 @@ func (o Options) etcd(ctx context.Context) (*State, error) {
 		_, err := w.Write(sum.Sum(nil))
 		return err
 	})
+}
+
+// copyEtcdData checks the space first: a copy cannot be given up halfway, and would fill the disk of a running member.
+func (o Options) copyEtcdData(to string) error {
+	member := os.DirFS(filepath.Join(o.Dir, "member"))
+	if o.KeepFree > 0 {
+		var size int64
+		err := fs.WalkDir(member, ".", func(_ string, entry fs.DirEntry, err error) error {
+			if err != nil {
+				return err
+			}
+			info, err := entry.Info()
+			if err == nil {
+				size += info.Size()
+			}
+			return err
+		})
+		if err := cmp.Or(err, o.checkRoom(size, filepath.Dir(to))); err != nil {
+			return err
+		}
+	}
+	return os.CopyFS(filepath.Join(to, "member"), member)
 }
 
 // setCommitted marks a log as committed up to an index. --force-new-cluster drops the entries that are not, although
@@ -102,27 +143,15 @@ func etcdState(dir string) (*State, error) {
 	if err := proto.Unmarshal(metadata, &member); err != nil {
 		return nil, fmt.Errorf("read the write-ahead log in %s: %w", logs, err)
 	}
-	if err := checkStore(filepath.Join(dir, "snap", "db")); err != nil {
-		return nil, err
-	}
 	state := &State{Server: "etcd", Cluster: fmt.Sprintf("%x", member.GetClusterID()), Member: fmt.Sprintf("%x", member.GetNodeID()), Term: from.GetTerm(), Index: from.GetIndex()}
 	if len(entries) > 0 {
 		newest := entries[len(entries)-1]
 		state.Term, state.Index = newest.GetTerm(), newest.GetIndex()
 	}
+	if err := readStore(filepath.Join(dir, "snap", "db"), state, entries); err != nil {
+		return nil, err
+	}
 	return state, nil
 }
 
 const pollInterval = 100 * time.Millisecond
-
-// checkStore fails only for a file that etcd certainly refuses. A running etcd has it locked, and replaces a missing one.
-func checkStore(path string) error {
-	store, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: pollInterval})
-	switch {
-	case err == nil:
-		return store.Close()
-	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
-		return fmt.Errorf("open the database %s: %w", path, err)
-	}
-	return nil
-}

@@ -73,8 +73,10 @@ func (o Options) guarded(ctx context.Context, work func(context.Context) error) 
 	return nil
 }
 
+func (o Options) isOfEtcd() bool { return etcdsnap.IsMember(filepath.Join(o.Dir, "member")) }
+
 func (o Options) run(ctx context.Context) (*State, error) {
-	if etcdsnap.IsMember(filepath.Join(o.Dir, "member")) {
+	if o.isOfEtcd() {
 		return o.etcd(ctx)
 	}
 	state, err := o.musterd(ctx)
@@ -109,18 +111,25 @@ func (o Options) musterd(ctx context.Context) (*State, error) {
 	return stateOf(*extent, other), nil
 }
 
-// Stream writes a line with the size of the snapshot of musterd's data, and then the snapshot. It uses only Dir, KeepFree and Logger.
+// Stream writes a line with the size of the snapshot, and then the snapshot. It ignores File and Compare.
 func Stream(ctx context.Context, o Options, to io.Writer) error {
 	o.Dir = filepath.Clean(o.Dir)
 	return o.guarded(ctx, func(ctx context.Context) error { return o.stream(ctx, to) })
 }
 
-func (o Options) stream(ctx context.Context, to io.Writer) error {
-	_, err := o.withImage(ctx, func(image *machine.Image, size int64) error {
+func (o Options) stream(ctx context.Context, to io.Writer) (err error) {
+	send := func(size int64, write func(io.Writer) error) error {
 		if _, err := fmt.Fprintln(to, size); err != nil {
 			return err
 		}
-		return etcdsnap.Write(ctx, image, to)
+		return write(to)
+	}
+	if o.isOfEtcd() {
+		_, err = o.withEtcdSnapshot(ctx, send)
+		return err
+	}
+	_, err = o.withImage(ctx, func(image *machine.Image, size int64) error {
+		return send(size, func(w io.Writer) error { return etcdsnap.Write(ctx, image, w) })
 	})
 	return err
 }

@@ -207,6 +207,7 @@ func TestEtcd(t *testing.T) {
 		t.Error("the data directory has changed")
 	}
 	mustHaveAll(t, file)
+	mustDescribeAndStream(t, Options{Dir: configs[0].Dir, Etcd: program})
 	for i, damage := range []struct {
 		file, want string
 		size       int
@@ -216,4 +217,23 @@ func TestEtcd(t *testing.T) {
 			t.Errorf("with a damaged %s: %v", damage.file, err)
 		}
 	}
+}
+
+// mustDescribeAndStream is for an etcd of three members that has stopped after fill.
+func mustDescribeAndStream(t *testing.T, o Options) {
+	t.Helper()
+	state, err := Run(t.Context(), o)
+	check(t, err)
+	if state.Revision != keys+2 || state.Voters != 3 || !state.Votes {
+		t.Errorf("state %+v", state)
+	}
+	var stream bytes.Buffer
+	check(t, Stream(t.Context(), o, &stream))
+	size, content, _ := bytes.Cut(stream.Bytes(), []byte("\n"))
+	if string(size) != fmt.Sprint(len(content)) {
+		t.Errorf("%d bytes follow the size %s", len(content), size)
+	}
+	file := filepath.Join(t.TempDir(), "streamed.db")
+	check(t, os.WriteFile(file, content, 0o600))
+	mustHaveAll(t, file)
 }
