@@ -28,6 +28,8 @@ type head struct {
 	Replaces []string `json:"replaces,omitempty"`
 	// Endpoints are the client URLs of the voters, separated by commas.
 	Endpoints string `json:"endpoints,omitempty"`
+	// Token is the --initial-cluster-token of the leader.
+	Token string `json:"token,omitempty"`
 	// Keys is their number at Revision; nil if it is unknown.
 	Keys *int64 `json:"keys,omitempty"`
 	// Checksums are those of the objects since the last page.

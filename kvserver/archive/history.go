@@ -35,9 +35,10 @@ type Span struct {
 	Broken bool `json:"broken,omitempty"`
 	// Term is that of the entry Index.
 	Term uint64 `json:"term,omitempty"`
-	// Lineage and Endpoints are those of the head. The JSON form of a span is report.Span.
+	// Lineage, Endpoints and Token are those of the head. The JSON form of a span is report.Span.
 	Lineage   report.Lineage `json:"lineage,omitzero"`
 	Endpoints string         `json:"endpoints,omitempty"`
+	Token     string         `json:"token,omitempty"`
 
 	series  *series
 	objects []object // snapshots first
@@ -151,7 +152,7 @@ func (s *series) spans() []Span {
 		all[i].From, all[i].To = extent(all[i].objects, time.Now())
 		all[i].Broken = all[i].Index < s.tip().last
 		if h := s.head; h != nil {
-			all[i].Lineage, all[i].Endpoints = h.Lineage, h.Endpoints
+			all[i].Lineage, all[i].Endpoints, all[i].Token = h.Lineage, h.Endpoints, h.Token
 			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
 			if !all[i].Broken {
 				all[i].Keys = h.Keys

@@ -32,6 +32,8 @@ type Source interface {
 type Config struct {
 	Place  Place
 	Source Source
+	// Token is the --initial-cluster-token of the member. It shows a restore whose backup this is.
+	Token string
 	// Linearize proves that the member has every acknowledged write; nil to trust Source.Leading.
 	Linearize func(context.Context) error
 	// Export writes the state of an image as an etcd snapshot.

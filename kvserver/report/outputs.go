@@ -16,7 +16,7 @@ type Data struct {
 	Voters int  `json:"voters,omitempty"`
 	Votes  bool `json:"votes,omitempty"`
 	// History is the ID of the data in hexadecimal, Lineage identifies the entries that are known
-	// to be applied, and Revision is the one after them. Earlier releases and etcd have none.
+	// to be applied, and Revision is the one after them. Earlier releases have none, and etcd only a Revision.
 	History  string `json:"history,omitempty"`
 	Lineage  string `json:"lineage,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
@@ -66,6 +66,8 @@ type Span struct {
 	Lineage string `json:"lineage,omitempty"`
 	// Endpoints are the client URLs of the voters that have written it last, separated by commas.
 	Endpoints string `json:"endpoints,omitempty"`
+	// Token is the --initial-cluster-token of the member that has written it last. Releases before 0.10.0 record none.
+	Token string `json:"token,omitempty"`
 }
 
 // Probe is the answer at /backup/probe: whether a machine can use the backup store.
