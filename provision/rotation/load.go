@@ -90,6 +90,9 @@ func (r *Rotation) awaitProof(ctx context.Context, h *engine.Host, prove proof, 
 		case <-h.Remote.Lost():
 			return fmt.Errorf("%s: check the certificates of the member: %w", h.Name, remote.ErrConnectionLost)
 		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return fmt.Errorf("%s: check the certificates of the member: %w", h.Name, ctx.Err())
+			}
 			return hint.Add(fmt.Errorf("%s: the member does not answer within %v (--timeout): %w", h.Name, r.Members.Ready.Timeout, err), "run muster status to see the state of each member")
 		case <-tick.C:
 		}

@@ -77,6 +77,9 @@ func (r Readiness) Await(ctx context.Context, h *engine.Host) error {
 		case <-h.Remote.Lost():
 			return fmt.Errorf("%s: wait for the member: %w", h.Name, remote.ErrConnectionLost)
 		case <-ctx.Done():
+			if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+				return fmt.Errorf("%s: wait for the member: %w", h.Name, ctx.Err())
+			}
 			return hint.Add(fmt.Errorf("%s: the member was not ready within %v (--timeout): %w", h.Name, r.Timeout, err), "see "+h.Unit().Journal()+" on the host")
 		case <-tick.C:
 		}
