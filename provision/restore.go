@@ -89,6 +89,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			return ctx.Err()
 		}),
 		engine.Together("confirm", s.Confirm(how.Confirm)),
+		engine.Together("save", s.SaveEarlier),
 		engine.Together("certificates", s.MakeCertificates),
 	}
 	steps = append(steps, installSteps(s.State,
@@ -226,7 +227,7 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		failure := withJournals(ctx, s.Run, withWaysOn(s.State, err))
+		failure := withJournals(ctx, s.Run, err)
 		if ctx.Err() == nil {
 			_ = s.SaveReplaced(ctx) // the next run tries again
 		}

@@ -46,9 +46,7 @@ func TestChangeOfTheServerIsGivenUp(t *testing.T) {
 			t.Fatal("the old member was touched before the switch")
 		}
 		// The third change replaces the binary.
-		if fix := l.cutRestore(saved.Path, "put aside", 3); !strings.Contains(fix, "muster restore --abort") {
-			t.Errorf("the hint in the switch is %q", fix)
-		}
+		l.cutRestore(saved.Path, "put aside", 3)
 		if _, err := l.recover(RecoverOptions{}); !strings.Contains(hint.Of(err), "muster restore --abort") {
 			t.Fatalf("recover in the switch of a restore: %v (%s)", err, hint.Of(err))
 		}

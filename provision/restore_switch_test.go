@@ -13,7 +13,6 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/found"
-	"muster/provision/hint"
 	"muster/provision/internal/test/testenv"
 	"muster/provision/snapshot"
 )
@@ -29,7 +28,7 @@ func (l *lab) atStep(step string, do func()) {
 }
 
 // cutRestore interrupts a restore after so many changes of a step on the first host.
-func (l *lab) cutRestore(file, step string, count int) (fix string) {
+func (l *lab) cutRestore(file, step string, count int) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.context())
 	defer cancel()
@@ -39,7 +38,6 @@ func (l *lab) cutRestore(file, step string, count int) (fix string) {
 	if ctx.Err() == nil {
 		l.t.Fatalf("the restore has ended before change %d of %q: %v", count, step, err)
 	}
-	return hint.Of(err)
 }
 
 func (l *lab) mustEndAt(file string, revision int64) {

@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/abort"
-	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/phase"
@@ -80,37 +78,9 @@ func dropPreparations(ctx context.Context, s *converge.State) {
 	}
 }
 
-// switchError is the failure of a restore that has stopped the old members, and has started no new one.
-type switchError struct {
-	error
-	canAbort bool
-}
-
-func (e *switchError) Unwrap() error { return e.error }
-
-// WaysOn is also the hint after an interruption: the operator may have seen that the snapshot is the wrong one.
-func (e *switchError) WaysOn() string {
-	return "the cluster is down; " + diagnosis.WaysOn(e.canAbort, false)
-}
-
-// Hint says what to do about it.
-func (e *switchError) Hint() string {
-	return cmp.Or(hint.Of(e.error), "correct the cause") + "; " + e.WaysOn()
-}
-
-func withWaysOn(s *converge.State, err error) error {
-	var failed engine.Errors
-	if state := subject.Of(s.Run).Phase(); errors.As(err, &failed) && state.Operation == phase.Restore && state.Blocks() {
-		if first := failed[0]; slices.Contains([]string{"stop", "put aside", "data directory"}, first.Step) {
-			first.Err = &switchError{first.Err, state.CanAbort}
-		}
-	}
-	return err
-}
-
 // AbortReport is the outcome of an AbortRestore that succeeded.
 type AbortReport struct {
-	// Aborted is false if no restore was in its switch.
+	// Aborted is false if no restore has stopped a member.
 	Aborted bool
 	Changes int
 	Elapsed time.Duration
@@ -118,7 +88,7 @@ type AbortReport struct {
 	Status *Status
 }
 
-// AbortRestore gives up a restore or a recovery that was interrupted before its point of no return. The old
+// AbortRestore gives up a restore or a recovery that was interrupted before its cluster had a quorum. The old
 // members get their data, programs and units back, and start again. No write is lost. It refuses if the
 // new members may have served.
 func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*AbortReport, error) {
@@ -143,8 +113,9 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 			return a.Find(ctx)
 		}),
 	)
-	if report.Aborted = a.Begun != (observed.Restoring{}); err == nil && report.Aborted {
+	if report.Aborted = a.Found; err == nil && report.Aborted {
 		err = s.Do(ctx,
+			engine.Together("stop", a.StopNew),
 			engine.Together("note/abort", a.Note),
 			engine.Together("give back", a.GiveBack),
 			engine.EachHost("start", a.Start),
@@ -181,9 +152,10 @@ func awaitOld(ctx context.Context, a *abort.Abort, report *AbortReport) error {
 	if hadNoQuorum || len(s.Absent) > 0 || slices.ContainsFunc(s.Hosts, hasNoMember) {
 		return nil
 	}
-	s.Members.Ready.Blocked = a.Begun.Recovers
+	mayBeSealed := a.Begun.Recovers || a.Begun == observed.Restoring{} // without a record it may have been a recovery
+	s.Members.Ready.Blocked = mayBeSealed
 	err := s.Members.AwaitReady(ctx)
-	if err == nil && a.Begun.Recovers {
+	if err == nil && mayBeSealed {
 		err = liftSeal(ctx, s)
 	}
 	if err == nil {

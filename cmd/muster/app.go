@@ -20,8 +20,11 @@ import (
 	"muster/cmd/muster/internal/paste"
 	"muster/cmd/muster/internal/screen"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision"
 	"muster/provision/adoption"
+	"muster/provision/engine"
 	"muster/provision/inventory"
+	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
@@ -232,10 +235,10 @@ func (a *app) report(err error) int {
 	wrongUsage := !a.started || usage.Is(err)
 	hint := a.advice.Complete(finalHint(err))
 	var undone *adoption.UndoneError
-	var inSwitch interface{ WaysOn() string }
+	unfinished := mayLeaveRestore(err)
 	switch {
-	case errors.Is(err, context.Canceled) && errors.As(err, &inSwitch):
-		fmt.Fprintf(a.err, "hint: %s\n", a.advice.Complete(inSwitch.WaysOn()))
+	case errors.Is(err, context.Canceled) && unfinished:
+		fmt.Fprintln(a.err, "hint: the command was interrupted, and the members may be stopped; status names the ways to finish it or to give it up")
 	case errors.Is(err, context.Canceled) && errors.As(err, &undone):
 		fmt.Fprintln(a.err, "hint: the command was interrupted, and the old members accept writes again; run it again for a new attempt")
 	case errors.Is(err, context.Canceled):
@@ -250,11 +253,25 @@ func (a *app) report(err error) int {
 	hasEnded := a.command != nil // heal --every reports while it runs
 	if hasEnded && a.command.Name() != "status" && a.brief(a.err) && lostHalf(err, len(a.advice.Hosts)) {
 		fmt.Fprintln(a.err, a.advice.Complete("\nif these machines are down, a cluster on them has no quorum\nnext: muster status"))
+	} else if unfinished {
+		fmt.Fprintln(a.err, a.advice.Complete("next: muster status"))
 	}
 	if wrongUsage {
 		return exitUsage
 	}
 	return exitFailed
+}
+
+// mayLeaveRestore reports whether a restore or a recovery has ended halfway, and has not merely refused. The
+// operator may have seen that the snapshot is the wrong one, so only status can name the next command.
+func mayLeaveRestore(err error) bool {
+	var failure *provision.Failure
+	if !errors.As(err, &failure) || (failure.Operation != "restore" && failure.Operation != "recover") {
+		return false
+	}
+	var refusal *preflight.Error
+	refused := errors.As(err, &refusal) || errors.Is(err, engine.ErrLocal) || errors.Is(err, engine.ErrLocked) || failure.Errors[0].Step == "connect"
+	return !refused || errors.Is(err, context.Canceled)
 }
 
 // reportProblems prints each problem with its hint. The line starts with the

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"strings"
 	"time"
 
@@ -64,9 +65,9 @@ workstation, and prints the command that returns to it. The old data stays on th
 hosts, in a directory with the suffix .before-restore- and the time. Delete it when you
 no longer need it.
 
-If a run failed or was killed, run the same command again, or restore without an
-argument. It resumes with the same state. Until a new member has started, restore --abort
-gives it up instead: the old cluster comes back with all its writes.
+If a run failed or was killed, muster status names the next command. The same command, or restore
+without an argument, resumes with the same state. Until the new members have had a quorum,
+restore --abort gives it up instead: the old cluster comes back with all its writes.
 
 To change the cluster from etcd to musterd or back, change server.binary in the
 inventory before the restore.
@@ -236,7 +237,11 @@ func movesText(m restore.Moves) string {
 		b.WriteString("the machines of these former members must stay off, or be erased; together they could serve the old data:\n")
 	}
 	for _, left := range m.LeftBehind {
-		fmt.Fprintf(&b, "  %s (formerly %s)\n", left.ClientURL, left.Name)
+		if at, err := url.Parse(left.ClientURL); err == nil && at.Hostname() == left.Name { // the backup has no names
+			fmt.Fprintf(&b, "  %s\n", left.ClientURL)
+		} else {
+			fmt.Fprintf(&b, "  %s (formerly %s)\n", left.ClientURL, left.Name)
+		}
 	}
 	if len(m.Gone) > 0 {
 		fmt.Fprintf(&b, "every client that uses %s needs the new endpoints, also Prometheus (muster monitoring DIR) and a kube-apiserver that muster has not changed (--etcd-servers):\n  %s\n", strings.Join(m.Gone, " or "), strings.Join(m.Endpoints, ","))

@@ -110,7 +110,8 @@ func (s *Restore) pause() time.Duration {
 // mostAdvanced returns the state of the member with the highest revision; nil if none has answered.
 func mostAdvanced(seen *evidence.Result) (most *Current) {
 	for _, h := range seen.Evidence.Hosts {
-		if c := h.Contents.Value; h.Contents.State == evidence.Present && (most == nil || c.Revision > most.Revision) {
+		answers := h.Contents.State == evidence.Present && !h.Facts.Value.Unfinished.NoHistory
+		if c := h.Contents.Value; answers && (most == nil || c.Revision > most.Revision) {
 			most = &Current{Member: h.Name, ClusterID: c.ClusterID, Revision: c.Revision, Keys: c.Keys}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
@@ -151,6 +152,12 @@ func (s *Restore) Remember(context.Context) error {
 	}
 	s.replaces = strings.Join(s.replaced().past.Clusters, ",")
 	s.Note(func(e *workstation.Ledger) {
+		// The ledger takes its own cluster for replaced only when it has seen the next one serve. Any other
+		// cluster would count as replaced at once, also after the restore is given up.
+		if last := s.replaced().last; last != "" && last != e.ClusterID && !e.Ended(last) {
+			e.Saw(last, 0, time.Now())
+			e.SetMembers(slices.DeleteFunc(slices.Clone(s.replaced().past.Members), func(m Member) bool { return m.ClusterID != last }))
+		}
 		e.Replace(s.replaced().past.Clusters, s.replaced().moves.LeftBehind)
 		e.Revision = max(e.Revision, s.replaced().past.Revision, s.Contents.Revision)
 	})

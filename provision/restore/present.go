@@ -62,6 +62,8 @@ type replaced struct {
 	live     bool     // that member has a leader
 	evidence *evidence.Result
 	tools    sources.Reader
+	// last is the ID of the cluster that the hosts have, or else of the one in the backup; empty if it is unknown.
+	last string
 	// later is a host with the replaced history, if that is saved after the switch.
 	later string
 	// presentDone reports that SavePresent has done what it can.
@@ -91,6 +93,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	known := seen.Ledger
 	s.decideCopy(seen)
 	s.replaced().now = mostAdvanced(seen)
+	s.replaced().live = s.replaced().now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	if s.plan().Inherits {
 		s.replaced().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
 		s.replaced().moves = s.replaced().past.Moves(s.Hosts)
@@ -99,9 +102,9 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	}
 	if s.replaced().now != nil {
 		s.replaced().past.saw(s.replaced().now.Revision)
-		s.replaced().live = slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	}
 	s.replaced().past.Learn(ctx, s.State, sources.Found(seen.Observation))
+	s.findLast(seen)
 	s.recall(ctx, known)
 	if seen.Original != nil {
 		s.replaced().past.spare(seen.Original.ClusterID)

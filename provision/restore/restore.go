@@ -135,6 +135,7 @@ func (s *Restore) note(ctx context.Context, h *engine.Host) error {
 			state.Aside = h.DataDir().Sibling(AsideMark + state.Begun.Format(AsideTime))
 		}
 	}
+	state.Unsaved = cmp.Or(state.Unsaved, s.unsaved()) // the old members may have served since the first run has saved them
 	if state.ID != h.Facts.Restoring.ID && state.Members != "" {
 		state.Back = s.earlier.NextBack(h.Facts, state.Aside)
 	}
@@ -150,7 +151,7 @@ func (s *Restore) AwaitService(ctx context.Context) error {
 		return err
 	}
 	text := "clients can write again"
-	if s.replaced().live {
+	if s.replaced().live && !s.plan().Inherits {
 		text += fmt.Sprintf(", after a pause of %v", time.Since(s.stopped).Round(100*time.Millisecond))
 	}
 	s.Report(engine.Note, "ready", "", text+"; the remaining steps do not interrupt the members")

@@ -153,12 +153,13 @@ func (s *Restore) keepBootstraps() error {
 func (s *Restore) restoring() observed.Restoring {
 	state := s.plan().Record
 	if state.ID = s.id; s.plan().Inherits {
+		state.Before = s.Before
 		return state
 	}
 	state.Snapshot, state.Saved, state.Bump = s.Contents.SHA256, s.Saved.SHA256, s.Contents.Revision-s.Saved.Revision
 	state.Begun, state.Members = time.Now().UTC().Truncate(time.Millisecond), desired.Founding(s.Cluster).InitialCluster
 	state.File, state.Request, state.Replaces = s.Source.File, s.Source.Request, s.replaces
-	state.Served = s.replaced().live || (s.earlier.Blocks() && s.earlier.Record.Served)
+	state.Served = s.replaced().live || (s.earlier.IsUnserved() && s.earlier.Record.Served)
 	state.Before, state.NewCA, state.Unsaved = s.Before, s.NewCA, s.unsaved()
 	return state
 }

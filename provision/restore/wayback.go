@@ -26,23 +26,57 @@ import (
 // replaced. muster never deletes one.
 const beforeDir = "before-restore"
 
-// SaveUnserved decides when the present state is saved. That is after the switch, if its revision is
-// known and musterd can read its data. Otherwise the state of a cluster without a leader is saved now,
-// because it tells that revision.
-func (s *Restore) SaveUnserved(ctx context.Context) error {
-	if s.plan().Saving == course.SaveAsRecorded {
+// SaveEarlier saves what an interrupted restore has replaced, if its cluster has served. This restore is about to
+// overwrite the records and the programs that are needed for that.
+func (s *Restore) SaveEarlier(ctx context.Context) error {
+	if s.plan().Inherits || !s.earlier.HasHistory {
 		return nil
 	}
-	if err := s.saveAside(ctx, s.earlier.Record); err != nil { // this restore overwrites the records of an interrupted one
-		return err
-	}
-	if s.earlier.Phase == phase.Switched { // that state is older than the one which this restore replaces
-		s.Before = ""
+	before := s.Before
+	err := s.saveAside(ctx, s.earlier.Record)
+	s.Before = before // that state is older than the one which this restore replaces
+	return err
+}
+
+// SaveUnserved decides when the present state is saved. That is after the switch, if its revision is
+// known and its data can be read then. Otherwise the state of a cluster without a leader is saved now,
+// because it tells that revision.
+func (s *Restore) SaveUnserved(ctx context.Context) error {
+	begun, isResumed := s.earlier.Record, s.plan().Inherits
+	switch {
+	case isResumed && (begun.Unsaved != "" || begun.Recovers || !s.oldMayHaveServed()):
+		s.replaced().presentDone = true
+		return nil
+	case s.earlier.IsUnserved() && s.plan().Saving == course.SaveOwn && !s.oldMayHaveServed():
+		s.inheritWayBack()
+		return nil
 	}
 	if s.replaced().later = s.presentHost(ctx); s.replaced().live {
 		return nil
 	}
 	return s.SavePresent(ctx)
+}
+
+// oldMayHaveServed reports whether an interrupted restore has left the old members a quorum, and has had none itself.
+func (s *Restore) oldMayHaveServed() bool {
+	return s.earlier.IsUnserved() && 2*len(s.Only(s.hasHistory)) > len(s.Hosts)
+}
+
+func (s *Restore) hasHistory(h *engine.Host) bool {
+	return hasDataNow(h) && !s.earlier.HasNoHistory(h.Facts)
+}
+
+// inheritWayBack follows a restore that has never served. Clients have last seen what that one has replaced.
+func (s *Restore) inheritWayBack() {
+	begun := s.earlier.Record
+	s.replaced().presentDone, s.replaced().later = true, begun.Unsaved
+	if !begun.Recovers { // a recovery has only saved the history that it gives up
+		s.Before = begun.Before
+	}
+	kept := s.Only(func(h *engine.Host) bool { return phase.Back(h.Facts.Restoring) != "" })
+	if s.Before == "" && begun.Unsaved == "" && len(kept) > 0 {
+		s.replaced().later = kept[0].Name
+	}
 }
 
 // presentHost returns a host with the present history whose data can be saved after the switch; "" for none.
@@ -54,12 +88,15 @@ func (s *Restore) presentHost(ctx context.Context) string {
 		return ""
 	}
 	seen := s.evidence(ctx)
-	if len(seen.Findings.With(diagnosis.RestoredByHand)) > 0 { // the members may use other directories
+	usesOtherDir := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Settings.DataDir != "" })
+	if usesOtherDir || len(seen.Findings.With(diagnosis.RestoredByHand)) > 0 {
 		return ""
 	}
 	for _, c := range diagnosis.Rebuild(seen.Observation, diagnosis.Request{}).Copies {
-		isMusterd := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name && h.Facts.MemberFile != "" })
-		if isMusterd && !c.InMemory && c.Serves == s.replaced().live && c.Holds.Revision > 0 {
+		h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name })]
+		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced().live
+		knowsRevision := max(c.Holds.Revision, c.Data.Revision) > 0
+		if isPresent && knowsRevision && sources.CanSaveLater(ctx, s.State, h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
 			return c.Name
 		}
 	}
@@ -102,6 +139,9 @@ func (s *Restore) saveAside(ctx context.Context, begun observed.Restoring) error
 	}
 	saved, complete, err := s.tools().SaveReplaced(ctx, s.State, begun, snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
 	if err != nil {
+		if !begun.Recovers { // the snapshot of an earlier run lacks what the old members have written since
+			s.Before = ""
+		}
 		return s.warnUnsaved(ctx, err)
 	}
 	s.Before = saved.Path
@@ -125,7 +165,11 @@ func (s *Restore) recordSaved(ctx context.Context, begun observed.Restoring) err
 	if len(recorded) < len(s.Hosts) && s.earlier.Phase != phase.Switched { // former members may start again, and take more writes
 		return nil
 	}
-	return s.On(recorded, func(h *engine.Host) error {
+	return s.recordBefore(ctx, recorded)
+}
+
+func (s *Restore) recordBefore(ctx context.Context, hosts []*engine.Host) error {
+	return s.On(hosts, func(h *engine.Host) error {
 		state := h.Facts.Restoring
 		state.Before, state.Unsaved = s.Before, ""
 		return standby.Record(ctx, h, state)
@@ -155,16 +199,15 @@ func (s *Restore) checkWayBack(ctx context.Context) {
 	}
 }
 
-// SavePresent saves the state that the restore replaces on the workstation, once, unless SaveReplaced does. If no member
+// SavePresent saves the state that the restore replaces before the switch, once, if SaveReplaced cannot. If no member
 // sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
 // on: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
-	hasMember := func(h *engine.Host) bool { return hasDataNow(h) && s.earlier.StageOf(h.Facts) != phase.Staged }
-	isDue := s.plan().Saving == course.SaveOwn && !s.replaced().presentDone && s.unsaved() == ""
-	if !isDue || !slices.ContainsFunc(s.Hosts, hasMember) {
+	isDue := s.plan().Saving != course.SaveSource && !s.replaced().presentDone && s.unsaved() == ""
+	if !isDue || !slices.ContainsFunc(s.Hosts, s.hasHistory) {
 		return nil
 	}
-	s.replaced().presentDone = true
+	s.replaced().presentDone, s.Before = true, ""
 	dir := s.Members.BackupDir(beforeDir)
 	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
 	switch {
@@ -186,7 +229,11 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 	default:
 		s.Report(engine.Note, "save", "", "to return to the present state: muster "+snapshot.RestoreCommand(s.Before))
 	}
-	return nil
+	if !s.plan().Inherits {
+		return nil
+	}
+	// The records still name the snapshot of the first run, which lacks what the old members have written since.
+	return s.recordBefore(ctx, s.Only(func(h *engine.Host) bool { return s.earlier.HasSwitched(h.Facts) }))
 }
 
 func (s *Restore) saveStopped(ctx context.Context, dir string) error {

@@ -1,7 +1,8 @@
-// Package abort gives up a restore before its point of no return, and brings the old cluster back.
+// Package abort gives up a restore before its cluster has had a quorum, and brings the old cluster back.
 package abort
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,25 +29,53 @@ import (
 // Abort holds the steps. Each can be repeated.
 type Abort struct {
 	*converge.State
-	// Begun is the record of that restore; zero if no host is in its switch.
+	// Found reports that a restore has stopped members. Begun is its record; zero if it has not come to write one.
+	Found bool
 	Begun observed.Restoring
 }
 
 // Find refuses if the new members may have acknowledged a write.
 func (a *Abort) Find(context.Context) error {
 	switch state := subject.Of(a.Run).Phase(); {
+	case state.Phase == phase.Preparing: // the members stop before the record is written
+		a.Found = slices.ContainsFunc(a.Hosts, isStopped)
 	case state.Operation != phase.Restore:
-		return nil
+	case state.CanAbort:
+		a.Found, a.Begun = true, state.Record
 	case state.Phase == phase.Switched:
 		cause := errors.New("the restore has started the new cluster, which may have taken writes, so it cannot be given up")
 		return engine.Local(hint.Add(cause, "run muster apply, which ends the restore and prints the command that returns to the replaced state"))
-	case !state.CanAbort:
+	default:
 		cause := errors.New("too few hosts show that the new cluster has never served, so the restore cannot be given up")
 		return engine.Local(hint.Add(cause, "bring the missing hosts back, or run muster restore, which saves the replaced state"))
-	default:
-		a.Begun = state.Record
+	}
+	return nil
+}
+
+func isStopped(h *engine.Host) bool {
+	return h.Facts.Data == observed.DataFilled && h.Facts.Unit.Loaded && !h.Facts.MemberRuns()
+}
+
+// StopNew stops the new members, and decides again. Those that were starting may have got a quorum since Find.
+func (a *Abort) StopNew(ctx context.Context) error {
+	state := subject.Of(a.Run).Phase()
+	running := a.Only(func(h *engine.Host) bool {
+		return state.HasNoHistory(h.Facts) && a.takesPart(h) && h.Facts.MemberRuns()
+	})
+	if len(running) == 0 || a.Begun.Aborting {
 		return nil
 	}
+	if err := a.On(running, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
+		return err
+	}
+	if err := a.On(a.Hosts, func(h *engine.Host) error { return converge.GatherFacts(ctx, h) }); err != nil {
+		return err
+	}
+	refusal := a.Find(ctx)
+	if refusal == nil {
+		return nil
+	}
+	return cmp.Or(a.On(running, func(h *engine.Host) error { return service.Start(ctx, h) }), refusal)
 }
 
 func (a *Abort) takesPart(h *engine.Host) bool {
@@ -130,6 +159,9 @@ func forgetNewMachine(ctx context.Context, h *engine.Host) error {
 
 // Forget ends the restore on the hosts and in the ledger.
 func (a *Abort) Forget(ctx context.Context) error {
+	if a.Begun == (observed.Restoring{}) {
+		return a.forgetPreparations(ctx)
+	}
 	begun := a.Only(a.takesPart)
 	err := a.On(begun, func(h *engine.Host) error {
 		record := h.Facts.Record
@@ -151,4 +183,11 @@ func (a *Abort) Forget(ctx context.Context) error {
 		}
 	})
 	return a.On(begun, func(h *engine.Host) error { return standby.Forget(ctx, h) })
+}
+
+func (a *Abort) forgetPreparations(ctx context.Context) error {
+	a.State.Note((*workstation.Ledger).Resume)
+	return a.On(a.Hosts, func(h *engine.Host) error {
+		return h.ChangeByScript(ctx, "deleted the working files of the restore", standby.RemoveWorking(h))
+	})
 }

@@ -1,5 +1,5 @@
 // Package course decides what kind of restore a run is. It is pure. The steps of package restore read the
-// result, and ask neither who has called them nor what an earlier run has left.
+// result. They ask package phase only what an earlier run has left on a host.
 package course
 
 import (

@@ -37,7 +37,8 @@ func (d *diagnosis) checkAdvice() {
 // unmet returns a condition of the command of a finding that does not hold, or "".
 func (d *diagnosis) unmet(f Finding) string {
 	verb := f.Next.Verb
-	if verb != Apply && verb != Replace && !verb.Rebuilds() {
+	needsHosts := verb == Apply || verb == Replace || (verb.Rebuilds() && f.Next != AbortRestore)
+	if !needsHosts {
 		return ""
 	}
 	var left []string

@@ -78,6 +78,9 @@ func Rebuild(o Observation, want Request) Decision {
 
 // lacks reports whether another source has acknowledged writes that a source does not have.
 func lacks(s, other Source) bool {
+	if other.unserved {
+		return false
+	}
 	if fork := cmp.Or(s.fork, other.fork); fork != nil && s.Serves != other.Serves && s.Kind == other.Kind {
 		// The data directory was not read, but the members have compared their lineages.
 		return other.acknowledged.Revision > max(fork.CommonRevision, report.EmptyRevision) || fork.CommonRevision == 0 && !other.Serves
@@ -118,6 +121,9 @@ func falseFirst(a, b bool) int {
 // meetsEveryQuorum reports whether the voters whose logs are missing are too few to have acknowledged
 // a write on their own.
 func meetsEveryQuorum(used Source, copies []Source) bool {
+	if used.unserved || used.Data.Server == "etcd" { // nothing shows that the log of an etcd has lost its end
+		return false
+	}
 	voters := map[string]bool{} // a clone is no second vote
 	for _, c := range copies {
 		if c.Data.Votes && !c.Data.LogLost && byCompleteness(used, c) <= 0 {

@@ -8,6 +8,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 )
@@ -116,8 +117,27 @@ func (d *diagnosis) nothingInstalled() bool {
 	if d.Workstation.ClusterID != "" {
 		d.unclaimedData()
 	}
-	d.add(Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: apply.run(), Next: apply})
+	f := Finding{Where: Cluster, Code: NotInstalled, What: what, Remedy: apply.run(), Next: apply}
+	if cause, fix := d.hiddenBackup(); cause != "" && len(kept) == 0 {
+		f.What += ", and it is unknown whether the cluster has existed: " + cause
+		f.Needs, f.Next = BackupStore, status
+		f.Remedy = fix + ", and " + status.run() + "; only if this cluster is new, " + apply.String() + " creates an empty one"
+	}
+	d.add(f)
 	return true
+}
+
+// hiddenBackup says why a backup may exist although none was found, and how to find out.
+func (d *diagnosis) hiddenBackup() (cause, fix string) {
+	b, w := d.Backup, d.Workstation
+	switch {
+	case b == nil || !w.Deleted.IsZero():
+	case b.ReadError != "":
+		return "its continuous backup cannot be read", "get access to the backup location"
+	case path.IsAbs(b.EmptyPlace) && len(w.CAs) > 0: // only apply and restore create a CA
+		return b.EmptyPlace + " is empty", "mount the backup there"
+	}
+	return "", ""
 }
 
 func (d *diagnosis) unreachable() {

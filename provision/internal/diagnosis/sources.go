@@ -39,6 +39,8 @@ type Source struct {
 	only, encrypted bool
 	// unproven reports a snapshot that only its directory links to this cluster.
 	unproven bool
+	// unserved reports a copy that is only the snapshot of a restore.
+	unserved bool
 }
 
 func (s Source) String() string {
@@ -70,14 +72,22 @@ func (d *diagnosis) replaced(cluster string) bool {
 		return id != d.Workstation.ClusterID && slices.Contains(d.Workstation.Replaced, id)
 	}
 	return cluster != "" && (ended(cluster) || slices.ContainsFunc(d.hosts, func(h host) bool {
-		return h.ClusterID != cluster && !ended(h.ClusterID) && slices.Contains(h.Replaces, cluster)
+		return !h.Unfinished.NoHistory && h.ClusterID != cluster && !ended(h.ClusterID) && slices.Contains(h.Replaces, cluster)
 	}))
 }
 
 // sources returns all sources of this cluster, in the order of preference.
 func (d *diagnosis) sources(from string) (all []Source) {
+	var unserved []Source
 	for _, h := range d.hosts {
-		all = append(all, d.sourcesOn(h)...)
+		if !h.Unfinished.NoHistory {
+			all = append(all, d.sourcesOn(h)...)
+			continue
+		}
+		for _, s := range ofKind(d.sourcesOn(h), Copy) {
+			s.unserved = true
+			unserved = append(unserved, s)
+		}
 	}
 	// The operator has given up the data of a replaced cluster, but not what that has written since.
 	if slices.ContainsFunc(ofKind(all, Copy), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }) {
@@ -87,6 +97,10 @@ func (d *diagnosis) sources(from string) (all []Source) {
 		all = append(all, newSource(Witness, "the ledger of this workstation", seen))
 	}
 	all = append(all, d.backupsOf(all)...)
+	if hasOthers := len(ofKind(all, Copy, Continuous, File)) > 0; hasOthers {
+		unserved = slices.DeleteFunc(unserved, func(s Source) bool { return s.Name != from })
+	}
+	all = append(all, unserved...)
 	slices.SortStableFunc(all, func(a, b Source) int {
 		return cmp.Or(falseFirst(a.Data.WrongData != "", b.Data.WrongData != ""), cmp.Compare(a.Kind, b.Kind),
 			falseFirst(!a.Serves, !b.Serves), byCompleteness(a, b), falseFirst(a.damaged, b.damaged))
@@ -96,7 +110,9 @@ func (d *diagnosis) sources(from string) (all []Source) {
 
 // revived reports whether the copy of a replaced cluster has been part of a quorum since the restore.
 func (d *diagnosis) revived(s Source) bool {
-	return s.Serves || s.Data.Time != nil && slices.ContainsFunc(d.hosts, func(h host) bool { return !h.Restored.IsZero() && s.Data.Time.After(h.Restored) })
+	return s.Serves || s.Data.Time != nil && slices.ContainsFunc(d.hosts, func(h host) bool {
+		return !h.Unfinished.NoHistory && !h.Restored.IsZero() && s.Data.Time.After(h.Restored)
+	})
 }
 
 func (d *diagnosis) sourcesOn(h host) []Source {
@@ -182,6 +198,9 @@ func (d *diagnosis) flaws(s Source) (doubts []string) {
 	}
 	if b := d.Backup; b != nil && b.EmptyPlace != "" && s.Kind == File {
 		doubts = append(doubts, "the continuous backup may have newer writes, but "+b.EmptyPlace+" is empty, so check that it is mounted")
+	}
+	if s.unserved {
+		doubts = append(doubts, fmt.Sprintf("%s is only the snapshot of a restore that has never served, and the old data is beside it", s))
 	}
 	if s.unproven {
 		doubts = append(doubts, fmt.Sprintf("%s may belong to another cluster of the same name, so check its contents first", s))

@@ -13,8 +13,10 @@ type Unfinished struct {
 	Bytes int64 `json:",omitzero"`
 	// InPlace reports an adoption that keeps the data, and Returns that adopt --undo has begun.
 	InPlace, Returns bool `json:",omitzero"`
-	// CanAbort reports a restore before its point of no return.
-	CanAbort bool `json:",omitzero"`
+	// CanAbort reports a restore whose cluster has had no quorum, and OldServed that the old cluster had one until then.
+	CanAbort, OldServed bool `json:",omitzero"`
+	// NoHistory reports that the data directory has only the snapshot of such a restore.
+	NoHistory bool `json:",omitzero"`
 	// Source is the snapshot of a restore, if that is recorded.
 	Source string `json:",omitzero"`
 	// Outdated reports the record of a restore that the cluster has outlived, and Lost that it has cost the host its member.
@@ -31,13 +33,15 @@ var (
 	AbortRestore = Command{Restore, "--abort"}
 )
 
+const bringsBack = " to bring the old cluster back with all its writes"
+
 // WaysOn is the fix for a restore that has ended in its switch.
 func WaysOn(canAbort, aborting bool) string {
 	switch {
 	case aborting:
 		return AbortRestore.run() + " again to bring the old cluster back"
 	case canAbort:
-		return "run muster restore again to finish it, or " + AbortRestore.String() + " to bring the old cluster back with all its writes"
+		return "run muster restore again to finish it, or " + AbortRestore.String() + bringsBack
 	}
 	return "run muster restore again to finish it"
 }
@@ -77,15 +81,13 @@ func (d *diagnosis) interrupted() {
 		What: fmt.Sprintf("%s has not ended on %s, and blocks %s%s", command, names(hosts, ", "), blocked, d.heldSpace()),
 	}
 	if command.Verb == Restore {
-		f.Remedy = "unless it still runs, " + WaysOn(hosts[0].Unfinished.CanAbort, command == AbortRestore)
-		if source := hosts[0].Unfinished.Source; source != "" {
-			f.What += "; its snapshot is " + source
-		}
+		d.interruptedRestore(f, hosts[0].Unfinished)
+		return
 	}
 	if command == (Command{Verb: Adopt}) && hosts[0].Unfinished.InPlace {
 		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()
 	}
-	if command.Verb != Adopt || hosts[0].Unfinished.InPlace {
+	if hosts[0].Unfinished.InPlace {
 		d.add(f)
 		return
 	}
@@ -97,6 +99,29 @@ func (d *diagnosis) interrupted() {
 		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()
 	}
 	if away > 0 && 2*away < len(d.hosts) { // the undo does not wait for a minority
+		d.found = slices.Insert(d.found, 0, f)
+	} else {
+		d.add(f)
+	}
+}
+
+// interruptedRestore completes the finding for a restore. Only the abort works while a host is away.
+func (d *diagnosis) interruptedRestore(f Finding, restore Unfinished) {
+	aborting := f.Next == AbortRestore
+	f.Remedy = "unless it still runs, " + WaysOn(restore.CanAbort, aborting)
+	if restore.Source != "" {
+		f.What += "; its snapshot is " + restore.Source
+	}
+	away := d.only(func(h host) bool { return h.Unreachable != "" })
+	if len(away) == 0 || !restore.CanAbort {
+		d.add(f)
+		return
+	}
+	if f.Next = AbortRestore; !aborting {
+		f.Remedy = fmt.Sprintf("unless it still runs, %s%s, which does not need %s; to finish it instead, first repair that, and run muster restore again",
+			AbortRestore.run(), bringsBack, names(away, ", "))
+	}
+	if endsOutage := restore.OldServed && 2*len(away) < len(d.hosts); endsOutage {
 		d.found = slices.Insert(d.found, 0, f)
 	} else {
 		d.add(f)
@@ -152,6 +177,9 @@ func (d *diagnosis) unfinished() {
 	}
 	if _, broken := d.found.First(); broken {
 		f.Next, f.Warning, f.Remedy = status, true, "repair the cluster first, then "+status.run()
+	}
+	if hosts := d.switched(); len(hosts) > 0 && hosts[0].Unfinished.CanAbort {
+		f.Remedy += "; the new cluster has had no quorum yet, so you can instead " + AbortRestore.run() + bringsBack
 	}
 	f.What += d.heldSpace()
 	d.add(f)

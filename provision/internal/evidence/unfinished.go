@@ -53,6 +53,8 @@ func (c *reader) noteUnfinished(state phase.State) {
 		to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
 		to.Unfinished.CanAbort, to.Unfinished.Source, to.Unfinished.Leaving = state.CanAbort, state.Record.File, f.Record.Leaving
 		to.Unfinished.OtherServer = f.WorkingBytes > 0 && c.wantsOtherServer(h)
+		to.Unfinished.NoHistory = state.HasNoHistory(f)
+		to.Unfinished.OldServed = state.CanAbort && state.Record.Served
 		recorded := f.Restoring != (observed.Restoring{})
 		if state.Operation != phase.Restore {
 			recorded = f.Adoption != (observed.Adoption{})

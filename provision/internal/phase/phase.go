@@ -51,14 +51,18 @@ type State struct {
 	Phase     Phase
 	// Record is that of the latest restore.
 	Record observed.Restoring
-	// CanAbort reports that its new members cannot have served, so that the old cluster lacks no write.
+	// CanAbort reports that its new members cannot have had a quorum, so that the old cluster lacks no write.
 	CanAbort bool
+	// HasHistory reports that they may have had one, and that one of the hosts may have been a part of it.
+	// Otherwise the data of the restore is no more than its snapshot.
+	HasHistory bool
 
 	// moved reports that a host has moved its old data aside. cluster is the ID of the new cluster, if a host has it.
 	moved   bool
 	cluster string
-	// outdated has a line for each restore that the cluster with the ID successor has outlived.
-	outdated, successor string
+	// outdated has a line for each restore that the cluster with the ID successor has outlived, and aborted
+	// for each of those that was given up.
+	outdated, aborted, successor string
 }
 
 // Blocks reports whether the operation must be finished or undone before any other.
@@ -69,9 +73,12 @@ func (s State) Is(o Operation, p Phase) bool { return s.Operation == o && s.Phas
 
 // Of returns the state of a cluster. It accepts the records of all releases.
 func Of(hosts []Host) State {
-	hosts, outdated, successor := withoutOutdated(hosts)
-	s := ofCurrent(hosts)
+	current, outdated, successor := withoutOutdated(hosts)
+	s := ofCurrent(current)
 	s.outdated, s.successor = outdated, successor
+	for _, h := range hosts {
+		s.aborted += h.Record.Aborted + "\n"
+	}
 	return s
 }
 

@@ -72,18 +72,42 @@ func hostsOf(stories string) (hosts []Host) {
 
 func TestCanAbort(t *testing.T) {
 	for hosts, want := range map[string]bool{
-		"old noted, old":                              true,
-		"staged, staged, staged":                      true,
-		"staged ran, old noted, old noted":            true,
-		"staged of-three, staged of-three":            true,
-		"staged ran aborting, staged ran":             true,
-		"staged unpacked, staged unpacked, old noted": false,
-		"staged of-three":                             false,
-		"staged ran, staged, staged":                  false,
-		"old built":                                   false,
+		"old noted, old":                               true,
+		"staged, staged, staged":                       true,
+		"staged ran, old noted, old noted":             true,
+		"staged of-three, staged of-three":             true,
+		"staged ran aborting, staged ran":              true,
+		"staged unpacked, staged unpacked, old noted":  false,
+		"staged of-three":                              false,
+		"staged ran, staged, staged":                   true,
+		"staged ran, staged ran, staged":               false,
+		"staged ran, staged, bare":                     false,
+		"staged ran verified, staged, staged":          false,
+		"staged 0.6.0 ran, staged 0.6.0, staged 0.6.0": false,
+		"old built": false,
 	} {
 		if got := Of(hostsOf(hosts)).CanAbort; got != want {
 			t.Errorf("%s: %t", hosts, got)
+		}
+	}
+}
+
+func TestHistoryNeedsAQuorum(t *testing.T) {
+	for stories, want := range map[string]bool{ // whether the data on the first host is one
+		"old noted, staged":                        true,
+		"staged, old noted":                        false,
+		"staged unpacked held, bare, bare":         false,
+		"staged ran, staged, staged":               false,
+		"staged ran, staged ran, old noted":        true,
+		"staged ran, bare, bare":                   true,
+		"staged ran, old aborted, old aborted":     false,
+		"old noted, old aborted":                   true,
+		"staged ran, staged ran verified tidied":   true,
+		"staged ran verified, staged ran verified": true,
+	} {
+		hosts := hostsOf(stories)
+		if got := !Of(hosts).HasNoHistory(hosts[0].Facts); got != want {
+			t.Errorf("%s: %t", stories, got)
 		}
 	}
 }

@@ -40,6 +40,9 @@ func ofRestore(hosts []Host) State {
 			s.Record.Aborting, s.Phase, s.CanAbort = true, Switching, true
 			return s
 		}
+		if s.isRecorded(h.Facts) { // a resumed run records that only on the hosts that it switches
+			s.Record.Unsaved = cmp.Or(s.Record.Unsaved, h.Restoring.Unsaved)
+		}
 		if s.hasMoved(h.Facts) {
 			s.moved, s.cluster = true, cmp.Or(s.cluster, clusterOf(h.Facts))
 			verified = verified || h.Record.ClusterID != ""
@@ -65,31 +68,9 @@ func ofRestore(hosts []Host) State {
 	default:
 		s.Phase = Disrupted
 	}
-	members := max(len(hosts), strings.Count(s.Record.Members, "="))
-	s.CanAbort = s.Blocks() && 2*(count[Former]+count[Staged]) >= members // the others are no quorum
+	s.CanAbort = !verified && s.lacksQuorum(hosts)
+	s.HasHistory = verified || (count[Founded] > 0 && !s.CanAbort)
 	return s
-}
-
-// Back returns where a host keeps the data of the last cluster that has served; empty if it had none.
-func Back(r observed.Restoring) string {
-	if r.Members == "" {
-		return r.Aside
-	}
-	return r.Back
-}
-
-// HasSwitched reports whether an interrupted restore may have changed the files and the data of a host.
-func (s State) HasSwitched(f observed.Facts) bool {
-	return s.Blocks() && f.Restoring.Snapshot != "" && !s.IsOutdated(f)
-}
-
-// NextBack returns Back for a further restore, which moves the data to aside. If the interrupted one has moved the
-// old data already, the data directory has nothing that a client has seen.
-func (s State) NextBack(f observed.Facts, aside string) string {
-	if back := Back(f.Restoring); s.HasSwitched(f) && (back == "" || hasAside(f, back)) {
-		return back
-	}
-	return aside
 }
 
 func hasAside(f observed.Facts, dir string) bool {

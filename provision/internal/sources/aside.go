@@ -53,21 +53,21 @@ func (r *Reader) SaveReplaced(ctx context.Context, s *converge.State, begun obse
 	return nil, false, cmp.Or(err, errors.New("no host has data that can be read"))
 }
 
-// formerScript prints the first directory that exists. put_aside may have moved the data into the data directory.
-const formerScript = `for dir in "$@"; do
-	if [ -d "$dir" ]; then printf %s "$dir"; break; fi
+// firstScript prints the first path that exists.
+const firstScript = `for path in "$@"; do
+	if [ -e "$path" ]; then printf %s "$path"; break; fi
 done`
 
 func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine.Host, restore phase.State) (formerData, error) {
 	var places []string
 	record, dir := h.Facts.Restoring, h.Want.Member.DataDir
-	if record.Of(restore.Record.Snapshot) && record.Aside != "" {
-		places = []string{record.Aside, path.Join(dir, path.Base(record.Aside))}
+	if back := phase.Back(record); record.Of(restore.Record.Snapshot) && back != "" {
+		places = []string{back, path.Join(dir, path.Base(back))} // put_aside may have moved the data into the data directory
 	}
-	if restore.StageOf(h.Facts) == phase.Former {
+	if restore.StageOf(h.Facts) == phase.Former && !restore.HasNoHistory(h.Facts) {
 		places = append(places, dir)
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the old data", Script: formerScript, Args: places})
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the old data", Script: firstScript, Args: places})
 	if err != nil || result.Stdout == "" {
 		return formerData{}, err
 	}
@@ -122,6 +122,13 @@ func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData
 	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member, ServerVersion: version.Version}
 	if err := makeBackupDir(place.Dir); err != nil {
 		return nil, err
+	}
+	if c.Server == "etcd" {
+		etcd, err := r.etcd(ctx, s, c.Host)
+		if err != nil {
+			return nil, err
+		}
+		c.args = slices.Insert(c.args, 0, "--etcd", etcd)
 	}
 	saved, err := place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return r.stream(ctx, c, place.Dir, w) })
 	if err == nil || ctx.Err() != nil {

@@ -149,7 +149,7 @@ func (r *Reader) temporary(h *engine.Host) []string {
 	if r.Unlocked {
 		return []string{program + "-look"}
 	}
-	return []string{program, snapshot}
+	return []string{program, snapshot, etcdCopy(h)}
 }
 
 // TidyAll is Tidy for all hosts, also when the operator has declined or interrupted.

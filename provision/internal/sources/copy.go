@@ -20,7 +20,7 @@ type Copy struct {
 	Voters  int        `json:"voters,omitempty"`
 	Votes   bool       `json:"votes,omitempty"`
 	// History and Lineage identify the data, and Revision is one that it has at least. They are
-	// empty for the data of etcd and of earlier releases.
+	// empty for the data of earlier releases, and etcd has only a Revision.
 	History  string `json:"history,omitempty"`
 	Lineage  string `json:"lineage,omitempty"`
 	Revision int64  `json:"revision,omitempty"`

@@ -18,7 +18,6 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/standby"
 	"muster/provision/remote"
 	"muster/provision/scratch"
 	"muster/provision/snapshot"
@@ -70,10 +69,11 @@ func (r *Reader) export(ctx context.Context, s *converge.State, to Held) error {
 	}
 	args := []string{h.Want.Member.DataDir, to.Path}
 	if h.Facts.MemberFile == "" { // etcd has none
-		if h.Unit().IsPod() {
-			return hint.Add(errors.New("the data of an etcd in a static pod cannot be read"), "restore the last backup: muster restore FILE")
+		etcd, err := r.etcd(ctx, s, h)
+		if err != nil {
+			return err
 		}
-		args = append([]string{"--etcd", standby.Installed(converge.ProgramPath(h, converge.ServerProgram))}, args...)
+		args = slices.Insert(args, 0, "--etcd", etcd)
 	}
 	_, err := r.salvage(ctx, h, args...)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, remote.ErrConnectionLost) && !errors.Is(err, ErrUnreadable) {

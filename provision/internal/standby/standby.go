@@ -24,6 +24,9 @@ func Installed(file string) string {
 	return path.Join(path.Dir(file), strings.TrimPrefix(path.Base(file), nextMark))
 }
 
+// Former returns the path of the copy that Keep makes of a file.
+func Former(file string) string { return beside(Installed(file), formerMark) }
+
 // switched returns the files that a restore replaces in its switch.
 func switched(h *engine.Host) []string {
 	files := []string{h.Want.Paths.Record, h.Unit().Path}

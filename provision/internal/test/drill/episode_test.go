@@ -64,6 +64,9 @@ type episode struct {
 	killAfter int
 	// changesServer is set while the inventory has another server than the one that was installed.
 	changesServer bool
+	// oldWrites are those of the cluster that an interrupted restore replaces, and wayBack the snapshot that muster has printed last.
+	oldWrites set
+	wayBack   string
 	// forked is set when the data has got a second history.
 	forked bool
 	// intact is set while only obstacles have come up since the cluster was healthy, and hindered while they last.

@@ -40,6 +40,7 @@ func restoreTo(fromEtcd, toEtcd bool) func(*episode) []string {
 		e.install()
 		e.etcd, e.changesServer = toEtcd, toEtcd != fromEtcd
 		e.writeInventory()
+		e.oldWrites = e.model.required()
 		return []string{"restore", e.savedSnapshot()}
 	}
 }
@@ -56,7 +57,8 @@ func recoverWith(etcd bool) func(*episode) []string {
 
 // resumables gives the variants of an operation only the endings in which they can differ from it.
 func resumables() []resumable {
-	const losses, all = noLoss | oneLost | majorityLost, noLoss | oneLost | majorityLost | hostReturns | givesUp
+	const losses = noLoss | oneLost | majorityLost
+	const all = losses | hostReturns | givesUp | givesUpWithout | allReboot
 	return []resumable{
 		{"restore", restoreTo(false, false), [3]ending{losses | givesUp, all, losses | hostReturns}},
 		{"recover", recoverWith(false), [3]ending{losses, losses | givesUp, losses}},
@@ -65,7 +67,7 @@ func resumables() []resumable {
 		{"etcd-to-musterd", restoreTo(true, false), [3]ending{givesUp, noLoss | givesUp, noLoss}},
 		{"musterd-to-etcd", restoreTo(false, true), [3]ending{givesUp, noLoss | givesUp, noLoss}},
 		{"restore" + begunByRelease, restoreTo(false, false), [3]ending{1: noLoss | hostReturns | givesUp}},
-		{"restore-etcd" + begunByRelease, restoreTo(true, true), [3]ending{1: noLoss | givesUp}},
+		{"restore-etcd" + begunByRelease, restoreTo(true, true), [3]ending{1: noLoss | givesUp | allReboot}},
 		{"remove", func(e *episode) []string {
 			e.install()
 			return []string{"remove", e.machines[2].name}
@@ -161,6 +163,7 @@ func (e *episode) runUpTo(last change, args []string) (changes []change) {
 	counts, killed := map[string]int{}, false
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		var c change
+		e.noteWayBack(lines.Text())
 		if json.Unmarshal(lines.Bytes(), &c) != nil || c.Kind != "changed" {
 			continue
 		}

@@ -18,14 +18,27 @@ const (
 	// hostReturns goes on without the second host, which is entered again later.
 	hostReturns
 	givesUp
+	// givesUpWithout does so while the first host, which has come furthest, is off. That host then returns.
+	givesUpWithout
+	// allReboot lets the old members serve again if they can.
+	allReboot
 )
 
-var endingNames = []string{"none", "one", "majority", "returns", "gives-up"}
+var endingNames = []string{"none", "one", "majority", "returns", "gives-up", "gives-up-without", "reboot"}
 
 // afterKill plays an ending. reversible says that the operation is certainly before its point of no return.
 func (e *episode) afterKill(args []string, how ending, reversible bool) {
-	e.write(e.settle(e.machines))
+	if how == allReboot {
+		e.rebootAll()
+	}
+	serving := e.settle(e.machines)
+	e.write(serving)
+	if args[0] == "restore" {
+		e.noteOldWrites(serving)
+	}
 	switch how {
+	case givesUpWithout:
+		e.giveUpWithout(e.machines[0], reversible)
 	case oneLost:
 		e.loseAfterKill(1)
 	case majorityLost:
@@ -45,6 +58,17 @@ func (e *episode) afterKill(args []string, how ending, reversible bool) {
 		e.finishMove()
 	}
 	e.finishAll()
+	if args[0] == "restore" {
+		e.checkWayBack()
+	}
+}
+
+func (e *episode) rebootAll() {
+	e.note("ACCIDENT: all machines reboot")
+	for _, m := range e.machines {
+		m.stop()
+		m.start()
+	}
 }
 
 func (e *episode) loseAfterKill(victims ...int) {
@@ -131,11 +155,7 @@ func (e *episode) giveUp(command string, reversible bool) {
 	}
 	e.model.announced = set{}
 	if !slices.ContainsFunc(findings, says) { // before the switch
-		e.note("ACCIDENT: all machines reboot")
-		for _, m := range e.machines {
-			m.stop()
-			m.start()
-		}
+		e.rebootAll()
 		e.settle(e.machines)
 		return
 	}
@@ -146,6 +166,42 @@ func (e *episode) giveUp(command string, reversible bool) {
 		if exists(m.path("etc/muster/adopted.json")) {
 			e.fail(noProgress, "the undo has succeeded, but %s stays adopted", m.name)
 		}
+	}
+}
+
+// giveUpWithout aborts a restore while a host is off, if status offers that, and then starts the host.
+func (e *episode) giveUpWithout(away *machine, reversible bool) {
+	const abort = "muster restore --abort"
+	e.note("ACCIDENT: %s is off, and the operator gives up", away.name)
+	away.stop()
+	others := slices.DeleteFunc(slices.Clone(e.machines), func(m *machine) bool { return m == away })
+	s := e.status()
+	interrupted := slices.ContainsFunc(s.Findings, func(f finding) bool { return f.Code == "interrupted" })
+	switch f := s.first(); {
+	case f.Next == abort && f.Needs == "":
+	case interrupted && reversible:
+		e.fail(noWayOut, "status does not begin with the abort: %s", describe(s.Findings...))
+	case !reversible:
+		away.start()
+		return
+	}
+	e.model.announced = set{}
+	if r := e.runNamed(abort); r.code != 0 {
+		e.fail(adviceRefused, "%s", r.problem())
+	}
+	mustServe := func() {
+		if !within(patience, func() bool { return len(e.client.serving(others)) == len(others) }) {
+			e.fail(notServing, "the old members do not serve")
+		}
+		e.write(others)
+	}
+	mustServe()
+	e.note("%s returns", away.name)
+	away.start()
+	e.settle(e.machines)
+	mustServe()
+	if f := e.status().first(); replacesData(f.Next) {
+		e.fail(needlessLoss, "the old cluster is sound, but status says: %s", describe(f))
 	}
 }
 

@@ -64,6 +64,7 @@ func TestLifecycle(t *testing.T) {
 		t.Run("pods", func(t *testing.T) { newClusterOf(t, true, 2).comeBack() })
 		t.Run("apart", func(t *testing.T) { newClusterOf(t, false, 2).comeBack() })
 	})
+	t.Run("archive", func(t *testing.T) { newClusterOf(t, false, 2).restoreFromTheArchive() })
 	t.Run("adopted", func(t *testing.T) {
 		c := newCluster(t, true)
 		c.createWithEtcd()
