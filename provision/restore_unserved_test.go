@@ -59,6 +59,7 @@ func TestWayBackHasTheWritesBetweenTwoRuns(t *testing.T) {
 		l.cutInTurn(saved.Path, "put aside", 2)
 		l.systemctl("start --no-block", 1, 2)
 		last := l.put(1, "k1", "v")
+		l.mustSuggest("muster restore --abort")
 		report, _ := l.restoreByDefault(saved.Path)
 		l.mustEndAt(report.Before, last)
 	})

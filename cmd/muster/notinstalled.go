@@ -28,7 +28,10 @@ func (a *app) notInstalled(ctx context.Context, cluster *inventory.Cluster) erro
 	if len(missing) < len(cluster.Hosts) {
 		return nil
 	}
-	return errNotInstalled(cluster)
+	if cluster.Backup != nil && cluster.Backup.To != "" { // a plan only warns of a backup that it cannot read
+		return errNotInstalled(cluster, "run muster status, which looks for a backup")
+	}
+	return errNotInstalled(cluster, "run muster apply")
 }
 
 // notInstalledIn returns an error if the findings say that no host has the server.
@@ -36,15 +39,15 @@ func notInstalledIn(cluster *inventory.Cluster, findings []provision.Finding) er
 	for _, f := range findings {
 		switch {
 		case f.Code != "not-installed":
-		case f.Command == adoptName:
+		case f.Command == adoptName, f.Needs != "":
 			return hint.Add(errors.New(f.What), f.Remedy)
 		default:
-			return errNotInstalled(cluster)
+			return errNotInstalled(cluster, "run muster apply")
 		}
 	}
 	return nil
 }
 
-func errNotInstalled(cluster *inventory.Cluster) error {
-	return hint.Add(fmt.Errorf("nothing is installed on the hosts of cluster %s", cluster.Name), "run muster apply")
+func errNotInstalled(cluster *inventory.Cluster, fix string) error {
+	return hint.Add(fmt.Errorf("nothing is installed on the hosts of cluster %s", cluster.Name), fix)
 }

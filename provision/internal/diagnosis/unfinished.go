@@ -112,13 +112,16 @@ func (d *diagnosis) interruptedRestore(f Finding, restore Unfinished) {
 	if restore.Source != "" {
 		f.What += "; its snapshot is " + restore.Source
 	}
+	if restore.CanAbort && len(d.serving()) > 0 { // as after a reboot; to finish the restore would lose their new writes
+		f.Next, f.What = AbortRestore, f.What+"; the old members serve again"
+	}
 	away := d.only(func(h host) bool { return h.Unreachable != "" })
 	if len(away) == 0 || !restore.CanAbort {
 		d.add(f)
 		return
 	}
 	if f.Next = AbortRestore; !aborting {
-		f.Remedy = fmt.Sprintf("unless it still runs, %s%s, which does not need %s; to finish it instead, first repair that, and run muster restore again",
+		f.Remedy = fmt.Sprintf("unless it still runs, %s%s; to finish it instead, get access to %s, and run muster restore again",
 			AbortRestore.run(), bringsBack, names(away, ", "))
 	}
 	if endsOutage := restore.OldServed && 2*len(away) < len(d.hosts); endsOutage {

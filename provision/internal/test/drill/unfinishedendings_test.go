@@ -37,6 +37,8 @@ func (e *episode) afterKill(args []string, how ending, reversible bool) {
 		e.noteOldWrites(serving)
 	}
 	switch how {
+	case allReboot:
+		e.insist(args)
 	case givesUpWithout:
 		e.giveUpWithout(e.machines[0], reversible)
 	case oneLost:
@@ -60,6 +62,16 @@ func (e *episode) afterKill(args []string, how ending, reversible bool) {
 	e.finishAll()
 	if args[0] == "restore" {
 		e.checkWayBack()
+	}
+}
+
+// insist runs the restore again if the old members serve, although status names the abort then.
+func (e *episode) insist(args []string) {
+	if e.status().first().Next != "muster restore --abort" {
+		return
+	}
+	if r := e.command(args...); r.code != 0 {
+		e.fail(adviceRefused, "%s", r.problem())
 	}
 }
 
