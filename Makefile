@@ -33,10 +33,14 @@ NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 VULN_VERSION := v1.10.0
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/release .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require references engine package) kvserver/test/otherclients/install
+SCRIPTS := .ci/run .ci/release .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require install-inactive engine package) kvserver/test/otherclients/install
 SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
 SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
+
+# The servers that tests start themselves: etcd 3.4 for version 2 of the API, Prometheus for the alerts, a KDC and Dropbear for logins.
+REFERENCES := etcd:etcd-server prometheus:prometheus krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user
+REFERENCES += dropbearconvert:dropbear-bin
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
@@ -180,18 +184,22 @@ setup: ## install what the tests need (Debian, root or sudo)
 	examples/lab/require git:git systemd-analyze:systemd ss:iproute2 ps:procps ssh:openssh-client \
 	  ssh-keygen:openssh-client sshd:openssh-server etcdctl:etcd-client \
 	  iptables:iptables openssl:openssl tcsh:tcsh bsd-csh:csh fish:fish \
-	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip shellcheck:shellcheck
-	examples/lab/references
+	  bzip2:bzip2 xz:xz-utils zstd:zstd zip:zip unzip:unzip shellcheck:shellcheck $(REFERENCES)
 
-test: ## run setup and the tests of CI
-	@for part in setup test-unit test-clusters test-chaos-short test-lab test-manual; do SECONDS=0; $(MAKE) $$part; echo "$$part has passed in $$SECONDS s"; done
+test: setup ## run setup and the tests of CI, and end with a table
+	@.ci/test .cache/test $(TEST_PARTS)
 
+# Go's cache of results does not know the programs that a test builds. The helpers that build them read this variable.
+test-unit: export MUSTER_TEST_RUN = $(shell date +%s)-$(shell echo $$$$)
 test-unit:
-	packages=$$($(GO) list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); $(GO) test -vet=off -timeout 40m $(TESTFLAGS) $$packages
-	for module in $(TESTED_MODULES); do $(GO) -C $$module test -vet=off $(TESTFLAGS) ./...; done
+	status=0; for module in . $(TESTED_MODULES); do \
+	  packages=$$($(GO) -C $$module list ./... | grep -vxF $(CLUSTER_PACKAGES:%=-e %)); \
+	  $(if $(ONLY),packages=$$(grep -xF $(ONLY) <<<"$$packages") || continue;) \
+	  $(GO) -C $$module test -vet=off -timeout 40m $(TESTFLAGS) $$packages || status=1; \
+	done; exit $$status
 
 test-clusters:
-	$(GO) test -vet=off -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(CLUSTER_PACKAGES)
+	$(GO) test -vet=off -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(or $(ONLY),$(CLUSTER_PACKAGES))
 
 test-chaos-short:
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=
@@ -271,12 +279,12 @@ test-backup: .cache/s3-servers
 	$(GO) test -count=1 -v -timeout 30m -run TestBill ./kvserver/archive -archive.hours $(BILL_HOURS)
 
 test-differential:
-	examples/lab/references
+	examples/lab/require $(REFERENCES)
 	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -first-seed $(FIRST_SEED) -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
 	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
 test-clients:
-	examples/lab/references
+	examples/lab/require $(REFERENCES)
 	kvserver/test/otherclients/install
 	$(GO) test -count=1 -tags clients,grpcnotrace -timeout 20m -v $(TESTFLAGS) ./kvserver/test/otherclients
 
@@ -427,7 +435,7 @@ bench-provision: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab
 
 $(ROOTFS)/lab: PACKAGES := iptables python3
 $(ROOTFS)/nodes: PACKAGES := containerd runc jq podman conmon containernetworking-plugins iptables
-$(ROOTFS)/operator: PACKAGES := cron prometheus curl
+$(ROOTFS)/operator: PACKAGES := cron prometheus prometheus-alertmanager curl
 $(ROOTFS)/lab $(ROOTFS)/nodes $(ROOTFS)/operator:
 	examples/lab/require mmdebstrap:mmdebstrap
 	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/test/testenv/realhost/rootfs $@ $(PACKAGES)

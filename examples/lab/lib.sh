@@ -1,4 +1,4 @@
-# Settings and functions shared by up, down, image and require. Sourced by bash.
+# Settings and functions shared by the scripts of this directory. Sourced by bash.
 
 # A second lab beside the first takes another name and another /24:
 #   MUSTER_LAB_NAME=other MUSTER_LAB_NET=10.78.0 examples/lab/up
