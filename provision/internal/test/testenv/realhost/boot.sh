@@ -16,8 +16,10 @@ tmpfs mode=0755 dev
 tmpfs mode=1777 dev/shm
 devpts newinstance,gid=5,ptmxmode=0666 dev/pts
 END
-# The settings of the kernel belong to the machine that runs the test.
-mount --bind -o ro proc/sys proc/sys
+# The kernel belongs to the machine that runs the test.
+for point in proc/sys proc/sysrq-trigger; do
+  [ ! -e $point ] || mount --bind -o ro $point $point
+done
 cat proc/sys/kernel/random/uuid >run/boot_id
 mount --bind -o ro run/boot_id proc/sys/kernel/random/boot_id
 cp -a /dev/full /dev/null /dev/random /dev/tty /dev/urandom /dev/zero dev
@@ -26,4 +28,7 @@ ln -s pts/ptmx dev/ptmx
 pivot_root . mnt
 umount --lazy /mnt
 mount --make-rshared /
-exec env -i container=muster-test /sbin/init
+# The OOM killer must take a host before the programs of that machine. Without CAP_SYS_RESOURCE,
+# no unit can get a negative OOMScoreAdjust.
+echo 1000 >/proc/self/oom_score_adj
+exec setpriv --bounding-set=-sys_resource --inh-caps=-sys_resource env -i container=muster-test /sbin/init

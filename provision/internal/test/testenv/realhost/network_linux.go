@@ -28,10 +28,17 @@ func Isolated() bool { return os.Getenv(isolatedVariable) != "" }
 
 // Isolate starts the test program again in namespaces of its own, and returns in that process.
 // When it ends, the kernel removes all processes, mounts and interfaces of the hosts.
+//
+// Tests run the lines of the manual there as root. /run is empty, so that neither reboot nor
+// systemctl reaches the systemd of the machine.
 func Isolate() error {
 	if Isolated() {
-		_, err := output(nil, "", "sh", "-ec", `mkdir -p /run/netns
-mount -t tmpfs tmpfs /run/netns
+		if os.Getpid() != 1 { // the mounts would cover those of the machine
+			return fmt.Errorf("%s is set, but Isolate has not started this process", isolatedVariable)
+		}
+		_, err := output(nil, "", "sh", "-ec", `mount -t tmpfs -o mode=0755 tmpfs /run
+mkdir /run/netns
+[ ! -e /proc/sysrq-trigger ] || mount --bind -o ro /proc/sysrq-trigger /proc/sysrq-trigger
 findmnt -t cgroup2 || mount -t cgroup2 cgroup2 /sys/fs/cgroup
 ip link set lo up
 ip link add hosts address 02:00:00:00:00:01 up type bridge
@@ -84,10 +91,11 @@ for program; do cp "$program" bin; done`, programs...)
 	return w
 }
 
-// Run runs a bash script, and returns both its outputs. The error contains them, too.
+// Run runs a bash script without the right to reboot, and returns both its outputs. The error contains them, too.
 func (w *Workstation) Run(script string, args ...string) (string, error) {
 	env := []string{"HOME=" + w.Dir, "PATH=" + filepath.Join(w.Dir, "bin") + ":" + systemPath}
-	return output(env, w.Dir, append([]string{"bash", "-euo", "pipefail", "-c", script, "bash"}, args...)...)
+	shell := []string{"setpriv", "--bounding-set=-sys_boot", "--inh-caps=-sys_boot", "bash", "-euo", "pipefail", "-c", script, "bash"}
+	return output(env, w.Dir, append(shell, args...)...)
 }
 
 // Must is Run for a script whose failure ends the test.

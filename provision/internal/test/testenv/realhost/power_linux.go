@@ -58,8 +58,17 @@ func (h *Host) Boot() {
 	}
 }
 
+// cgroupScript creates the cgroup of a host. That is outside the limits of the caller, so it gets a
+// quarter of the memory, and at least 2 GiB. Where cgroup v2 has no memory controller, a host stays
+// within the limit of the caller.
+const cgroupScript = `dir=$(mktemp -d -p "$(findmnt -fn -t cgroup2 -o TARGET)" muster-test-XXXXXX)
+chmod 0755 "$dir"
+quarter=$(($(getconf _PHYS_PAGES) * $(getconf PAGESIZE) / 4))
+[ ! -e "$dir/memory.max" ] || echo $((quarter > 2 << 30 ? quarter : 2 << 30)) >"$dir/memory.max"
+echo "$dir"`
+
 func (h *Host) start() (*boot, error) {
-	cgroup, err := h.w.Run(`dir=$(mktemp -d -p "$(findmnt -fn -t cgroup2 -o TARGET)" muster-test-XXXXXX); chmod 0755 "$dir"; echo "$dir"`)
+	cgroup, err := h.w.Run(cgroupScript)
 	if err != nil {
 		return nil, err
 	}
