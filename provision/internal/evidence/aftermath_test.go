@@ -28,7 +28,9 @@ func TestWhatIsPendingAfterACommand(t *testing.T) {
 }
 
 func TestWhichCallsAskForAReboot(t *testing.T) {
-	dir := t.TempDir() // the only directory in PATH, so that no real program reboots
+	// The programs get other names, so that no PATH and no path in the script leads to a real one.
+	played := strings.NewReplacer("reboot", "played_reboot", "shutdown", "played_shutdown", "systemctl", "played_systemctl").Replace
+	dir := t.TempDir()
 	for _, name := range []string{"touch", "rm"} {
 		program, err := exec.LookPath(name)
 		if err := errors.Join(err, os.Symlink(program, filepath.Join(dir, name))); err != nil {
@@ -36,7 +38,7 @@ func TestWhichCallsAskForAReboot(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"reboot", "shutdown", "systemctl"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\nexit ${STATUS:-0}\n"), 0o700); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, played(name)), []byte("#!/bin/sh\nexit ${STATUS:-0}\n"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -47,8 +49,8 @@ func TestWhichCallsAskForAReboot(t *testing.T) {
 		"systemctl restart kexec": false, "systemctl reboot --dry-run": false, "shutdown --show": false,
 	} {
 		mark := filepath.Join(t.TempDir(), "mark")
-		cmd := exec.Command("/bin/sh", "-euc", rebootFunctions+command)
-		cmd.Env = []string{"PATH=" + dir, "muster_reboot_mark=" + mark}
+		cmd := exec.Command("/bin/sh", "-euc", played(rebootFunctions+command))
+		cmd.Env = []string{"PATH=" + dir, played("muster_reboot_mark=") + mark}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", command, err, out)
 		}
