@@ -62,9 +62,18 @@ func (w wanted) file() string { return w.program + "-" + w.os + "-" + w.arch }
 func newPrograms(o Options) *programs {
 	p := &programs{binaryDir: o.BinaryDir, reporter: o.Reporter, found: map[wanted]func() (*remote.Payload, error){}, images: map[wanted]func() (builtImage, error){}}
 	if executable, err := os.Executable(); err == nil {
-		p.beside = filepath.Dir(executable)
+		p.beside = realDir(executable)
 	}
 	return p
+}
+
+// realDir returns the directory of the file that a path leads to. On macOS, os.Executable returns
+// the link through which the program was started.
+func realDir(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	return filepath.Dir(path)
 }
 
 // Find implements install.Source. Hosts of one architecture share the payload.
@@ -255,7 +264,7 @@ func checkout() (string, bool) {
 		starts = append(starts, dir)
 	}
 	if executable, err := os.Executable(); err == nil {
-		starts = append(starts, filepath.Dir(executable))
+		starts = append(starts, realDir(executable))
 	}
 	for _, dir := range starts {
 		for {

@@ -120,3 +120,14 @@ func TestBuildFailureShowsTheCompiler(t *testing.T) {
 		t.Fatalf("error %v", err)
 	}
 }
+
+func TestProgramsAreBesideTheRealFile(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	file, link := filepath.Join(dir, "muster"), filepath.Join(t.TempDir(), "muster")
+	if err := errors.Join(err, os.WriteFile(file, nil, 0o600), os.Symlink(file, link)); err != nil {
+		t.Fatal(err)
+	}
+	if got := realDir(link); got != dir {
+		t.Errorf("musterd is looked for in %s, want %s", got, dir)
+	}
+}

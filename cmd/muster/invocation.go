@@ -20,6 +20,9 @@ func program(name string) []string {
 	if strings.Contains(executable, "/go-build") {
 		return []string{"go", "run", "./cmd/" + name}
 	}
+	if target, err := filepath.EvalSymlinks(executable); err == nil { // macOS reports the link that was started
+		executable = target
+	}
 	beside := filepath.Join(filepath.Dir(executable), name)
 	there, err := os.Stat(beside)
 	if err != nil {
