@@ -50,6 +50,8 @@ linters:
           msg: return an error
         - pattern: ^time\.Sleep$
           msg: poll with a deadline, or wait on a timer and the context
+        - pattern: ^(syscall|unix)\.Kill$
+          msg: a process ID may be 0; use testenv.Signal
     govet:
       enable-all: true
       disable: [fieldalignment, shadow]
@@ -88,6 +90,11 @@ linters:
       - path: _test\.go$
         linters: [forbidigo]
         text: only main exits
+      # Only tests are checked, and they may signal themselves and the processes that they have started.
+      - path-except: _test\.go$
+        text: use testenv.Signal
+      - source: Kill\((-?\w+\.Process\.Pid|os\.Getpid\(\)),
+        text: use testenv.Signal
       # A comment behind a constant documents it too.
       - linters: [revive]
         text: exported const .* should have comment \(or a comment on this block\)

@@ -16,6 +16,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/internal/workstation"
 	"muster/provision/recovery"
 	"muster/provision/snapshot"
@@ -138,7 +139,7 @@ func TestRecoverFromAFollowerThatLags(t *testing.T) {
 	}
 	var blocked atomic.Bool
 	const lag = 8 * time.Second
-	resume := sync.OnceFunc(func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
+	resume := sync.OnceFunc(func() { _ = testenv.Signal(pid, syscall.SIGCONT) })
 	l.opts.Reporter = reporterFunc(func(e engine.Event) {
 		if e.Step == "stop" && e.Kind == engine.Started {
 			time.AfterFunc(lag, resume)
@@ -151,7 +152,7 @@ func TestRecoverFromAFollowerThatLags(t *testing.T) {
 		}
 	})
 	l.mustRecover(RecoverOptions{From: "controller-2", Confirm: func(recovery.Find) (bool, error) {
-		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		if err := testenv.Signal(pid, syscall.SIGSTOP); err != nil {
 			return false, err
 		}
 		for range 20 { // more than the leader sends without an answer

@@ -265,6 +265,7 @@ func signalMembers(dir string, signal syscall.Signal) error {
 		if err != nil {
 			return err
 		}
+		//nolint:forbidigo // /proc has no process 0
 		if err := syscall.Kill(pid, signal); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/crypto/ssh"
 
+	"muster/provision/internal/test/testenv"
 	"muster/provision/simulated"
 )
 
@@ -176,7 +177,7 @@ func TestUnit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		if err := testenv.Signal(pid, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "a second start", func() bool {
@@ -356,7 +357,7 @@ func TestHostComesBackOnItsDirectory(t *testing.T) {
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
+	if err := testenv.Signal(pid, 0); !errors.Is(err, syscall.ESRCH) {
 		t.Errorf("the unit outlived its host: %v", err)
 	}
 	opts.Ports = first.Ports()

@@ -114,7 +114,7 @@ func (p *postgres) stopDatabase() {
 	first, _, _ := strings.Cut(string(text), "\n")
 	pid, err := strconv.Atoi(first)
 	if place, _ := os.Readlink(filepath.Join("/proc", first, "cwd")); err == nil && place == data {
-		_ = syscall.Kill(pid, syscall.SIGKILL)
+		_ = syscall.Kill(pid, syscall.SIGKILL) //nolint:forbidigo // /proc has no process 0
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/provision/internal/test/testenv"
 	"muster/provision/simulated"
 )
 
@@ -182,8 +183,8 @@ func (m *machine) saveImage() {
 	if err != nil || pid <= 0 {
 		m.episode.fail(brokenDrill, "the member of %s does not run", m.name)
 	}
-	m.episode.must(syscall.Kill(pid, syscall.SIGSTOP))
-	defer syscall.Kill(pid, syscall.SIGCONT)
+	m.episode.must(testenv.Signal(pid, syscall.SIGSTOP))
+	defer testenv.Signal(pid, syscall.SIGCONT)
 	m.episode.must(copyTree(m.dir, m.image()))
 }
 

@@ -1,4 +1,4 @@
-// Package testenv gives the tests of provision and cmd/muster the programs that they run.
+// Package testenv gives the tests of provision and cmd/muster the programs that they run, ports and signals.
 package testenv
 
 import (
