@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"flag"
 	"fmt"
-	"net"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"muster/kvserver/test/support/wait"
+	"muster/provision/internal/test/testenv"
 )
 
 var storePrograms = flag.String("s3-servers", "", "directory with the programs rclone and weed, for TestBackupInRealStores")
@@ -45,10 +45,7 @@ func (s *realStore) file(name string, content []byte) string {
 
 func (s *realStore) freePorts(n int) (ports []int) {
 	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		s.must(err)
-		defer listener.Close()
-		ports = append(ports, listener.Addr().(*net.TCPAddr).Port)
+		ports = append(ports, testenv.LocalPort(s.t))
 	}
 	return ports
 }

@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/kvserver/test/support/loopback"
 )
 
 // etcd's proxies forward requests to musterd.
@@ -21,14 +22,7 @@ func TestProxies(t *testing.T) {
 	}
 	for _, proxy := range []string{"gateway", "grpc-proxy"} {
 		t.Run(proxy, func(t *testing.T) {
-			free, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			address := free.Addr().String()
-			if err := free.Close(); err != nil {
-				t.Fatal(err)
-			}
+			address := loopback.Address(t)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			var said strings.Builder

@@ -3,7 +3,6 @@ package machine
 import (
 	"context"
 	"errors"
-	"net"
 	"net/url"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/tier"
 )
@@ -55,16 +55,7 @@ func etcdServer(t *testing.T) pb.KVClient {
 
 func freeURL(t *testing.T) url.URL {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := l.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	return url.URL{Scheme: "http", Host: l.Addr().String()}
+	return url.URL{Scheme: "http", Host: loopback.Address(t)}
 }
 
 const checkedOps = 4

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/kvserver/test/support/loopback"
 )
 
 func TestServe(t *testing.T) {
@@ -19,14 +21,7 @@ func TestServe(t *testing.T) {
 	}
 	defer taken.Close()
 	go accept(taken)
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free := gone.Addr().String()
-	if err := gone.Close(); err != nil {
-		t.Fatal(err)
-	}
+	free := loopback.Address(t)
 	dir := t.TempDir()
 	in, ask := io.Pipe()
 	answer, out := io.Pipe()

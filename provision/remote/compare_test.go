@@ -149,14 +149,7 @@ func newSSHLab(t *testing.T, hostOptions ...string) *sshLab {
 // start starts a server. With its SHLVL, bash reads no startup files, which may be slow.
 func (l *sshLab) start(t *testing.T, program, name string, options ...string) *sshd {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &sshd{
-		port: listener.Addr().(*net.TCPAddr).Port, log: filepath.Join(l.dir, name+".log"), authorized: filepath.Join(l.dir, name+".authorized"),
-	}
-	_ = listener.Close()
+	s := &sshd{port: testenv.LocalPort(t), log: filepath.Join(l.dir, name+".log"), authorized: filepath.Join(l.dir, name+".authorized")}
 	var private crypto.PrivateKey
 	s.key, private = ed25519Key(t)
 	l.write(t, name+".key", privatePEM(t, private, ""))

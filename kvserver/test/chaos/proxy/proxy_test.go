@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver/test/chaos/proxy"
+	"muster/kvserver/test/support/loopback"
 )
 
 // echo returns the address of a server that sends lines back.
@@ -38,12 +39,7 @@ func echo(t *testing.T) string {
 func TestLines(t *testing.T) {
 	network := proxy.New(func(net.Conn, []byte) (string, error) { return "a", nil })
 	defer network.Close()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	front := free.Addr().String()
-	_ = free.Close()
+	front := loopback.Address(t)
 	if err := network.Listen("b", front, echo(t)); err != nil {
 		t.Fatal(err)
 	}

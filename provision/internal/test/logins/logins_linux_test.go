@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"muster/kvserver/test/support/loopback"
 	"muster/provision/remote"
 )
 
@@ -409,10 +410,10 @@ func (s *site) work(d *remote.Dialer, way string) {
 	if !errors.As(err, &failed) || failed.ExitStatus != 7 || failed.Stderr != "no\n" {
 		s.Errorf("a failing command: %v", err)
 	}
-	if _, err := h.DialContext(ctx, "tcp", fmt.Sprint("127.0.0.1:", s.port("closed"))); !strings.Contains(fmt.Sprint(err), "Connection refused") {
+	if _, err := h.DialContext(ctx, "tcp", loopback.Address(s)); !strings.Contains(fmt.Sprint(err), "Connection refused") {
 		s.Errorf("a closed port: %v", err)
 	}
-	conn, err := h.DialContext(ctx, "tcp", fmt.Sprint("127.0.0.1:", s.port("host")))
+	conn, err := h.DialContext(ctx, "tcp", fmt.Sprint(loopback.Host(), ":", s.port("host")))
 	if err != nil {
 		s.Fatal(err)
 	}

@@ -2,8 +2,9 @@ package logins
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
-	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,17 +15,21 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/kvserver/test/support/loopback"
 	"muster/provision/internal/test/testenv"
 )
 
 const (
-	secret       = "code4711"
 	secondFactor = "KbdInteractiveAuthentication yes\nAuthenticationMethods publickey,keyboard-interactive\n"
 	allowDSA     = "HostKeyAlgorithms +ssh-dss\nPubkeyAcceptedAlgorithms +ssh-dss*\nCASignatureAlgorithms +ssh-dss\n"
 	patience     = 2 * time.Minute
 )
 
-// site is a workstation with its servers. In scripts and configurations, @ stands for its directory.
+// secret is the password of root on servers that every local user can reach. It must be on no command line.
+var secret = rand.Text()
+
+// site is a workstation with its servers. In scripts and configurations, @ stands for its directory,
+// and LOOPBACK for the address of the servers.
 type site struct {
 	*testing.T
 	dir, muster string
@@ -44,14 +49,17 @@ func newSite(t *testing.T) *site {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	s := &site{T: t, dir: dir, muster: muster, ports: map[string]int{}}
 	s.write("pam/sshd", "auth required pam_unix.so nodelay\naccount required pam_permit.so\nsession required pam_permit.so\n")
+	s.write("secret", secret)
 	s.sh(`mkdir .ssh tmp; for k in user other host gate; do ssh-keygen -q -t ed25519 -N '' -f $k; done; cp user.pub authorized
-hash=$(openssl passwd -6 ` + secret + `); for name in root admin operator; do echo "$name:$hash:0:0::@:/bin/sh"; done >passwd
+hash=$(openssl passwd -6 -in secret); for name in root admin operator; do echo "$name:$hash:0:0::@:/bin/sh"; done >passwd
 printf 'guest:*:1000:1000::/:/bin/sh\nsshd:*:99:65534::/run/sshd:/bin/false\n' >>passwd
 for k in host gate; do echo "$k $(cat $k.pub)"; done >.ssh/known_hosts`)
 	return s
 }
 
-func (s *site) expand(text string) string { return strings.ReplaceAll(text, "@", s.dir) }
+func (s *site) expand(text string) string {
+	return strings.NewReplacer("@", s.dir, "LOOPBACK", loopback.Host()).Replace(text)
+}
 
 func (s *site) write(name, text string) {
 	file := filepath.Join(s.dir, name)
@@ -107,12 +115,7 @@ func (s *site) await(script string) {
 
 func (s *site) port(name string) int {
 	if s.ports[name] == 0 {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			s.Fatal(err)
-		}
-		defer listener.Close()
-		s.ports[name] = listener.Addr().(*net.TCPAddr).Port
+		s.ports[name] = int(netip.MustParseAddrPort(loopback.Address(s)).Port())
 	}
 	return s.ports[name]
 }
@@ -120,7 +123,7 @@ func (s *site) port(name string) int {
 // sshd starts the server host, gate or other.
 func (s *site) sshd(name, settings string) {
 	s.write(name+".conf", settings+fmt.Sprintf(`
-ListenAddress 127.0.0.1:%d
+ListenAddress LOOPBACK:%d
 HostKey @/%s
 SetEnv MACHINE=%[2]s
 AuthorizedKeysFile @/authorized
@@ -143,7 +146,7 @@ func (s *site) dropbear() {
 	testenv.Need(s, "dropbearconvert")
 	s.sh("dropbearconvert openssh dropbear host host.dropbear; cp authorized .ssh/authorized_keys")
 	s.background(fmt.Sprintf(`exec unshare -m sh -ec 'mount --bind passwd /etc/passwd
-exec dropbear -F -E -r host.dropbear -P @/host.pid -p 127.0.0.1:%d 2>host.log'`, s.port("host")))
+exec dropbear -F -E -r host.dropbear -P @/host.pid -p LOOPBACK:%d 2>host.log'`, s.port("host")))
 	s.await("grep -q 'Not backgrounding' host.log")
 }
 
@@ -158,7 +161,7 @@ Host gate
 Port %d
 HostKeyAlias gate
 Host *
-HostName 127.0.0.1
+HostName LOOPBACK
 User root
 IdentityFile @/user
 UserKnownHostsFile @/.ssh/known_hosts
@@ -178,15 +181,16 @@ dns_canonicalize_hostname = false
 rdns = false
 [realms]
 TEST = {
-kdc = 127.0.0.1:%d
-kdc_listen = 127.0.0.1:%[1]d
-kdc_tcp_listen = 127.0.0.1:%[1]d
+kdc = LOOPBACK:%d
+kdc_listen = LOOPBACK:%[1]d
+kdc_tcp_listen = LOOPBACK:%[1]d
 database_name = @/principals
 key_stash_file = @/stash
 }
 `, s.port("kdc")))
 	testenv.Need(s, "kinit")
-	s.sh(`kdb5_util create -s -P master; for p in root host/127.0.0.1; do kadmin.local addprinc -randkey $p; kadmin.local ktadd -k keytab $p; done`)
+	s.sh(`kdb5_util create -s -P master
+for p in root host/LOOPBACK; do kadmin.local addprinc -randkey $p; kadmin.local ktadd -k keytab $p; done`)
 	s.background("exec krb5kdc -n")
 	s.await("kinit -k -t keytab root")
 }
