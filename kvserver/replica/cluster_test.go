@@ -3,11 +3,14 @@ package replica
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -24,10 +27,26 @@ import (
 )
 
 const (
+	// calmElection is the default, with which a leader keeps its place on a busy machine.
+	calmElection = 2 * time.Second
+	// testElection is that of quickElections, and the unit of short waits.
 	testElection = 400 * time.Millisecond
 	patience     = 30 * time.Second
 	never        = time.Hour // an election timeout that no test reaches
 )
+
+// Most tests wait for timers, so twice as many run at once as there are CPUs.
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+// quickElections is for tests whose subject is the loss of a leader.
+func quickElections(config *Config) {
+	config.ElectionTimeout, config.HastenElection = testElection, false
+}
 
 // testCluster is a cluster of members in this process, each behind a gate that
 // can cut it off from the others.
@@ -54,7 +73,7 @@ func newCluster(t *testing.T, n int, adjust ...func(*Config)) *testCluster {
 		m := &testMember{gate: openGate(t, listen)}
 		m.config = Config{
 			Dir: filepath.Join(root, fmt.Sprintf("m%d", i)), ClientURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", 100+i)},
-			PeerListen: []string{listen}, ElectionTimeout: testElection, disk: vfs.Default,
+			PeerListen: []string{listen}, ElectionTimeout: calmElection, HastenElection: true, disk: vfs.Default,
 			SnapshotEntries: 1 << 40, SnapshotBytes: 1 << 50, MaxLearners: 1,
 			Logger: testLogger(t, fmt.Sprintf("m%d", i)),
 		}

@@ -20,7 +20,7 @@ func startOnSlowDisks(t *testing.T, adjust ...func(*Config)) (c *testCluster, di
 
 func TestConditionNamesTheHangingDisk(t *testing.T) {
 	t.Parallel()
-	c, disks := startOnSlowDisks(t, func(config *Config) { config.ElectionTimeout, config.HastenElection = 3*time.Second, true })
+	c, disks := startOnSlowDisks(t, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
 	leader := c.leader()
 	sick, other := c.followers(leader)[0], c.followers(leader)[1]
 	explains := func(i int, want report.SlowCause) {

@@ -153,7 +153,6 @@ func kindsAt(point int) []crashdisk.Crash {
 func TestEveryCrashPoint(t *testing.T) {
 	testlog.SmallSegments(t)
 	c := newCluster(t, 1, func(config *Config) {
-		config.HastenElection = true
 		config.SnapshotEntries, config.TrailingEntries = 60, 1
 		config.Logger = slog.New(slog.DiscardHandler)
 	})

@@ -113,7 +113,7 @@ func TestUnfinishedSnapshotDelaysNoStop(t *testing.T) {
 // The member with the newest log has been alone so long that raft has made it a candidate.
 func TestWaitingCandidateStandsWhenAQuorumReturns(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, quickElections)
 	const newest, stale, absent = 0, 1, 2
 	c.stop(stale)
 	c.put(newest, "k", "v")

@@ -46,9 +46,6 @@ func TestLeaderCountsItsOwnCopyWhenSynced(t *testing.T) {
 	t.Parallel()
 	for _, members := range []int{1, 3} {
 		c, disks := newClusterOnSlowDisks(t, members)
-		for _, m := range c.members {
-			m.config.ElectionTimeout = 2 * time.Second // the leader is to keep its place meanwhile
-		}
 		c.found()
 		leader := c.members[c.leader()]
 		disk := disks[c.leader()]
@@ -128,7 +125,7 @@ func TestFailedLogWriteStopsTheMember(t *testing.T) {
 // A leader whose log write hangs gives way, and returns as a follower.
 func TestHangingLeaderGivesWay(t *testing.T) {
 	t.Parallel()
-	c, disks := newClusterOnSlowDisks(t, 3)
+	c, disks := newClusterOnSlowDisks(t, 3, quickElections)
 	c.found()
 	old := c.leader()
 	disks[old].Hold()

@@ -112,7 +112,7 @@ func TestEveryCrashPointOfDecompression(t *testing.T) {
 	const keys = 20
 	testlog.SmallSegments(t)
 	c := newCluster(t, 1, compressLog, func(config *Config) {
-		config.HastenElection, config.Logger = true, slog.New(slog.DiscardHandler)
+		config.Logger = slog.New(slog.DiscardHandler)
 	})
 	m := c.members[0]
 	recorder := record(t, &m.config)

@@ -153,5 +153,5 @@ func TestLeaderWaitsAnElectionTimeoutForOneSync(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(config *Config) { config.HandOverWhenSlow = true })
 	h := &handover{Replica: c.members[0].Replica}
-	wait.Eventually(t, "the whole election timeout on an idle disk", func() bool { return h.patienceLeft() == testElection })
+	wait.Eventually(t, "the whole election timeout on an idle disk", func() bool { return h.patienceLeft() == calmElection })
 }

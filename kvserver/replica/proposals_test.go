@@ -80,7 +80,7 @@ func TestUnknownOutcomeIsNotProposedAgain(t *testing.T) {
 func TestRequestsAreAppliedAtMostOnce(t *testing.T) {
 	t.Parallel()
 	random := randomtest.New(t)
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, quickElections)
 	var stop atomic.Bool
 	var writing sync.WaitGroup
 	defer writing.Wait()
@@ -210,7 +210,7 @@ func TestCloseAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	random := randomtest.New(t)
 	for range 5 {
-		c := newCluster(t, 3)
+		c := newCluster(t, 3, quickElections)
 		c.startAll()
 		// Somewhere between start, election and the first requests.
 		<-time.After(time.Duration(random.Int64N(int64(3 * testElection))))

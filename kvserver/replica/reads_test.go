@@ -148,7 +148,7 @@ func TestReadsWaitUntilTheMemberIsAnnounced(t *testing.T) {
 // A leader without a quorum does not answer reads either.
 func TestIsolatedMemberAnswersNoRead(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, quickElections)
 	leader := c.leader()
 	c.isolate(leader)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testElection)

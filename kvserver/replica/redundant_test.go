@@ -31,7 +31,7 @@ func TestLateSnapshotDeletesNoConfirmedEntry(t *testing.T) {
 	t.Parallel()
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprint("the follower has a later snapshot: ", compacted), func(t *testing.T) {
-			c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 5 * testElection })
+			c := startCluster(t, 3)
 			i := c.leader()
 			others := c.followers(i)
 			leader, follower := c.members[i], c.members[others[0]]

@@ -31,7 +31,7 @@ func (c *testCluster) writeUntil(i int, what string, holds func() bool) {
 // Each sync ends before the followers miss the leader.
 func TestLeaderWithLongSyncsAbdicates(t *testing.T) {
 	t.Parallel()
-	c, disks := startOnSlowDisks(t)
+	c, disks := startOnSlowDisks(t, quickElections)
 	old := c.leader()
 	disks[old].Delay(testElection * 5 / 4)
 	c.writeUntil(old, "another leader", func() bool { return c.leader() != old })
@@ -39,7 +39,7 @@ func TestLeaderWithLongSyncsAbdicates(t *testing.T) {
 
 func TestHangingMemberKnowsTheLeaderAndIsNotHealthy(t *testing.T) {
 	t.Parallel()
-	c, disks := startOnSlowDisks(t)
+	c, disks := startOnSlowDisks(t, quickElections)
 	old := c.leader()
 	disks[old].Hold()
 	c.writeUntil(old, "the new leader", func() bool {
@@ -53,7 +53,7 @@ func TestHangingMemberKnowsTheLeaderAndIsNotHealthy(t *testing.T) {
 
 func TestElectionOnSlowDisksEnds(t *testing.T) {
 	t.Parallel()
-	c, disks := startOnSlowDisks(t)
+	c, disks := startOnSlowDisks(t, quickElections)
 	old := c.leader()
 	for _, i := range c.followers(old) {
 		disks[i].Delay(testElection)
@@ -78,7 +78,7 @@ func TestFollowerCatchesUpWithFewSyncs(t *testing.T) {
 
 func TestLeaderWithADamagedEntryStops(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout, config.HastenElection = 3*time.Second, true })
+	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
 	leader, behind := c.leader(), c.follower()
 	c.stop(behind)
 	for i := range 4 * recentEntries {

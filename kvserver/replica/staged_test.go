@@ -42,7 +42,7 @@ func stage(t *testing.T, from, into *snapshotstore.Store) {
 // started yet.
 func newLearner(t *testing.T) (c *testCluster, learner int) {
 	t.Helper()
-	c = startCluster(t, 1, func(config *Config) { config.HastenElection = true })
+	c = startCluster(t, 1)
 	c.fill(0, 20, "old")
 	return c, c.add(0, true)
 }
