@@ -33,7 +33,7 @@ NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 VULN_VERSION := v1.10.0
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/release .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require install-inactive engine package) kvserver/test/otherclients/install
+SCRIPTS := .ci/run .ci/test .ci/release .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require install-inactive engine package) kvserver/test/otherclients/install
 SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
 SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
@@ -52,6 +52,9 @@ BENCHFLAGS ?=
 ROWS ?=
 FUZZTIME ?= 1m
 TESTFLAGS ?=
+TEST_PARTS ?= test-unit test-clusters test-chaos-short test-lab test-manual
+# The one package that test-unit or test-clusters runs.
+ONLY :=
 SCENARIO ?=
 CODE ?=
 ROUNDS ?= 20
@@ -152,8 +155,13 @@ check: ## run the short tests; needs only Go
 	CI= $(GO) test -short -vet=off $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
 
 test-changed: ## run the tests that the changes since BASE (main) can affect
-	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(GO) run ./provision/internal/test/changed); \
+	@git diff --name-only --no-renames --merge-base '$(BASE)' | $(GO) run ./provision/internal/test/changed -strings "$$(git merge-base '$(BASE)' HEAD)"
+	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(MAKE) -s list-affected); \
 	  if [ -n "$$suites" ]; then $(MAKE) test-suites SUITES="$$suites"; else echo 'nothing has changed since $(BASE)'; fi
+
+# It reads the paths of changed files, and prints the suites that they can affect.
+list-affected:
+	@$(GO) run ./provision/internal/test/changed
 
 # SUITES are directories of packages and modules. Go's cache of results does not know the programs that a test builds.
 test-suites: units = $(filter-out $(CLUSTER_PACKAGES) $(MODULES:%=muster/%),$(SUITES:%=muster/%))
@@ -206,10 +214,10 @@ test-chaos-short:
 	$(MAKE) simulate SIMULATED_EPISODES=8 CHAOS_SEED=1
 
 test-lab: build $(ROOTFS)/lab
-	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run 'TestLab|TestFindings' -lab.sample 3
+	$(LAB_TEST) -timeout 15m -run 'TestLab|TestFindings' -lab.sample 3 $(TESTFLAGS)
 
 test-manual: build $(ROOTFS)/lab ## run the examples of the manual (a part of make test)
-	$(LAB_TEST) -timeout 15m $(TESTFLAGS) -run TestManual
+	$(LAB_TEST) -timeout 15m -run TestManual $(TESTFLAGS)
 
 test-readme: $(ROOTFS)/minimal
 	CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)

@@ -16,9 +16,9 @@ jobs:
       matrix:
         include:
           - {name: lint, targets: lint}
-          - {name: unit, targets: setup test-unit}
-          - {name: clusters, targets: setup test-clusters}
-          - {name: lab, targets: setup test-chaos-short test-lab test-manual}
+          - {name: unit, targets: test TEST_PARTS=test-unit}
+          - {name: clusters, targets: test TEST_PARTS=test-clusters}
+          - {name: lab, targets: test TEST_PARTS='test-chaos-short test-lab test-manual'}
           - {name: readme, targets: test-readme}
     steps:
       - uses: actions/checkout@v7

@@ -19,6 +19,9 @@ jobs:
     needs: targets
     runs-on: ubuntu-24.04
     timeout-minutes: 360
+    env: # new random cases each week, and the same ones when a job is run again
+      MUSTER_TEST_SEED: ${{ github.run_id }}
+      FIRST_SEED: ${{ github.run_id }}
     strategy:
       fail-fast: false
       matrix:
@@ -29,7 +32,8 @@ jobs:
           fetch-depth: 0 # test-upgrade builds the last release
       - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # go.mod names 1.26.0, which cannot build containerd
+          check-latest: true
       - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-year' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-partial-restore' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-client-network' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
         uses: mamba-org/setup-micromamba@v3
       - run: sudo apt-get install -y debian-archive-keyring

@@ -55,6 +55,7 @@ func Released(t testing.TB, commit string) string {
 func cached(t testing.TB, name string) string {
 	t.Helper()
 	tier.Slow(t)
+	_ = os.Getenv("MUSTER_TEST_RUN") // differs in each run of make test-unit, so that go test reports no cached pass
 	dir := filepath.Join(checkout(t), ".cache", "test-programs")
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// variable holds any text. CI sets it to the commit.
+// variable holds any text. CI sets it to the version.
 const variable = "MUSTER_TEST_SEED"
 
 // Seed returns a number from 1 to 2^32, and logs how to repeat it. With MUSTER_TEST_SEED, the

@@ -14,31 +14,34 @@ import (
 
 // builds has the packages that a suite compiles with the go command.
 var builds = map[string][]string{
-	"cmd/muster":                       {"cmd/musterd", "cmd/musterctl", "provision/internal/test/testenv/prepare"},
-	"kvserver/test/benchmark":          {"cmd/musterd"},
-	"kvserver/test/chaos":              {"cmd/musterd"},
-	"kvserver/test/support/processes":  {"cmd/musterd"},
-	"provision/internal/test/drill":    {"cmd/muster"},
-	"provision/internal/test/lab":      {"cmd/muster"},
-	"provision/internal/test/released": {"provision", "provision/practice", "provision/simulated", "provision/step"},
-	"provision/internal/test/testenv":  {"cmd/musterd", "cmd/musterctl"},
+	"cmd/muster":                         {"cmd/musterd", "cmd/musterctl", "provision/internal/test/testenv/prepare"},
+	"kvserver/test/benchmark":            {"cmd/musterd"},
+	"kvserver/test/chaos":                {"cmd/musterd"},
+	"kvserver/test/support/processes":    {"cmd/musterd"},
+	"provision/internal/test/drill":      {"cmd/muster"},
+	"provision/internal/test/kubernetes": {"cmd/muster", "cmd/musterd", "cmd/musterctl"},
+	"provision/internal/test/lab":        {"cmd/muster"},
+	"provision/internal/test/released":   {"provision", "provision/practice", "provision/simulated", "provision/step"},
+	"provision/internal/test/testenv":    {"cmd/musterd", "cmd/musterctl"},
 }
 
 // reads has the prefixes of the files of other directories that a suite reads. The empty prefix is that of all files.
 var reads = map[string][]string{
-	"cmd/muster":                       {"README.md", "docs/commands.md", "docs/security.md"},
-	"cmd/musterd":                      {"docs/musterd.md"},
-	"docs/section":                     {""},
-	"provision/internal/test/changed":  {""},
-	"kvserver":                         {"docs/musterd.md"},
-	"kvserver/hint":                    {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},
-	"kvserver/test/faults":             {"docs/upgrading.md", "kvserver/test/formats/testdata/"},
-	"provision/internal/diagnosis":     {"docs/runbook.md", "templates/alerts.yml"},
-	"provision/internal/test/lab":      {"README.md", "docs/"},
-	"provision/internal/test/released": {"docs/development/formats.md"},
-	"provision/internal/test/shell":    {""},
-	"provision/inventory":              {"docs/inventory.md"},
-	"templates":                        {"docs/runbook.md"},
+	"cmd/muster":                         {"README.md", "docs/commands.md", "docs/security.md"},
+	"cmd/musterd":                        {"docs/musterd.md"},
+	"docs/section":                       {""},
+	"provision/internal/test/changed":    {""},
+	"kvserver":                           {"docs/musterd.md"},
+	"kvserver/hint":                      {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},
+	"kvserver/test/faults":               {"docs/upgrading.md", "kvserver/test/formats/testdata/"},
+	"provision/internal/diagnosis":       {"docs/runbook.md", "templates/alerts.yml"},
+	"provision/internal/test/kubernetes": {"kvserver/test/support/", "provision/internal/test/testenv/realhost/"}, // through links
+	"provision/internal/test/lab":        {"README.md", "docs/"},
+	"provision/internal/test/lifecycle":  {"docs/"},
+	"provision/internal/test/released":   {"docs/development/formats.md"},
+	"provision/internal/test/shell":      {""},
+	"provision/inventory":                {"docs/inventory.md"},
+	"templates":                          {"docs/runbook.md"},
 }
 
 // suite is a package of the main module, or another module as a whole.
@@ -51,7 +54,8 @@ type suite struct {
 type suites map[string]*suite
 
 func readSuites(checkout string) (suites, error) {
-	all := suites{}
+	all, tagged := suites{}, build.Default
+	tagged.BuildTags = []string{"clients", "simulation", "storagedata"} // of long tests
 	err := fs.WalkDir(os.DirFS(checkout), ".", func(dir string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.IsDir() || dir == "." {
 			return err
@@ -59,7 +63,7 @@ func readSuites(checkout string) (suites, error) {
 		if entry.Name() == "testdata" || strings.HasPrefix(entry.Name(), ".") {
 			return fs.SkipDir
 		}
-		pkg, err := build.ImportDir(filepath.Join(checkout, dir), 0)
+		pkg, err := tagged.ImportDir(filepath.Join(checkout, dir), 0)
 		if empty := (*build.NoGoError)(nil); errors.As(err, &empty) {
 			return nil
 		} else if err != nil {

@@ -28,6 +28,7 @@ var builds sync.Map
 
 // cached returns the path of a program in cacheDir, after build has brought it up to date.
 func cached(name string, build func(output string) error) (string, error) {
+	_ = os.Getenv("MUSTER_TEST_RUN") // differs in each run of make test-unit, so that go test reports no cached pass
 	once, _ := builds.LoadOrStore(name, sync.OnceValues(func() (string, error) {
 		dir, err := cacheDir()
 		if err != nil {
