@@ -33,7 +33,8 @@ NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 VULN_VERSION := v1.10.0
 SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
-SCRIPTS := .ci/run .ci/test .ci/release .ci/readme .ci/apidiff .ci/dist $(addprefix examples/lab/,up down image require install-inactive engine package) kvserver/test/otherclients/install
+SCRIPTS := .ci/run .ci/test .ci/release .ci/readme .ci/apidiff .ci/dist kvserver/test/otherclients/install
+SCRIPTS += $(addprefix examples/lab/,up down image require install-inactive engine package)
 SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
 SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
 SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
@@ -155,8 +156,10 @@ check: ## run the short tests; needs only Go
 	CI= $(GO) test -short -vet=off $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
 
 test-changed: ## run the tests that the changes since BASE (main) can affect
-	@git diff --name-only --no-renames --merge-base '$(BASE)' | $(GO) run ./provision/internal/test/changed -strings "$$(git merge-base '$(BASE)' HEAD)"
-	@suites=$$({ git diff --name-only --no-renames --merge-base '$(BASE)' && git ls-files --others --exclude-standard; } | $(MAKE) -s list-affected); \
+	@base=$$(git merge-base '$(BASE)' HEAD); \
+	  files=$$(git diff --name-only --no-renames $$base && git ls-files --others --exclude-standard); \
+	  $(GO) run ./provision/internal/test/changed -strings $$base <<<"$$files"; \
+	  suites=$$($(MAKE) -s list-affected <<<"$$files"); \
 	  if [ -n "$$suites" ]; then $(MAKE) test-suites SUITES="$$suites"; else echo 'nothing has changed since $(BASE)'; fi
 
 # It reads the paths of changed files, and prints the suites that they can affect.
