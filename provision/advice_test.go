@@ -208,7 +208,7 @@ func TestSnapshotOfAnInterruptedApplyIsSuggested(t *testing.T) {
 	defer cancel()
 	o := l.opts
 	o.Reporter = reporterFunc(func(e engine.Event) {
-		if e.Kind == engine.Note && e.Step == "snapshot" {
+		if e.Kind == engine.Note && e.Step == "move data" {
 			cancel()
 		}
 	})

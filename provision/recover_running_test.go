@@ -39,7 +39,7 @@ func TestRecoverOfRunningMembersKeepsEveryWrite(t *testing.T) {
 			l.emptyDataDirs(emptied...)
 			others, late := l.client(0), ""
 			l.opts.Reporter = reporterFunc(func(e engine.Event) {
-				if e.Step != "save" || !strings.Contains(e.Text, "/running-") {
+				if e.Step != "stop" || !strings.Contains(e.Text, "/running-") {
 					return
 				}
 				if !strings.HasSuffix(e.Text, "from controller-2") {
@@ -95,7 +95,7 @@ func TestInterruptedRecoverOfARunningMember(t *testing.T) {
 		next  string
 	}{
 		{"blocked ", engine.Event{Kind: engine.Changed, Step: "stop"}, "muster recover --from controller-0"},
-		{"saved ", engine.Event{Kind: engine.Note, Step: "save"}, "muster recover --from controller-0"},
+		{"saved ", engine.Event{Kind: engine.Note, Step: "stop"}, "muster recover --from controller-0"},
 		{"stopped ", engine.Event{Kind: engine.Changed, Step: "stop", Host: "controller-0"}, "/running-"},
 	} {
 		ctx, cancel := context.WithCancel(l.context())
