@@ -1,20 +1,21 @@
-# Alerts for the clusters that prometheus.yml scrapes. Each names its section in the
+# Alerts for the clusters in the jobs muster-NAME. Each names its section in the
 # runbook of muster. The dashboard needs the recorded series, too.
 groups:
   - name: muster
     rules:
       - record: muster:last_snapshot:timestamp_seconds
-        # The metric of musterd is its start until it has sent a snapshot, and etcd only counts them. The last line outlasts a restart.
+        # The metric of musterd is its start until it has sent a snapshot, and etcd only counts them. The last line outlasts a restart,
+        # and ends when the cluster is no longer a target.
         expr: |-
           max by (job, cluster) (
             (muster_last_snapshot_timestamp_seconds{job=~"muster-.+"} and on (job, instance) grpc_server_handled_total{grpc_method="Snapshot", grpc_code="OK"} > 0)
             or (time() + 0 * (increase(grpc_server_handled_total{job=~"muster-.+", grpc_method="Snapshot", grpc_code="OK"}[5m]) > 0) unless on (job, instance) muster_build_info)
-            or last_over_time(muster:last_snapshot:timestamp_seconds[1d]))
+            or (last_over_time(muster:last_snapshot:timestamp_seconds[1d]) and on (job, cluster) up))
       - record: muster:no_snapshot_since:timestamp_seconds
         # Until a snapshot is seen, the time counts from the first look.
         expr: |-
           muster:last_snapshot:timestamp_seconds
-          or last_over_time(muster:no_snapshot_since:timestamp_seconds[1d])
+          or (last_over_time(muster:no_snapshot_since:timestamp_seconds[1d]) and on (job, cluster) up)
           or max by (job, cluster) (muster_last_snapshot_timestamp_seconds{job=~"muster-.+"})
           or time() + 0 * max by (job, cluster) (etcd_server_has_leader{job=~"muster-.+"})
       - record: muster:client_certificate_expiry:timestamp_seconds

@@ -46,7 +46,7 @@ const (
 	host          = "{{host}}"
 )
 
-// answers are the first row. In a query, @ selects the cluster.
+// answers are the first row. In a query, @ selects the members of the cluster; other exporters may have its label, too.
 func answers() []panel {
 	backupAges := `label_replace(time() - max(muster:last_snapshot:timestamp_seconds{@}), "kind", "snapshot", "", "") ` +
 		`or label_replace(` + continuousAge + `, "kind", "continuous", "", "")`
@@ -116,7 +116,7 @@ func graphs() []panel {
 }
 
 func (p panel) forCluster() Panel {
-	p.Query = strings.ReplaceAll(p.Query, "@", `cluster="$cluster"`)
+	p.Query = strings.ReplaceAll(p.Query, "@", `job=~"muster-.+", cluster="$cluster"`)
 	return p.Panel
 }
 

@@ -35,9 +35,14 @@ type MonitoredCluster struct {
 	CertificatesEnd time.Time
 }
 
-// ScrapeConfig returns the configuration of Prometheus.
+// ScrapeConfig returns the configuration of a Prometheus that watches nothing else.
 func (m Monitoring) ScrapeConfig() ([]byte, error) {
 	return render("prometheus.yml.tmpl", template.FuncMap{"quote": strconv.Quote}, m)
+}
+
+// Jobs returns what a user adds to the configuration of a Prometheus. It stays the same when members and certificates change.
+func (m Monitoring) Jobs() ([]byte, error) {
+	return render("prometheus-jobs.yml.tmpl", template.FuncMap{"quote": strconv.Quote, "literal": regexp.QuoteMeta}, m)
 }
 
 // AlertRules are the alert rules for musterd, with the default times of backups and certificates. See Monitoring.Alerts.
@@ -107,7 +112,7 @@ func withoutRules(rules []byte, names []string) []byte {
 const knownEndRules = `      - record: muster:known_certificate_expiry:timestamp_seconds
         # etcd has no metric for certificates. This is the first end among those of the members and of Prometheus.
         expr: vector(%[2]d)
-        labels: {cluster: %[1]q}
+        labels: {job: "muster-%[1]s", cluster: %[1]q}
       - alert: MusterCertificateExpires
         expr: muster:known_certificate_expiry:timestamp_seconds{cluster=%[1]q} - time() < %[3]d
         labels: {severity: warning}

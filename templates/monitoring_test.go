@@ -245,3 +245,30 @@ func TestDashboardFitsTheModelOfGrafana(t *testing.T) {
 		}
 	}
 }
+
+func TestDashboardCountsOnlyMembers(t *testing.T) {
+	tier.Need(t, "promtool")
+	text := "rule_files: [alerts.yml]\ntests:\n- interval: 1m\n  input_series:\n"
+	for _, host := range []string{"a", "b", "c"} {
+		for _, series := range []string{`up{job="node"`, `up{job="muster-etcd"`, `etcd_server_has_leader{job="muster-etcd"`} {
+			text += fmt.Sprintf("  - {series: '%s, cluster=\"etcd\", instance=%q}', values: 1x5}\n", series, host)
+		}
+	}
+	text += "  promql_expr_test:\n"
+	want := map[string]int{"Members that may fail": 1, "Next certificate ends in": 6*3600 - 60}
+	for _, p := range Panels() {
+		if value, checked := want[p.Title]; checked {
+			query := strings.ReplaceAll(p.Query, "$cluster", "etcd")
+			text += fmt.Sprintf("  - {expr: %q, eval_time: 1m, exp_samples: [{labels: '{}', value: %d}]}\n", query, value)
+			delete(want, p.Title)
+		}
+	}
+	dir := t.TempDir()
+	err := errors.Join(os.WriteFile(dir+"/alerts.yml", mixed.Alerts(), 0o600), os.WriteFile(dir+"/test.yml", []byte(text), 0o600))
+	if err != nil || len(want) > 0 {
+		t.Fatal(err, want)
+	}
+	if output, err := exec.Command("promtool", "test", "rules", dir+"/test.yml").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, output)
+	}
+}

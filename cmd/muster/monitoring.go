@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -20,6 +19,7 @@ import (
 
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/promfiles"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision/calendar"
@@ -35,18 +35,21 @@ func newMonitoringCommand(a *app) *cobra.Command {
 	var runbook string
 	cmd := &cobra.Command{
 		Use:     "monitoring DIR",
-		Short:   "write a Prometheus configuration, alert rules and a Grafana dashboard",
+		Short:   "write targets and alert rules for Prometheus, and a Grafana dashboard",
 		Example: "  muster monitoring ./monitoring",
 		Long: `monitoring writes these files to DIR:
 
-    prometheus.yml   scrapes every member of the clusters in the inventory
-    alerts.yml       alerts for quorum, leader, disks, quota, certificates, backups
-    dashboard.json   a dashboard for Grafana
-    CLUSTER/         the CA certificate, and a client certificate for Prometheus
+    add-to-prometheus.yml   what you add to the configuration of your server, once
+    muster-targets.json     the members of the clusters in the inventory
+    alerts.yml              alerts for quorum, leader, disks, quota, certificates, backups
+    CLUSTER/                the CA certificate, and a client certificate for Prometheus
+    dashboard.json          a dashboard for Grafana
+    prometheus.yml          for a Prometheus that watches nothing else; it pages nobody
 
-Copy the directory to the Prometheus server, and import dashboard.json into Grafana.
-Run the command again after you have added hosts or changed the times of backups, and
-when status or certs renew says that its certificate is due. It replaces these files.
+Copy all but prometheus.yml to /etc/prometheus/muster on the Prometheus server, and
+import dashboard.json into Grafana. Run the command and copy the files again after you
+have changed the members or the times of backups, and when status or certs renew says
+that its certificate is due. It never replaces a prometheus.yml that you have changed.
 
 The key of Prometheus gives access to metrics and health only. Members of older releases
 refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
@@ -82,33 +85,30 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 		}
 		watched.Clusters = append(watched.Clusters, m)
 	}
-	if err := writeMonitoring(dir, watched, runbook); err != nil {
+	result, err := promfiles.Write(dir, watched, runbook)
+	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "wrote prometheus.yml, alerts.yml and dashboard.json to %s, for %s\n", dir, count(len(clusters), "cluster"))
-	fmt.Fprintln(a.out, "next: copy the directory to the Prometheus server, and import dashboard.json into Grafana")
+	a.printMonitoring(dir, len(clusters), result)
 	return nil
 }
 
-func writeMonitoring(dir string, watched templates.Monitoring, runbook string) error {
-	config, err := watched.ScrapeConfig()
-	if err != nil {
-		return err
+func (a *app) printMonitoring(dir string, clusters int, result promfiles.Result) {
+	config, jobs := filepath.Join(dir, promfiles.Config), filepath.Join(dir, promfiles.Jobs)
+	fmt.Fprintf(a.out, "wrote the files for Prometheus and Grafana to %s, for %s\n", dir, count(clusters, "cluster"))
+	if result.Kept {
+		fmt.Fprintf(a.out, "kept %s, which has your changes\n", config)
 	}
-	dashboard, err := watched.Dashboard()
-	if err != nil {
-		return err
+	if len(result.Unscraped) > 0 {
+		fmt.Fprintf(a.err, "warning: %s does not scrape %s\nhint: give it the entries of %s, which follow the members\n",
+			config, strings.Join(result.Unscraped, ", "), jobs)
 	}
-	rules := watched.Alerts()
-	if runbook != "" {
-		rules = templates.LinkRunbook(rules, runbook)
+	for _, name := range result.Dropped {
+		fmt.Fprintf(a.err, "warning: these files no longer watch cluster %s\n"+
+			"hint: if it is gone, remove the job muster-%[1]s from Prometheus; otherwise select all clusters in one run\n", name)
 	}
-	for name, content := range map[string][]byte{"prometheus.yml": config, "alerts.yml": rules, "dashboard.json": dashboard} {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
-			return fmt.Errorf("write the monitoring files: %w", err)
-		}
-	}
-	return nil
+	fmt.Fprintf(a.out, "next: copy all but %s to /etc/prometheus/muster on the server, and reload Prometheus\n", promfiles.Config)
+	fmt.Fprintf(a.out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", promfiles.Jobs, promfiles.Dashboard)
 }
 
 // monitoringArgs returns the arguments that write the same files from any directory. A warning about

@@ -20,7 +20,8 @@ import (
 // of the dashboard.
 func (w *workstation) monitored(t *testing.T) {
 	tier.Need(t, "prometheus")
-	file, dir := w.hosts(t), t.TempDir()
+	file, server := w.hosts(t), t.TempDir()
+	dir := filepath.Join(server, "muster")
 	w.mustApply(t, file)
 	if output, err := w.command("monitoring", dir, "-f", file).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
@@ -29,7 +30,8 @@ func (w *workstation) monitored(t *testing.T) {
 	if output, err := exec.Command("promtool", "check", "config", config).CombinedOutput(); err != nil {
 		t.Fatalf("promtool check config: %v\n%s", err, output)
 	}
-	text, err := os.ReadFile(config)
+	config = filepath.Join(server, "prometheus.yml")
+	text, err := os.ReadFile(filepath.Join(dir, "add-to-prometheus.yml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,13 +44,13 @@ func (w *workstation) monitored(t *testing.T) {
 	}
 	address := listener.Addr().String()
 	listener.Close()
-	server := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", t.TempDir(), "--web.listen-address", address, "--log.level", "error")
-	server.Stderr = os.Stderr
-	if err := server.Start(); err != nil {
+	prometheus := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", t.TempDir(), "--web.listen-address", address, "--log.level", "error")
+	prometheus.Stderr = os.Stderr
+	if err := prometheus.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer server.Wait()
-	defer server.Process.Kill()
+	defer prometheus.Wait()
+	defer prometheus.Process.Kill()
 	for _, panel := range templates.Panels() {
 		// These need a failure, requests or a backup.
 		if strings.Contains(panel.Title, "backup") || strings.Contains(panel.Query, "grpc_server_handled_total") {

@@ -32,3 +32,15 @@ tests:
               summary: Cluster prod has had no snapshot for 4d 0h 0m 0s
               description: Run muster backup, and check the schedule under backup in the inventory.
               runbook: docs/runbook.md#musterbackupold
+  - name: a cluster that is no longer scraped has no alert, and one that does not answer keeps it
+    interval: 1h
+    input_series:
+      - {series: 'up{job="muster-gone", cluster="gone"}', values: 1x2}
+      - {series: 'muster_last_snapshot_timestamp_seconds{job="muster-gone", cluster="gone"}', values: 0x2}
+      - {series: 'grpc_server_handled_total{job="muster-gone", cluster="gone", grpc_method="Snapshot", grpc_code="OK"}', values: 1x2}
+      - {series: 'up{job="muster-down", cluster="down"}', values: 1x2 0x100}
+      - {series: 'muster_last_snapshot_timestamp_seconds{job="muster-down", cluster="down"}', values: 0x2}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="MusterBackupOld"})
+        eval_time: 4d
+        exp_samples: [{labels: '{cluster="down"}', value: 1}]

@@ -66,6 +66,8 @@ tests:
         values: 0x4 1x9 0x15
       - series: grpc_server_handled_total{job="muster-etcd", cluster="etcd", instance="b:2379", grpc_method="Snapshot", grpc_code="OK"}
         values: 0x4 1x9 0x15
+      - {series: 'up{job="muster-prod", cluster="prod", instance="a:2379"}', values: 1x14 0 1x14}
+      - {series: 'up{job="muster-etcd", cluster="etcd", instance="b:2379"}', values: 1x14 0 1x14}
     promql_expr_test:
       - {expr: "muster:last_snapshot:timestamp_seconds", eval_time: 3m, exp_samples: []}
       - expr: floor(muster:last_snapshot:timestamp_seconds / 290)
