@@ -2,7 +2,6 @@ package provision
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,14 +12,19 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
 )
 
 // renewalSteps is how a renewal begins. It can leave out a minority of the hosts.
 func renewalSteps(r *rotation.Rotation) []engine.Step {
-	steps := append([]engine.Step{connectStep(r.State), engine.Together("lock", r.Lock)}, readSteps(r.State, "facts", converge.Look)...)
+	connect := engine.EachHostOr("connect", func(ctx context.Context, h *engine.Host) error {
+		if h.Remote != nil { // it was asked whether a renewal is due
+			return nil
+		}
+		return engine.Connect(ctx, h)
+	}, r.WithoutFailed)
+	steps := append([]engine.Step{connect, engine.Together("lock", r.Lock)}, readSteps(r.State, "facts", converge.Look)...)
 	return append(steps, engine.Together("preflight", func(ctx context.Context) error {
 		if err := leaveOutLost(ctx, r.State); err != nil {
 			return err
@@ -151,42 +155,6 @@ type CertificateReport struct {
 	// none is under way.
 	Phase  pki.Phase
 	Status Status
-}
-
-// RenewCertificates renews leaves, installs them and proves by handshakes
-// that every member serves what was installed. It goes from host to host. A
-// member that does not load new files by itself is restarted, while the
-// others hold the quorum.
-func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal) (*CertificateReport, error) {
-	begun := time.Now()
-	var found diagnosis.Findings
-	report, err := certificates(ctx, "certs renew", cluster, o, func(r *rotation.Rotation) error {
-		_, deliver := apiServerSteps(r.State)
-		steps := append(renewalSteps(r),
-			engine.Together("certificates", r.RenewCertificates(which.dueIn(cluster))),
-			engine.Together("take up", r.RollCertificates),
-			engine.Together("ready", r.Members.AwaitReady),
-			engine.Together("verify", r.Verify))
-		err := r.Do(ctx, append(steps, deliver...)...)
-		if err == nil && r.Incomplete() == nil {
-			noteRenewalRun(cluster, o)
-		}
-		if err == nil && which.All && which.Host == "" {
-			noteShared(r.State)
-		}
-		if err == nil {
-			presentNewCertificate(ctx, r.State)
-			observe.RememberKubernetes(r.State, r.Seen)
-		}
-		found = r.Findings
-		return err
-	})
-	if err == nil || errors.As(err, new(*converge.IncompleteError)) {
-		if unread := warnAfterRenewal(cluster, o, found, begun); unread != nil {
-			return nil, errors.Join(err, unread)
-		}
-	}
-	return report, err
 }
 
 // RotateCA replaces the CA without a pause, in phases: every member learns to

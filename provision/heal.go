@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
-	"muster/pki"
-	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
@@ -20,6 +17,7 @@ import (
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
+	"muster/provision/rotation"
 )
 
 // Healing is what Heal did.
@@ -41,7 +39,8 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 	if !cluster.Heal {
 		return nil, ErrHealOff
 	}
-	begun, healing := time.Now(), &Healing{Replaced: []string{}}
+	o = o.withDefaults()
+	watch, healing := &lookout{cluster: cluster, o: o, begun: time.Now()}, &Healing{Replaced: []string{}}
 	for range cluster.Hosts {
 		damaged, err := findDamaged(ctx, cluster, o)
 		if err != nil {
@@ -57,30 +56,29 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 		}
 		healing.Replaced = append(healing.Replaced, damaged)
 	}
-	due, err := certificatesDue(cluster, o)
+	due, err := certificatesDue(ctx, cluster, o)
 	if err != nil {
 		return nil, err
 	}
 	if due {
-		report, err := RenewCertificates(ctx, cluster, o, Renewal{})
+		report, err := runRenewal(ctx, cluster, o, Renewal{}, nil)
 		if err != nil {
 			return nil, err
 		}
 		healing.Renewed = report.Changes
 	}
 	noteRenewalRun(cluster, o)
-	status, err := GetStatus(ctx, cluster, o)
+	if err = watch.lookAgain(ctx); err == nil && o.Unattended {
+		err = watch.confirm(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if healing.Status = *status; !due { // a renewal has given these warnings
-		var found diagnosis.Findings
-		for _, f := range status.Findings {
-			found = append(found, diagnosis.Finding{Code: diagnosis.Code(f.Code), What: f.What, Remedy: f.Remedy})
-		}
-		if err := warnAfterRenewal(cluster, o, found, begun); err != nil {
-			return nil, err
-		}
+	if healing.Status = *watch.status; healing.Status.Healthy { // otherwise the caller shows the status
+		watch.reportFindings()
+	}
+	if err := watch.reportDirectory(); err != nil {
+		return nil, err
 	}
 	return healing, nil
 }
@@ -99,14 +97,16 @@ func replacesOnly(p *plan.Plan, host string) error {
 	return nil
 }
 
-// certificatesDue reports whether a certificate expires soon or does not fit any more. The CA is
-// left to a person: other clients must learn of a new one.
-func certificatesDue(cluster *inventory.Cluster, o Options) (bool, error) {
-	found, err := Certificates(cluster, o).Inspect(desired.Certificates(cluster))
+// certificatesDue reports whether a certificate expires soon or does not fit any
+// more. The CA is left to a person: other clients must learn of a new one.
+func certificatesDue(ctx context.Context, cluster *inventory.Cluster, o Options) (bool, error) {
+	s, err := begin("certs renew", cluster, o)
 	if err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(found.Certificates, func(c pki.Certificate) bool { return c.Role != pki.CA && len(c.Problems) > 0 }), nil
+	defer finish(s, o)
+	glance(ctx, s)
+	return (&rotation.Rotation{State: s, KeepNames: true}).Due(ctx, Renewal{}.dueIn(cluster)), nil
 }
 
 // findDamaged returns the name of the first host whose member has damaged data, or "".

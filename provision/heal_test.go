@@ -88,7 +88,12 @@ func TestHeal(t *testing.T) {
 		t.Errorf("hooks: %q", got)
 	}
 
-	l.load("heal: true\n" + hooks + "pki: {extraSANs: [new.example]}\n") // the certificates lack this name
+	l.load("heal: true\n" + hooks + "pki: {extraSANs: [new.example]}\n")
+	if got := l.heal(); got.Renewed > 0 {
+		t.Errorf("a new name is left to apply: %+v", got)
+	}
+	l.load("heal: true\n" + hooks)
+	l.age(12*time.Hour, false)
 	if got := l.heal(); len(got.Replaced) > 0 || got.Renewed == 0 || !slices.Equal(ran(t, ranHooks), []string{"after-certs certs renew test all ok"}) {
 		t.Errorf("the certificates were not renewed: %+v", got)
 	}

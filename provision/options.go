@@ -58,6 +58,8 @@ type Options struct {
 	Prepared []string
 	// Quick lets GetStatus omit the comparison of the members' keys, for which etcd and releases before 0.6.0 read all data.
 	Quick bool
+	// Unattended lets RenewCertificates and Heal report only the findings that are still there after ReadyTimeout.
+	Unattended bool
 	// AskKubernetes lets Apply fill Report.KubernetesDown and Report.KubernetesUnknown.
 	AskKubernetes bool
 	// NewKubernetes lets GetStatus accept the Kubernetes that the cluster holds now in the place of a lost one.

@@ -1,19 +1,148 @@
 package provision
 
 import (
+	"cmp"
 	"context"
-	"strings"
+	"errors"
+	"slices"
 	"time"
 
-	"muster/pki"
 	"muster/provision/apiserver"
 	"muster/provision/converge"
-	"muster/provision/desired"
 	"muster/provision/engine"
-	"muster/provision/internal/diagnosis"
+	"muster/provision/hint"
+	"muster/provision/internal/observe"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
+	"muster/provision/rotation"
 )
+
+// RenewCertificates renews the leaves that are due, and then reports the findings of GetStatus as
+// warnings. With nothing due it only looks, and fails if a member is not healthy or a machine cannot be read.
+//
+// A renewal installs the leaves and proves by handshakes that every member serves what was installed.
+// It goes from host to host. A member that does not load new files by itself is restarted, while the
+// others hold the quorum. Unless all leaves are renewed, they keep their names: Apply changes those.
+func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal) (*CertificateReport, error) {
+	o = o.withDefaults()
+	o.Quick = o.Quick || !o.Unattended // a person would wait minutes for the hashes of etcd
+	watch := &lookout{cluster: cluster, o: o, begun: time.Now()}
+	report, err := runRenewal(ctx, cluster, o, which, watch)
+	if ctx.Err() != nil {
+		return report, err
+	}
+	if watch.status == nil && (o.Unattended || errors.As(err, new(*converge.IncompleteError))) {
+		if unread := watch.lookAgain(ctx); unread != nil {
+			o.Log.Debug("look at the cluster after a failed renewal", "error", unread)
+		}
+	}
+	if watch.status == nil {
+		return report, err
+	}
+	var unread error
+	if o.Unattended {
+		unread = watch.confirm(ctx)
+	}
+	watch.reportFindings()
+	if err := cmp.Or(err, unread, watch.reportDirectory()); err != nil {
+		return nil, err
+	}
+	report.Status = *watch.status
+	return report, nil
+}
+
+var errNotHealthy = hint.Add(errors.New("no certificate is due, but a member is not healthy, or a machine cannot be read"),
+	"do what the first warning says; muster status shows the present state")
+
+// runRenewal is the part between the hooks. It takes the first look with its own connections, because a login may need a person.
+func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal, watch *lookout) (*CertificateReport, error) {
+	begun := time.Now()
+	s, err := begin("certs renew", cluster, o)
+	if err != nil {
+		return nil, err
+	}
+	defer finish(s, o)
+	r := &rotation.Rotation{State: s, KeepNames: !which.All}
+	var unreachable []error
+	due := which.All
+	if !due {
+		err = r.Do(ctx, engine.Together("look", func(ctx context.Context) error {
+			unreachable = glance(ctx, s)
+			due = r.Due(ctx, which.dueIn(cluster))
+			return ctx.Err()
+		}))
+	}
+	if err == nil && due {
+		unreachable, err = nil, renew(ctx, r, which)
+	}
+	if err != nil {
+		return nil, withJournals(ctx, r.Run, err)
+	}
+	if err := incomplete(ctx, s); err != nil {
+		return nil, err
+	}
+	noteRenewalRun(cluster, o)
+	phase, err := r.PKI.Rotation(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if watch != nil {
+		err = r.Do(ctx, engine.Together("status", func(ctx context.Context) error {
+			return firstLook(ctx, s, watch, unreachable, due)
+		}))
+	}
+	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: phase.Phase}, withJournals(ctx, r.Run, err)
+}
+
+// glance connects to the hosts and reads them. It returns, in their order, why that has failed.
+func glance(ctx context.Context, s *converge.State) []error {
+	failed := reach(ctx, s.Run)
+	_ = s.On(s.Hosts, func(h *engine.Host) error { // the errors are in failed
+		if i := slices.Index(s.Hosts, h); failed[i] == nil {
+			failed[i] = converge.Glance(ctx, h)
+		}
+		return nil
+	})
+	return failed
+}
+
+// firstLook stands in for the verification if nothing was renewed. Like that, it gives the members time to become healthy.
+func firstLook(ctx context.Context, s *converge.State, watch *lookout, unreachable []error, renewed bool) error {
+	var err error
+	if len(s.Absent) > 0 { // a status needs all hosts
+		err = watch.lookAgain(ctx)
+	} else {
+		err = watch.look(ctx, s, unreachable)
+	}
+	if err != nil || renewed || !watch.lacksMember() {
+		return err
+	}
+	if err := watch.confirm(ctx); err != nil || !watch.lacksMember() {
+		return err
+	}
+	return engine.Local(errNotHealthy)
+}
+
+func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
+	_, deliver := apiServerSteps(r.State)
+	steps := append(renewalSteps(r),
+		engine.Together("certificates", r.RenewCertificates(which.dueIn(r.Cluster))),
+		engine.Together("take up", r.RollCertificates),
+		engine.Together("ready", r.Members.AwaitReady),
+		engine.Together("verify", r.Verify))
+	if err := r.Do(ctx, append(steps, deliver...)...); err != nil {
+		return err
+	}
+	if which.All && which.Host == "" {
+		noteShared(r.State)
+	}
+	presentNewCertificate(ctx, r.State)
+	observe.RememberKubernetes(r.State, r.Seen)
+	if r.Incomplete() == nil {
+		observe.KeepPictures(ctx, r.State)
+	}
+	return nil
+}
 
 func noteRenewalRun(cluster *inventory.Cluster, o Options) {
 	workstation.NoteInLedger(cluster, o.withDefaults().Log, func(e *workstation.Ledger) { e.RenewalRun = time.Now().UTC().Truncate(time.Second) })
@@ -21,30 +150,6 @@ func noteRenewalRun(cluster *inventory.Cluster, o Options) {
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.
 func RenewalAdvice(cluster *inventory.Cluster) string { return workstation.RenewalAdvice(cluster) }
-
-// warnAfterRenewal tells a scheduled renewal what it cannot repair: a CA that ends or has no key, a lost Kubernetes, and
-// the certificates of other clients. It comes after the hooks, which may have delivered those.
-func warnAfterRenewal(cluster *inventory.Cluster, o Options, found diagnosis.Findings, begun time.Time) error {
-	warn := func(text string) {
-		o.withDefaults().Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: "certificates", Text: text})
-	}
-	store := Certificates(cluster, o)
-	in, err := store.Inspect(desired.Certificates(cluster))
-	if err != nil {
-		return err
-	}
-	for _, c := range in.Certificates {
-		if c.Role == pki.CA && len(c.Problems) > 0 {
-			warn(c.Path + ": " + strings.Join(c.Problems, "; "))
-		}
-	}
-	copies, err := store.Copies(begun) // one that has become due since then is left to the next run
-	found = found.With(diagnosis.CAKeyMissing, diagnosis.ClientExpires, diagnosis.KubernetesLost)
-	for _, f := range append(found, diagnosis.OfCopies(copies, begun)...) {
-		warn(f.What + "; " + f.Remedy)
-	}
-	return err
-}
 
 // presentNewCertificate connects from each stacked node with the certificate of its kube-apiserver. That one keeps
 // its connections, so the members would go on reporting its former certificate.

@@ -150,7 +150,12 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	defer finish(s, o)
-	unreachable := reach(ctx, s.Run)
+	status, _, err := examine(ctx, s, o, reach(ctx, s.Run))
+	return status, err
+}
+
+// examine is GetStatus for a run that has tried to connect to its hosts, and has left out none.
+func examine(ctx context.Context, s *converge.State, o Options, unreachable []error) (*Status, *evidence.Result, error) {
 	pictures := observe.StartPictures(ctx, s)
 	found := observe.Run(ctx, s, observe.Options{
 		Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true,
@@ -159,14 +164,14 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 	// A host that does not answer may be installed.
 	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
-		return nil, err
+		return nil, nil, err
 	}
 	observe.Remember(s, found)
 	status := statusOf(s, found)
 	for _, c := range pictures.Explain(ctx, found.Findings) {
 		status.Changes = append(status.Changes, MachineChange{Machine: c.Machine, Since: c.Since, Kind: c.Kind, What: c.Text, Time: c.Time})
 	}
-	return status, nil
+	return status, found, nil
 }
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }

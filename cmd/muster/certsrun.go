@@ -117,6 +117,15 @@ serves them before it continues with the next host.
 musterd reloads certificates without a restart. A server that does not is
 restarted while the others keep the quorum.
 
+With nothing due, renew only looks. The certificates keep their names until muster
+apply, or --all, gives them those of the inventory.
+
+renew then prints each problem and warning of muster status, with its fix. With
+--quiet it prints only those that are still there after --timeout. The exit code is 1
+if the renewal fails, a member is not healthy, or a machine cannot be read. With
+--quiet it is also 1 if the CA or the certificate of a client needs a person, a hook
+fails, or Kubernetes has lost its objects.
+
 renew does not reach the files that certs export and monitoring have written. It
 warns when one is due, with the command that writes it again.`,
 		Args: noArguments,
@@ -171,11 +180,14 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 	return c.print.Line(map[string]any{
 		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
 	}, func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is verified: %s in %v\n",
-			cluster.Name, count(report.Changes, "change"), c.worked(report.Elapsed))
+		state := "is verified"
+		if !report.Status.Healthy {
+			state = "has a problem that muster status shows"
+		}
+		fmt.Fprintf(w, "cluster %s %s: %s in %v\n", cluster.Name, c.advice.Complete(state), count(report.Changes, "change"), c.worked(report.Elapsed))
 		if report.Changes > 0 || !c.brief(c.out) {
 			fmt.Fprintln(w)
-			printMembers(w, report.Status)
+			printMemberTable(w, report.Status, false)
 		}
 	})
 }

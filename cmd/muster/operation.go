@@ -111,6 +111,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		AllowDowngrade: f.downgrade,
 		NewKubernetes:  f.newKube,
 		Quick:          f.quick,
+		Unattended:     f.quiet,
 		EtcdPrefix:     f.etcdPrefix,
 		Reporter:       a.reporter(r),
 		Log:            a.log,

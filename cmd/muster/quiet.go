@@ -6,12 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/provision"
 	"muster/provision/engine"
 	"muster/provision/hint"
 )
 
 func quietFlag(cmd *cobra.Command, flags *operationFlags) {
-	cmd.Flags().BoolVarP(&flags.quiet, "quiet", "q", false, "for cron: print nothing unless a person must act, and then exit with 1")
+	cmd.Flags().BoolVarP(&flags.quiet, "quiet", "q", false, "for cron: print nothing unless a person must act")
 }
 
 // errMustAct gives a timer, which shows no output, a failure to report.
@@ -33,7 +34,9 @@ func (a *app) newJobReporter(flags operationFlags, hosts []string) reporter {
 
 func (r *jobReporter) Report(e engine.Event) {
 	if isTrouble(e) {
-		r.warned.Store(true)
+		if e.Step != provision.StatusStep { // the exit code is that of the renewal
+			r.warned.Store(true)
+		}
 		r.reporter.Report(e)
 	}
 }

@@ -103,6 +103,7 @@ var steps = map[string]declared{
 	"snapshot":                {"copying the snapshot", "snapshot", 0},
 	"start":                   {"starting members", "start", 0},
 	"clear unformed":          {"looking for a failed first run", "clear the members that never had a leader", 0},
+	"status":                  {"checking the cluster", "status", 0},
 	"stop":                    {"stopping members", "stop", 0},
 	"survey":                  {"reading the member list", "read the member list", 0},
 	"switch to the new CA":    {"issuing certificates by the new CA", "switch to the new CA", 0},

@@ -57,6 +57,9 @@ type endpoint struct {
 // endpoints are those of a host's member. Where it listens on every address,
 // the one that it advertises stands for all.
 func endpoints(h *engine.Host) []endpoint {
+	if at := installedAt(h); moves(h) {
+		return []endpoint{{at.ClientURL, pki.Server}, {at.PeerURL, pki.Peer}}
+	}
 	all := []endpoint{{h.Want.Member.ClientURL, pki.Server}}
 	for _, u := range h.ClientListenURLs() {
 		if u != h.Want.Member.ClientURL && !strings.Contains(u, "//0.0.0.0:") {

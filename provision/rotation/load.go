@@ -105,7 +105,7 @@ func (r *Rotation) awaitProof(ctx context.Context, h *engine.Host, prove proof, 
 func (r *Rotation) installCertificates(ctx context.Context, h *engine.Host, which func(name string) bool) error {
 	pairs := map[string][]desired.File{}
 	var order []string
-	for _, c := range (plan.Host{Want: desired.Host{Name: h.Name, Files: h.Want.Files}, Have: h.Facts}).CompareFiles() {
+	for _, c := range fileChanges(h) {
 		if !isCertificateFile(c.Name) || !which(path.Base(c.Name)) {
 			continue
 		}
@@ -125,6 +125,10 @@ func (r *Rotation) installCertificates(ctx context.Context, h *engine.Host, whic
 		}
 	}
 	return r.Record(ctx, h)
+}
+
+func fileChanges(h *engine.Host) []plan.Change {
+	return plan.Host{Want: desired.Host{Name: h.Name, Files: h.Want.Files}, Have: h.Facts}.CompareFiles()
 }
 
 func anyFile(string) bool { return true }

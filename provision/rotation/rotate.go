@@ -35,6 +35,8 @@ type Rotation struct {
 	Follows bool
 	// Prepared are the machines whose kube-apiserver the operator has prepared for the next phase.
 	Prepared []string
+	// KeepNames lets a renewal give each host the names that its certificate has, and not those of the inventory.
+	KeepNames bool
 }
 
 // CheckMembers refuses hosts that are not installed members of the inventory's cluster, before
@@ -77,7 +79,11 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 		if err := r.checkTrust(ctx); err != nil {
 			return engine.Local(err)
 		}
-		bundle, made, err := r.PKI.Renew(ctx, desired.Certificates(r.Cluster), due)
+		spec, err := r.spec()
+		if err != nil {
+			return engine.Local(err)
+		}
+		bundle, made, err := r.PKI.Renew(ctx, spec, due)
 		if err != nil {
 			return engine.Local(err)
 		}
@@ -87,7 +93,7 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 		if err := r.ControlPlane().CheckNames(ctx, bundle); err != nil {
 			return engine.Local(err)
 		}
-		return nil
+		return r.checkAddresses()
 	}
 }
 
@@ -95,9 +101,12 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 // next one's turn comes when the member before serves what was installed.
 // Members that are not ready, because their certificates have expired perhaps,
 // cannot be harmed and may need each other: they get theirs first, and are
-// restarted together.
+// restarted together if the certificates can be the cause.
 func (r *Rotation) RollCertificates(ctx context.Context) error {
 	unhealthy, healthy := r.splitByHealth(ctx)
+	if r.hasOtherCause(unhealthy, healthy) { // they come last, so that they keep no other host from its renewal
+		unhealthy, healthy = nil, append(healthy, unhealthy...)
+	}
 	for _, h := range unhealthy {
 		if err := r.installAll(ctx, h); err != nil {
 			return engine.OnHost(h.Name, err)
@@ -126,6 +135,13 @@ func (r *Rotation) RollCertificates(ctx context.Context) error {
 		h.Note(r.servedNote(h))
 	}
 	return nil
+}
+
+// hasOtherCause reports whether a majority works, and no certificate explains why the others do not. A restart would not help those.
+func (r *Rotation) hasOtherCause(unhealthy, healthy []*engine.Host) bool {
+	changesCA := r.CA.Phase != "" && r.CA.Phase != pki.Settled
+	explained := len(r.Findings.With(diagnosis.CertificatesExpired, diagnosis.CertificateWrong)) > 0
+	return len(healthy) > len(unhealthy) && !changesCA && !explained
 }
 
 func (r *Rotation) installAll(ctx context.Context, h *engine.Host) error {

@@ -71,6 +71,8 @@ const (
 	ShowsChanges
 	// Ignorable is a warning that ignoreWarnings in the inventory turns off, and that does not fail doctor.
 	Ignorable
+	// FailsJob makes a renewal with --quiet exit with 1. It only prints other findings, because scripts rely on its exit code.
+	FailsJob
 )
 
 // rule is a check with the kinds of findings that it declares.

@@ -286,7 +286,7 @@ func table() []rule {
 				Fix: "Correct what the quoted error names."},
 		}},
 		{find: (*diagnosis).lostKubernetes, repair: true, kinds: []Kind{
-			{Code: KubernetesLost, Effects: ShowsChanges,
+			{Code: KubernetesLost, Effects: ShowsChanges | FailsJob,
 				Cause: "The [Kubernetes that the cluster held](#all-objects-are-gone) was deleted, " +
 					"or a kube-apiserver has another `--etcd-prefix`.",
 				Fix: "`restore`, or correct the flag; `status --accept-new-kubernetes` if it is intended"},
@@ -381,7 +381,7 @@ func table() []rule {
 				Fix:   "`certs renew`; for the CA `certs rotate-ca`"},
 		}},
 		{find: (*diagnosis).keyAway, hiddenBy: []Code{CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire}, kinds: []Kind{
-			{Code: CAKeyMissing, Effects: StopsSigning | Ignorable,
+			{Code: CAKeyMissing, Effects: StopsSigning | Ignorable | FailsJob,
 				Cause: "The CA key is not there. This is a warning until a repair needs a new certificate.",
 				Fix:   "Put it back, or `certs rotate-ca`."},
 		}},
@@ -396,13 +396,13 @@ func table() []rule {
 				Fix:   "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
 		{find: (*diagnosis).copies, hiddenBy: noCertificates, kinds: []Kind{
-			{Code: CopyOutdated,
+			{Code: CopyOutdated, Effects: FailsJob,
 				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change of the CA. " +
 					"This is a warning.",
 				Fix: "`certs export` or `monitoring`; give the files to the client."},
 		}},
 		{find: (*diagnosis).clientCertificates, hiddenBy: noCertificates, kinds: []Kind{
-			{Code: ClientExpires, Alerts: []string{"MusterClientCertificateExpires"},
+			{Code: ClientExpires, Effects: FailsJob, Alerts: []string{"MusterClientCertificateExpires"},
 				Cause: "A client presents a certificate to musterd that [ends soon](certificates.md#check). This is a warning.",
 				Fix:   "Give it a new one."},
 		}},

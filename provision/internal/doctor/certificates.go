@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"path"
+	"slices"
 	"strings"
 
 	"muster/pki"
@@ -38,7 +39,11 @@ func (d *doctor) certificates(in *pki.Inspection) {
 				}
 			default:
 				c, _ := judgeCertificate(h, in, name, []byte(have.Text))
-				report(h.Name, file.Path, c, "run muster certs renew")
+				fix := "run muster certs renew"
+				if slices.Contains(c.Problems, "its names have changed") { // a renewal keeps the names
+					fix = "run muster apply"
+				}
+				report(h.Name, file.Path, c, fix)
 			}
 		}
 	}

@@ -69,8 +69,8 @@ func TestEveryFindingHasARow(t *testing.T) {
 	}
 }
 
-// TestFindings causes each finding on real hosts, expects it first, does what it says, and expects
-// a healthy cluster. The rows share a cluster, which is replaced after a failure.
+// TestFindings causes each finding on real hosts, expects it first and in the mail of the daily job, does
+// what it says, and expects a healthy cluster. The rows share a cluster, which is replaced after a failure.
 func TestFindings(t *testing.T) {
 	needHosts(t)
 	rows := allRows()
@@ -95,6 +95,9 @@ func (r row) run(s *scene) {
 	s.t.Logf("%s: %s\nfix: %s", f.Where, f.What, f.Remedy)
 	if !strings.Contains(f.Remedy, r.says) {
 		s.t.Fatalf("the remedy does not say %q", r.says)
+	}
+	if r.by == "" {
+		s.expectInMail(f)
 	}
 	if r.fix == nil {
 		s.follow(f)

@@ -175,6 +175,35 @@ func (s *scene) expectFirst(command, code string) (first provision.Finding) {
 	return first
 }
 
+// figures are the times, sizes and IDs in a cause, which differ from one look to the next.
+var figures = regexp.MustCompile(`\S*\d\S*`)
+
+// expectInMail runs the daily job. It must name the cause and the fix of a finding, unless that has ended or it has repaired it.
+func (s *scene) expectInMail(f provision.Finding) {
+	s.t.Helper()
+	job := "timeout 300 muster certs renew --quiet --timeout 2s 2>&1"
+	if f.Command == "certs renew" { // the members may need time for the repair
+		job = "timeout 300 muster certs renew --quiet 2>&1"
+	}
+	mail, _ := s.workstation.Run(job) // the exit code is that of the renewal
+	has := func(f provision.Finding) bool {
+		cause, text := strings.TrimSuffix(f.What, "; "+f.Quote), figures.ReplaceAllString(mail, "N")
+		return strings.Contains(text, figures.ReplaceAllString(cause, "N")) && strings.Contains(text, figures.ReplaceAllString(f.Remedy, "N"))
+	}
+	if has(f) {
+		return
+	}
+	r, err := s.ask("status", f.Code)
+	s.check(err)
+	lasting := slices.DeleteFunc(r.all(), func(now provision.Finding) bool { return now.Code != f.Code || now.Where != f.Where })
+	if len(lasting) > 0 && !slices.ContainsFunc(lasting, has) {
+		s.t.Errorf("the daily job lacks %s: %s\nIt has printed:\n%s", f.Code, lasting[0].What, mail)
+	}
+	if len(lasting) == 0 {
+		s.t.Logf("%s has not outlasted the daily job", f.Code)
+	}
+}
+
 // expectGreen waits until status succeeds, and the command that has reported the finding is content.
 func (s *scene) expectGreen(of row) {
 	s.t.Helper()

@@ -54,6 +54,7 @@ func (s *site) passYears() {
 	s.sh("muster backup")
 	s.checkQueries()
 	s.withoutCron()
+	s.expectPage()
 	s.restartMembers()
 }
 
@@ -149,6 +150,10 @@ func (s *site) readMail() {
 	for _, name := range names {
 		mail := s.sh("cat /root/mail/" + name.Name() + "; rm /root/mail/" + name.Name())
 		if strings.Contains(mail, "another muster command is running") { // on a busy machine a run can last until the next minute
+			continue
+		}
+		if _, body, _ := strings.Cut(mail, "\n\n"); body != "" && strings.TrimSpace(ofBusyMachine.ReplaceAllString(body, "")) == "" {
+			s.t.Logf("the machine of the test is busy: %s", body)
 			continue
 		}
 		commands := advised.FindAllStringSubmatch(mail, -1)

@@ -62,7 +62,7 @@ func (s *site) breakBackup() string {
 		return "MusterContinuousBackupBehind"
 	}
 	// This is the one limit that the test changes: three hours is the shortest that muster writes.
-	s.sh("grep -q '> 10800$' /etc/prometheus/alerts.yml; sed -i 's/> 10800$/> 240/' /etc/prometheus/alerts.yml; systemctl reload prometheus")
+	s.sh("cd /etc/prometheus/muster; grep -q '> 10800$' alerts.yml; sed -i 's/> 10800$/> 240/' alerts.yml; systemctl reload prometheus")
 	for _, m := range s.machines {
 		m.Must("mv /var/backups/muster /var/backups/moved; touch /var/backups/muster")
 	}

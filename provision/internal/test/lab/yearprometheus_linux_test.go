@@ -1,8 +1,10 @@
 package lab
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -10,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"muster/provision/internal/test/testenv/realhost"
 )
 
 // ask reads a route of the API of Prometheus.
@@ -73,6 +77,42 @@ func (s *site) awaitAlert(name string, limit time.Duration) string {
 	return got.Annotations["description"]
 }
 
+// startPager returns the address of the receiver of the Alertmanager.
+func (s *site) startPager() string {
+	listener, err := net.Listen("tcp", realhost.WorkstationAddress+":0")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
+		var page struct{ Alerts []alert }
+		if json.NewDecoder(request.Body).Decode(&page) == nil {
+			for _, a := range page.Alerts {
+				s.pages.Store(a.Labels["alertname"], true)
+			}
+		}
+	})}
+	go server.Serve(listener)
+	s.t.Cleanup(func() { server.Close() })
+	return listener.Addr().String()
+}
+
+// expectPage stops a member as the tutorial does, and expects that the rest of the user's configuration works, too.
+func (s *site) expectPage() {
+	s.pages.Clear()
+	s.sh("muster exec controller-2 -- systemctl stop musterd")
+	s.await("MusterMemberDown at the receiver", 8*time.Minute, func() error {
+		if _, paged := s.pages.Load("MusterMemberDown"); !paged {
+			return fmt.Errorf("these fire: %v", s.firing())
+		}
+		return nil
+	})
+	s.sh("muster exec controller-2 -- systemctl start musterd")
+	if up := s.values(`up{job="other"} and time() - timestamp(up) < 60`); !slices.Equal(up, []float64{1}) {
+		s.t.Errorf("the other job is not scraped: %v", up)
+	}
+	s.awaitPanel(mayFail, 1, 1)
+}
+
 func (s *site) scrapeErrors() (all []string) {
 	var data struct{ ActiveTargets []struct{ LastError string } }
 	s.ask("targets", &data)
@@ -90,7 +130,7 @@ func (s *site) panels() map[string]string {
 			Targets []struct{ Expr string }
 		}
 	}
-	unmarshal(s.t, s.sh("cat /etc/prometheus/dashboard.json"), &dashboard)
+	unmarshal(s.t, s.sh("cat /etc/prometheus/muster/dashboard.json"), &dashboard)
 	queries := map[string]string{}
 	for _, p := range dashboard.Panels {
 		queries[p.Title] = p.Targets[0].Expr

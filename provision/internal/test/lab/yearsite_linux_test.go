@@ -1,8 +1,10 @@
 package lab
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -10,7 +12,7 @@ import (
 	"muster/provision/internal/test/testenv/realhost"
 )
 
-// site is the cluster of the tutorial, and a machine with the package of muster, cron, Prometheus and a client.
+// site is the cluster of the tutorial, and a machine with the package of muster, cron, Prometheus, its Alertmanager and a client.
 type site struct {
 	*reader
 	server   string
@@ -20,6 +22,8 @@ type site struct {
 	// watches makes each wait tend the site. mails counts those of cron.
 	watches bool
 	mails   int
+	// pages has the names of the alerts that the Alertmanager has delivered.
+	pages sync.Map
 }
 
 // sendmail keeps each mail in a file, and marks those after the first run of the hook.
@@ -28,11 +32,16 @@ const sendmail = `#!/bin/sh
 mv /root/mail.$$ /root/mail/$$
 `
 
-// scrapeOften adds the intervals to each delivered configuration. In a year of minutes, Prometheus' default would be months.
-const scrapeOften = `[Service]
-ExecReload=
-ExecReload=+/bin/sed -i -e '1i global: {scrape_interval: 10s, evaluation_interval: 10s}' -e /^global/d /etc/prometheus/prometheus.yml
-ExecReload=/bin/kill -HUP $MAINPID
+// ownPrometheus is the configuration of the user, without the list of rules and with the list of jobs last. In a year of
+// minutes, Prometheus' default intervals would be months.
+const ownPrometheus = `global: {scrape_interval: 10s, evaluation_interval: 10s}
+alerting: {alertmanagers: [{static_configs: [{targets: ["localhost:9093"]}]}]}
+scrape_configs:
+  - {job_name: other, static_configs: [{targets: ["localhost:9093"], labels: {cluster: prod}}]}
+`
+
+const ownAlertmanager = `route: {receiver: pager, group_by: [alertname], group_wait: 1s, group_interval: 10s}
+receivers: [{name: pager, webhook_configs: [{url: "http://%s", send_resolved: false}]}]
 `
 
 // equipOperator lets the machine stand for the hosts db1 and watch of the hook, too.
@@ -41,7 +50,7 @@ mkdir -p /srv/etcd /root/mail /etc/patroni/etcd
 useradd postgres
 echo 127.0.0.1 db1 watch >>/etc/hosts
 ssh-keyscan db1 watch >>.ssh/known_hosts
-systemctl start cron prometheus`
+systemctl restart cron prometheus prometheus-alertmanager`
 
 func newSite(t *testing.T, server string) *site {
 	t.Helper()
@@ -53,7 +62,8 @@ func newSite(t *testing.T, server string) *site {
 	}
 	s.operator = s.NewHost(*operatorFiles, "operator", 5)
 	s.operator.Write("/usr/sbin/sendmail", sendmail)
-	s.operator.Write("/etc/systemd/system/prometheus.service.d/often.conf", scrapeOften)
+	s.operator.Write("/etc/prometheus/prometheus.yml", ownPrometheus)
+	s.operator.Write("/etc/prometheus/alertmanager.yml", fmt.Sprintf(ownAlertmanager, s.startPager()))
 	s.Must(`cp .ssh/* "$1/.ssh"; cp "$2" "$1/muster.deb"; cp "$3" "$1/etcd"`, s.operator.Path("/root"), *debianPackage, *etcdProgram)
 	s.operator.Boot()
 	s.operator.Must(equipOperator)
@@ -91,10 +101,13 @@ sed -i 's|schedule: daily|schedule: "` + schedule + `"|; /^quota/d; /^limitGrowt
 	return printed
 }
 
-// exportFirst gives Prometheus and a client their first files.
+// exportFirst gives Prometheus and a client their first files, and adds muster to the configuration of Prometheus.
 func (s *site) exportFirst() {
 	s.t.Log(s.sh("muster certs export --client patroni ./patroni; muster monitoring ./monitoring"))
 	s.deliver()
+	s.sh(`jobs=monitoring/add-to-prometheus.yml
+{ sed '1,/^scrape_configs:/d' $jobs; sed '/^scrape_configs:/,$d' $jobs; } >>/etc/prometheus/prometheus.yml
+systemctl reload prometheus`)
 	s.watches = true
 }
 

@@ -1,0 +1,147 @@
+package provision
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/pki"
+	"muster/provision/converge"
+	"muster/provision/desired"
+	"muster/provision/engine"
+	"muster/provision/internal/clock"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+	"muster/provision/inventory"
+)
+
+// StatusStep is the step of the warnings in which a renewal repeats the findings of status that do not concern its own work.
+const StatusStep = "status"
+
+// mostLooks has one more than two, for a finding that the second look has seen first. Otherwise a member
+// that is caught in another stage of its crash each time would never be reported.
+const mostLooks = 3
+
+// lookout tells a job what status reports.
+type lookout struct {
+	cluster *inventory.Cluster
+	o       Options
+	begun   time.Time
+
+	// status and seen are the latest look, and earlier has the findings of those before it.
+	status  *Status
+	seen    *evidence.Result
+	earlier diagnosis.Findings
+	looks   int
+}
+
+func (l *lookout) look(ctx context.Context, s *converge.State, unreachable []error) error {
+	status, seen, err := examine(ctx, s, l.o, unreachable)
+	if err != nil {
+		return err
+	}
+	l.earlier = append(l.earlier, l.findings()...)
+	l.status, l.seen = status, seen
+	l.looks++
+	return nil
+}
+
+// lookAgain makes new connections, because a host may have rebooted.
+func (l *lookout) lookAgain(ctx context.Context) error {
+	o := l.o
+	o.Reporter = nobody{}
+	s, err := begin("status", l.cluster, o)
+	if err != nil {
+		return err
+	}
+	defer finish(s, o)
+	return l.look(ctx, s, reach(ctx, s.Run))
+}
+
+// findings leaves the exports to reportDirectory.
+func (l *lookout) findings() diagnosis.Findings {
+	if l.seen == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(l.seen.Findings), func(f diagnosis.Finding) bool {
+		return f.Code == diagnosis.CopyOutdated || f.Warning && l.cluster.Ignores(string(f.Code))
+	})
+}
+
+func (l *lookout) isNew(f diagnosis.Finding) bool {
+	_, known := l.earlier.With(f.Code).About(f.Where)
+	return !known
+}
+
+// confirm looks again until each finding was seen twice. The pause is the time that members get to become ready.
+func (l *lookout) confirm(ctx context.Context) error {
+	for l.looks < mostLooks && slices.ContainsFunc(l.findings(), l.isNew) {
+		if err := clock.Pause(ctx, l.o.readyTimeout(l.cluster)); err != nil {
+			return err
+		}
+		if err := l.lookAgain(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lasting returns the findings of a single look, or those that several looks have confirmed.
+func (l *lookout) lasting() diagnosis.Findings {
+	if l.looks == 1 {
+		return l.findings()
+	}
+	return slices.DeleteFunc(l.findings(), l.isNew)
+}
+
+// lacksMember reports whether a renewal could not be verified, or would leave out a machine.
+func (l *lookout) lacksMember() bool {
+	unhealthy := slices.ContainsFunc(l.status.Members, func(m MemberStatus) bool { return !m.Healthy })
+	unread := slices.ContainsFunc(l.seen.Gaps, func(g diagnosis.Gap) bool { return g.Topic == diagnosis.KubeAPIServer })
+	return (unhealthy || unread) && len(l.lasting()) > 0
+}
+
+func (l *lookout) warn(step, where, text string) {
+	if where == diagnosis.Cluster {
+		where = ""
+	}
+	l.o.Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: step, Host: where, Text: text})
+}
+
+func (l *lookout) report(found diagnosis.Findings) {
+	for _, f := range found {
+		step := StatusStep
+		if f.Code.Has(diagnosis.FailsJob) {
+			step = "certificates"
+		}
+		l.warn(step, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "))
+	}
+}
+
+// reportFindings begins with the first line of status if there is a problem.
+func (l *lookout) reportFindings() {
+	found := l.lasting()
+	if _, problem := found.First(); problem {
+		l.warn(StatusStep, diagnosis.Cluster, l.status.Verdict.Text)
+	}
+	l.report(found)
+}
+
+// reportDirectory names a CA that ends before the next leaves would, and the exports that are due. It
+// comes after the hooks, which may have written those again.
+func (l *lookout) reportDirectory() error {
+	store := Certificates(l.cluster, l.o)
+	in, err := store.Inspect(desired.Certificates(l.cluster))
+	if err != nil {
+		return err
+	}
+	for _, c := range in.Certificates {
+		if c.Role == pki.CA && len(c.Problems) > 0 {
+			l.warn("certificates", diagnosis.Cluster, c.Path+": "+strings.Join(c.Problems, "; "))
+		}
+	}
+	copies, err := store.Copies(l.begun) // one that has become due since then is left to the next run
+	l.report(diagnosis.OfCopies(copies, l.begun))
+	return err
+}

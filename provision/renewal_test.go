@@ -1,0 +1,130 @@
+package provision
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/provision/engine"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+	"muster/provision/inventory"
+	"muster/provision/simulated"
+)
+
+// job runs the daily job with a short pause between its looks, and returns its mail.
+func (l *lab) job() (string, error) {
+	o := l.opts
+	o.Unattended, o.ReadyTimeout = true, 5*time.Second
+	l.events.reset()
+	_, err := RenewCertificates(l.context(), l.cluster, o, Renewal{})
+	return strings.Join(l.events.texts(engine.Warning), "\n"), err
+}
+
+func TestJobPrintsEveryKindOfFinding(t *testing.T) {
+	for _, kind := range diagnosis.Kinds() {
+		if kind.Code == diagnosis.CopyOutdated { // TestExportFromBeforeANewCAIsNamed has it
+			continue
+		}
+		for _, ignored := range [][]string{nil, {string(kind.Code)}} {
+			var mail string
+			f := diagnosis.Finding{Where: "a", Code: kind.Code, What: "cause", Remedy: "fix", Warning: true}
+			watch := lookout{
+				cluster: &inventory.Cluster{IgnoreWarnings: ignored}, seen: &evidence.Result{Findings: diagnosis.Findings{f}},
+				earlier: diagnosis.Findings{f}, looks: 2, o: Options{Reporter: reporterFunc(func(e engine.Event) { mail += e.Host + ": " + e.Text })},
+			}
+			if watch.reportFindings(); (mail == "a: cause; fix") != (ignored == nil) {
+				t.Errorf("%s, with ignoreWarnings %q: %q", kind.Code, ignored, mail)
+			}
+		}
+	}
+}
+
+func TestJobReportsWhatLasts(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	l.systemctl("disable", 1)
+	if mail, err := l.job(); err != nil || !strings.Contains(mail, "does not start at boot; run muster apply") {
+		t.Errorf("with a disabled unit: %v: %s", err, mail)
+	}
+	l.systemctl("enable", 1)
+
+	l.systemctl("stop", 2)
+	if mail, err := l.job(); !errors.Is(err, errNotHealthy) || !strings.Contains(mail, "2 of 3 members") {
+		t.Errorf("with a stopped member: %v: %s", err, mail)
+	}
+	watch := &lookout{cluster: l.cluster, o: l.opts.withDefaults()}
+	watch.o.ReadyTimeout = time.Millisecond
+	l.must(watch.lookAgain(l.context()))
+	l.mustApply()
+	if l.must(watch.confirm(l.context())); len(watch.earlier.With(diagnosis.MemberStopped)) == 0 || len(watch.lasting()) > 0 {
+		t.Errorf("a member that is back at the second look: first %v, then %v", watch.earlier, watch.lasting())
+	}
+}
+
+func TestJobRestartsNoMemberThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	ports := l.hosts[0].Ports()
+	cutOff := func() { l.hosts[0].Inject(simulated.Faults{Unreachable: []int{ports.Client, ports.Metrics}}) }
+	before := l.processes()
+	cutOff()
+	if mail, _ := l.job(); mail == "" || len(l.events.texts(engine.Changed)) > 0 || !slices.Equal(before, l.processes()) {
+		t.Errorf("with nothing due: %q, and the mail %s", l.events.texts(engine.Changed), mail)
+	}
+
+	l.hosts[0].Inject(simulated.Faults{})
+	l.age(12*time.Hour, false)
+	before = l.processes()
+	cutOff()
+	if _, err := l.job(); err == nil || !slices.Equal(before, l.processes()) {
+		t.Errorf("with due certificates: %v: %q", err, l.events.texts(engine.Changed))
+	}
+	if served := l.served(l.cluster.Hosts[1].ClientURL()); time.Until(served.NotAfter) < 24*time.Hour {
+		t.Error("the other members were not renewed")
+	}
+}
+
+func TestRenewalLeavesNewAddressesToApply(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.moveToNetwork(76)
+	l.mustApply()
+	present := l.cluster.Hosts[1].ClientURL()
+	mustServeAsBefore := func(when string, processes []string) {
+		t.Helper()
+		served := l.served(present)
+		if served.VerifyHostname(onNetwork(76, 1)) != nil || served.VerifyHostname(onNetwork(77, 1)) == nil {
+			t.Errorf("%s: the member serves a certificate for %v", when, served.IPAddresses)
+		}
+		if time.Until(served.NotAfter) < 24*time.Hour || !slices.Equal(processes, l.processes()) {
+			t.Errorf("%s: the certificate ends on %v; changes: %q", when, served.NotAfter, l.events.texts(engine.Changed))
+		}
+	}
+	before := l.processes()
+	l.cluster.Hosts[1].InternalAddress = onNetwork(77, 1)
+	if mail, _ := l.job(); !strings.Contains(mail, "run muster apply") || len(l.events.texts(engine.Changed)) > 0 {
+		t.Errorf("with nothing due: %q, and the mail %s", l.events.texts(engine.Changed), mail)
+	}
+	mustServeAsBefore("with nothing due", before)
+
+	l.moveToNetwork(76)
+	l.age(12*time.Hour, false)
+	before = l.processes()
+	l.cluster.Hosts[1].InternalAddress = onNetwork(77, 1)
+	mail, err := l.job()
+	if !strings.Contains(mail, "run muster apply") {
+		t.Errorf("with due certificates: %v: %s", err, mail)
+	}
+	mustServeAsBefore("with due certificates", before)
+
+	_, err = RenewCertificates(l.context(), l.cluster, l.opts, Renewal{All: true})
+	l.mustSay(err, "where its member still serves")
+	mustServeAsBefore("after --all", before)
+	l.mustApply()
+	l.mustBeDone()
+}
