@@ -1,8 +1,10 @@
 package kvserver
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"io"
 	"net/http"
 	"os"
@@ -140,6 +142,38 @@ func TestMemberReportsTheCertificateOfAClient(t *testing.T) {
 		t.Errorf("the certificate ends at %d, and the metric is %v", end.Unix(), series)
 	}
 	if got := server.condition().Clients; len(got) != 1 || !got[0].End.Equal(end) || got[0].Address != report.OwnMachine {
+		t.Errorf("the condition has %v", got)
+	}
+}
+
+func TestMemberReportsAnExpiredCertificateOfItsCA(t *testing.T) {
+	t.Parallel()
+	files, client := monitoredFiles(t)
+	others, _ := monitoredFiles(t)
+	config := single(t)
+	config.ClientTLS, config.ListenClientURLs = files, []string{"https://127.0.0.1:0"}
+	server := running(t, config)
+	for _, c := range []struct{ name, ca string }{{"stranger", others.CA}, {"plugin", files.CA}} {
+		ca, err := tls.LoadX509KeyPair(c.ca, strings.TrimSuffix(c.ca, "crt")+"key")
+		if err != nil {
+			t.Fatal(err)
+		}
+		expired := &x509.Certificate{Subject: pkix.Name{CommonName: c.name}, NotAfter: time.Now().Add(-time.Hour)}
+		der, err := x509.CreateCertificate(rand.Reader, expired, ca.Leaf, ca.Leaf.PublicKey, ca.PrivateKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		client.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: ca.PrivateKey}, nil
+		}
+		conn, err := tls.Dial("tcp", server.clients[0].Addr().String(), client)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.Copy(io.Discard, conn.NetConn()) // the member closes the connection after it has noted the refusal
+		conn.Close()
+	}
+	if got := server.condition().Clients; len(got) != 1 || got[0].Name != "plugin" || !got[0].Refused {
 		t.Errorf("the condition has %v", got)
 	}
 }

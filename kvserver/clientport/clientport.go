@@ -40,6 +40,8 @@ type Config struct {
 	Admit func(from net.Addr)
 	// Secured, unless nil, is called with each connection after its TLS handshake.
 	Secured func(*tls.Conn)
+	// Refused, unless nil, is called with each connection whose TLS handshake has failed.
+	Refused func(net.Conn, error)
 	// Plain also serves clients without TLS if TLS is set.
 	Plain bool
 	// Handler answers what is not gRPC; nil if nothing else is served.
@@ -252,6 +254,9 @@ func (l *openingListener) open(raw net.Conn) {
 				level = slog.LevelDebug
 			}
 			l.config.Logger.Log(context.Background(), level, "refused a client connection", "from", conn.RemoteAddr().String(), "error", err)
+			if l.config.Refused != nil {
+				l.config.Refused(conn, err)
+			}
 			_ = conn.Close()
 			l.done(raw)
 			return

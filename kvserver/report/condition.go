@@ -63,7 +63,8 @@ type Condition struct {
 
 	// Releases before 0.9.0 send none of the following fields.
 
-	// Clients has the certificate that ends first for each name of a client, and only the first ten of those.
+	// Clients has the certificates that are due, for each name and address of a client, and a few that end next.
+	// Release 0.9.0 sends the one that ends first for each name, and only the first ten of those.
 	Clients []ClientCertificate `json:"clients,omitempty"`
 }
 
