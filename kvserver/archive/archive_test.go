@@ -377,3 +377,25 @@ func TestAbandonedFilesAreRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerReportsADirectoryThatTheLeaderDoesNotWrite(t *testing.T) {
+	t.Parallel()
+	const unseen = "muster_backup_unseen_timestamp_seconds"
+	link := filepath.Join(t.TempDir(), "link")
+	shared, own := t.TempDir(), t.TempDir()
+	check(t, os.Symlink(own, link))
+	places := []string{shared, shared, link}
+	servers, client := start(t, func(c *kvserver.Config) {
+		c.Archive = kvserver.Archive{Place: archive.Place{URL: places[0]}, Every: 20 * time.Millisecond, Keep: time.Hour}
+		places = places[1:]
+	}, t.TempDir(), t.TempDir(), t.TempDir())
+	reports := func() bool {
+		return slices.ContainsFunc(servers, func(s *kvserver.Server) bool { return metric(t, s, unseen) > 0 })
+	}
+	_, err := client.Put(t.Context(), "key", "value")
+	check(t, err)
+	wait.Eventually(t, "a follower that misses the write", reports)
+	check(t, os.Symlink(shared, link+".next"))
+	check(t, os.Rename(link+".next", link))
+	wait.Eventually(t, "the end of the report", func() bool { return !reports() })
+}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -10,7 +11,7 @@ import (
 type follower struct {
 	Config
 	store    Store
-	series   string
+	series   atomic.Pointer[string]
 	archived uint64
 }
 
@@ -30,8 +31,8 @@ func (f *follower) run(ctx context.Context) {
 
 // look returns after how many intervals to look again. The leader reports failures of the store.
 func (f *follower) look(ctx context.Context) int {
-	if f.series != "" {
-		if h, _ := readHead(ctx, f.store, f.series); h != nil && h.Index > f.archived && h.partOf(f.Source.Machine().Lineage()) {
+	if series := f.series.Load(); series != nil {
+		if h, _ := readHead(ctx, f.store, *series); h != nil && h.Index > f.archived && h.partOf(f.Source.Machine().Lineage()) {
 			f.archived = h.Index
 			f.Archived(f.archived)
 			return listEvery
@@ -39,7 +40,8 @@ func (f *follower) look(ctx context.Context) int {
 	}
 	names, all, _ := survey(ctx, f.store)
 	if own, _ := ownSeries(f.Source, all); own != nil {
-		f.series, f.archived = own.name, own.stored()
+		f.series.Store(&own.name)
+		f.archived = own.stored()
 		f.Archived(f.archived)
 	}
 	return urgentPace.pause(len(names))

@@ -14,6 +14,7 @@ type Metrics struct {
 	complete prometheus.Gauge
 	verified prometheus.Gauge
 	missing  prometheus.Gauge
+	unseen   prometheus.Gauge
 	failures prometheus.Counter
 
 	objectLost, snapshotFailed, pruneFailed prometheus.Gauge
@@ -59,6 +60,10 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			Name: report.BackupMissing,
 			Help: "On the leader: revisions of this cluster that are in the continuous backup and not in its data, which was rolled back.",
 		}),
+		unseen: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: report.BackupUnseen,
+			Help: "On a follower: since when it has writes that it does not find in the directory of the continuous backup; otherwise 0.",
+		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: report.BackupFailures, Help: "Failed attempts to write the continuous backup.",
 		}),
@@ -71,7 +76,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		}
 		return 0
 	})
-	registry.MustRegister(m.complete, m.verified, damaged, m.missing, m.failures, m.objectLost, m.snapshotFailed, m.pruneFailed)
+	registry.MustRegister(m.complete, m.verified, damaged, m.missing, m.unseen, m.failures, m.objectLost, m.snapshotFailed, m.pruneFailed)
 	return m
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
@@ -136,7 +137,11 @@ func (w *Writer) Run(ctx context.Context) {
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { (&verifier{Config: w.config, store: w.store}).run(ctx) })
-	others.Go(func() { (&follower{Config: w.config, store: w.store}).run(ctx) })
+	f := &follower{Config: w.config, store: w.store}
+	others.Go(func() { f.run(ctx) })
+	if filepath.IsAbs(w.config.Place.URL) {
+		others.Go(func() { f.watchDirectory(ctx) })
+	}
 	u := w.uploader()
 	defer u.resign()
 	ticker := w.config.Clock.NewTicker(w.config.Every)

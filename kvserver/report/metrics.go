@@ -8,6 +8,7 @@ const (
 	BackupSnapshotFailed = "muster_backup_snapshot_failed"
 	BackupPruneFailed    = "muster_backup_prune_failed"
 	BackupMissing        = "muster_backup_missing_revisions"
+	BackupUnseen         = "muster_backup_unseen_timestamp_seconds"
 	BackupFailures       = "muster_backup_failures_total"
 	BackupDamaged        = "muster_backup_damaged"
 	ProcessStart         = "process_start_time_seconds"

@@ -44,7 +44,8 @@ func (d directory) Put(ctx context.Context, name string, content io.Reader) erro
 	}
 	err := writeFile(ctx, d.path(name), content)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-		return hint.Add(err, "create %s, make it writable for the user of the member, and restart the member", d.root)
+		return hint.Add(err,
+			"mount the file system that all members share at %s, make it writable for the user of the member, and restart the member", d.root)
 	}
 	if err != nil {
 		return err
