@@ -3,13 +3,15 @@ package provision
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/sources"
+	"muster/provision/internal/subject"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -31,8 +33,8 @@ func backupSteps(s *converge.State) []engine.Step {
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
-			if apart := sources.CheckShared(ctx, s, s.Hosts); apart != nil {
-				s.Report(engine.Warning, name, "", apart.Error()+"; "+hint.Of(apart))
+			for _, f := range diagnosis.OfBackupDirs(evidence.ReadBackupDirs(ctx, subject.Of(s.Run))) {
+				s.Report(engine.Warning, name, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "))
 			}
 		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
 			s.Report(engine.Warning, name, "", err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")

@@ -10,7 +10,8 @@ import (
 // BackupStatus is the state of the backups that the cluster makes by itself.
 type BackupStatus struct {
 	// Complete is when the continuous backup last had every write, and Verified when it was
-	// last restored and compared with the cluster. Both are zero if that never happened.
+	// last restored and compared with the cluster. Both are zero if that never happened, or if the
+	// leader does not share the directory.
 	Complete time.Time `json:"complete,omitzero"`
 	Verified time.Time `json:"verified,omitzero"`
 	Problems []string  `json:"problems,omitempty"`
@@ -18,10 +19,10 @@ type BackupStatus struct {
 
 func backupStatusOf(r *evidence.Result) *BackupStatus {
 	status := &BackupStatus{}
-	if b := r.Backup; b != nil {
+	if b := r.Backup; b != nil && !mayBeApart(r) {
 		status.Complete, status.Verified = b.Complete, b.Verified
 	}
-	for _, f := range r.Findings.With(diagnosis.BackupBroken) {
+	for _, f := range r.Findings.With(diagnosis.BackupNotShared, diagnosis.BackupBroken) {
 		problem := f.What + "; " + f.Remedy
 		if f.Where != diagnosis.Cluster {
 			problem = f.Where + ": " + problem
@@ -29,4 +30,13 @@ func backupStatusOf(r *evidence.Result) *BackupStatus {
 		status.Problems = append(status.Problems, problem)
 	}
 	return status
+}
+
+// mayBeApart reports whether the backup that the leader calls complete may be on its own disk. WatchStatus reads
+// no directories, so it goes by the followers.
+func mayBeApart(r *evidence.Result) bool {
+	if r.Evidence.Setup.Inspects {
+		return r.Findings.WritesApart()
+	}
+	return !r.Backup.Unseen.IsZero() && r.Backup.Complete.After(r.Backup.Unseen)
 }

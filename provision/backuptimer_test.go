@@ -109,7 +109,7 @@ func TestFirstApplyNamesWhatIsOpen(t *testing.T) {
 	if open := l.mustApply().Open; len(open) != 1 || open[0].Code != "ca-key-copy" {
 		t.Errorf("open: %+v", open)
 	}
-	if warned := strings.Join(l.events.texts(engine.Warning), "\n"); !strings.Contains(warned, "the hosts do not share /var/lib/store") {
+	if warned := strings.Join(l.events.texts(engine.Warning), "\n"); !strings.Contains(warned, "does not share /var/lib/store") {
 		t.Errorf("warnings: %s", warned)
 	}
 	if open := l.mustApply().Open; len(open) > 0 {

@@ -1,16 +1,23 @@
 package provision
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/inventory"
+	"muster/provision/member"
 	"muster/provision/simulated"
 )
 
@@ -127,4 +134,45 @@ func TestRenewalLeavesNewAddressesToApply(t *testing.T) {
 	mustServeAsBefore("after --all", before)
 	l.mustApply()
 	l.mustBeDone()
+}
+
+func TestPlanNamesAClientThatARestartLocksOut(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	spec := desired.Certificates(l.cluster)
+	spec.LeafLifetime = 5 * time.Second
+	store := Certificates(l.cluster, l.opts)
+	l.await("a connection before the end of its certificate", func() bool {
+		pair, _, err := store.Client(l.context(), spec, "plugin")
+		l.must(err)
+		config, err := member.TLS(store.Trusted(), pair)
+		l.must(err)
+		client, err := member.Connect(l.cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
+		l.must(err)
+		t.Cleanup(func() { client.Close() })
+		ctx, cancel := context.WithTimeout(l.context(), spec.LeafLifetime)
+		defer cancel()
+		client.Watch(t.Context(), "key") // it keeps the client trying
+		_, err = client.Get(ctx, "key")
+		return err == nil
+	})
+	for _, file := range []string{"plugin.crt", "plugin.key"} { // muster has not issued it
+		l.must(os.Remove(filepath.Join(l.cluster.PKI.Dir, "clients", file)))
+	}
+	says := func(text string) func() bool {
+		return func() bool { return strings.Contains(l.findingOf("client-certificate-expires").What, text) }
+	}
+	l.await("the end of the certificate", says("expired on"))
+	names := func() bool {
+		return strings.Contains(fmt.Sprint(l.mustPlan().Changes), "locks out a client: the client plugin")
+	}
+	if names() {
+		t.Error("a plan without a restart names the client")
+	}
+	if l.load(otherFlag); !names() {
+		t.Errorf("the plan does not name the client: %v", l.mustPlan().Changes)
+	}
+	l.mustApply()
+	l.await("the report of the refusal", says("plugin at controller-0 is locked out"))
 }

@@ -184,3 +184,14 @@ groups:
           summary: The continuous backup of cluster {{ $labels.cluster }} lacks the newest writes
           description: Run muster status to see the error of the backup location.
           runbook: docs/runbook.md#mustercontinuousbackupbehind
+      - alert: MusterBackupNotShared
+        # The leader has completed the backup after the writes that this member does not find in it.
+        expr: |-
+          (muster_backup_unseen_timestamp_seconds{job=~"muster-.+"} > 0) + 60
+          < on (job, cluster) group_left max by (job, cluster) (muster_backup_complete_timestamp_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader of cluster {{ $labels.cluster }} writes a backup that {{ or $labels.host $labels.instance }} does not see
+          description: The backup may be on the disk of the leader. Run muster status to see which host lacks the mount.
+          runbook: docs/runbook.md#musterbackupnotshared

@@ -102,7 +102,7 @@ func (m Monitoring) onlyEtcd() bool {
 var musterdRules = []string{
 	"muster:client_certificate_expiry:timestamp_seconds", "MusterWrongData", "MusterHistoriesDiffer", "MusterClusterBehindBackup",
 	"MusterDiskAlmostFull", "MusterGrowthLimited", "MusterWatchDelayed", "MusterCertificateExpires", "MusterClientCertificateExpires",
-	"MusterContinuousBackupDamaged", "MusterContinuousBackupBehind",
+	"MusterContinuousBackupDamaged", "MusterContinuousBackupBehind", "MusterBackupNotShared",
 }
 
 func withoutRules(rules []byte, names []string) []byte {

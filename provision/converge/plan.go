@@ -73,12 +73,27 @@ func (s *State) MakePlan(ctx context.Context) error {
 	p.Changes = append(p.Changes, moves...)
 	p.Changes = append(p.Changes, s.planner().planKubeadm(ctx)...)
 	p.Changes = append(p.Changes, s.planner().planOmissions()...)
+	p.Changes = append(p.Changes, s.planner().planLockouts()...)
 	if s.unfit != nil && !slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Host != "" && c.Action != plan.Note }) {
 		return s.unfit // no other host needs a change
 	}
 	s.Plan = p
 	s.planner().warnOfPause(ctx)
 	return s.planner().checkEvidence(moves)
+}
+
+// planLockouts names the clients whose connections a restart ends for good.
+func (s planner) planLockouts() (notes []plan.Change) {
+	if s.Seen == nil || len(s.Only(func(h *engine.Host) bool { return plan.Restarts(h.Planned) })) == 0 {
+		return nil
+	}
+	for _, f := range diagnosis.LockedOutByRestart(s.Seen.Observation) {
+		notes = append(notes, plan.Change{
+			Action: plan.Note, Kind: plan.Certificate, Name: "client",
+			Details: []string{"the restart locks out a client: " + f.What + "; first " + f.Remedy},
+		})
+	}
+	return notes
 }
 
 // checkEvidence refuses the parts of a plan that rest on a member which has not answered.

@@ -356,3 +356,15 @@ tests:
               summary: The disk of a:2379 in cluster prod has 5% free
               description: A member with a full disk stops. Run muster doctor.
               runbook: docs/runbook.md#musterdiskalmostfull
+  - name: a follower does not see a backup that is complete, or one that has stopped
+    interval: 1m
+    input_series:
+      - {series: 'muster_backup_unseen_timestamp_seconds{job="muster-apart", cluster="apart", instance="a:2379"}', values: 60x20}
+      - {series: 'muster_backup_unseen_timestamp_seconds{job="muster-apart", cluster="apart", instance="b:2379"}', values: 0x20}
+      - {series: 'muster_backup_complete_timestamp_seconds{job="muster-apart", cluster="apart", instance="b:2379"}', values: 0+60x20}
+      - {series: 'muster_backup_unseen_timestamp_seconds{job="muster-stopped", cluster="stopped", instance="a:2379"}', values: 60x20}
+      - {series: 'muster_backup_complete_timestamp_seconds{job="muster-stopped", cluster="stopped", instance="b:2379"}', values: 50x20}
+    promql_expr_test:
+      - expr: count by (cluster, instance) (ALERTS{alertname="MusterBackupNotShared", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{cluster="apart", instance="a:2379"}', value: 1}]

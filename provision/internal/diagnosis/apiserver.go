@@ -20,8 +20,8 @@ type APIServer struct {
 	CAFile string
 	// Missing is a file for its connections to the members that no longer exists. Its open connections still work.
 	Missing string `json:",omitzero"`
-	// ServesUntil is the end of the certificate that it shows to its clients; zero if that is unknown.
-	ServesUntil time.Time `json:",omitzero"`
+	// ServesFrom and ServesUntil are the dates of the certificate that it shows to its clients; zero if that is unknown.
+	ServesFrom, ServesUntil time.Time `json:",omitzero"`
 	// Delivered reports that it uses the files that muster manages, and Restartable that apply can restart it.
 	Delivered, Restartable bool
 	// Stale reports that CAFile has changed since its start, and Distrusts that the file has no CA of the cluster.
@@ -72,6 +72,7 @@ func OfAPIServerCertificates(o Observation) Findings {
 		}
 	}
 	d.expiring()
+	d.servingCertificates()
 	return d.found
 }
 
@@ -126,11 +127,10 @@ func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
 		f.What = fmt.Sprintf("the kube-apiserver's certificate %s expired on %s", a.Client.File, a.Client.End.Format(time.DateOnly))
 		return d.newFiles(a, f), true
 	case d.expired(a.ServesUntil):
-		return Finding{
-			Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status,
-			What:   fmt.Sprintf("clients refuse the kube-apiserver: its certificate %s expired on %s", a.ServingFile, a.ServesUntil.Format(time.DateOnly)),
-			Remedy: "renew it with the installer of Kubernetes, as with kubeadm certs renew apiserver",
-		}, true
+		return a.renewal(Finding{
+			Where: a.Machine, Code: APIServerNotReady, Warning: true,
+			What: fmt.Sprintf("clients refuse the kube-apiserver: its certificate %s expired on %s", a.ServingFile, a.ServesUntil.Format(time.DateOnly)),
+		}), true
 	case a.Missing != "":
 		f.What, f.Next = "the kube-apiserver's "+a.Missing+" is missing, so it cannot connect to a member again", apply
 		if f = d.newFiles(a, f); a.Delivered && a.Pod { // a pod keeps a mounted directory that was deleted

@@ -19,7 +19,12 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 	}
 	noKey := func(o *Observation) { o.Workstation.CanSign = false }
 	unscheduled := func(o *Observation) { o.Workstation.NoSchedule = true }
-	serves := func(days int) accident { return server(APIServer{ServesUntil: left(days).End}) }
+	serves := func(days int) accident {
+		return server(APIServer{ServesFrom: left(days).Begin, ServesUntil: left(days).End})
+	}
+	kubeadms := func(days int) accident {
+		return server(APIServer{Pod: true, ServingFile: kubeadmServing, ServesFrom: left(days).Begin, ServesUntil: left(days).End})
+	}
 	for name, c := range map[string]struct {
 		want      string
 		accidents []accident
@@ -33,6 +38,10 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 		"with a schedule": {"", []accident{leaves(150), serves(365)}},
 		"fresh cluster":   {"", []accident{leaves(350), serves(365), unscheduled}},
 		"nearly over":     {"warning certificates-expire: certs renew", []accident{leaves(29), serves(365), unscheduled}},
+		"serves 31 days":  {"", []accident{serves(31)}},
+		"serves 29 days":  {"warning apiserver-certificate-expires: status", []accident{serves(29)}},
+		"kubeadm's ends":  {"warning apiserver-certificate-expires: exec", []accident{kubeadms(29)}},
+		"kubeadm's ended": {"problem apiserver-not-ready: exec", []accident{kubeadms(-1)}},
 		"its own file":    {"warning certificates-expire: status", []accident{server(APIServer{Client: left(9)})}},
 		"expired client":  {"problem apiserver-locked-out: certs renew", []accident{server(APIServer{Client: left(-1), Delivered: true})}},
 		"old CA file":     {"problem apiserver-locked-out: apply", []accident{server(APIServer{Distrusts: true, Delivered: true})}},

@@ -17,6 +17,9 @@ const (
 	lossShown = 24 * time.Hour
 )
 
+// LateAfter returns for how long a continuous backup with an interval may lack writes.
+func LateAfter(every time.Duration) time.Duration { return min(lateBackup*every, 2*every+lateMargin) }
+
 func (d *diagnosis) backups() {
 	for _, h := range d.only(func(h host) bool { return h.SnapshotLog != "" }) {
 		next := onHost(h, h.SnapshotLog)
@@ -40,9 +43,11 @@ func (d *diagnosis) backups() {
 		} else {
 			add(what+": "+b.Error, cmp.Or(b.Hint, "check the backup location; muster doctor tests it from each host"), warning)
 		}
+		d.found[len(d.found)-1].Late = !warning
 	}
-	late := func(since time.Time) bool { return d.Now.Sub(since) > min(lateBackup*b.Every, 2*b.Every+lateMargin) }
+	late := func(since time.Time) bool { return d.Now.Sub(since) > LateAfter(b.Every) }
 	switch {
+	case d.found.WritesApart(): // that is the cause, and members before 0.10.0 advise to create the directory
 	case b.LeaderUnread:
 		d.add(Finding{
 			Where: Cluster, Code: NotRead, Needs: Inspection, Next: status,

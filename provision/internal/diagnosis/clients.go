@@ -89,34 +89,71 @@ func exportAgain(c pki.Copy) Command {
 	}
 }
 
-// clientCertificates reports what the members have seen in handshakes.
-func (d *diagnosis) clientCertificates() {
+// otherClients returns the certificates that the members have seen in handshakes, without muster's own. Other rules
+// know those, and an operation renews them before it could report them.
+func (d *diagnosis) otherClients() []report.ClientCertificate {
 	var presented []report.ClientCertificate
 	for _, h := range d.hosts {
 		for _, c := range h.Member.Clients {
 			if c.Address == report.OwnMachine {
 				c.Address = h.Name
 			}
-			presented = append(presented, c)
+			if c.Name != pki.HealthcheckUser && (c.Name != apiServerUser || !d.deliversTo(c.Address)) {
+				presented = append(presented, c)
+			}
 		}
 	}
-	for _, c := range report.EarliestCertificates(presented) {
-		// The rules on muster's own files know these, and an operation renews them before it could report them.
-		managed := c.Name == pki.HealthcheckUser || c.Name == apiServerUser && d.Workstation.Delivers
-		if managed || !report.ExpiresSoon(c.Begin, c.End, d.Now) || d.endsSoon(d.Workstation.Signer) {
-			continue
+	return report.EarliestCertificates(presented)
+}
+
+// deliversTo reports whether a connection from an address may be that of a kube-apiserver whose files muster renews.
+func (d *diagnosis) deliversTo(address string) bool {
+	return slices.Contains(d.Workstation.DeliversTo, address) || slices.ContainsFunc(d.APIServers, func(a APIServer) bool {
+		isBehindBalancer := len(a.Members) == 0 && len(a.Others) > 0 // the members see an address of the balancer
+		return a.Delivered && (a.Lease == address || isBehindBalancer)
+	})
+}
+
+func (d *diagnosis) clientCertificates() {
+	for _, c := range d.otherClients() {
+		if report.ExpiresSoon(c.Begin, c.End, d.Now) && !d.endsSoon(d.Workstation.Signer) {
+			d.add(d.clientFinding(c))
 		}
-		f := Finding{
-			Where: Cluster, Code: ClientExpires, Warning: true, Needs: PKI, Next: status,
-			What:   fmt.Sprintf("the client %s at %s uses a certificate that %s", c.Name, c.Address, d.ends(c.End)),
-			Remedy: "give it a new one, and restart it unless it connects again by itself",
-		}
-		if at := slices.IndexFunc(d.Workstation.Copies, func(one pki.Copy) bool { return nameIn(one) == c.Name }); at >= 0 {
-			f.Needs, f.Next = "", exportAgain(d.Workstation.Copies[at])
-			f.Remedy = f.Next.run() + ", give it the files, and restart it unless it connects again by itself"
-		}
-		d.add(f)
 	}
+}
+
+func (d *diagnosis) clientFinding(c report.ClientCertificate) Finding {
+	const restart = "restart it unless it connects again by itself"
+	f := Finding{
+		Where: Cluster, Code: ClientExpires, Warning: true, Needs: PKI, Next: status,
+		What:   fmt.Sprintf("the client %s at %s uses a certificate that %s", c.Name, c.Address, d.ends(c.End)),
+		Remedy: "give it a new one, and " + restart,
+	}
+	if c.Refused {
+		f.What = fmt.Sprintf("the client %s at %s is locked out: its certificate %s", c.Name, c.Address, d.ends(c.End))
+	}
+	at := slices.IndexFunc(d.Workstation.Copies, func(one pki.Copy) bool { return nameIn(one) == c.Name })
+	switch {
+	case at >= 0:
+		f.Needs, f.Next = "", exportAgain(d.Workstation.Copies[at])
+	case c.Name == apiServerUser:
+		f.Needs, f.Next = "", exportAgain(pki.Copy{Path: pki.APIServerName + ".crt"})
+	default:
+		return f
+	}
+	f.Remedy = f.Next.run() + ", give it the files, and " + restart
+	return f
+}
+
+// LockedOutByRestart returns the clients that work only through connections from before the end of their certificates.
+func LockedOutByRestart(o Observation) (found Findings) {
+	d := newDiagnosis(o)
+	for _, c := range d.otherClients() {
+		if d.expired(c.End) && !c.Refused {
+			found = append(found, d.clientFinding(c))
+		}
+	}
+	return found
 }
 
 // nameIn returns the name under which a member reports a copy.

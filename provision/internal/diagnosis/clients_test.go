@@ -22,6 +22,8 @@ func TestClientCertificates(t *testing.T) {
 	cert := func(name string, left, ago time.Duration) report.ClientCertificate {
 		return report.ClientCertificate{Name: name, Address: "192.0.2.9", Begin: now.Add(left - 365*day), End: now.Add(left), Seen: now.Add(-ago)}
 	}
+	unlisted, refused := cert(apiServerUser, 5*day, time.Hour), cert("app", -day, 0)
+	unlisted.Address, refused.Refused = "192.0.2.50", true
 	for name, c := range map[string]struct {
 		a, b report.ClientCertificate
 		want string
@@ -31,9 +33,12 @@ func TestClientCertificates(t *testing.T) {
 		"exported":            {cert(pki.MonitoringUser, -day, 0), cert("app", 300*day, 0), "expired on 2026-12-31; run muster monitoring /m,"},
 		"has left one member": {cert("app", 5*day, time.Hour), cert("app", 300*day, 0), ""},
 		"muster's own":        {cert(pki.HealthcheckUser, 5*day, 0), cert(apiServerUser, 5*day, 0), ""},
+		"an unlisted machine": {cert(apiServerUser, day, 0), unlisted, "192.0.2.50 uses a certificate that expires on 2027-01-06, in 5 days; run"},
+		"refused":             {refused, cert("other", 300*day, 0), "app at 192.0.2.9 is locked out: its certificate expired on 2026-12-31"},
 	} {
 		exported := pki.Copy{Path: "clients/monitoring/prometheus.crt", Destination: pki.Destination{Args: []string{"monitoring", "/m"}}}
-		d := newDiagnosis(Observation{Now: now, Workstation: Workstation{Delivers: true, Copies: []pki.Copy{exported}}, Hosts: []Host{
+		w := Workstation{DeliversTo: []string{"192.0.2.9"}, Copies: []pki.Copy{exported}}
+		d := newDiagnosis(Observation{Now: now, Workstation: w, Hosts: []Host{
 			{Member: Member{Clients: []report.ClientCertificate{c.a}}}, {Member: Member{Clients: []report.ClientCertificate{c.b}}},
 		}})
 		d.clientCertificates()

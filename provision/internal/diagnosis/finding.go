@@ -20,6 +20,8 @@ type Finding struct {
 	Blocks bool
 	// Rebuilds is set if the fix is a result of Rebuild, which needs the data directories and the backups.
 	Rebuilds bool
+	// Late is set for a problem because of which the continuous backup lacks the newest writes.
+	Late bool `json:",omitzero"`
 	// Refuses is set for a warning because of which the commands that change hosts refuse Where.
 	Refuses bool `json:",omitzero"`
 }

@@ -36,6 +36,7 @@ const (
 	Copies            Topic = "the exported certificates"
 	Ledger            Topic = "the ledger of this workstation"
 	Store             Topic = "the continuous backup"
+	BackupDirectory   Topic = "the directory of the continuous backup"
 	OtherMember       Topic = "a member that the inventory lacks"
 	FormerMember      Topic = "a member of a replaced cluster"
 	KubeAPIServer     Topic = "the state of the kube-apiserver"

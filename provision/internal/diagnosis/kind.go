@@ -71,6 +71,8 @@ const (
 	ShowsChanges
 	// Ignorable is a warning that ignoreWarnings in the inventory turns off, and that does not fail doctor.
 	Ignorable
+	// PassesDoctor is a warning that does not fail doctor, and that cannot be turned off.
+	PassesDoctor
 	// FailsJob makes a renewal with --quiet exit with 1. It only prints other findings, because scripts rely on its exit code.
 	FailsJob
 )

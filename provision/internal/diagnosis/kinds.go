@@ -88,6 +88,8 @@ const (
 	RenewalOverdue Code = "renewal-overdue"
 	CopyOutdated   Code = "export-outdated"
 	ClientExpires  Code = "client-certificate-expires"
+
+	APIServerExpires Code = "apiserver-certificate-expires"
 )
 
 // table declares every kind of finding. Its order is the rank: the rules run, and the operator acts on
@@ -313,6 +315,11 @@ func table() []rule {
 				Cause: "`recover` has blocked writes, and was killed.",
 				Fix:   "`recover` again, or `ctl -- alarm disarm`"},
 		}},
+		{find: (*diagnosis).backupDirs, kinds: []Kind{
+			{Code: BackupNotShared, Effects: PassesDoctor, Alerts: []string{"MusterBackupNotShared"},
+				Cause: "A host sees another directory at `backup.to` than the others, or none. This is a warning unless its member leads.",
+				Fix:   "Mount the file server there, and restart the member."},
+		}},
 		{find: (*diagnosis).backups, kinds: []Kind{
 			{Code: BackupBroken, Alerts: []string{"MusterContinuousBackupBehind", "MusterContinuousBackupDamaged"},
 				Cause: "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed. A warning: it is not verified, has lost an object, lacks a recent snapshot, or cannot delete.",
@@ -395,6 +402,11 @@ func table() []rule {
 				Cause: "The certificates of the members have been due for eight days, so no job renews them. This is a warning.",
 				Fix:   "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
+		{find: (*diagnosis).servingCertificates, kinds: []Kind{
+			{Code: APIServerExpires,
+				Cause: "The certificate that a kube-apiserver shows to its clients ends within 30 days. kubeadm's last one year. This is a warning.",
+				Fix:   "`exec`, to renew them and restart the pods"},
+		}},
 		{find: (*diagnosis).copies, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: CopyOutdated, Effects: FailsJob,
 				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change of the CA. " +
@@ -403,7 +415,7 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).clientCertificates, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: ClientExpires, Effects: FailsJob, Alerts: []string{"MusterClientCertificateExpires"},
-				Cause: "A client presents a certificate to musterd that [ends soon](certificates.md#check). This is a warning.",
+				Cause: "A client presents a certificate to musterd that [ends soon](certificates.md#check), or has expired. This is a warning.",
 				Fix:   "Give it a new one."},
 		}},
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
@@ -441,9 +453,6 @@ func table() []rule {
 			{Code: SnapshotOld, Only: Doctor, Alerts: []string{"MusterBackupOld"},
 				Cause: "The newest scheduled snapshot of a host is overdue.",
 				Fix:   "Start the unit of the snapshots."},
-			{Code: BackupNotShared, Only: Doctor,
-				Cause: "The hosts do not see the same directory at `backup.to`. This is a warning.",
-				Fix:   "Mount one file server on all hosts."},
 			{Code: PacketsLost, Only: Doctor,
 				Cause: "The network loses large packets.",
 				Fix:   "Correct the MTU."},

@@ -108,9 +108,10 @@ type Workstation struct {
 	NoSchedule bool
 	// RenewalAdvice says how to schedule it.
 	RenewalAdvice string `json:",omitzero"`
-	// Copies are the exported certificates. Delivers reports that muster itself gives the kube-apiservers theirs.
-	Copies   []pki.Copy `json:",omitzero"`
-	Delivers bool       `json:",omitzero"`
+	// Copies are the exported certificates. DeliversTo has the names and addresses of the machines
+	// to which muster itself gives that of the kube-apiserver.
+	Copies     []pki.Copy `json:",omitzero"`
+	DeliversTo []string   `json:",omitzero"`
 	// Exposure says who else can read the keys.
 	Exposure pki.Exposure
 	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.
@@ -208,6 +209,7 @@ type Host struct {
 	SnapshotLog string
 	// Scheduled are the snapshots on the host, if they were read. Their paths begin with "HOST:".
 	Scheduled []snapshot.Manifest
+	BackupDir Reading[BackupDir] `json:",omitzero"`
 	// Joined is when the IDs were recorded; zero for older releases.
 	Joined time.Time
 	// Restarts counts the starts by systemd or the kubelet. Crash is the reason of the last one, if that was recent.
@@ -322,6 +324,8 @@ type Alarm struct{ Type, MemberID string }
 
 // Backup is the state of the continuous backup.
 type Backup struct {
+	// To is its location, and Writer the host of the leader, if that is known.
+	To, Writer string `json:",omitzero"`
 	// ObjectLost is when a leader last found an object missing or changed.
 	ObjectLost                  time.Time
 	SnapshotFailed, PruneFailed bool
@@ -329,6 +333,8 @@ type Backup struct {
 	// Complete and Verified are zero if that has not happened since the members started. Started is
 	// when the last of them did.
 	Complete, Verified, Started time.Time
+	// Unseen is since when a follower misses writes in its directory; zero if none does.
+	Unseen time.Time `json:",omitzero"`
 	// Failed reports that an attempt to write it has failed since then.
 	Failed, Damaged bool
 	// Error says why the leader's last attempt has failed, and Hint how to correct that.

@@ -35,7 +35,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	r.Findings = slices.DeleteFunc(slices.Clone(status.Findings), func(f diagnosis.Finding) bool { return f.Code.Has(diagnosis.NotForDoctor) })
 	d := &doctor{run: r, status: status}
 	for _, f := range r.Findings {
-		if f.Warning && f.Code.Has(diagnosis.Ignorable) {
+		if f.Warning && f.Code.Has(diagnosis.Ignorable|diagnosis.PassesDoctor) {
 			d.report.Warnings = append(d.report.Warnings, f)
 		} else {
 			d.report.Findings = append(d.report.Findings, f)

@@ -196,12 +196,13 @@ func noteHealth(a *diagnosis.APIServer, answer error, isMainStore bool) {
 
 func (c Caller) describe(owner ControlPlane, p Component) diagnosis.APIServer {
 	named, main := p.Endpoints(owner.Cluster, c.Name), len(owner.Cluster.Resources()) == 0
+	serving := certificateIn(p.Serving.Path, []byte(p.Serving.Text))
 	a := diagnosis.APIServer{
 		Machine: c.Name, Client: certificateIn(p.Client.Path, []byte(p.Client.Text)), CAFile: p.CA.Path, Stale: p.Stale(), Missing: p.Missing,
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
 		Members: named.Members, Others: named.Others, Unit: p.Unit, Pod: p.Pod,
 		Lease: p.lease(), NoReconciler: !p.hasReconciler(), Prefix: p.Flag("etcd-prefix"),
-		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path, ServesUntil: Expiry([]byte(p.Serving.Text)),
+		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path, ServesFrom: serving.Begin, ServesUntil: serving.End,
 	}
 	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {
 		a.Distrusts = len(pki.NameCAs(trusted, []byte(p.CA.Text))) == len(pki.NameCAs(trusted))

@@ -38,7 +38,7 @@ func (r *Result) useBackup() {
 	if setup.Spared {
 		r.SparedPlace = setup.BackupTo
 	}
-	b := &diagnosis.Backup{Every: setup.BackupEvery, Encrypted: setup.Encrypted, Spans: slices.Clone(store.Value)}
+	b := &diagnosis.Backup{To: setup.BackupTo, Every: setup.BackupEvery, Encrypted: setup.Encrypted, Spans: slices.Clone(store.Value)}
 	archive.MarkReplaced(b.Spans, append(slices.Clone(r.Ledger.Replaced), r.Ledger.ClusterID))
 	switch store.State {
 	case Failed:
@@ -50,6 +50,9 @@ func (r *Result) useBackup() {
 	for i, h := range r.Evidence.Hosts {
 		seen, metrics := r.Hosts[i], h.Metrics.Value.Values
 		b.LeaderUnread = b.LeaderUnread && metrics[isLeader] == 0
+		if v := h.Member.Value.View; seen.Member.Serves && (metrics[isLeader] == 1 || v.MemberID != 0 && v.Leader == v.MemberID) {
+			b.Writer = h.Name
+		}
 		b.VerifierUnread = b.VerifierUnread || h.Metrics.State != Present
 		// The times are those of the host's clock. One in the future was taken while that was wrong.
 		later := func(t *time.Time, metric string) {
@@ -59,6 +62,7 @@ func (r *Result) useBackup() {
 		}
 		later(&b.Complete, report.BackupComplete)
 		later(&b.Verified, report.BackupVerified)
+		later(&b.Unseen, report.BackupUnseen)
 		later(&b.Started, report.ProcessStart)
 		later(&b.ObjectLost, report.BackupObjectLost)
 		b.SnapshotFailed = b.SnapshotFailed || metrics[report.BackupSnapshotFailed] > 0

@@ -42,9 +42,9 @@ type Setup struct {
 	PKIDir                   string
 	ExternalCA, KeyElsewhere bool `json:",omitzero"`
 	RenewedElsewhere         bool `json:",omitzero"`
-	// RenewalAdvice and Delivers are as in diagnosis.Workstation.
-	RenewalAdvice string `json:",omitzero"`
-	Delivers      bool   `json:",omitzero"`
+	// RenewalAdvice and DeliversTo are as in diagnosis.Workstation.
+	RenewalAdvice string   `json:",omitzero"`
+	DeliversTo    []string `json:",omitzero"`
 	// BackupTo is empty without a continuous backup.
 	BackupTo    string        `json:",omitzero"`
 	BackupEvery time.Duration `json:",omitzero"`
@@ -88,9 +88,10 @@ type OfHost struct {
 	// Paths say why.
 	Paths []diagnosis.Path `json:",omitzero"`
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed.
-	SnapshotLog Reading[string]     `json:",omitzero"`
-	Scheduled   Reading[[]Snapshot] `json:",omitzero"`
-	Data        Reading[Data]       `json:",omitzero"`
+	SnapshotLog Reading[string]              `json:",omitzero"`
+	Scheduled   Reading[[]Snapshot]          `json:",omitzero"`
+	BackupDir   Reading[diagnosis.BackupDir] `json:",omitzero"`
+	Data        Reading[Data]                `json:",omitzero"`
 }
 
 // Result is the evidence, and what follows from it.

@@ -36,6 +36,7 @@ const quotaBytes = "etcd_server_quota_backend_bytes"
 var usedMetrics = []string{
 	hasLeader, isLeader, quotaBytes, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
 	report.BackupSnapshotFailed, report.BackupPruneFailed, report.BackupDamaged, report.BackupFailures, report.BackupMissing, report.StoreVerified,
+	report.BackupUnseen,
 }
 
 // hashesSums reports whether the hash of the member reads no values.

@@ -66,6 +66,7 @@ func (r *Result) listGaps() {
 		gap(r, h.Name, diagnosis.PeerPorts, h.Closed)
 		gap(r, h.Name, diagnosis.SnapshotTimer, h.SnapshotLog)
 		gap(r, h.Name, diagnosis.HostSnapshots, h.Scheduled)
+		gap(r, h.Name, diagnosis.BackupDirectory, h.BackupDir)
 		gap(r, h.Name, diagnosis.DataDirectory, h.Data)
 	}
 	for _, c := range e.Callers {
@@ -108,7 +109,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 		h.Installed, h.Started, h.UnitState = false, false, "without its binary "+program
 	}
 	h.SnapshotLog, h.Scheduled = of.SnapshotLog.Value, manifests(of.Scheduled.Value)
-	h.Data, h.DataError = of.Data.Value.Found, of.Data.Value.Unusable
+	h.Data, h.DataError, h.BackupDir = of.Data.Value.Found, of.Data.Value.Unusable, of.BackupDir
 	return h
 }
 

@@ -114,6 +114,11 @@ func Read(ctx context.Context, s Subject, o Options) (_ *Result, serving []desir
 		func() { c.findFormer(ctx, seen) },
 		func() { c.findOutsiders(ctx, seen); c.confirmContacts(ctx, seen) },
 		func() { c.compareKeys(ctx, seen) },
+		func() {
+			if o.Inspects {
+				c.readBackupDirs(ctx)
+			}
+		},
 	)
 	c.readSurplus(ctx, seen)
 	if seen = c.Result(); o.Tools != nil && (o.Rebuilding || needsSources(seen)) {

@@ -56,7 +56,7 @@ func (c *reader) readWorkstation(s Subject) {
 		KeyElsewhere:     c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
 		RenewedElsewhere: c.cluster.Ignores(string(diagnosis.NoRenewal)),
 		RenewalAdvice:    workstation.RenewalAdvice(c.cluster),
-		Delivers:         c.cluster.Topology == inventory.Stacked || len(c.cluster.Callers()) > 0,
+		DeliversTo:       deliversTo(c.cluster),
 		Spared:           c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
 	}
 	if b := c.cluster.Backup; b != nil {
@@ -65,6 +65,22 @@ func (c *reader) readWorkstation(s Subject) {
 	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
 	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
 	c.Ledger.Value.FindNewCluster(s.Records())
+}
+
+// deliversTo returns the names and addresses of the machines that get the certificate of the kube-apiserver.
+func deliversTo(cluster *inventory.Cluster) (all []string) {
+	for _, a := range cluster.Callers() {
+		all = append(all, a.Name, a.Address)
+	}
+	for _, c := range append([]*inventory.Cluster{cluster}, cluster.Siblings()...) {
+		for _, h := range c.Hosts {
+			isListed := slices.ContainsFunc(cluster.Callers(), func(a inventory.APIServer) bool { return a.Address == h.Address })
+			if isListed || c.Topology == inventory.Stacked {
+				all = append(all, h.Name, h.Address, h.InternalAddress, h.ClientHost())
+			}
+		}
+	}
+	return all
 }
 
 // Records returns the hosts as the ledger takes them.
@@ -114,7 +130,7 @@ func (r *Result) useWorkstation() {
 		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
 		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
 		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
-		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, Delivers: e.Setup.Delivers,
+		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo,
 	}
 	ours := slices.ContainsFunc(e.Hosts, func(h OfHost) bool { return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID })
 	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })

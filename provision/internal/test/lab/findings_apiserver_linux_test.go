@@ -49,6 +49,14 @@ func apiServerRows() []row {
 		},
 		says: "muster kubeadm upgrade",
 	}, {
+		code: "apiserver-certificate-expires", long: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.serveUntil(20 * 24 * time.Hour)
+		},
+		says: "kubeadm certs renew all", // TestLifecycle runs the command for kubeadm's pods
+		fix:  func(s *scene, _ provision.Finding) { s.serveUntil(365 * 24 * time.Hour) },
+	}, {
 		code: "kubernetes-lost", name: "by another prefix", long: true, spends: true,
 		cause: func(s *scene) {
 			s.startAPIServer(s.endpoints())
@@ -94,6 +102,14 @@ func (s *scene) startAPIServer(endpoints string) {
 	kubeapi.WriteKeys(s.t, s.machines[0].Path("/root"))
 	s.row.Cleanup(func() { s.root(stopAPIServer, 0) })
 	s.restartAPIServer(endpoints)
+}
+
+// serveUntil restarts the kube-apiserver with a certificate that ends after some time.
+func (s *scene) serveUntil(left time.Duration) {
+	const key = "/var/run/kubernetes/apiserver.key"
+	s.root("openssl req -x509 -key "+key+" -subj /CN=kube-apiserver -out /root/serving.crt", 0)
+	s.redate(left, s.machines[0].Path("/root/serving.crt"))
+	s.restartAPIServer(s.endpoints() + " --tls-cert-file=/root/serving.crt --tls-private-key-file=" + key)
 }
 
 // awaitKubernetes waits until the workstation remembers it.

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 
 	"muster/provision"
 )
@@ -52,15 +54,23 @@ func doctorRows() []row {
 		says:  "set backup.to",
 		fix:   applyBase,
 	}, {
-		code: "backup-not-shared", by: "doctor", long: true,
+		code: "backup-not-shared", name: "on a follower", long: true,
+		cause: func(s *scene) { s.hideSharedDir(s.follower) },
+		says:  "mount the file system",
+		fix:   (*scene).showSharedDir,
+	}, {
+		code: "backup-not-shared", name: "on the leader", long: true,
 		cause: func(s *scene) {
-			s.sh("mkdir -p -m 1777 shared/lab")
-			s.edit("backup: .*", "backup: {to: "+sharedDir+"/lab, every: 1s}")
-			s.run("muster apply")
-			s.root("mount -t tmpfs local "+sharedDir+"; install -d -o muster -g muster "+sharedDir+"/lab", 1)
+			s.hideSharedDir(s.leader)
+			if out, err := s.workstation.Run("muster backup verify 2>&1"); err == nil || !strings.Contains(out, "does not share") {
+				s.t.Errorf("backup verify: %v: %s", err, out)
+			}
+			if out, err := s.workstation.Run("muster status"); err == nil || strings.Contains(out, "backup: complete") {
+				s.t.Errorf("status: %v: %s", err, out)
+			}
 		},
-		says: "mount one network file system",
-		fix:  fixOnHost(1, "umount "+sharedDir),
+		says: "mount the file system",
+		fix:  (*scene).showSharedDir,
 	}, {
 		code: "ca-key-copy", by: "apply", long: true,
 		cause: func(s *scene) { s.run("muster reset --data") },
@@ -102,4 +112,17 @@ func (s *scene) holdLock() (release func()) {
 func (s *scene) forgetRenewals() {
 	s.edit("ignoreWarnings: .*\n", "")
 	s.sh(`{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`) // an earlier row may have renewed
+}
+
+// hideSharedDir moves the backup to a directory, and gives one host its own disk there.
+func (s *scene) hideSharedDir(host func() int) {
+	s.sh("mkdir -p -m 1777 shared/lab")
+	s.edit("backup: .*", "backup: {to: "+sharedDir+"/lab, every: 1s}")
+	s.run("muster apply")
+	s.root("mount -t tmpfs local "+sharedDir+"; install -d -o muster -g muster "+sharedDir+"/lab", host())
+}
+
+func (s *scene) showSharedDir(f provision.Finding) {
+	s.root("umount -l "+sharedDir, slices.Index(s.names, f.Where))
+	s.follow(f)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"gopkg.in/yaml.v3"
 
@@ -48,6 +49,15 @@ func TestLifecycle(t *testing.T) {
 		c.diagnoses("kubelet-stopped", "systemctl stop kubelet")
 		c.diagnoses("second-manifest", "cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
 	})
+	for _, topology := range []string{"Stacked", "External"} {
+		t.Run("certificates-"+strings.ToLower(topology), func(t *testing.T) {
+			c := newCluster(t, topology == "Stacked")
+			c.create(topology)
+			c.nodes = c.nodes[:1]
+			c.renewsKubeadmCertificates("apiserver-certificate-expires", 5*24*time.Hour)
+			c.renewsKubeadmCertificates("apiserver-not-ready", -time.Hour)
+		})
+	}
 	// With one node, nothing hides the failure of a component.
 	for name, operation := range map[string]func(*cluster){
 		"single-rotation": (*cluster).rotateCA, "single-restore": (*cluster).restore, "single-upgrade": (*cluster).upgradeKubernetes,

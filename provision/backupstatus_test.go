@@ -1,0 +1,29 @@
+package provision
+
+import (
+	"testing"
+	"time"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
+)
+
+func TestBackupOnTheDiskOfTheLeaderIsNotCalledComplete(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		inspects, complete bool
+		unseen             time.Time
+		found              diagnosis.Findings
+	}{
+		"status, a follower is apart":   {true, true, now.Add(-time.Hour), diagnosis.Findings{{Code: diagnosis.BackupNotShared, Warning: true}}},
+		"status, the leader is apart":   {true, false, time.Time{}, diagnosis.Findings{{Code: diagnosis.BackupNotShared}}},
+		"watch, all followers see it":   {false, true, time.Time{}, nil},
+		"watch, a follower misses some": {false, false, now.Add(-time.Hour), nil},
+	} {
+		r := &evidence.Result{Findings: c.found}
+		r.Backup, r.Evidence.Setup.Inspects = &diagnosis.Backup{Complete: now, Unseen: c.unseen}, c.inspects
+		if got := backupStatusOf(r); got.Complete.IsZero() == c.complete {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+)
+
+// BackupDir is what a host sees at the directory of the continuous backup.
+type BackupDir struct {
+	// Network reports a network file system.
+	Network bool `json:",omitzero"`
+	// Newest is the name of an object there; empty if it has none. Has are those of all hosts that it has, too.
+	Newest string   `json:",omitzero"`
+	Has    []string `json:",omitzero"`
+}
+
+// isSame needs both directions, because a copy of the directory has the older objects.
+func (a BackupDir) isSame(b BackupDir) bool {
+	return slices.Contains(a.Has, b.Newest) && slices.Contains(b.Has, a.Newest)
+}
+
+// sharingHosts splits the hosts that were read into those with the shared directory, and the others. That
+// directory is the one on a file server, or else the one that most hosts see. Without any object, both are empty.
+func (d *diagnosis) sharingHosts() (sharing, apart []host) {
+	read := d.only(func(h host) bool { return h.BackupDir.State == Present })
+	best := 0
+	for _, h := range read {
+		dir := h.BackupDir.Value
+		same := slices.DeleteFunc(slices.Clone(read), func(other host) bool { return !dir.isSame(other.BackupDir.Value) })
+		rank := len(same)
+		if dir.Network && rank > 0 {
+			rank += len(read)
+		}
+		if rank > best {
+			best, sharing = rank, same
+		}
+	}
+	if best == 0 || len(read) < 2 {
+		return nil, nil
+	}
+	if best == 1 { // it is on the disk of that host
+		return nil, read
+	}
+	return sharing, slices.DeleteFunc(read, func(h host) bool {
+		return slices.ContainsFunc(sharing, func(other host) bool { return other.Name == h.Name })
+	})
+}
+
+// backupDirs names each host on which a leader would write a backup that is lost with that host.
+func (d *diagnosis) backupDirs() {
+	sharing, apart := d.sharingHosts()
+	for _, h := range apart {
+		dir, restart := d.Backup.To, onHost(h, h.Restart)
+		f := Finding{Where: h.Name, Code: BackupNotShared, Warning: h.Name != d.Backup.Writer, Needs: BackupStore, Next: status}
+		f.What = fmt.Sprintf("this host does not share %s with the others", dir)
+		f.Remedy = fmt.Sprintf("mount one network file system at %s on all hosts, or set backup.to to s3://BUCKET/PREFIX", dir)
+		if len(sharing) > 0 {
+			f.Remedy = fmt.Sprintf("mount the file system that has %s on %s, and list it in /etc/fstab", dir, names(sharing, ", "))
+		}
+		if h.Restart != "" { // the sandbox of a member does not let it write to a later mount
+			f.Next, f.Remedy = restart, f.Remedy+"; after a mount, on one host at a time "+restart.run()
+		}
+		if f.Late = !f.Warning; f.Late {
+			f.What += ", and its member leads, so the continuous backup reaches no other machine"
+		} else {
+			f.What += ", so the continuous backup will reach no other machine while its member leads"
+		}
+		d.add(f)
+	}
+}
+
+// OfBackupDirs returns the findings of Of about the directory of the continuous backup.
+func OfBackupDirs(o Observation) Findings {
+	d := newDiagnosis(o)
+	d.backupDirs()
+	for _, g := range o.Gaps {
+		if g.Topic == BackupDirectory {
+			d.add(g.Finding())
+		}
+	}
+	return d.found
+}
+
+// WritesApart reports whether the leader has another directory than the one of the backup.
+func (all Findings) WritesApart() bool {
+	_, found := all.With(BackupNotShared).First()
+	return found
+}
