@@ -2,13 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"runtime"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/output"
 	"muster/provision"
 	"muster/provision/inventory"
 )
@@ -23,9 +28,10 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
 newest state of the continuous backup, or the newest snapshot beside the inventory. The
-cluster is only read. The exit code is 1 if the keys differ, or if the continuous backup has
-a gap or cannot be compared. A file is also verified when no member answers; the output then
-says that the keys were not compared.
+cluster is only read. The exit code is 1 if the keys differ, or if the continuous backup is
+late, has a gap or cannot be compared. A file is also verified when no member answers; the
+output then says that the keys were not compared. verify says how old the backup is, and
+keeps only its newest copy of the data beside the inventory.
 
 If Kubernetes has encrypted values, verify decrypts them with the keys that apply has saved
 (kubernetes.saveKeys). It warns of each key or KMS provider that is missing.
@@ -54,15 +60,21 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	if source, err = source.OrNewest(cluster); err != nil {
 		return err
 	}
-	backup, err := a.openBackup(ctx, cluster, flags, source)
+	o := a.options(ctx, flags, nil)
+	backup, err := source.OpenReplacing(ctx, cluster, o)
+	printLastWrite(a.err, source, backup.State)
 	if err != nil {
 		return err
 	}
 	defer backup.Close()
-	result, err := backups.Verify(ctx, cluster, a.options(ctx, flags, nil), backup, runtime.GOOS)
+	result, err := backups.Verify(ctx, cluster, o, backup, runtime.GOOS)
 	if err != nil {
 		return err
 	}
+	if result.Judge(ctx, cluster, o, source, backup); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	completeFindings(a.advice, result.Findings)
 	var warning, lack string
 	switch result.MissingKeys, lack, err = provision.UnsavedKeys(ctx, cluster, a.certificates(ctx, cluster), backup.File); {
 	case err != nil:
@@ -74,11 +86,33 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	case len(result.MissingKeys) > 0:
 		warning = a.advice.Complete("warning: " + lack + "\n")
 	}
-	equal := "the cluster no longer has this revision, so the keys were not compared"
-	if result.Compared {
-		equal = "its keys are equal to those of the cluster"
-	} else if result.Unreached != "" {
-		equal = "no member answers, so the keys were not compared"
+	err = a.print.Line(result, func(w io.Writer) {
+		printVerification(w, result)
+		fmt.Fprint(w, warning)
+	})
+	if err == nil && result.Late {
+		return a.withFirstFix(errors.New("the continuous backup has stopped"), result.Findings)
 	}
-	return a.print.Line(result, output.Textf("%s can be restored: revision %d, %s; %s\n%s", backup.Name, result.Revision, count(result.Keys, "key"), equal, warning))
+	return err
+}
+
+func printVerification(w io.Writer, v *backups.Verification) {
+	state := "the cluster no longer has this revision, so the keys were not compared"
+	switch {
+	case v.Late:
+		state = "it is late, and does not keep up with the cluster"
+	case v.Compared:
+		state = "its keys are equal to those of the cluster"
+	case v.Unreached != "":
+		state = "no member answers, so the keys were not compared"
+	}
+	fmt.Fprintf(w, "%s can be restored: revision %d, %s; %s\n", v.File, v.Revision, count(v.Keys, "key"), state)
+	if !v.Time.IsZero() {
+		age := strings.TrimSpace(humanize.RelTime(time.Now().Add(-max(time.Second, time.Since(v.Time))), time.Now(), "", ""))
+		fmt.Fprintf(w, "that state is %s old, and has no write after %s\n", age, v.Time.Local().Format(timeFormat))
+	}
+	if v.LateUnknown != "" {
+		fmt.Fprintf(w, "warning: it is not known whether the backup is late: %s\n", v.LateUnknown)
+	}
+	printFindings(w, "%s\n  fix: %s\n", v.Findings, severity)
 }

@@ -30,6 +30,14 @@ type Verification struct {
 	Revision int64   `json:"revision"`
 	Keys     int     `json:"keys"`
 	Seconds  float64 `json:"seconds"`
+	// Time is that of the last write in a continuous backup, or of a snapshot with a manifest, and Age the seconds since.
+	Time time.Time `json:"time,omitzero"`
+	Age  float64   `json:"ageSeconds,omitzero"`
+	// Late reports that the continuous backup of the inventory has stopped, and LateUnknown says why that is unknown.
+	// Findings are those of status about the backups.
+	Late        bool                `json:"late"`
+	LateUnknown string              `json:"lateUnknown,omitempty"`
+	Findings    []provision.Finding `json:"findings,omitempty"`
 	// Compared reports whether the cluster still has the history up to the revision. If it
 	// has, its keys are equal.
 	Compared bool `json:"compared"`
@@ -57,6 +65,9 @@ func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options
 		return nil, err
 	}
 	result := &Verification{File: file, Revision: backup.Revision, Keys: backup.Keys, Seconds: time.Since(begun).Seconds()}
+	if result.Time = opened.time(); !result.Time.IsZero() {
+		result.Age = max(0, time.Since(result.Time).Seconds())
+	}
 	current, err := provision.KeyHash(ctx, cluster, o, backup.Revision)
 	switch {
 	case ctx.Err() != nil:
@@ -76,6 +87,28 @@ func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options
 		return nil, fmt.Errorf("%s differs from cluster %s at revision %d: the hash of its keys is %x, that of the cluster is %x", file, cluster.Name, backup.Revision, backup.hash, current.Hash)
 	}
 	return result, opened.gap(cluster)
+}
+
+// time is zero for a snapshot without a manifest.
+func (b Opened) time() time.Time {
+	if b.State != nil {
+		return b.State.Time
+	}
+	if recorded, err := snapshot.ReadManifest(b.Name); err == nil && recorded != nil {
+		return recorded.Time
+	}
+	return time.Time{}
+}
+
+// Judge adds what status knows, if the source is the newest state of the continuous backup that the members write.
+func (v *Verification) Judge(ctx context.Context, cluster *inventory.Cluster, o provision.Options, source Source, opened Opened) {
+	place, err := source.Place(cluster)
+	if opened.State == nil || source.History != "" || err != nil || place.URL != provision.ArchivePlace(cluster).URL {
+		return
+	}
+	if v.Findings, v.Late, err = provision.JudgeBackup(ctx, cluster, o, opened.State.State); err != nil {
+		v.LateUnknown = strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
 }
 
 // gap describes the newest gap of a continuous backup within its reach.
