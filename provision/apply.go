@@ -186,6 +186,8 @@ type Report struct {
 	KubernetesDown []Finding
 	// KubernetesUnknown says that no kube-apiserver is known to work or to fail.
 	KubernetesUnknown bool
+	// Remaining are the problems that status still reports, unless KubernetesDown has them.
+	Remaining []Finding
 }
 
 // Apply makes the hosts what the inventory says and verifies the cluster they
@@ -286,18 +288,22 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 			report.Endpoints = append(report.Endpoints, h.ClientURL())
 		}
 	}
-	if o.AskKubernetes && !creates && len(kube.Machines(s.Run)) > 0 {
-		report.askKubernetes(ctx, s)
+	if o.AskKubernetes && !creates {
+		report.askStatus(ctx, s)
 	}
 	return report, s.Changes(), nil
 }
 
-func (r *Report) askKubernetes(ctx context.Context, s *converge.State) {
+// askStatus keeps the word "verified", which is about the members, from standing for the whole cluster.
+func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 	seen := observe.Run(ctx, s, observe.Options{APIServers: true, Undecided: true})
 	writes := diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
+	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 	if writes == diagnosis.WritesFail {
-		r.KubernetesDown = findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
+		r.KubernetesDown = problems
+	} else {
+		r.Remaining = problems
 	}
 }
 

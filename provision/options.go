@@ -60,7 +60,7 @@ type Options struct {
 	Quick bool
 	// Unattended lets RenewCertificates and Heal report only the findings that are still there after ReadyTimeout.
 	Unattended bool
-	// AskKubernetes lets Apply fill Report.KubernetesDown and Report.KubernetesUnknown.
+	// AskKubernetes lets Apply fill Report.KubernetesDown, Report.KubernetesUnknown and Report.Remaining.
 	AskKubernetes bool
 	// NewKubernetes lets GetStatus accept the Kubernetes that the cluster holds now in the place of a lost one.
 	NewKubernetes bool

@@ -119,7 +119,10 @@ func TestStatusNoticesALostKubernetes(t *testing.T) {
 	install("")
 	expect("without the namespace", true)
 	install(second)
-	l.mustApply()
+	l.opts.AskKubernetes = true
+	if left := l.mustApply().Remaining; len(left) != 1 || left[0].Code != "kubernetes-lost" {
+		t.Errorf("apply names the problems %+v", left)
+	}
 	expect("with another one", true)
 	if warnings := l.warningsOfRenewal(); !strings.Contains(warnings, "were deleted") {
 		t.Errorf("the daily job says: %s", warnings)

@@ -53,6 +53,10 @@ func kubernetesText(advice paste.Completer, report *provision.Report) string {
 		b.WriteString("\nKUBERNETES IS DOWN, although the members work\n")
 		printProblems(&b, provision.Status{Findings: report.KubernetesDown})
 	}
+	if len(report.Remaining) > 0 {
+		b.WriteString("\nTHE CLUSTER IS NOT HEALTHY, although the members work\n")
+		printProblems(&b, provision.Status{Findings: report.Remaining})
+	}
 	return advice.Complete(b.String())
 }
 

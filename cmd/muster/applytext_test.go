@@ -19,6 +19,7 @@ func TestApplyDoesNotEndWithVerifiedAlone(t *testing.T) {
 	for want, report := range map[string]*provision.Report{
 		"KUBERNETES IS DOWN":               {KubernetesDown: []provision.Finding{down}},
 		"muster certs renew -f other.yaml": {KubernetesDown: []provision.Finding{down}},
+		"lacks its certificate":            {Remaining: []provision.Finding{down}},
 		"UNKNOWN whether Kubernetes works": {KubernetesUnknown: true},
 		"muster status -f other.yaml":      {KubernetesUnknown: true},
 	} {
