@@ -133,7 +133,7 @@ func (s *scene) redate(left time.Duration, files ...string) {
 	block, _ := pem.Decode(text)
 	cert, err := x509.ParseCertificate(block.Bytes)
 	s.check(err)
-	cert.NotAfter = time.Now().Add(left)
+	cert.NotAfter, cert.SignatureAlgorithm = time.Now().Add(left), x509.UnknownSignatureAlgorithm
 	cert.NotBefore = cert.NotAfter.AddDate(-1, 0, 0)
 	block.Bytes, err = x509.CreateCertificate(rand.Reader, cert, ca.Leaf, cert.PublicKey, ca.PrivateKey)
 	s.check(err)

@@ -141,7 +141,7 @@ func hostRows() []row {
 			s.store.away.Store(true)
 			s.put(0, "unsaved", "x")
 		},
-		says: "store",
+		says: "check ", // the S3 service, or the backup location
 		fix: func(s *scene, f provision.Finding) {
 			s.follow(f)
 			s.store.away.Store(false)
