@@ -145,7 +145,8 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 }
 
 func noteRenewalRun(cluster *inventory.Cluster, o Options) {
-	workstation.NoteInLedger(cluster, o.withDefaults().Log, func(e *workstation.Ledger) { e.RenewalRun = time.Now().UTC().Truncate(time.Second) })
+	now := time.Now().UTC().Truncate(time.Second)
+	workstation.NoteInLedger(cluster, o.withDefaults().Log, func(e *workstation.Ledger) { e.RenewalRun = now })
 }
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.

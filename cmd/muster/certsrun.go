@@ -182,9 +182,9 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 	}, func(w io.Writer) {
 		state := "is verified"
 		if !report.Status.Healthy {
-			state = "has a problem that muster status shows"
+			state = c.advice.Complete("has a problem that muster status shows")
 		}
-		fmt.Fprintf(w, "cluster %s %s: %s in %v\n", cluster.Name, c.advice.Complete(state), count(report.Changes, "change"), c.worked(report.Elapsed))
+		fmt.Fprintf(w, "cluster %s %s: %s in %v\n", cluster.Name, state, count(report.Changes, "change"), c.worked(report.Elapsed))
 		if report.Changes > 0 || !c.brief(c.out) {
 			fmt.Fprintln(w)
 			printMemberTable(w, report.Status, false)

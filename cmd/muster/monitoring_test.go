@@ -44,7 +44,8 @@ func (w *workstation) monitored(t *testing.T) {
 	}
 	address := listener.Addr().String()
 	listener.Close()
-	prometheus := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", t.TempDir(), "--web.listen-address", address, "--log.level", "error")
+	prometheus := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", t.TempDir(),
+		"--web.listen-address", address, "--log.level", "error")
 	prometheus.Stderr = os.Stderr
 	if err := prometheus.Start(); err != nil {
 		t.Fatal(err)

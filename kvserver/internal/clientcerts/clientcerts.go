@@ -190,5 +190,6 @@ func (c *Clients) ByAddress(now time.Time) []report.ClientCertificate {
 	defer c.mu.Unlock()
 	all := c.present(now)
 	earliest := report.EarliestCertificates(all)
-	return mostUrgent(slices.DeleteFunc(all, func(one report.ClientCertificate) bool { return !isDue(one) && !slices.Contains(earliest, one) }))
+	canWait := func(one report.ClientCertificate) bool { return !isDue(one) && !slices.Contains(earliest, one) }
+	return mostUrgent(slices.DeleteFunc(all, canWait))
 }

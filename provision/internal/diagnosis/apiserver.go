@@ -129,7 +129,8 @@ func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
 	case d.expired(a.ServesUntil):
 		return a.renewal(Finding{
 			Where: a.Machine, Code: APIServerNotReady, Warning: true,
-			What: fmt.Sprintf("clients refuse the kube-apiserver: its certificate %s expired on %s", a.ServingFile, a.ServesUntil.Format(time.DateOnly)),
+			What: fmt.Sprintf("clients refuse the kube-apiserver: its certificate %s expired on %s",
+				a.ServingFile, a.ServesUntil.Format(time.DateOnly)),
 		}), true
 	case a.Missing != "":
 		f.What, f.Next = "the kube-apiserver's "+a.Missing+" is missing, so it cannot connect to a member again", apply

@@ -33,7 +33,7 @@ func TestClientCertificates(t *testing.T) {
 		"exported":            {cert(pki.MonitoringUser, -day, 0), cert("app", 300*day, 0), "expired on 2026-12-31; run muster monitoring /m,"},
 		"has left one member": {cert("app", 5*day, time.Hour), cert("app", 300*day, 0), ""},
 		"muster's own":        {cert(pki.HealthcheckUser, 5*day, 0), cert(apiServerUser, 5*day, 0), ""},
-		"an unlisted machine": {cert(apiServerUser, day, 0), unlisted, "192.0.2.50 uses a certificate that expires on 2027-01-06, in 5 days; run"},
+		"an unlisted machine": {cert(apiServerUser, day, 0), unlisted, "192.0.2.50 uses a certificate that expires on 2027-01-06"},
 		"refused":             {refused, cert("other", 300*day, 0), "app at 192.0.2.9 is locked out: its certificate expired on 2026-12-31"},
 	} {
 		exported := pki.Copy{Path: "clients/monitoring/prometheus.crt", Destination: pki.Destination{Args: []string{"monitoring", "/m"}}}

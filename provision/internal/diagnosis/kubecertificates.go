@@ -20,7 +20,8 @@ const kubeadmRenewal = `cd /etc/kubernetes && echo apiserver apiserver-kubelet-c
 func (d *diagnosis) servingCertificates() {
 	for _, a := range d.APIServers {
 		if d.endsSoon(Certificate{Begin: a.ServesFrom, End: a.ServesUntil}) {
-			what := fmt.Sprintf("the kube-apiserver's certificate %s expires %s; its clients will refuse it then", a.ServingFile, d.until(a.ServesUntil))
+			what := fmt.Sprintf("the kube-apiserver's certificate %s expires %s; its clients will refuse it then",
+				a.ServingFile, d.until(a.ServesUntil))
 			d.add(a.renewal(Finding{Where: a.Machine, Code: APIServerExpires, Warning: true, What: what}))
 		}
 	}
@@ -34,6 +35,7 @@ func (a APIServer) renewal(f Finding) Finding {
 		return f
 	}
 	f.Next = Command{Exec, a.Machine + " -- " + shellword.Quote(kubeadmRenewal)}
-	f.Remedy = "on one machine at a time " + f.Next.run() + "; that stops its control plane for a minute; then replace your copies of admin.conf"
+	f.Remedy = "on one machine at a time " + f.Next.run() +
+		"; that stops its control plane for a minute; then replace your copies of admin.conf"
 	return f
 }

@@ -202,7 +202,8 @@ func (c Caller) describe(owner ControlPlane, p Component) diagnosis.APIServer {
 		Delivered: p.Client.Path == desired.KubernetesCert && p.CA.Path == desired.KubernetesCA, Restartable: p.Supervised() && main,
 		Members: named.Members, Others: named.Others, Unit: p.Unit, Pod: p.Pod,
 		Lease: p.lease(), NoReconciler: !p.hasReconciler(), Prefix: p.Flag("etcd-prefix"),
-		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path, ServesFrom: serving.Begin, ServesUntil: serving.End,
+		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path,
+		ServesFrom: serving.Begin, ServesUntil: serving.End,
 	}
 	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {
 		a.Distrusts = len(pki.NameCAs(trusted, []byte(p.CA.Text))) == len(pki.NameCAs(trusted))
