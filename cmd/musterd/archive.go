@@ -60,12 +60,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		related, err = regexp.Compile(pattern)
 		return err
 	})
-	flags.StringVar(&place.Endpoint, "endpoint", "", "")
-	flags.StringVar(&place.Credentials, "credentials", "", "")
-	flags.StringVar(&place.CA, "ca", "", "")
-	flags.StringVar(&place.Region, "region", "", "")
-	flags.StringVar(&place.Addressing, "addressing", "", "")
-	flags.StringVar(&place.Proxy, "proxy", "", "")
+	addPlaceFlags(flags, &place)
 	flags.StringVar(&identity, "identity", "", "")
 	keepFree := flags.Uint64("keep-free", 0, "")
 	err := flags.Parse(args)
@@ -118,6 +113,15 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return json.NewEncoder(stdout).Encode(result)
+}
+
+func addPlaceFlags(flags *flag.FlagSet, place *archive.Place) {
+	flags.StringVar(&place.Endpoint, "endpoint", "", "")
+	flags.StringVar(&place.Credentials, "credentials", "", "")
+	flags.StringVar(&place.CA, "ca", "", "")
+	flags.StringVar(&place.Region, "region", "", "")
+	flags.StringVar(&place.Addressing, "addressing", "", "")
+	flags.StringVar(&place.Proxy, "proxy", "", "")
 }
 
 // saveChanges writes a file, because the values are secret and can be large.

@@ -27,6 +27,10 @@ Usage:
     List the states in a continuous backup, or save one as a snapshot. See
     musterd archive --help.
 
+  musterd send DIR URL
+    Send the newest scheduled snapshot of an etcd to a backup location. See
+    musterd send --help.
+
 Every flag can also be set as an environment variable: --data-dir is ETCD_DATA_DIR.
 `
 

@@ -68,6 +68,9 @@ func run(ctx context.Context, args, environment []string, stdout, stderr io.Writ
 	if len(args) > 0 && args[0] == archiveCommand {
 		return runArchive(withProgress(ctx, environment, stderr), args[1:], stdout)
 	}
+	if len(args) > 0 && args[0] == sendCommand {
+		return runSend(ctx, args[1:], stdout)
+	}
 	if len(args) > 0 && args[0] == prepareCommand {
 		return runPrepare(withProgress(ctx, environment, stderr), args[1:], os.Stdin, stdout)
 	}

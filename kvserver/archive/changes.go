@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/replica"
 )
@@ -73,7 +74,11 @@ func (p Point) ChangesBeside(ctx context.Context, store Store, key []byte, relat
 	if err := os.RemoveAll(dir); err != nil { // an earlier run was killed
 		return nil, err
 	}
-	r := newReading(store, series, p, identities)
+	if span, _, err := (Point{History: p.History}).resolve(spansOf(series)); err == nil && span.Periodic {
+		cause := errors.New("the backup of an etcd has only snapshots, and no single changes")
+		return nil, hint.Add(cause, "compare two of them: muster backup diff --keys \"2h ago\" now")
+	}
+	r := newReading(store, withoutPeriodic(series), p, identities)
 	for {
 		all, err := r.changes(ctx, key, related, dir)
 		if !errors.Is(err, errOtherObjects) && !r.exclude(err) {

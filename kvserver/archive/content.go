@@ -79,6 +79,9 @@ func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadClos
 			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "%s", cmp.Or(hint.Of(err), "pass one identity file with the keys of all recipients around that time"))
 		}
 	}
+	if o.plain {
+		return io.NopCloser(content), nil
+	}
 	decoder, err := zstd.NewReader(content, zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return nil, err

@@ -23,6 +23,12 @@
 // continues a series only if its own data has everything that is in it. A cluster that was
 // created again, set back or cut down to one member therefore begins another series.
 //
+// The hosts of an etcd send their scheduled snapshots instead (Sender). There SERIES is the cluster ID, a dot and 1, 2, ...:
+//
+//	SERIES/snapshot-TIME-rREVISION-SIZEB.db      a snapshot in etcd's format
+//	SERIES/history.json.zst                      the head
+//	SERIES/sending.json.zst                      the member that is sending one
+//
 // Release 191a323 writes no heads, omits the number for the first series, and continues the one
 // with the highest number.
 package archive

@@ -41,8 +41,12 @@ func headName(series string) string { return series + "/" + headFile }
 // readHead returns nil for a head that is missing, damaged or forbidden: a series is usable
 // without it. Only a store that is unavailable is an error.
 func readHead(ctx context.Context, store Store, series string) (*head, error) {
+	return readHeadAt(ctx, store, headName(series))
+}
+
+func readHeadAt(ctx context.Context, store Store, name string) (*head, error) {
 	h := &head{}
-	switch err := readJSON(ctx, store, headName(series), h); {
+	switch err := readJSON(ctx, store, name, h); {
 	case errors.Is(err, objectstore.ErrUnavailable):
 		return nil, err
 	case err == nil && h.Format == headFormat:

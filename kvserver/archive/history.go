@@ -39,6 +39,8 @@ type Span struct {
 	Lineage   report.Lineage `json:"lineage,omitzero"`
 	Endpoints string         `json:"endpoints,omitempty"`
 	Token     string         `json:"token,omitempty"`
+	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have sent.
+	Periodic bool `json:"periodic,omitempty"`
 
 	series  *series
 	objects []object // snapshots first
@@ -51,7 +53,9 @@ func History(ctx context.Context, store Store) ([]Span, error) {
 	l, all, err := listSeries(ctx, store)
 	var checks sync.WaitGroup
 	for _, s := range all {
-		checks.Go(func() { l.trimEnds(ctx, s) })
+		if !s.periodic {
+			checks.Go(func() { l.trimEnds(ctx, s) })
+		}
 	}
 	checks.Wait()
 	return spansOf(all), err
@@ -75,7 +79,8 @@ func listSeries(ctx context.Context, store Store) (listing, []*series, error) {
 		return l, nil, err
 	}
 	l.fill(all)
-	return l, all, nil
+	periodic, err := l.readPeriodic(ctx)
+	return l, append(all, periodic...), err
 }
 
 // spansOf returns the spans of all series, and relates them to each other.
@@ -128,6 +133,9 @@ func replacedAt(history []Span, all [][]Span) (at time.Time) {
 
 // spans returns the parts of the series that can be restored, in the order of the log.
 func (s *series) spans() []Span {
+	if s.periodic {
+		return []Span{s.periodicSpan()}
+	}
 	logs := slices.DeleteFunc(slices.Clone(s.objects), func(o object) bool { return o.snapshot || o.unreadable })
 	// Of the logs that begin at one entry, the longest is the upload that has succeeded.
 	slices.SortStableFunc(logs, func(a, b object) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.last, a.last)) })

@@ -20,7 +20,9 @@ type object struct {
 	// has everything up to last.
 	first, last, term uint64
 	snapshot          bool
-	time              time.Time
+	// plain reports that it is not compressed.
+	plain bool
+	time  time.Time
 	// size is that in the store. sized is false if the list has not told it.
 	size  int64
 	sized bool

@@ -31,6 +31,8 @@ type State struct {
 	// Earlier is a state some minutes before, from which the rate of writes follows. It is zero if no
 	// entry follows the snapshot.
 	Earlier Moment `json:"earlier,omitzero"`
+	// Periodic is as in Span. Time is then that of the snapshot, and Index is 0.
+	Periodic bool `json:"periodic,omitempty"`
 
 	next Moment // replaces Earlier when it is earlierBy old
 }
@@ -54,7 +56,7 @@ func (p Point) restore(ctx context.Context, store Store, dir string, identities 
 	if err != nil {
 		return nil, err
 	}
-	return newReading(store, all, p, identities).restore(ctx, dir, use)
+	return newReading(store, withoutPeriodic(all), p, identities).restore(ctx, dir, use)
 }
 
 // errOtherObjects is returned when the work must begin again without an unreadable object.
@@ -255,7 +257,15 @@ func (p Point) Save(ctx context.Context, store Store, file string, identities []
 	if err := os.RemoveAll(work); err != nil { // an earlier run was killed
 		return nil, err
 	}
-	return p.restore(ctx, store, work, identities, func(m *machine.Machine) error {
+	all, err := allSeries(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	span, at, err := p.resolve(spansOf(all))
+	if err == nil && span.Periodic {
+		return span.savePeriodic(ctx, store, at, file, identities)
+	}
+	return newReading(store, all, p, identities).restore(ctx, work, func(m *machine.Machine) error {
 		image, err := m.Image()
 		if err != nil {
 			return err

@@ -17,6 +17,8 @@ type series struct {
 	name    string
 	objects []object // in the order of the log
 	head    *head    // nil if it has none that can be read
+	// periodic reports the scheduled snapshots of an etcd.
+	periodic bool
 }
 
 // cluster returns the ID of the cluster, in hexadecimal.
@@ -115,6 +117,8 @@ func (s *series) headIsCurrent() bool {
 // continues reports whether a series is a later part of the history of another one.
 func (s *series) continues(earlier *series) bool {
 	switch {
+	case s.periodic || earlier.periodic:
+		return false
 	case s.cluster() != earlier.cluster() || s.tip().last < earlier.tip().last:
 		return false
 	case s.head != nil && earlier.head != nil:

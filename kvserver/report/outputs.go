@@ -68,7 +68,30 @@ type Span struct {
 	Endpoints string `json:"endpoints,omitempty"`
 	// Token is the --initial-cluster-token of the member that has written it last. Releases before 0.10.0 record none.
 	Token string `json:"token,omitempty"`
+	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have sent.
+	Periodic bool `json:"periodic,omitempty"`
 }
+
+// Sent is the file in which musterd send leaves its last result, beside the scheduled snapshots of an etcd.
+type Sent struct {
+	// To is the URL of the backup location, and Endpoint that of its service.
+	To       string `json:"to"`
+	Endpoint string `json:"endpoint,omitempty"`
+	// ClusterID is hexadecimal, and Tried is the time of the snapshot that was to be sent.
+	ClusterID string    `json:"clusterID"`
+	Tried     time.Time `json:"tried"`
+	// Newest and Revision describe the newest snapshot that the location is known to have. Own is its name, if this host has sent it.
+	Newest   time.Time `json:"newest,omitzero"`
+	Revision int64     `json:"revision,omitempty"`
+	Own      string    `json:"own,omitempty"`
+	// Error says why the location lacks a snapshot of that time, and Warning why old ones were not deleted.
+	Error   string `json:"error,omitempty"`
+	Hint    string `json:"hint,omitempty"`
+	Warning string `json:"warning,omitempty"`
+}
+
+// SentFile returns the name of that file for a cluster.
+func SentFile(cluster string) string { return "." + cluster + ".sent.json" }
 
 // Probe is the answer at /backup/probe: whether a machine can use the backup store.
 type Probe struct {

@@ -1,0 +1,243 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/coreos/go-systemd/v22/daemon"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"muster/kvserver/archive"
+	"muster/kvserver/disk"
+	"muster/kvserver/hint"
+	"muster/kvserver/report"
+)
+
+// sendCommand is the second step of musterd-backup.service on the hosts of an etcd.
+const sendCommand = "send"
+
+const sendHelp = `usage: musterd send [flags] DIR URL
+
+send copies the newest snapshot that musterctl backup has saved in DIR to the backup
+location at URL, unless another host has just sent one, and deletes old snapshots there.
+It leaves the result in DIR, for muster status. The scheduled snapshots of an etcd use it.
+
+  --cluster NAME      name of the cluster
+  --token TOKEN       its --initial-cluster-token
+  --record FILE       cluster.json of the host
+  --member URL        client URL of the member, with --cacert, --cert and --key
+  --keep DURATION     retention; the newest three snapshots always stay
+  --window DURATION   one snapshot suffices for this time
+  --as-owner-of PATH  write to a directory as the user that owns PATH
+
+The flags for a bucket are those of musterd archive.
+`
+
+type sendOptions struct {
+	archive.Sender
+	dir, cluster, record, member, ownerOf string
+	tls                                   transport.TLSInfo
+}
+
+func runSend(ctx context.Context, args []string, stdout io.Writer) error {
+	var o sendOptions
+	flags := flag.NewFlagSet(sendCommand, flag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	addPlaceFlags(flags, &o.Place)
+	for name, value := range map[string]*string{
+		"cluster": &o.cluster, "token": &o.Token, "record": &o.record, "member": &o.member, "as-owner-of": &o.ownerOf,
+		"cacert": &o.tls.TrustedCAFile, "cert": &o.tls.CertFile, "key": &o.tls.KeyFile,
+	} {
+		flags.StringVar(value, name, "", "")
+	}
+	flags.DurationVar(&o.Keep, "keep", 0, "")
+	flags.DurationVar(&o.Window, "window", 0, "")
+	err := flags.Parse(args)
+	if errors.Is(err, flag.ErrHelp) {
+		_, err := io.WriteString(stdout, sendHelp)
+		return err
+	}
+	if err == nil && (flags.NArg() != 2 || o.cluster == "" || o.member == "" || o.Keep <= 0) {
+		err = errors.New("send needs --cluster, --member, --keep, a directory and a URL")
+	}
+	if err != nil {
+		return usageError{hint.Add(err, "run musterd send --help")}
+	}
+	o.dir, o.Place.URL = flags.Arg(0), flags.Arg(1)
+	return o.sendAndRecord(ctx, stdout)
+}
+
+func (o sendOptions) sendAndRecord(ctx context.Context, stdout io.Writer) error {
+	file := filepath.Join(o.dir, report.SentFile(o.cluster))
+	var last report.Sent
+	if readJSON(file, &last) != nil || last.To != o.Place.URL || last.Endpoint != o.Place.Endpoint {
+		last = report.Sent{}
+	}
+	result, err := o.send(ctx, last)
+	if err != nil {
+		result = last
+		result.Tried, result.Error, result.Hint = time.Now().UTC(), err.Error(), hint.Of(err)
+	}
+	result.To, result.Endpoint = o.Place.URL, o.Place.Endpoint
+	line, _ := json.Marshal(result) // it has only texts, times and numbers
+	if err := disk.WriteFile(vfs.Default, file, append(line, '\n')); err != nil {
+		return fmt.Errorf("record the result: %w", err)
+	}
+	switch {
+	case result.Error != "":
+		return hint.Add(fmt.Errorf("send the snapshot to %s: %s", result.To, result.Error), "%s", result.Hint)
+	case result.Own != "":
+		_, err = fmt.Fprintf(stdout, "sent %s to %s\n", result.Own, result.To)
+	default:
+		_, err = fmt.Fprintf(stdout, "another host has sent its snapshot of %s to %s\n", result.Newest.Format(time.RFC3339), result.To)
+	}
+	return err
+}
+
+// send returns an error if it has not come to ask the location.
+func (o sendOptions) send(ctx context.Context, last report.Sent) (result report.Sent, err error) {
+	snapshot, content, err := o.newest()
+	if err != nil {
+		return result, err
+	}
+	defer content.Close()
+	client, err := o.connect(ctx)
+	if err != nil {
+		return result, fmt.Errorf("ask the member at %s: %w", o.member, err)
+	}
+	defer client.Close() //nolint:errcheck // it was only read
+	var record struct{ Replaces string }
+	if err := readJSON(o.record, &record); err != nil && o.record != "" {
+		return result, err
+	}
+	o.Replaces, o.Progress = strings.Fields(strings.ReplaceAll(record.Replaces, ",", " ")), extendTimeout()
+	if o.ownerOf != "" {
+		back, err := actAsOwner(o.ownerOf)
+		if err != nil {
+			return result, err
+		}
+		defer func() { err = errors.Join(err, back()) }()
+	}
+	return o.Send(ctx, snapshot, last), nil
+}
+
+// newest opens the snapshot that musterctl backup has saved last.
+func (o sendOptions) newest() (snapshot archive.Scheduled, content *os.File, err error) {
+	manifests, _ := filepath.Glob(filepath.Join(o.dir, o.cluster+"-????????T??????Z-r*.json")) // the pattern is valid
+	if len(manifests) == 0 {
+		return snapshot, nil, fmt.Errorf("%s has no snapshot of cluster %s", o.dir, o.cluster)
+	}
+	// A clock that was wrong has left files of the future.
+	var manifest string
+	var written time.Time
+	for _, name := range manifests {
+		if info, err := os.Stat(name); err == nil && !info.ModTime().Before(written) && time.Until(info.ModTime()) < time.Minute {
+			manifest, written = name, info.ModTime()
+		}
+	}
+	if err := readJSON(manifest, &snapshot); err != nil {
+		return snapshot, nil, err
+	}
+	if content, err = os.Open(strings.TrimSuffix(manifest, ".json")); err != nil {
+		return snapshot, nil, err
+	}
+	info, err := content.Stat()
+	if err != nil {
+		return snapshot, nil, errors.Join(err, content.Close())
+	}
+	snapshot.Content, snapshot.Size, snapshot.Encrypted = content, info.Size(), strings.HasSuffix(info.Name(), ".age")
+	return snapshot, content, nil
+}
+
+const askLimit = 30 * time.Second
+
+// connect sets what the sender needs of the member.
+func (o *sendOptions) connect(ctx context.Context) (*clientv3.Client, error) {
+	config, err := o.tls.ClientConfig()
+	if err != nil {
+		return nil, err
+	}
+	if o.tls.CertFile != "" { // the library would read it at each handshake, when this process may not be root
+		pair, err := tls.LoadX509KeyPair(o.tls.CertFile, o.tls.KeyFile)
+		if err != nil {
+			return nil, err
+		}
+		config.GetClientCertificate, config.Certificates = nil, []tls.Certificate{pair}
+	}
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{o.member}, TLS: config, Logger: zap.NewNop()})
+	if err != nil {
+		return nil, err
+	}
+	asking, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	list, err := client.MemberList(asking)
+	if err != nil {
+		return nil, errors.Join(err, client.Close())
+	}
+	for _, m := range list.Members {
+		if !m.IsLearner && len(m.ClientURLs) > 0 {
+			o.Endpoints = append(o.Endpoints, m.ClientURLs[0])
+		}
+	}
+	o.Revision = func(ctx context.Context) (int64, error) {
+		ctx, cancel := context.WithTimeout(ctx, askLimit)
+		defer cancel()
+		answer, err := client.Get(ctx, "\x00", clientv3.WithCountOnly())
+		if err != nil {
+			return 0, err
+		}
+		return answer.Header.Revision, nil
+	}
+	return client, nil
+}
+
+// actAsOwner takes the user of the member, who also writes a continuous backup. A file server gives root no rights.
+func actAsOwner(path string) (back func() error, err error) {
+	var owned syscall.Stat_t
+	if err := syscall.Stat(path, &owned); err != nil {
+		return nil, fmt.Errorf("read the owner of %s: %w", path, err)
+	}
+	user, group := os.Geteuid(), os.Getegid()
+	if int(owned.Uid) == user {
+		return func() error { return nil }, nil
+	}
+	if err := errors.Join(syscall.Setegid(int(owned.Gid)), syscall.Seteuid(int(owned.Uid))); err != nil {
+		return nil, fmt.Errorf("become the owner of %s: %w", path, err)
+	}
+	return func() error { return errors.Join(syscall.Seteuid(user), syscall.Setegid(group)) }, nil
+}
+
+// extendTimeout returns a function that lets systemd count the timeout of the unit from the last call.
+func extendTimeout() func() {
+	var told time.Time
+	return func() {
+		if time.Since(told) > time.Minute {
+			told = time.Now()
+			_, _ = daemon.SdNotify(false, fmt.Sprint("EXTEND_TIMEOUT_USEC=", time.Hour.Microseconds())) // the fixed timeout remains
+		}
+	}
+}
+
+func readJSON(file string, value any) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, value); err != nil {
+		return fmt.Errorf("read %s: %w", file, err)
+	}
+	return nil
+}

@@ -1,0 +1,226 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/kvserver/hint"
+	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/report"
+)
+
+const (
+	// keptSnapshots stay in a periodic series, however old they are.
+	keptSnapshots = 3
+	// sendPause is how long the location may move no byte.
+	sendPause = time.Minute
+)
+
+// Sender sends the scheduled snapshot of an etcd to a place. Every host has one, and they agree through the place.
+type Sender struct {
+	Place Place
+	// Keep is the retention. Hosts whose snapshots are less than Window apart send only one of them.
+	Keep, Window time.Duration
+	// Token, Replaces and Endpoints are as in the head of a series.
+	Token               string
+	Replaces, Endpoints []string
+	// Revision returns that of the cluster, with a linearizable read.
+	Revision func(context.Context) (int64, error)
+	// Progress is called while bytes move, here or on the host that this one waits for.
+	Progress func()
+}
+
+// Scheduled is a snapshot in etcd's format that a host has saved.
+type Scheduled struct {
+	// ClusterID and MemberID are hexadecimal.
+	ClusterID, MemberID  string
+	Time                 time.Time
+	Revision, Keys, Size int64
+	Encrypted            bool
+	Content              io.Reader
+}
+
+// Send returns what the place has afterwards, or why that is not the snapshot. last is the previous result on this host.
+func (s Sender) Send(ctx context.Context, snapshot Scheduled, last report.Sent) report.Sent {
+	run := sending{Sender: s, snapshot: snapshot, lastOwn: last.Own}
+	run.result = report.Sent{ClusterID: snapshot.ClusterID, Tried: snapshot.Time}
+	if last.ClusterID == snapshot.ClusterID { // a place that does not answer still has it
+		run.result.Newest, run.result.Revision = last.Newest, last.Revision
+	}
+	var err error
+	if run.store, err = s.Place.open(""); err == nil {
+		err = run.send(ctx)
+	}
+	if err != nil {
+		run.result.Error, run.result.Hint, run.result.Own = err.Error(), hint.Of(err), last.Own
+	}
+	return run.result
+}
+
+// sending is one run of a Sender.
+type sending struct {
+	Sender
+	store    objectstore.Store
+	snapshot Scheduled
+	lastOwn  string
+	result   report.Sent
+}
+
+func (r *sending) send(ctx context.Context) error {
+	for {
+		own, err := r.findSeries(ctx)
+		if err != nil || r.isSent(own) {
+			return err
+		}
+		release, err := r.claim(ctx, own.name)
+		if errors.Is(err, errClaimed) {
+			r.Progress()
+			continue
+		}
+		if err == nil {
+			err = r.upload(ctx, own.name)
+			release()
+		}
+		// Also after a failure: the retention may make room in a full location.
+		if failed := watched(ctx, func(ctx context.Context) error { return r.prune(ctx, own.name) }); failed != nil {
+			r.result.Warning = failed.Error()
+		}
+		return err
+	}
+}
+
+func watched(ctx context.Context, work func(context.Context) error) error {
+	return (&objectstore.Watchdog{Pause: sendPause}).Run(ctx, func(error) {}, work)
+}
+
+// findSeries returns the series of this history, which may be empty. The ID of a cluster repeats if that is
+// created again or rolled back. Such a cluster is behind the newest snapshot, and begins another series.
+func (r *sending) findSeries(ctx context.Context) (*series, error) {
+	var l listing
+	err := watched(ctx, func(ctx context.Context) (err error) {
+		l, err = r.list(ctx, r.snapshot.ClusterID+".")
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	own := &series{name: branchName(r.snapshot.ClusterID, 1)}
+	if all, _ := l.periodicSeries(); len(all) > 0 {
+		own = all[len(all)-1]
+	}
+	revision, err := r.Revision(ctx) // after the list, so that no snapshot of this history is ahead of it
+	if err != nil {
+		return nil, fmt.Errorf("read the revision of the cluster: %w", err)
+	}
+	if int64(own.tip().last) > revision {
+		number, _ := branchBegin(own.name, r.snapshot.ClusterID)
+		own = &series{name: branchName(r.snapshot.ClusterID, number+1)}
+	}
+	r.result.Newest, r.result.Revision = own.tip().time, int64(own.tip().last)
+	return own, nil
+}
+
+func (r *sending) list(ctx context.Context, prefix string) (listing, error) {
+	l := listing{store: r.store, entries: map[string]objectstore.Entry{}}
+	found, err := entries(ctx, r.store, prefix, "")
+	for _, e := range found {
+		l.names, l.entries[e.Name] = append(l.names, e.Name), e
+	}
+	return l, err
+}
+
+// isSent reports whether another host has sent the snapshot of this period. A second run on the same host is
+// the wish of an operator.
+func (r *sending) isSent(own *series) bool {
+	newest := own.tip()
+	isNear := newest.name != "" && newest.time.Sub(r.snapshot.Time).Abs() < r.Window
+	return isNear && newest.name != r.lastOwn && newest.encrypted() == r.snapshot.Encrypted
+}
+
+func (r *sending) upload(ctx context.Context, series string) error {
+	if err := watched(ctx, func(ctx context.Context) error { return r.describe(ctx, series) }); err != nil {
+		return err
+	}
+	snapshot := r.snapshot
+	name := periodicObject(series, snapshot.Time, snapshot.Revision, snapshot.Size, snapshot.Encrypted)
+	err := watched(ctx, func(ctx context.Context) error {
+		return r.store.Put(ctx, name, reporting{snapshot.Content, r.Progress})
+	})
+	if err != nil { // prune removes what the location has kept
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	own, err := r.findSeries(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(own.objects, func(o object) bool { return o.name == name }) {
+		cause := fmt.Errorf("the location has accepted %s, but does not list it with its whole size", name)
+		return hint.Add(cause, "check the free space of the backup location")
+	}
+	r.result.Own = name
+	return nil
+}
+
+// describe writes the head. It keeps the replaced clusters, of which a host that has joined later knows nothing.
+func (r *sending) describe(ctx context.Context, series string) error {
+	name := series + "/" + periodicHead
+	earlier, err := readHeadAt(ctx, r.store, name)
+	if err != nil {
+		return err
+	}
+	h := head{Format: headFormat, Revision: r.snapshot.Revision, Keys: &r.snapshot.Keys, Token: r.Token, Replaces: r.Replaces}
+	h.Endpoints = strings.Join(r.Endpoints, ",")
+	if earlier != nil && len(h.Replaces) == 0 {
+		h.Replaces = earlier.Replaces
+	}
+	return writeJSON(ctx, r.store, name, h)
+}
+
+// prune deletes the old snapshots of one series, and what failed uploads have left there.
+func (r *sending) prune(ctx context.Context, series string) error {
+	l, err := r.list(ctx, series+"/")
+	if err != nil {
+		return err
+	}
+	// One wrong clock must not delete anything, so that of the location has to agree. It has just dated the claim.
+	storeTime := l.entries[series+"/"+claimFile].Modified
+	isOlder := func(o object, age time.Duration) bool {
+		return r.snapshot.Time.Sub(o.time) > age && (storeTime.IsZero() || storeTime.Sub(l.entries[o.name].Modified) > age)
+	}
+	all, parts := l.periodicSeries()
+	// Some stores list an object while another host still sends it.
+	old := slices.DeleteFunc(parts, func(o object) bool { return !o.time.Equal(r.snapshot.Time) && !isOlder(o, abandonedAge) })
+	for _, s := range all {
+		for _, o := range s.objects[:max(0, len(s.objects)-keptSnapshots)] {
+			if isOlder(o, r.Keep) {
+				old = append(old, o)
+			}
+		}
+	}
+	for _, o := range old {
+		if err := r.store.Delete(ctx, o.name); err != nil {
+			return fmt.Errorf("delete %s: %w", o.name, err)
+		}
+	}
+	isOwn := func(name string) bool { return strings.HasPrefix(name, series+"/") && periodicName.MatchString(name) }
+	return r.store.RemoveUnfinished(ctx, r.snapshot.Time.Add(-abandonedUpload), isOwn)
+}
+
+// abandonedUpload is longer than abandonedAge, because a large snapshot can take hours on a slow link.
+const abandonedUpload = 24 * time.Hour
+
+// reporting calls progress for each read.
+type reporting struct {
+	io.Reader
+	progress func()
+}
+
+func (r reporting) Read(p []byte) (int, error) {
+	r.progress()
+	return r.Reader.Read(p)
+}
