@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,7 +180,7 @@ func (c clientConfig) run(ctx context.Context, t Target, more string) (settings,
 		return nil, fmt.Errorf("%s -G %s prints no hostname", c.program, t.Address)
 	}
 	for _, keyword := range []string{"userknownhostsfile", "globalknownhostsfile"} {
-		s[keyword] = c.ownHome(splitFiles(s.get(keyword)))
+		s[keyword] = c.ownHome(splitFiles(s.get(keyword), cmp.Or(c.passwdHome, c.home)))
 	}
 	return s, nil
 }
@@ -200,10 +201,13 @@ func includeAll(files []string, more string) (string, error) {
 	return f.Name(), errors.Join(err, f.Close())
 }
 
-// splitFiles splits absolute paths, which ssh prints without quotes.
-func splitFiles(text string) []string {
+// splitFiles splits absolute paths, which ssh prints without quotes. OpenSSH before 8.4 prints ~ for the home directory.
+func splitFiles(text, home string) []string {
 	var files []string
 	for _, word := range strings.Split(text, " ") {
+		if rest, inHome := strings.CutPrefix(word, "~/"); inHome {
+			word = home + "/" + rest
+		}
 		if filepath.IsAbs(word) || len(files) == 0 || strings.EqualFold(word, "none") {
 			files = append(files, word)
 		} else {

@@ -109,3 +109,15 @@ func TestOwnHome(t *testing.T) {
 		t.Errorf("files %q, want %q", got, want)
 	}
 }
+
+func TestKnownHostsFilesOfEachOpenSSH(t *testing.T) {
+	for text, want := range map[string]string{
+		"/home/a b/.ssh/known_hosts /etc/hosts2": "/home/a b/.ssh/known_hosts|/etc/hosts2",
+		"~/.ssh/known_hosts ~/.ssh/known_hosts2": "/home/a b/.ssh/known_hosts|/home/a b/.ssh/known_hosts2",
+		"none":                                   "none",
+	} {
+		if got := strings.Join(splitFiles(text, "/home/a b"), "|"); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
