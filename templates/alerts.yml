@@ -23,6 +23,15 @@ groups:
         expr: |-
           muster_client_certificate_expiry_timestamp_seconds{job=~"muster-.+"} and muster_client_certificate_seen_timestamp_seconds
           > on (cluster, client) group_left max by (cluster, client) (muster_client_certificate_seen_timestamp_seconds) - 120
+      - record: muster:alarm
+        # etcd's metric for alarms counts requests, and is lost in a restart. So the answers to its clients count instead.
+        expr: |-
+          max by (job, cluster, alarm_type) (etcd_debugging_server_alarms{job=~"muster-.+"} and on (job, instance) muster_build_info)
+          or sgn(sum by (job, cluster, alarm_type) (
+            label_replace(rate(grpc_server_handled_total{job=~"muster-.+", grpc_method=~"Put|Txn|LeaseGrant", grpc_code="ResourceExhausted"}[3m]), "alarm_type", "NOSPACE", "", "")
+            or label_replace(rate(grpc_server_handled_total{job=~"muster-.+", grpc_method=~"Put|Txn|LeaseGrant", grpc_code="DataLoss"}[3m]), "alarm_type", "CORRUPT", "", "")))
+          unless on (job, cluster) (
+            muster_build_info{job=~"muster-.+"} or rate(grpc_server_handled_total{job=~"muster-.+", grpc_method=~"Put|LeaseGrant", grpc_code="OK"}[3m]) > 0)
       - alert: MusterQuorumLost
         expr: max by (cluster) (etcd_server_has_leader{job=~"muster-.+"}) == 0
         for: 1m
@@ -56,7 +65,7 @@ groups:
           description: Run muster status. If the host is lost, run muster replace {{ or $labels.host "HOST" }} --cluster {{ $labels.cluster }}.
           runbook: docs/runbook.md#mustermemberdown
       - alert: MusterNoSpaceAlarm
-        expr: max by (cluster) (etcd_debugging_server_alarms{job=~"muster-.+", alarm_type="NOSPACE"}) > 0
+        expr: max by (cluster) (muster:alarm{job=~"muster-.+", alarm_type="NOSPACE"}) > 0
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.cluster }} refuses writes (alarm NOSPACE)

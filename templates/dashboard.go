@@ -35,7 +35,7 @@ type step struct {
 const (
 	hasLeader = `max(etcd_server_has_leader{@})`
 	// noAlarm is 0 while an alarm blocks writes.
-	noAlarm = `(1 - (max(etcd_debugging_server_alarms{@}) or vector(0)))`
+	noAlarm = `(1 - (max(muster:alarm{@}) or vector(0)))`
 	// quotaUsed is the size of its file for etcd, and the bytes in use for musterd.
 	quotaUsed = `((etcd_mvcc_db_total_size_in_bytes{@} unless on (job, instance) muster_build_info{@}) ` +
 		`or etcd_mvcc_db_total_size_in_use_in_bytes{@}) / etcd_server_quota_backend_bytes{@}`

@@ -141,7 +141,7 @@ func TestEtcdHasNoRuleOrPanelThatNeedsMusterd(t *testing.T) {
 	for _, p := range dashboardOf(t, watched).Panels {
 		queries = append(queries, struct{ Expr string }{p.Targets[0].Expr})
 	}
-	withEtcd := regexp.MustCompile(`\b(up\{|vector\(21600|etcd_|grpc_|process_|muster:(known_cert|last_snapshot|no_snapshot))`)
+	withEtcd := regexp.MustCompile(`\b(up\{|vector\(21600|etcd_|grpc_|process_|muster:(alarm|known_cert|last_snapshot|no_snapshot))`)
 	for _, q := range queries {
 		if !withEtcd.MatchString(q.Expr) {
 			t.Errorf("etcd has no metric of %s", q.Expr)

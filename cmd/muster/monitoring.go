@@ -170,7 +170,8 @@ func (a *app) exportToPrometheus(
 
 // unwatched has the subjects of the rules that need musterd.
 const unwatched = "free disk space, the certificates of other clients, late watches, " +
-	"and members with other data unless they raise CORRUPT; before etcd 3.7 also slow writes, and before 3.6 the alarms"
+	"members with other data unless they raise CORRUPT, failed uploads of snapshots (muster status has them), " +
+	"and an alarm while no client writes; before etcd 3.7 also slow writes"
 
 // firstToEnd returns a certificate of a member, or with etcd also that of Prometheus.
 func firstToEnd(all []pki.Certificate, etcd bool) (first pki.Certificate) {

@@ -240,6 +240,10 @@ tests:
         values: _x2 1x2 stale
       - series: etcd_debugging_server_alarms{job="muster-prod", cluster="prod", instance="a:2379", server_id="2a", alarm_type="CORRUPT"}
         values: _x7 1x2
+      - series: muster_build_info{job="muster-prod", cluster="prod", instance="a:2379"}
+        values: 1x10
+      - series: muster_build_info{job="muster-prod", cluster="prod", instance="b:2379"}
+        values: 1x10
     alert_rule_test:
       - eval_time: 3m
         alertname: MusterNoSpaceAlarm
@@ -261,6 +265,31 @@ tests:
               summary: Cluster prod refuses writes (alarm CORRUPT)
               description: The data of a member differs from that of the others. Run muster status.
               runbook: docs/runbook.md#mustercorruptalarm
+  - name: etcd, whose metric for alarms outlasts the repair, and is lost in a restart
+    interval: 1m
+    input_series:
+      - series: etcd_debugging_server_alarms{job="muster-prod", cluster="prod", instance="a:2379", server_id="1f", alarm_type="NOSPACE"}
+        values: 7x9 stale
+      - series: grpc_server_handled_total{job="muster-prod", cluster="prod", instance="a:2379", grpc_method="Txn", grpc_code="ResourceExhausted"}
+        values: 0x9 0+5x10 50+1x10
+      - series: grpc_server_handled_total{job="muster-prod", cluster="prod", instance="a:2379", grpc_method="LeaseGrant", grpc_code="OK"}
+        values: 0+1x9 0x10 1+1x10
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: MusterNoSpaceAlarm
+      - eval_time: 18m
+        alertname: MusterNoSpaceAlarm
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: prod}
+            exp_annotations:
+              summary: Cluster prod refuses writes (alarm NOSPACE)
+              description: The quota or the disks are full. Run muster status.
+              runbook: docs/runbook.md#musternospacealarm
+      - eval_time: 18m
+        alertname: MusterCorruptAlarm
+      # "too many requests" has the same code, but other writes succeed.
+      - eval_time: 28m
+        alertname: MusterNoSpaceAlarm
   - name: wrong data
     interval: 1m
     input_series:
