@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/test/support/wait"
+	"muster/provision/hint"
 )
 
 func TestFullQuotaEndsByItself(t *testing.T) {
@@ -64,4 +65,25 @@ func TestQuotaIsNotLoweredBelowTheData(t *testing.T) {
 	if got := l.mustApply().Status.Members[0].Quota; got != 4<<20 {
 		t.Errorf("the quota is %d", got)
 	}
+}
+
+func TestApplyNamesTheDisarmOfAnEtcd(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	etcd := "server: {binary: " + buildEtcd(t) + "}\n"
+	l.load(etcd + "quota: 2MiB\n")
+	l.mustApply()
+	client := l.client(0)
+	l.await("the quota is full", func() bool {
+		_, err := client.Put(l.context(), "k", strings.Repeat("v", 500_000))
+		return errors.Is(err, rpctypes.ErrNoSpace)
+	})
+	l.load(etcd + "quota: 64MiB\n")
+	if _, err := l.apply(); err == nil || strings.Contains(err.Error(), "timeout") || !strings.Contains(hint.Of(err), "alarm disarm") {
+		t.Fatalf("%v (%s)", err, hint.Of(err))
+	}
+	if _, err := l.client(0).AlarmDisarm(l.context(), &clientv3.AlarmMember{}); err != nil {
+		t.Fatal(err)
+	}
+	l.mustApply()
 }

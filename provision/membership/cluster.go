@@ -146,7 +146,8 @@ func (c *Conversation) Until(ctx context.Context, what string, try func(context.
 			err = last // this try was cut off and knows nothing
 		}
 		last = err
-		if err == nil || errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty) {
+		isDenied := errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty)
+		if err == nil || isDenied || errors.Is(err, errAlarmStays) {
 			return err
 		}
 		select {

@@ -4,17 +4,26 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/member"
 )
 
 // verifyPrefix is where the key is that Verify writes, reads and deletes.
 const verifyPrefix = "muster/verify/"
+
+// errAlarmStays is not waited out: only musterd ends that alarm by itself.
+var errAlarmStays = engine.Local(hint.Add(
+	errors.New("the members run, but refuse writes: etcd keeps the alarm NOSPACE until it is disarmed"),
+	"if the data fits the quota now, run muster ctl -- alarm disarm, and then muster apply; otherwise muster status names the fix"))
 
 // Verify verifies that the members of the hosts are healthy: each answers at its own
 // endpoint, all agree on the cluster, its members and its leader, and what is written through
@@ -62,6 +71,9 @@ func (c *Conversation) writeAndRead(ctx context.Context, key string) error {
 	}
 	value := rand.Text()
 	put, err := client.Put(ctx, key, value)
+	if isEtcd := first.Server.Binary != "" && first.Facts.MemberFile == ""; isEtcd && errors.Is(err, rpctypes.ErrNoSpace) {
+		return errAlarmStays
+	}
 	if err != nil {
 		return engine.OnHost(first.Name, fmt.Errorf("%s: write the key %s: %w", first.Name, key, err))
 	}
