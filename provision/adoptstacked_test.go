@@ -157,6 +157,19 @@ func TestAdoptedIsGivenBack(t *testing.T) {
 	a.mustRest()
 }
 
+func TestKeptEtcdGoesBackToKubeadm(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, found.Kubeadm, 3)
+	a.load(stacked + "server: {binary: " + buildEtcd(t) + ", dataDir: /var/lib/etcd}\n")
+	a.thereAndBack()
+	for i := range a.hosts {
+		if manifest := a.sh(i, "cat /etc/kubernetes/manifests/etcd.yaml"); !strings.Contains(manifest, "registry.k8s.io/etcd") {
+			t.Errorf("controller-%d runs\n%s", i, manifest)
+		}
+	}
+	a.mustAdopt()
+}
+
 // The oldest etcd that is taken over reads what it is given back, which is in the
 // oldest form that there is.
 func TestOlderEtcdIsGivenBack(t *testing.T) {

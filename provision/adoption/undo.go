@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/provision/engine"
@@ -83,9 +84,8 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		}
 		return hint.Add(errors.New("the new members have taken writes, so the adoption must end before it can be undone"), "run muster status")
 	}
-	if a.IsOver() {
-		return hint.Add(errors.New("the members have kept their etcd and its data, and muster cannot undo such an adoption after it has ended"),
-			"keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer")
+	if err := a.transfer().checkDone(ctx, done); err != nil {
+		return err
 	}
 	a.oldCluster().askOld()
 	c, err := a.Members.Converse()
@@ -120,6 +120,38 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	}
 	return a.On(slices.Concat(begun, done), func(h *engine.Host) error { return leave(ctx, h) })
 }
+
+// checkDone refuses to give members back whose old etcd could not go on with their data. Only kubeadm's pod uses
+// the same certificate files as muster's, so only that fits after any renewal.
+func (a transfer) checkDone(ctx context.Context, done []*engine.Host) error {
+	const elsewhere = "keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer"
+	for _, h := range a.Hosts {
+		old, why := h.Facts.Adoption, ""
+		switch version := a.Roster.Views[h.Name].Version; {
+		case len(done) > 0 && old == (observed.Adoption{}) && h.Facts.Record.ClusterID != "":
+			cause := fmt.Errorf("%s has joined after the adoption, so it has no old member to return to", h.Name)
+			return hint.Add(cause, fmt.Sprintf("run muster remove %s first, and remove the host from the inventory", h.Name))
+		case len(done) < len(a.Hosts):
+		case old.Manifest == "":
+			why = "the adoption has ended, and only a pod of kubeadm can take its member back after that"
+		case h.Facts.MemberFile != "":
+			why = "its server has been changed to musterd"
+		case version == "":
+			return hint.Add(fmt.Errorf("%s: the version of the member is unknown", h.Name), "run muster status")
+		case minorOf(version) != minorOf(old.Version):
+			why = fmt.Sprintf("the member runs etcd %s, whose data the old %s cannot read", version, old.Version)
+		case old.DataDir != h.Want.Member.DataDir, old.PeerURL != h.Serving.PeerURL:
+			why = "its data directory or its address has changed since the adoption"
+		}
+		if why != "" {
+			return hint.Add(fmt.Errorf("%s cannot go back to its old etcd: %s", h.Name, why), elsewhere)
+		}
+	}
+	return a.On(done, func(h *engine.Host) error { return tryOld(ctx, h) })
+}
+
+// minorOf returns 3.5 for 3.5.21.
+func minorOf(version string) string { return strings.TrimSuffix(version, path.Ext(version)) }
 
 // undoDone gives a serving member that has kept its data back to the old etcd, while the others have a quorum.
 func (a transfer) undoDone(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
