@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/provision/archive"
+	"muster/provision/calendar"
 	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
@@ -31,7 +32,9 @@ func JudgeBackup(ctx context.Context, cluster *inventory.Cluster, o Options, new
 	every := cluster.Backup.Every.Duration()
 	isAhead := func(m MemberStatus) bool { return m.Revision > newest.Revision }
 	behind := watch.status.ClusterID == newest.Cluster && slices.ContainsFunc(watch.status.Members, isAhead)
-	if catchUp := 2*every + lookTimeout; behind && time.Since(newest.Time) > diagnosis.LateAfter(every) && catchUp <= longestCatchUp {
+	if cluster.SendsSnapshots() {
+		late = watch.status.ClusterID == newest.Cluster && diagnosis.IsLate(newest.Time, time.Now(), calendar.MaxGap(cluster.Backup.Schedule))
+	} else if catchUp := 2*every + lookTimeout; behind && time.Since(newest.Time) > diagnosis.LateAfter(every) && catchUp <= longestCatchUp {
 		if err := clock.Pause(ctx, catchUp); err != nil {
 			return nil, false, err
 		}

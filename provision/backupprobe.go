@@ -17,19 +17,23 @@ import (
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
 // replacement or a restore has succeeded even without the backup, and only warns.
 func backupSteps(s *converge.State) []engine.Step {
-	const name = "continuous backup"
 	if ArchivePlace(s.Cluster).URL == "" {
 		return nil
+	}
+	name, verify := "continuous backup", sources.VerifyBackup
+	if s.Cluster.SendsSnapshots() {
+		name, verify = "backup location", sources.VerifySending
 	}
 	return []engine.Step{engine.Together(name, func(ctx context.Context) error {
 		if s.SparesPlace() {
 			return nil
 		}
-		if !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { v := s.Roster.Views[h.Name]; return v.Leader == v.MemberID }) {
+		leads := func(h *engine.Host) bool { v := s.Roster.Views[h.Name]; return v.Leader == v.MemberID }
+		if !s.Cluster.SendsSnapshots() && !slices.ContainsFunc(s.Hosts, leads) {
 			s.Report(engine.Warning, name, "", "the continuous backup was not checked: the leader, which writes it, is on a host that is left out")
 			return nil
 		}
-		err := sources.VerifyBackup(ctx, s)
+		err := verify(ctx, s)
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:

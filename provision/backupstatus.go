@@ -15,12 +15,14 @@ type BackupStatus struct {
 	Complete time.Time `json:"complete,omitzero"`
 	Verified time.Time `json:"verified,omitzero"`
 	Problems []string  `json:"problems,omitempty"`
+	// Periodic reports that the location gets the scheduled snapshots of an etcd. Complete is then the time of the newest one.
+	Periodic bool `json:"periodic,omitempty"`
 }
 
 func backupStatusOf(r *evidence.Result) *BackupStatus {
 	status := &BackupStatus{}
 	if b := r.Backup; b != nil && !mayBeApart(r) {
-		status.Complete, status.Verified = b.Complete, b.Verified
+		status.Complete, status.Verified, status.Periodic = b.Complete, b.Verified, b.Periodic
 	}
 	for _, f := range r.Findings.With(diagnosis.BackupNotShared, diagnosis.BackupBroken) {
 		problem := f.What + "; " + f.Remedy

@@ -140,7 +140,12 @@ var ErrNoProgram = errors.New("no binary to install")
 
 func (p *programs) find(ctx context.Context, w wanted) (*remote.Payload, error) {
 	if w.source != "" {
-		return load(w.source, w.platform)
+		payload, err := load(w.source, w.platform)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = hint.Add(fmt.Errorf("this command needs server.binary: %w", err),
+				"put the etcd of the cluster there, or write its path in the inventory")
+		}
+		return payload, err
 	}
 	for _, dir := range p.directories() {
 		for _, name := range []string{w.file(), w.program} {

@@ -88,7 +88,8 @@ func TestHostMissesAnAbort(t *testing.T) {
 		l.put(0, "k1", "v")
 		l.forget() // a ledger that has not seen the old cluster must not take it for replaced
 		l.cutInTurn(saved.Path, "start", 1)
-		if findings := l.status().Findings; !slices.ContainsFunc(findings, func(f Finding) bool { return strings.Contains(f.Remedy, "--abort") }) {
+		findings := l.status().Findings
+		if !slices.ContainsFunc(findings, func(f Finding) bool { return strings.Contains(f.Remedy, "--abort") }) {
 			t.Errorf("one of three members has started, and status has %+v", findings)
 		}
 		l.systemctl("stop", 0)

@@ -13,11 +13,21 @@ type Backup struct {
 	Directory string // absolute path; the one place the service can write to
 	Schedule  string // OnCalendar=, systemd.time(7)
 	Simple    bool   // the type of the service is not oneshot
+	Send      *Send  // nil if the snapshots stay on the host
+}
+
+// Send is the second step of that service, which sends the snapshot to the backup location.
+type Send struct {
+	Program     string // absolute path of a musterd
+	Args        []Argument
+	To          string
+	ToDirectory bool
 }
 
 // RenderService returns the text of the service.
 func (b Backup) RenderService() ([]byte, error) {
-	return render("musterd-backup.service.tmpl", template.FuncMap{"argument": quoteArgument}, b)
+	word := func(w string) string { return JoinCommand([]string{w}) }
+	return render("musterd-backup.service.tmpl", template.FuncMap{"argument": quoteArgument, "word": word}, b)
 }
 
 // RenderTimer returns the text of the timer.

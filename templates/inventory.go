@@ -23,6 +23,8 @@ type Inventory struct {
 	BackupTo   string
 	Topology   string // empty for the default
 	APIServers []Controller
+	// ServerBinary is an etcd, or empty for musterd.
+	ServerBinary string
 }
 
 // Controller is one host of a starter inventory.

@@ -238,7 +238,8 @@ func (a *app) report(err error) int {
 	unfinished := mayLeaveRestore(err)
 	switch {
 	case errors.Is(err, context.Canceled) && unfinished:
-		fmt.Fprintln(a.err, "hint: the command was interrupted, and the members may be stopped; status names the ways to finish it or to give it up")
+		fmt.Fprintln(a.err,
+			"hint: the command was interrupted, and the members may be stopped; status names the ways to finish it or to give it up")
 	case errors.Is(err, context.Canceled) && errors.As(err, &undone):
 		fmt.Fprintln(a.err, "hint: the command was interrupted, and the old members accept writes again; run it again for a new attempt")
 	case errors.Is(err, context.Canceled):
@@ -270,7 +271,8 @@ func mayLeaveRestore(err error) bool {
 		return false
 	}
 	var refusal *preflight.Error
-	refused := errors.As(err, &refusal) || errors.Is(err, engine.ErrLocal) || errors.Is(err, engine.ErrLocked) || failure.Errors[0].Step == "connect"
+	isLocal := errors.Is(err, engine.ErrLocal) || errors.Is(err, engine.ErrLocked)
+	refused := errors.As(err, &refusal) || isLocal || failure.Errors[0].Step == "connect"
 	return !refused || errors.Is(err, context.Canceled)
 }
 

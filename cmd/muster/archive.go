@@ -34,6 +34,11 @@ func printLastWrite(w io.Writer, source backups.Source, state *provision.Archive
 		if source.At != "" {
 			of = "the state at " + source.At
 		}
+		if state.Periodic {
+			fmt.Fprintf(w, "%s is the snapshot of %s%s, with revision %d; it lacks all later writes\n",
+				of, state.Time.Local().Format(timeFormat+"Z07:00"), agoText(time.Since(state.Time)), state.Revision)
+			return
+		}
 		fmt.Fprintf(w, "the last write in %s is of %s (revision %d)\n", of, state.Time.Add(time.Millisecond-1).Local().Format(timeFormat+".000Z07:00"), state.Revision)
 		if source.AfterNewest(state.Spans) {
 			fmt.Fprintf(w, "note: %s is after the newest state of the backup, so that state is used\n", source.At)

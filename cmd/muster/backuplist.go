@@ -108,10 +108,16 @@ const newestShown = 3
 func (list backupList) printBrief(w io.Writer, cluster *inventory.Cluster) {
 	several := list.hasSeveralHistories()
 	for i, s := range list.Continuous {
-		if i == 0 {
+		switch isFirst := i == 0 || s.Periodic != list.Continuous[i-1].Periodic; {
+		case isFirst && s.Periodic:
+			fmt.Fprintln(w, "snapshots in the backup location, for muster restore --at TIME:")
+		case isFirst:
 			fmt.Fprintln(w, "continuous backup, for muster restore --at TIME:")
 		}
-		period, rest, _ := strings.Cut(spanRow(cluster, s, several), "\tcontinuous\t")
+		period, rest, _ := strings.Cut(spanRow(cluster, s, several), "\t"+spanKind(s)+"\t")
+		if s.Periodic {
+			rest = spanKind(s) + "\t" + rest
+		}
 		fmt.Fprintf(w, "  %s\n    %s\n", strings.ReplaceAll(period, "\t", " "), strings.ReplaceAll(rest, "\t", ", "))
 	}
 	section := func(heading string, all []provision.AutomaticSnapshot) {
@@ -186,12 +192,19 @@ func snapshotRow(s provision.AutomaticSnapshot) string {
 	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys)
 }
 
+func spanKind(s archive.Span) string {
+	if s.Periodic {
+		return count(s.Snapshots, "snapshot")
+	}
+	return "continuous"
+}
+
 func spanRow(cluster *inventory.Cluster, s archive.Span, withHistory bool) string {
 	revision, keys := "-", "-"
 	if s.Keys != nil {
 		revision, keys = fmt.Sprint(s.Revision), count(int(*s.Keys), "key")
 	}
-	row := fmt.Sprintf("%s\tuntil %s\tcontinuous\tcluster %s\trevision %s\t%s", zoned(s.From), roundedUp(s.To), s.Cluster, revision, keys)
+	row := fmt.Sprintf("%s\tuntil %s\t%s\tcluster %s\trevision %s\t%s", zoned(s.From), roundedUp(s.To), spanKind(s), s.Cluster, revision, keys)
 	if withHistory {
 		row += "\t" + backups.HistoryTitle(cluster, s)
 	}

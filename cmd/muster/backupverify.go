@@ -90,6 +90,9 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 		printVerification(w, result)
 		fmt.Fprint(w, warning)
 	})
+	if err == nil && result.Late && backup.State.Periodic {
+		return a.withFirstFix(errors.New("the backup location has no recent snapshot"), result.Findings)
+	}
 	if err == nil && result.Late {
 		return a.withFirstFix(errors.New("the continuous backup has stopped"), result.Findings)
 	}

@@ -67,6 +67,7 @@ func (a *app) clustersToComplete(selected []string) []*inventory.Cluster {
 		return nil
 	}
 	source := inventories.Source{Files: a.files, Selected: selected}
-	clusters, _, _ := source.Read(inventory.WithoutSSH(), inventory.OptionalStoreKeys()) // an invalid one offers nothing
+	// An invalid inventory offers nothing.
+	clusters, _, _ := source.Read(inventory.WithoutSSH(), inventory.OptionalStoreKeys(), inventory.OptionalServer())
 	return clusters
 }

@@ -18,9 +18,13 @@ func newInitCommand(a *app) *cobra.Command {
 		Long: `init writes an inventory of the given hosts to the file given with --file, or to
 standard output with "--file -". It never overwrites a file and contacts no host.
 Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
-8 GiB for the data, and a daily snapshot on every host.`,
+8 GiB for the data, and a daily snapshot on every host.
+
+With --server-binary the hosts run that etcd. It writes no continuous backup, so with
+--backup-to the hosts save a snapshot every hour, and send it there.`,
 		Example: `  muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster init --topology stacked --backup-to s3://backups/prod root@10.240.0.10
+  muster init --server-binary ./etcd --backup-to s3://backups/prod root@10.240.0.10
   muster init -f lab.yaml --cluster lab admin@[2001:db8::10]:2222`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -38,7 +42,8 @@ Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
 	cmd.Flags().StringVar(&starter.Topology, "topology", "", "external (systemd runs the members; the default) or stacked (static pods on the control plane)")
 	cmd.Flags().StringSliceVar(&starter.APIServers, "apiserver", nil, "machine that runs a kube-apiserver, as [user@]address[:SSH port]; can be repeated")
 	cmd.Flags().StringVar(&starter.BackupTo, "backup-to", "",
-		"location of the continuous backup: s3://BUCKET/PREFIX, or in the external topology a directory that all hosts share")
+		"backup location: s3://BUCKET/PREFIX, or in the external topology a directory that all hosts share")
+	cmd.Flags().StringVar(&starter.ServerBinary, "server-binary", "", "etcd for Linux that the hosts run instead of musterd")
 	return cmd
 }
 

@@ -36,7 +36,7 @@ func errSeveralClusters(clusters []*inventory.Cluster) error {
 // loadInventories reads the clusters selected by --file and --cluster, at least
 // one, and prints the warnings about them.
 func (a *app) loadInventories(opts ...inventory.Option) ([]*inventory.Cluster, error) {
-	clusters, warnings, err := a.readInventories(opts...)
+	clusters, warnings, err := a.readInventories(append(opts, inventory.OptionalServer())...)
 	printWarnings(a.err, warnings)
 	if err == nil {
 		a.advice = a.completer(len(a.selected) > 0, clusters...)

@@ -48,7 +48,7 @@ func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan)
 	fact("server", p.Overview.Server)
 	if createsCluster(c, p) {
 		fact("CA", authorityText(c, p))
-		fact("backup", backupPlanText(c.Backup))
+		fact("backup", backupPlanText(c))
 	}
 	if len(p.Overview.Restarts) > 0 {
 		fact("restarts", strings.Join(p.Overview.Restarts, ", then "), text.FgYellow)
@@ -107,12 +107,15 @@ func authorityText(c *inventory.Cluster, p *plan.Plan) string {
 	return "the one in " + c.PKI.Dir
 }
 
-func backupPlanText(b *inventory.Backup) string {
+func backupPlanText(c *inventory.Cluster) string {
+	b := c.Backup
 	switch {
 	case b == nil:
 		return "none"
 	case b.To == "":
 		return fmt.Sprintf("snapshots on each host (%s), and none off the hosts", b.Schedule)
+	case c.SendsSnapshots():
+		return fmt.Sprintf("snapshots on each host (%s), of which one is sent to %s", b.Schedule, b.To)
 	}
 	return fmt.Sprintf("snapshots on each host (%s), and continuously to %s", b.Schedule, b.To)
 }

@@ -203,6 +203,9 @@ func backupText(s provision.Status) string {
 	if b == nil || b.Complete.IsZero() {
 		return ""
 	}
+	if b.Periodic {
+		return fmt.Sprintf("backup location: newest snapshot of %s%s", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)))
+	}
 	verified := "not verified yet"
 	switch {
 	case !b.Verified.IsZero():

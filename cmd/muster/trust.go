@@ -65,7 +65,7 @@ func (a *app) trust(ctx context.Context, yes bool) error {
 		for _, k := range keys {
 			added = append(added, trustedKey{k.Cluster.File(), k.Cluster.Name, k.Name, k.KeyType, k.Fingerprint})
 		}
-		if clusters, _, err = a.readInventories(inventory.CanPrompt()); err != nil {
+		if clusters, _, err = a.readInventories(inventory.CanPrompt(), inventory.OptionalServer()); err != nil {
 			return err
 		}
 	}

@@ -43,6 +43,8 @@ type State struct {
 	History  string    `json:"history,omitempty"`
 	// Earlier is a state some minutes before; zero if musterd does not tell one.
 	Earlier Moment `json:"earlier,omitzero"`
+	// Periodic reports a scheduled snapshot of an etcd. Time is then that of the snapshot.
+	Periodic bool `json:"periodic,omitempty"`
 }
 
 // Moment is the revision of a store at a time.

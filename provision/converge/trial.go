@@ -53,22 +53,14 @@ func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Versio
 	if err != nil || (report.ReleaseOfProgram(content.Content()) != "" && !s.risksAll(h)) {
 		return nil, err
 	}
-	parse := templates.ReadUnit
-	if h.Unit().IsPod() {
-		parse = templates.ReadPod
-	}
-	command, _, err := parse(string(unitContent(h)))
-	if err != nil {
-		return nil, err
-	}
 	program := etcdprogram.Program{Host: h.Remote, Path: ProgramPath(h, ServerProgram)}
 	if s.hasServer(h, content) {
 		if !h.Unit().IsPod() {
-			return program.Try(ctx, command[1:])
+			return s.try(ctx, h, program)
 		}
 		if pids := h.Facts.Unit.MainPIDs; len(pids) > 0 { // its process may end at any moment
 			program.Path = fmt.Sprintf("/proc/%d/exe", pids[0])
-			if version, err := program.Try(ctx, command[1:]); err == nil {
+			if version, err := s.try(ctx, h, program); err == nil {
 				return version, nil
 			}
 		}
@@ -77,8 +69,27 @@ func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Versio
 	if err != nil {
 		return nil, err
 	}
-	version, err := program.Try(ctx, command[1:])
+	version, err := s.try(ctx, h, program)
 	return version, cmp.Or(err, program.Remove(ctx))
+}
+
+// try passes the flags that the member gets. Those of a pod depend on the version.
+func (s surveyor) try(ctx context.Context, h *engine.Host, program etcdprogram.Program) (_ *semver.Version, err error) {
+	parse := templates.ReadUnit
+	if h.Unit().IsPod() {
+		parse = templates.ReadPod
+		if s.etcds[h.Name], err = program.Version(ctx, nil); err != nil {
+			return nil, err
+		}
+		if err := s.updateWant([]*engine.Host{h}, s.unguarded()); err != nil {
+			return nil, err
+		}
+	}
+	command, _, err := parse(string(unitContent(h)))
+	if err != nil {
+		return nil, err
+	}
+	return program.Try(ctx, command[1:])
 }
 
 // hasServer reports whether a host has the server of the inventory, and can run it.

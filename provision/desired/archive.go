@@ -18,10 +18,14 @@ func StoreKeys(cluster *inventory.Cluster) string { return path.Join(PKIDir(clus
 // archiveCA is the file beside it with the private CA of the store.
 const archiveCA = "backup-ca.pem"
 
+func isContinuous(cluster *inventory.Cluster) bool {
+	return cluster.Backup != nil && cluster.Backup.To != "" && !cluster.SendsSnapshots()
+}
+
 // archiveArguments make the server write the continuous backup while it leads.
 func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Argument {
 	b := cluster.Backup
-	if b == nil || b.To == "" {
+	if !isContinuous(cluster) {
 		return nil
 	}
 	args := []templates.Argument{{Flag: "backup-to", Value: b.To}}
@@ -49,7 +53,7 @@ func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Arg
 
 // shownFlags are the flags of the inventory, which the plan of a first installation shows.
 func shownFlags(cluster *inventory.Cluster, h inventory.Host) map[string]string {
-	if cluster.Backup == nil || cluster.Backup.To == "" {
+	if !isContinuous(cluster) {
 		return h.Server.Flags
 	}
 	flags := map[string]string{"backup-to": cluster.Backup.To}
@@ -71,7 +75,7 @@ func archiveFiles(cluster *inventory.Cluster, pkiDir, group string) (files []Fil
 
 // archiveDirectories are the directories that the server writes to outside its data.
 func archiveDirectories(cluster *inventory.Cluster) []string {
-	if b := cluster.Backup; b != nil && path.IsAbs(b.To) {
+	if b := cluster.Backup; isContinuous(cluster) && path.IsAbs(b.To) {
 		return []string{b.To}
 	}
 	return nil

@@ -41,6 +41,9 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 	if b.Recipient != "" {
 		units.Args = append(units.Args, templates.Argument{Flag: "recipient", Value: b.Recipient})
 	}
+	if cluster.SendsSnapshots() {
+		units.Send = sendFor(cluster, h, at)
+	}
 	service, err := units.RenderService()
 	if err != nil {
 		return nil, err

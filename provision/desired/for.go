@@ -79,6 +79,8 @@ type Known struct {
 	Images map[string]string
 	// NoReadyz has the hosts whose image has an etcd without /readyz and /livez.
 	NoReadyz map[string]bool
+	// ExperimentalFlags has the hosts whose image has an etcd before 3.6.
+	ExperimentalFlags map[string]bool
 	// Unguarded are the hosts, by name, whose unit does not get the start guard yet.
 	Unguarded map[string]bool
 	// Systems are those of the hosts, by name.
@@ -130,7 +132,7 @@ func ForMembers(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]H
 		if err != nil {
 			return nil, fmt.Errorf("determine the configuration of %s: %w", h.Name, err)
 		}
-		hosts = append(hosts, want)
+		hosts = append(hosts, withSender(cluster, want))
 	}
 	return hosts, nil
 }
@@ -212,9 +214,12 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 			{Program: server, Source: h.Server.Binary, Path: path.Join(programs.Dir, at.server), Mode: programMode, Owner: root, Group: root},
 			{Program: client, Path: path.Join(programs.Dir, at.client), Mode: programMode, Owner: root, Group: root},
 		},
-		Links:  at.links(programs.Dir),
-		Files:  files,
-		Units:  []Unit{{Name: at.unit, Path: unitPath, Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: append([]string{path.Join(programs.Dir, at.server)}, serverFiles(files)...)}},
+		Links: at.links(programs.Dir),
+		Files: files,
+		Units: []Unit{{
+			Name: at.unit, Path: unitPath, Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h),
+			RestartOn: append([]string{path.Join(programs.Dir, at.server)}, serverFiles(cluster, files)...),
+		}},
 		Backup: backup,
 		Member: memberOf(h),
 	}, nil
@@ -261,10 +266,12 @@ func pairFiles(name string, pair pki.Pair, keyMode fs.FileMode, keyGroup string)
 const healthcheck = "healthcheck-client"
 
 // serverFiles are the paths of those files that the server reads.
-func serverFiles(files []File) []string {
+func serverFiles(cluster *inventory.Cluster, files []File) []string {
 	var paths []string
 	for _, f := range files {
-		if !strings.HasPrefix(path.Base(f.Path), healthcheck) {
+		name := path.Base(f.Path)
+		ofSender := cluster.SendsSnapshots() && (name == archiveKeys || name == archiveCA)
+		if !strings.HasPrefix(name, healthcheck) && !ofSender {
 			paths = append(paths, f.Path)
 		}
 	}

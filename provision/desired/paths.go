@@ -19,6 +19,8 @@ type Paths struct {
 	RestartMark, Lock string
 	// BackupService and BackupTimer are names of units.
 	BackupService, BackupTimer string
+	// Sender is where SenderProgram is, if the host has it.
+	Sender string
 }
 
 // pathsOf are the Paths of a cluster's instance; most have an empty one.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"muster/pki"
 	"muster/provision/internal/hostdata"
@@ -40,8 +41,8 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		CertificatesDir:     stackedPKI,
 		NoReadyz:            known.NoReadyz[h.Name],
 		Guard:               guard,
-		HostRoots:           cluster.Backup != nil && cluster.Backup.To != "",
-		Args:                podArguments(cluster, h, bootstrap),
+		HostRoots:           isContinuous(cluster),
+		Args:                podArguments(cluster, h, bootstrap, known.ExperimentalFlags[h.Name]),
 		Resources:           resourcesOf(h),
 	}.Render()
 	if err != nil {
@@ -59,7 +60,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 	files = append(files, pairFiles(path.Join(stackedPKI, healthcheck), bundle.HealthcheckClient, rootKeyMode, root)...)
 	files = append(files, archiveFiles(cluster, stackedPKI, root)...)
 	files = append(files, File{Path: stagedManifest, Mode: manifestMode, Owner: root, Group: root, Content: manifest})
-	restartOn := append([]string{imagePath}, serverFiles(files)...)
+	restartOn := append([]string{imagePath}, serverFiles(cluster, files)...)
 	files = append(files, pairFiles(path.Join(kubernetesPKI, apiserverClient), bundle.APIServerEtcdClient, rootKeyMode, root)...)
 	files = append(files, imageWatcherFiles()...)
 	return Host{
@@ -106,9 +107,30 @@ func imageWatcherFiles() []File {
 	}
 }
 
+// renamedFlags are those that kubeadm sets for etcd 3.6 and later, and before.
+var renamedFlags = []struct{ now, before templates.Argument }{
+	{
+		templates.Argument{Flag: "feature-gates", Value: "InitialCorruptCheck=true"},
+		templates.Argument{Flag: "experimental-initial-corrupt-check", Value: "true"},
+	}, {
+		templates.Argument{Flag: "watch-progress-notify-interval", Value: "5s"},
+		templates.Argument{Flag: "experimental-watch-progress-notify-interval", Value: "5s"},
+	},
+}
+
+// HasExperimentalFlags reports whether the manifest of a host was written for an etcd before 3.6.
+func HasExperimentalFlags(h inventory.Host, manifest string) bool {
+	for _, f := range renamedFlags {
+		if _, listed := h.Server.Flags[f.before.Flag]; h.Server.Binary != "" && !listed && strings.Contains(manifest, "--"+f.before.Flag+"=") {
+			return true
+		}
+	}
+	return false
+}
+
 // podArguments returns the flags that kubeadm gives its etcd, and those of the
 // inventory. A flag that etcd sets so by itself is left out, as kubeadm does.
-func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap) []templates.Argument {
+func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, experimental bool) []templates.Argument {
 	founding := []templates.Argument{{Flag: "initial-cluster", Value: bootstrap.InitialCluster}}
 	if bootstrap.State != foundingState {
 		founding = append(founding, templates.Argument{Flag: "initial-cluster-state", Value: bootstrap.State})
@@ -116,10 +138,17 @@ func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootst
 	if cluster.Token != inventory.StackedToken {
 		founding = append(founding, templates.Argument{Flag: "initial-cluster-token", Value: cluster.Token})
 	}
-	flags := map[string]string{ // as kubeadm 1.34 and later set them
-		"feature-gates":                  "InitialCorruptCheck=true",
-		"snapshot-count":                 "10000",
-		"watch-progress-notify-interval": "5s",
+	flags := map[string]string{"snapshot-count": "10000"}
+	for _, f := range renamedFlags {
+		_, hasNew := h.Server.Flags[f.now.Flag]
+		_, hasOld := h.Server.Flags[f.before.Flag]
+		switch {
+		case h.Server.Binary != "" && (hasNew || hasOld): // etcd 3.6 refuses both spellings together
+		case experimental:
+			flags[f.before.Flag] = f.before.Value
+		default:
+			flags[f.now.Flag] = f.now.Value
+		}
 	}
 	maps.Copy(flags, h.Server.Flags)
 	return slices.Concat(ownArguments(h, stackedPKI, founding), archiveArguments(cluster, stackedPKI), flagArguments(flags))

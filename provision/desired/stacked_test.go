@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -68,5 +70,37 @@ backup: {schedule: daily}
 	checkConsistent(t, hosts[1])
 	if PKIDir(cluster) != "/etc/kubernetes/pki/etcd" {
 		t.Errorf("the certificates are in %s", PKIDir(cluster))
+	}
+}
+
+func TestFlagsOfAPodFitItsEtcd(t *testing.T) {
+	for name, c := range map[string]struct {
+		experimental bool
+		flags        map[string]string
+		want         string
+	}{
+		"3.6": {false, nil, "feature-gates watch-progress-notify-interval"},
+		"3.5": {true, nil, "experimental-initial-corrupt-check experimental-watch-progress-notify-interval"},
+		"3.6, adopted from 3.5": {
+			false, map[string]string{"experimental-initial-corrupt-check": "true"},
+			"experimental-initial-corrupt-check watch-progress-notify-interval",
+		},
+	} {
+		cluster := load(t, "cluster: kubernetes\ntopology: stacked\ncontrollers: [192.0.2.10]\n")
+		h := &cluster.Hosts[0]
+		h.Server.Binary, h.Server.Flags = "etcd", c.flags
+		hosts, err := ForMembers(cluster, fakeBundle(h.Name), Known{ExperimentalFlags: map[string]bool{h.Name: c.experimental}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := slices.IndexFunc(hosts[0].Files, func(f File) bool { return f.Path == hosts[0].Units[0].Path })
+		manifest := string(hosts[0].Files[at].Content)
+		renamed := regexp.MustCompile(`feature-gates|[a-z][a-z-]*-(corrupt-check|notify-interval)`)
+		if got := strings.Join(renamed.FindAllString(manifest, -1), " "); got != c.want {
+			t.Errorf("%s: the pod has %s, want %s", name, got, c.want)
+		}
+		if HasExperimentalFlags(*h, manifest) != c.experimental {
+			t.Errorf("%s: status would expect other flags than the manifest has", name)
+		}
 	}
 }

@@ -36,6 +36,9 @@ func (p Programs) For(ctx context.Context, h *engine.Host, b desired.Binary) (*r
 		_, image, err := p.Image(ctx, b.Source, h.Facts.Architecture())
 		return image, err
 	}
+	if b.Program == desired.SenderProgram {
+		return p.Find(ctx, "musterd", "", h.Facts.Architecture())
+	}
 	return p.Find(ctx, b.Program, b.Source, h.Facts.Architecture())
 }
 

@@ -64,12 +64,6 @@ func (d *document) checkArchivePlace(c *Cluster) {
 			d.warn(f, "is in a data directory, so the backup is lost with the data", "write a directory on a file server, such as /mnt/backup")
 		}
 	}
-	for i, h := range c.Hosts {
-		if h.Server.Binary != "" {
-			d.problem(f, "etcd writes no continuous backup", "remove it, or "+join(element("controllers", i), "server.binary"))
-			break
-		}
-	}
 	d.checkStoreAccess(b, inBucket)
 }
 

@@ -3,6 +3,7 @@ package inventory
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ const (
 )
 
 // Backup makes every host save snapshots of the cluster to its own disk. With To, the
-// leader also writes a continuous backup.
+// leader also writes a continuous backup. With etcd, the hosts send their snapshots there instead.
 type Backup struct {
 	// Schedule is a systemd calendar event, such as daily, hourly or
 	// "*-*-* 03:00". Defaults to daily.
@@ -31,7 +32,7 @@ type Backup struct {
 	Keep int `yaml:"keep,omitempty" json:"keep,omitempty"`
 	// To is where the leader writes a continuous backup: s3://BUCKET/PREFIX, or the
 	// absolute path of a directory that all hosts share. Each cluster needs a
-	// separate location.
+	// separate location. With server.binary it gets the scheduled snapshots instead.
 	To string `yaml:"to,omitempty" json:"to,omitempty"`
 	// Endpoint is the URL of an S3-compatible service. Defaults to AWS.
 	Endpoint string `yaml:"endpoint,omitempty" json:"endpoint,omitempty"`
@@ -54,9 +55,9 @@ type Backup struct {
 	// workstation uses its own HTTPS_PROXY.
 	Proxy string `yaml:"proxy,omitempty" json:"proxy,omitempty"`
 	// Every is how often new writes are added to the continuous backup. Defaults
-	// to 10s.
+	// to 10s. It has no effect with server.binary.
 	Every Lifetime `yaml:"every,omitempty" json:"every,omitempty"`
-	// Reach is the retention of the continuous backup. Defaults to 1w.
+	// Reach is the retention at the backup location. Defaults to 1w.
 	Reach Lifetime `yaml:"reach,omitempty" json:"reach,omitempty"`
 	// Recipient is the public key (age or SSH) that encrypts the continuous backup and the
 	// snapshots. Defaults to no encryption.
@@ -64,6 +65,11 @@ type Backup struct {
 
 	keys, roots string // not slices: programs compare values of this type
 	missing     *Problem
+}
+
+// SendsSnapshots reports whether the backup location gets the scheduled snapshots, because the server writes no continuous backup.
+func (c *Cluster) SendsSnapshots() bool {
+	return c.Backup != nil && c.Backup.To != "" && slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Server.Binary != "" })
 }
 
 // MissingKeys says why this workstation does not have the keys that Credentials names; nil if it

@@ -175,7 +175,9 @@ func (d *document) checkServer(field string, s Server) {
 		}
 	}
 	if f := join(field, "binary"); d.given(f) {
-		if fault := regularFileFault(s.Binary); fault != "" {
+		if fault := regularFileFault(s.Binary); fault == missingFile && d.optionalServer {
+			return
+		} else if fault != "" {
 			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server binary for Linux")
 		} else if fault := programFault(s.Binary); d.checkFiles && fault != "" {
 			d.problem(f, fmt.Sprintf("%s %s", printablePath(s.Binary), fault), "write the path of a server binary for Linux on amd64 or arm64")

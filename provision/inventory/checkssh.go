@@ -139,11 +139,13 @@ func (d *document) checkIdentityFile(field, path string) {
 	}
 }
 
+const missingFile = "does not exist"
+
 func regularFileFault(path string) string {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "does not exist"
+		return missingFile
 	case err != nil:
 		return "cannot be accessed"
 	case !info.Mode().IsRegular():

@@ -20,13 +20,14 @@ const MaxSize = 1 << 20
 type Option func(*settings)
 
 type settings struct {
-	allowLoopback bool
-	canPrompt     bool
-	checkFlags    bool
-	checkFiles    bool
-	optionalKeys  bool
-	withoutSSH    bool
-	lookupEnv     func(string) (string, bool)
+	allowLoopback  bool
+	canPrompt      bool
+	checkFlags     bool
+	checkFiles     bool
+	optionalKeys   bool
+	optionalServer bool
+	withoutSSH     bool
+	lookupEnv      func(string) (string, bool)
 }
 
 // AllowLoopback accepts loopback addresses in a cluster of several hosts, and
@@ -48,6 +49,9 @@ func CheckFiles() Option { return func(s *settings) { s.checkFiles = true } }
 // OptionalStoreKeys accepts backup.credentials whose file or profile this workstation does not
 // have. Backup.MissingKeys reports that to the operations that need the keys.
 func OptionalStoreKeys() Option { return func(s *settings) { s.optionalKeys = true } }
+
+// OptionalServer accepts a server.binary that this workstation does not have. An operation that installs it fails.
+func OptionalServer() Option { return func(s *settings) { s.optionalServer = true } }
 
 // WithoutSSH leaves the private SSH keys unchecked, for a command that can work without a login.
 func WithoutSSH() Option { return func(s *settings) { s.withoutSSH = true } }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +83,9 @@ func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe boo
 		args = append(args, l.Path)
 	}
 	args = append(args, want.Paths.BackupUnits()...)
+	if sender := want.Paths.Sender; sender != "" && !slices.Contains(args, sender) {
+		args = append(args, sender)
+	}
 	if unit := want.Units[0]; unit.IsPod() {
 		args = append(args, unit.Manifest)
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 
 	"muster/provision/desired"
 	"muster/provision/observed"
@@ -23,10 +24,10 @@ func BackupStale(paths desired.Paths, want *desired.Backup, have observed.Facts)
 	return !have.Timer.Active || !have.Timer.Enabled
 }
 
-// BackupLeftovers are the units of backups that a host has, by path.
+// BackupLeftovers are the units of backups that a host has, and the program that sends them, by path.
 func BackupLeftovers(want desired.Paths, have observed.Facts) []string {
 	var paths []string
-	for _, path := range want.BackupUnits() {
+	for _, path := range append(want.BackupUnits(), want.Sender) {
 		if _, exists := have.Files[path]; exists {
 			paths = append(paths, path)
 		}
@@ -42,11 +43,16 @@ func (c *comparison) backup() {
 		}
 		return
 	}
+	sender := c.Want.Paths.Sender
+	_, unwanted := c.Have.Files[sender]
+	if unwanted = unwanted && !slices.ContainsFunc(c.Want.Binaries, func(b desired.Binary) bool { return b.Path == sender }); unwanted {
+		c.add(RemoveBackupUnit, Remove, File, sender) // that stops the timer
+	}
 	c.directory(MakeDirectory, want.Directory)
 	for _, f := range want.Files {
 		c.file(f, WriteBackupUnit)
 	}
-	if BackupStale(c.Want.Paths, want, c.Have) {
+	if unwanted || BackupStale(c.Want.Paths, want, c.Have) {
 		c.add(StartBackupTimer, Start, Service, c.Want.Paths.BackupTimer)
 	}
 }

@@ -116,7 +116,7 @@ func (r *Removal) snapshotDirectories(h *engine.Host) []string {
 // snapshotNames follows the name of the cluster. It matches no snapshot of a cluster with a longer name.
 const snapshotNames = "-????????T??????Z-r*"
 
-const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2.part" "$1/.$2.part.age.part"; do
+const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2.part" "$1/.$2.part.age.part" "$1/.$2.sent.json"; do
 	[ ! -e "$file" ] || printf '%s\n' "$file"
 done`
 

@@ -181,7 +181,7 @@ func installed(h *engine.Host) []string {
 		}
 	}
 	for _, b := range h.Want.Binaries {
-		if _, exists := h.Facts.Files[b.Path]; exists {
+		if _, exists := h.Facts.Files[b.Path]; exists && b.Path != h.Want.Paths.Sender { // that goes with the timer
 			paths = append(paths, b.Path)
 		}
 	}

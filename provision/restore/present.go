@@ -38,7 +38,10 @@ type Source struct {
 
 func (s Source) describe(c snapshot.Contents) string {
 	text := "the source is " + s.File
-	if s.Place != "" {
+	switch {
+	case s.Place != "" && s.Index == 0: // an etcd has sent it
+		text = "the source is a snapshot in " + s.Place
+	case s.Place != "":
 		text = "the source is the continuous backup in " + s.Place
 	}
 	text += ": "

@@ -214,6 +214,9 @@ func (r *unitRun) runOnce(ctx context.Context, def *service) (result string, cle
 			if err := p.signal(syscall.SIGKILL); err != nil {
 				r.say("%v", err)
 			}
+			if clean {
+				r.runAfter(ctx, def, notify.env)
+			}
 			return result, clean
 		}
 	}
@@ -244,6 +247,27 @@ func (r *unitRun) terminate(p *process, def *service) {
 		r.say("%v", err)
 	}
 	<-p.done
+}
+
+// runAfter runs the command of ExecStartPost=.
+func (r *unitRun) runAfter(ctx context.Context, def *service, notifyEnv string) {
+	if def.Type != "oneshot" || len(def.ExecPost) == 0 {
+		return
+	}
+	after := *def
+	after.Exec = def.ExecPost
+	p, out, err := r.spawn(&after, notifyEnv)
+	if err != nil {
+		r.say("%v", err)
+		return
+	}
+	defer out.flush()
+	defer r.hideProcess(p.pid())
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		r.terminate(p, def)
+	}
 }
 
 // spawn starts the process of a unit.

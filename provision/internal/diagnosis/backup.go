@@ -31,6 +31,10 @@ func (d *diagnosis) backups() {
 	if b == nil || d.SparedPlace != "" || len(d.serving()) == 0 { // only a leader writes it
 		return
 	}
+	if b.Periodic {
+		d.sentSnapshots(b)
+		return
+	}
 	add := func(what, remedy string, warning bool) {
 		d.add(Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
 	}

@@ -57,6 +57,11 @@ func (d *diagnosis) backupDirs() {
 		if len(sharing) > 0 {
 			f.Remedy = fmt.Sprintf("mount the file system that has %s on %s, and list it in /etc/fstab", dir, names(sharing, ", "))
 		}
+		if d.Backup.Periodic { // this host sends a snapshot in every period, because it sees no other one
+			f.What, f.Warning, f.Late = f.What+", so its snapshots reach no other machine", len(sharing) > 0, len(sharing) == 0
+			d.add(f)
+			continue
+		}
 		if h.Restart != "" { // the sandbox of a member does not let it write to a later mount
 			f.Next, f.Remedy = restart, f.Remedy+"; after a mount, on one host at a time "+restart.run()
 		}

@@ -268,6 +268,10 @@ func TestFindings(t *testing.T) {
 		"backup without snapshot":   {3, []accident{backup(func(b *Backup) { b.SnapshotFailed = true })}, "cluster backup-broken: logs (backup-store) warning"},
 		"backup damaged":            {3, []accident{backup(func(b *Backup) { b.Damaged = true })}, "cluster backup-broken: logs (backup-store)"},
 		"backup verified long ago":  {3, []accident{backup(func(b *Backup) { b.Verified = now.Add(-100 * time.Hour) })}, "cluster backup-broken: logs (backup-store) warning"},
+		"snapshot sent":             {3, []accident{sent(90*time.Minute, "")}, ""},
+		"upload failed":             {3, []accident{sent(90*time.Minute, "403")}, "cluster backup-broken: apply (backup-store) warning"},
+		"upload fails for long":     {3, []accident{sent(3*time.Hour, "403")}, "cluster backup-broken: apply (backup-store)"},
+		"no upload was tried":       {3, []accident{sent(3*time.Hour, "")}, "cluster backup-broken: apply"},
 		"scheduled snapshot failed": {3, []accident{on("b", func(h *Host) { h.SnapshotLog = "journalctl" })}, "b backup-broken: exec b -- journalctl (inspection)"},
 	} {
 		o := healthy(c.size)
@@ -284,4 +288,11 @@ func TestFindings(t *testing.T) {
 			}
 		}
 	}
+}
+
+// sent is the newest hourly snapshot of an etcd in its backup location.
+func sent(age time.Duration, failure string) accident {
+	return backup(func(b *Backup) {
+		*b = Backup{Periodic: true, Every: time.Hour, Complete: now.Add(-age), Error: failure}
+	})
 }

@@ -29,6 +29,7 @@ const (
 	FormerAddress     Topic = "the member at the address in the unit"
 	DataDirectory     Topic = "the data directory"
 	SnapshotTimer     Topic = "the result of the last scheduled snapshot"
+	SnapshotUpload    Topic = "the result of the last upload of a snapshot"
 	HostSnapshots     Topic = "the scheduled snapshots"
 	LocalSnapshots    Topic = "the snapshots on this workstation"
 	Certificates      Topic = "the certificates on this workstation"

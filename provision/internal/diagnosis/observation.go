@@ -326,6 +326,10 @@ type Alarm struct{ Type, MemberID string }
 type Backup struct {
 	// To is its location, and Writer the host of the leader, if that is known.
 	To, Writer string `json:",omitzero"`
+	// Periodic reports the scheduled snapshots of an etcd. Complete is then the time of the newest one that was
+	// sent, and Unsent are the hosts whose last upload has failed.
+	Periodic bool     `json:",omitzero"`
+	Unsent   []string `json:",omitzero"`
 	// ObjectLost is when a leader last found an object missing or changed.
 	ObjectLost                  time.Time
 	SnapshotFailed, PruneFailed bool

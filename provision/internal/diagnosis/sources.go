@@ -45,6 +45,9 @@ type Source struct {
 
 func (s Source) String() string {
 	text := fmt.Sprintf([...]string{"the data on %s", "history %s of the continuous backup", "the snapshot %s", "%s"}[s.Kind], s.Name)
+	if s.Span.Periodic {
+		text = "the newest snapshot of history " + s.Name + " in the backup location"
+	}
 	if s.Holds.Revision > 0 && !s.Holds.Estimated {
 		text += fmt.Sprintf(" (revision %d)", s.Holds.Revision)
 	}

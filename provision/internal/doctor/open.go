@@ -26,10 +26,7 @@ func OpenPoints(c *inventory.Cluster, expires time.Time, renewalAdvice string) d
 }
 
 func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
-	fix := "set backup.to in the inventory, and run muster apply"
-	if slices.ContainsFunc(c.Hosts, func(h inventory.Host) bool { return h.Server.Binary != "" }) {
-		fix = "run muster backup every day on another machine"
-	}
+	const fix = "set backup.to in the inventory, and run muster apply"
 	switch {
 	case c.Backup == nil:
 		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "the inventory has no backup", fix)}

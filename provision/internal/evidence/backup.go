@@ -46,6 +46,10 @@ func (r *Result) useBackup() {
 	case Absent:
 		b.EmptyPlace = setup.BackupTo
 	}
+	if r.Backup = b; setup.Periodic {
+		r.useSent(b)
+		return
+	}
 	b.LeaderUnread = slices.ContainsFunc(r.Evidence.Hosts, func(h OfHost) bool { return h.Metrics.State != Present && h.Member.State != Absent })
 	for i, h := range r.Evidence.Hosts {
 		seen, metrics := r.Hosts[i], h.Metrics.Value.Values
@@ -77,5 +81,4 @@ func (r *Result) useBackup() {
 		}
 		b.Missing = max(b.Missing, int64(metrics[report.BackupMissing]))
 	}
-	r.Backup = b
 }

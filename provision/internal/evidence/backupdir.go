@@ -43,7 +43,7 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 	}
 	c.each(func(h *Host, to *OfHost) {
 		// The inventory may be ahead of the unit, except at the end of an operation.
-		usesDir := !c.o.Inspects || strings.Contains(h.Facts.Files[h.unit().Path].Text, dir)
+		usesDir := !c.o.Inspects || to.Sent.State == Present || strings.Contains(h.Facts.Files[h.unit().Path].Text, dir)
 		if h.Remote == nil || !usesDir || needRoot(h.Remote) != nil {
 			return
 		}
@@ -72,7 +72,7 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 // ReadBackupDirs reads only what diagnosis.OfBackupDirs needs, after an operation that has installed the units.
 func ReadBackupDirs(ctx context.Context, s Subject) diagnosis.Observation {
 	c := newReader(s)
-	c.Setup.BackupTo = s.Cluster.Backup.To
+	c.Setup.BackupTo, c.Setup.Periodic = s.Cluster.Backup.To, s.Cluster.SendsSnapshots()
 	c.each(func(h *Host, to *OfHost) {
 		to.Facts = readingOf(diagnosis.Host{Restart: restartCommand(h.unit().Name, "")}, nil)
 	})

@@ -49,6 +49,8 @@ type Setup struct {
 	BackupTo    string        `json:",omitzero"`
 	BackupEvery time.Duration `json:",omitzero"`
 	Encrypted   bool          `json:",omitzero"`
+	// Periodic reports that BackupTo gets the scheduled snapshots. BackupEvery is then their longest gap, or 0.
+	Periodic bool `json:",omitzero"`
 	// Spared reports that BackupTo belongs to the original of this cluster, and ForeignLedger that the ledger does.
 	Spared, ForeignLedger bool `json:",omitzero"`
 	// Partial reports a cluster that stores only some resources, or a copy. Kubernetes works without it.
@@ -89,6 +91,7 @@ type OfHost struct {
 	Paths []diagnosis.Path `json:",omitzero"`
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed.
 	SnapshotLog Reading[string]              `json:",omitzero"`
+	Sent        Reading[report.Sent]         `json:",omitzero"`
 	Scheduled   Reading[[]Snapshot]          `json:",omitzero"`
 	BackupDir   Reading[diagnosis.BackupDir] `json:",omitzero"`
 	Data        Reading[Data]                `json:",omitzero"`

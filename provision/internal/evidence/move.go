@@ -48,7 +48,8 @@ func describedBeside(cluster *inventory.Cluster, known workstation.Ledger) bool 
 		if err != nil {
 			return true // the file may describe those members
 		}
-		others, _, err := inventory.LoadAll(name, bytes.NewReader(text), inventory.AllowLoopback(), inventory.OptionalStoreKeys())
+		others, _, err := inventory.LoadAll(name, bytes.NewReader(text),
+			inventory.AllowLoopback(), inventory.OptionalStoreKeys(), inventory.OptionalServer())
 		// An inventory can be invalid here, for example without its variables.
 		invalid := err != nil && bytes.Contains(text, []byte("controllers")) && slices.ContainsFunc(known.Members, func(m workstation.Member) bool {
 			return bytes.Contains(text, []byte(HostAt(m.Name, m.ClientURL).Address))

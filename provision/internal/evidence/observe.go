@@ -65,6 +65,7 @@ func (r *Result) listGaps() {
 		gap(r, h.Name, diagnosis.OtherLogs, h.Witness)
 		gap(r, h.Name, diagnosis.PeerPorts, h.Closed)
 		gap(r, h.Name, diagnosis.SnapshotTimer, h.SnapshotLog)
+		gap(r, h.Name, diagnosis.SnapshotUpload, h.Sent)
 		gap(r, h.Name, diagnosis.HostSnapshots, h.Scheduled)
 		gap(r, h.Name, diagnosis.BackupDirectory, h.BackupDir)
 		gap(r, h.Name, diagnosis.DataDirectory, h.Data)

@@ -113,6 +113,9 @@ func (c *reader) readUnits(ctx context.Context, h *Host, to *OfHost) {
 	if h.Remote == nil || h.Want.Backup == nil {
 		return
 	}
+	if c.Setup.Periodic && !c.Setup.Spared && to.Facts.Value.Installed && !to.Facts.Value.Unprivileged {
+		to.Sent = ReadSent(ctx, c.cluster, *h)
+	}
 	unit := h.Want.Paths.BackupService
 	out, err := h.run(ctx, remote.Command{Label: "read the state of " + unit, Script: `systemctl show --property=Result "$1"`, Args: []string{unit}, AsLogin: true})
 	if result := strings.TrimPrefix(strings.TrimSpace(out), "Result="); err == nil && (result == "" || result == "success") {

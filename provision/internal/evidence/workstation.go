@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/calendar"
 	"muster/provision/desired"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
@@ -61,6 +62,9 @@ func (c *reader) readWorkstation(s Subject) {
 	}
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
+	}
+	if c.cluster.SendsSnapshots() {
+		c.Setup.Periodic, c.Setup.BackupEvery = true, calendar.MaxGap(c.cluster.Backup.Schedule)
 	}
 	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
 	c.Copies = readingOf(c.o.PKI.Copies(c.Now))

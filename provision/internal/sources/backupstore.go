@@ -138,14 +138,15 @@ func WithBackup(ctx context.Context, s *converge.State, tools *Reader, place arc
 const newestScript = `for series in "$1"/*; do
 	for kind in snapshot log; do
 		last=
-		for object in "$series/$kind"-*.zst "$series/$kind"-*.zst.age; do
+		for object in "$series/$kind"-*.zst "$series/$kind"-*.zst.age "$series/$kind"-*B.db "$series/$kind"-*B.db.age; do
 			if [ -f "$object" ]; then last=$object; fi
 		done
 		printf '%s\n' "${last##*/}"
 	done
 done`
 
-var objectTime = regexp.MustCompile(`(?m)-(\d+)(?:\.db)?\.zst(?:\.age)?$`)
+// objectTime finds the nanoseconds in a name of the continuous backup, or the time in that of a scheduled snapshot.
+var objectTime = regexp.MustCompile(`(?m)-(?:(\d+)(?:\.db)?\.zst|(\w+)-r\d+-\d+B\.db)(?:\.age)?$`)
 
 // Newest returns the connected host that has the newest object in a directory, and the time of
 // that object. It changes nothing on a host. The error can be ErrEmpty.
@@ -154,8 +155,12 @@ func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, 
 		result, failed := h.Remote.Run(ctx, remote.Command{Label: "look for the continuous backup", Script: newestScript, Args: []string{dir}})
 		err = cmp.Or(err, failed)
 		for _, m := range objectTime.FindAllStringSubmatch(result.Stdout, -1) {
-			if n, err := strconv.ParseInt(m[1], 10, 64); err == nil && time.Unix(0, n).After(newest) {
-				best, newest = h, time.Unix(0, n)
+			at, _ := time.Parse("20060102T150405Z", m[2]) // it is zero for the other kind
+			if n, err := strconv.ParseInt(m[1], 10, 64); err == nil {
+				at = time.Unix(0, n)
+			}
+			if at.After(newest) {
+				best, newest = h, at
 			}
 		}
 	}

@@ -46,7 +46,7 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 	if err != nil {
 		return "", engine.Local(err)
 	}
-	name, err := findProgram(ctx, h, program.SHA256(), converge.ProgramPath(h, converge.ServerProgram), r.temporary(h)[0])
+	name, err := findProgram(ctx, h, program.SHA256(), converge.ProgramPath(h, converge.ServerProgram), h.Want.Paths.Sender, r.temporary(h)[0])
 	if err != nil {
 		return "", err
 	}

@@ -31,7 +31,9 @@ func (r *Reader) etcd(ctx context.Context, s *converge.State, h *engine.Host) (s
 	if subject.Of(s.Run).Phase().Operation != phase.Restore { // a copy can be left from an earlier upgrade of etcd
 		return installed, nil
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for etcd", Script: firstScript, Args: []string{standby.Former(installed), installed}})
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "look for etcd", Script: firstScript, Args: []string{standby.Former(installed), installed},
+	})
 	return result.Stdout, err
 }
 

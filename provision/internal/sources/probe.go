@@ -75,6 +75,9 @@ func VerifyBackup(ctx context.Context, s *converge.State) error {
 }
 
 func (r probeResult) failure(s *converge.State) error {
+	if s.Cluster.SendsSnapshots() {
+		return hint.Add(fmt.Errorf("no snapshot can be sent to %s: %s", s.Cluster.Backup.To, r.Error), r.Hint)
+	}
 	return hint.Add(fmt.Errorf("the continuous backup in %s does not work: %s", s.Cluster.Backup.To, r.Error), r.Hint)
 }
 
@@ -89,7 +92,8 @@ func (r probeResult) ofMember(s *converge.State, h *engine.Host) error {
 
 func (r probeResult) warn(h *engine.Host) {
 	if r.Warning != "" {
-		h.Warn(fmt.Sprintf("old objects of the continuous backup will not be deleted (%s); allow the keys to delete, or give the bucket an expiry rule", r.Warning))
+		h.Warn(fmt.Sprintf("old objects in the backup location will not be deleted (%s); "+
+			"allow the keys to delete, or give the bucket an expiry rule", r.Warning))
 	}
 }
 
@@ -135,7 +139,7 @@ func ProbeBackup(ctx context.Context, s *converge.State, tools *Reader, h *engin
 			return err
 		}
 	}
-	if h.Facts.Unit.Active != "active" {
+	if h.Facts.Unit.Active != "active" || s.Cluster.SendsSnapshots() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
@@ -180,7 +184,11 @@ func probeInventory(ctx context.Context, s *converge.State, tools *Reader, h *en
 	if err != nil {
 		return fmt.Errorf("the location of the continuous backup cannot be tested: %w", err)
 	}
-	_, err = h.Remote.Run(ctx, withStore(s.Cluster.Backup, "test the location of the continuous backup", []string{program, "archive"},
+	return probeWith(ctx, s, h, program)
+}
+
+func probeWith(ctx context.Context, s *converge.State, h *engine.Host, program string) error {
+	_, err := h.Remote.Run(ctx, withStore(s.Cluster.Backup, "test the location of the continuous backup", []string{program, "archive"},
 		"probe", s.Cluster.Backup.To))
 	var failed *remote.CommandError
 	if errors.As(err, &failed) && strings.HasPrefix(failed.Stderr, "error: ") {

@@ -31,7 +31,7 @@ func Adopted(etcd *provision.FoundEtcd) ([]byte, error) {
 	if err := encoder.Close(); err != nil {
 		return nil, fmt.Errorf("encode the inventory: %w", err)
 	}
-	backup, err := templates.Inventory{}.BackupSection()
+	backup, err := templates.Inventory{ServerBinary: etcd.Inventory.Server.Binary}.BackupSection()
 	return fmt.Appendf(out.Bytes(), "\n%s\n", backup), err
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,8 +20,8 @@ import (
 
 // Starter has the choices of muster init. Machines are written as [user@]address[:port].
 type Starter struct {
-	Name, IdentityFile, Topology, BackupTo string
-	Hosts, APIServers                      []string
+	Name, IdentityFile, Topology, BackupTo, ServerBinary string
+	Hosts, APIServers                                    []string
 }
 
 // Render returns an inventory. It needs at least one host.
@@ -39,7 +40,12 @@ func (s Starter) Render() ([]byte, error) {
 		}
 	}
 	shareLogin(&starter)
-	starter.CompressLog = true
+	if starter.CompressLog = s.ServerBinary == ""; !starter.CompressLog {
+		// The inventory may be written to another directory.
+		if starter.ServerBinary, err = filepath.Abs(s.ServerBinary); err != nil {
+			return nil, err
+		}
+	}
 	starter.LargeQuota, starter.Snapshots, starter.BackupTo, starter.Topology = true, true, s.BackupTo, s.Topology
 	return render(starter)
 }
@@ -83,7 +89,7 @@ const hostSyntax = "use [user@]address[:port]; put an IPv6 address in brackets i
 // checkStarter returns an error if the other commands would reject the inventory. Hosts behind one
 // address may lack their internalAddress: no argument gives it, and muster validate asks for it.
 func checkStarter(text []byte) error {
-	_, _, err := inventory.Load(DefaultFile, bytes.NewReader(text), inventory.CanPrompt())
+	_, _, err := inventory.Load(DefaultFile, bytes.NewReader(text), inventory.CanPrompt(), inventory.CheckFiles())
 	var problems inventory.Problems
 	if !errors.As(err, &problems) {
 		return err

@@ -67,6 +67,9 @@ func BackupOf(opened backups.Opened) provision.UsageBackup {
 	backup := provision.UsageBackup{Name: opened.Name, File: opened.File}
 	if state := opened.State; state != nil {
 		backup.Name, backup.Time = "the continuous backup", state.Time
+		if state.Periodic {
+			backup.Name = "a snapshot in the backup location"
+		}
 		if earlier := state.Earlier; earlier.Revision > 0 {
 			backup.Since, backup.Window = earlier.Revision, max(0, state.Time.Sub(earlier.Time))
 		}

@@ -20,7 +20,7 @@ folders=$(ls -t -- "$dir") || exit 1
 for folder in $(echo "$folders" | grep -E "^[0-9a-f.]+$"); do
 	names=$(LC_ALL=C ls -- "$dir/$folder") || exit 1
 	for kind in log snapshot; do
-		name=$(echo "$names" | grep -E "^$kind-.*[.](zst|age)$" | tail -n 1)
+		name=$(echo "$names" | grep -E "^$kind-.*[.](zst|age|db)$" | tail -n 1)
 		[ -z "$name" ] || { echo "object $folder/$name"; exit 0; }
 	done
 done'

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/manual"
+	"muster/provision/internal/test/testenv"
 	"muster/provision/internal/test/testenv/realhost"
 )
 
@@ -66,6 +67,17 @@ func TestManual(t *testing.T) {
 			t.Errorf("the key has not survived the disasters:\n%s", out)
 		}
 	})
+	part(t, "etcd", func(t *testing.T) {
+		r := newReader(t, 10, 11, 12)
+		r.etcd = testenv.Program(t, "etcd")
+		r.follow("docs/tutorial.md")
+		r.editInventory("muster.yaml", "kubernetes: {}\n") // its machine is lost, too
+		r.from, r.until = "lost-cluster", "lost-control-plane"
+		r.follow("docs/cluster-down.md")
+		if out := r.Must("muster ctl -- get greeting"); !strings.HasSuffix(out, "greeting\nhello\n") {
+			t.Errorf("the key has not survived the loss of the cluster:\n%s", out)
+		}
+	})
 	part(t, "adoption", func(t *testing.T) {
 		r := newReader(t, 11, 12, 13)
 		r.startEtcd()
@@ -78,16 +90,21 @@ func TestManual(t *testing.T) {
 func (r *reader) follow(pages ...string) {
 	for _, name := range pages {
 		page, followed := manual.Read(r.t, filepath.Join("../../../..", name)), false
+		follows := r.from == ""
 		for i, b := range page.Blocks {
-			if argument, marks := strings.CutPrefix(b.Text, "make test-manual"); marks && b.Language == manual.Comment {
-				r.followBlock(page.Blocks[i+1], strings.TrimPrefix(argument, ": "))
+			argument, marks := strings.CutPrefix(b.Text, "make test-manual")
+			if argument = strings.TrimPrefix(argument, ": "); argument != "" {
+				follows = argument == r.from || follows && argument != r.until
+			}
+			if marks && follows && b.Language == manual.Comment {
+				r.followBlock(page.Blocks[i+1], argument)
 				followed = true
 			}
 		}
 		if !followed {
 			r.t.Fatalf("%s has no marked example", name)
 		}
-		if *update {
+		if *update && r.etcd == "" {
 			page.Save()
 		}
 	}
@@ -105,6 +122,10 @@ func (r *reader) followBlock(b *manual.Block, argument string) {
 	ran := ""
 	for _, step := range b.Steps() {
 		step.Command = pointInTime.ReplaceAllString(step.Command, "--at "+r.beforeMistake)
+		if r.etcd != "" {
+			r.followWithEtcd(step)
+			continue
+		}
 		output, code := r.shell(step)
 		if *update && !strings.Contains(step.Output, manual.Omitted) {
 			step.Output = output
@@ -118,6 +139,15 @@ func (r *reader) followBlock(b *manual.Block, argument string) {
 		ran += "$ " + step.Command + "\n" + excerpt.Shown
 	}
 	b.Text = ran
+}
+
+// followWithEtcd compares only the exit code, because the pages show the output with musterd.
+func (r *reader) followWithEtcd(step manual.Step) {
+	step.Command = strings.Replace(step.Command, "muster init", "muster init --server-binary "+r.etcd, 1)
+	output, code := r.shell(step)
+	r.t.Logf("$ %s\n%s", step.Command, output)
+	step.Output = manual.Omitted
+	step.Run(r.t, func(manual.Step) (string, int) { return output, code })
 }
 
 // editInventory writes a copy of muster.yaml in which section replaces the top-level key that it begins with.

@@ -2,7 +2,9 @@ package lab
 
 import (
 	"fmt"
+	"maps"
 	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,6 +18,9 @@ type reader struct {
 	shared        string
 	machines      map[int]*realhost.Host // by the last part of the address
 	beforeMistake string                 // the time for restore --at
+	etcd          string                 // the server; empty for musterd
+	// from and until are the accidents with which the reader begins and ends a page; empty for the whole page.
+	from, until string
 }
 
 func newReader(t *testing.T, machines ...int) *reader {
@@ -43,6 +48,7 @@ func (r *reader) lose(machines ...int) {
 	r.Must("muster apply --yes")
 	for _, number := range machines {
 		r.machines[number].Remove()
+		delete(r.machines, number)
 	}
 }
 
@@ -66,7 +72,7 @@ func (r *reader) cause(accident string) {
 		r.boot(14, 15)
 		r.awaitVerdict("^NO QUORUM")
 	case "lost-cluster":
-		r.lose(10, 14, 15)
+		r.lose(slices.DeleteFunc(slices.Collect(maps.Keys(r.machines)), func(number int) bool { return number < 10 })...)
 		r.boot(20, 21, 22)
 	case "lost-control-plane":
 		r.editInventory("muster.yaml", "kubernetes: {apiservers: [{name: cp1, address: 10.240.0.5}]}\n")

@@ -1,13 +1,6 @@
 package lifecycle
 
-import (
-	"net"
-	"net/http"
-	"strings"
-
-	"github.com/johannesboyne/gofakes3"
-	"github.com/johannesboyne/gofakes3/backend/s3mem"
-)
+import "strings"
 
 const (
 	archivedInventory = `cluster: kubernetes
@@ -47,18 +40,4 @@ func (c *cluster) restoreFromTheArchive() {
 
 	lost.Boot()
 	c.await(workstation, "muster status -o json >status || true; grep left-behind status")
-}
-
-func (c *cluster) startPlainBucket() {
-	objects := s3mem.New()
-	if err := objects.CreateBucket("backups"); err != nil {
-		c.t.Fatal(err)
-	}
-	listener, err := net.Listen("tcp", bucketAddress)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	server := &http.Server{Handler: gofakes3.New(objects).Server()}
-	go server.Serve(listener)
-	c.t.Cleanup(func() { server.Close() })
 }

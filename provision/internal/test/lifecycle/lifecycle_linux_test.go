@@ -75,6 +75,7 @@ func TestLifecycle(t *testing.T) {
 		t.Run("apart", func(t *testing.T) { newClusterOf(t, false, 2).comeBack() })
 	})
 	t.Run("archive", func(t *testing.T) { newClusterOf(t, false, 2).restoreFromTheArchive() })
+	t.Run("etcd-bucket", func(t *testing.T) { newClusterOf(t, false, 4).restoreEtcdFromBucket() })
 	t.Run("adopted", func(t *testing.T) {
 		c := newCluster(t, true)
 		c.createWithEtcd()

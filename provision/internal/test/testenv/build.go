@@ -1,6 +1,7 @@
 package testenv
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -56,12 +57,14 @@ func goBuild(dir, output, pkg string, ldflags ...string) error {
 	return nil
 }
 
-// Build returns the path of muster, musterd, musterctl or etcd. All are in one directory.
+// otherPrograms are those of other projects.
+var otherPrograms = map[string]string{
+	"etcd": "go.etcd.io/etcd/server/v3", "etcdutl": "go.etcd.io/etcd/etcdutl/v3", "age": "filippo.io/age/cmd/age",
+}
+
+// Build returns the path of muster, musterd, musterctl or one of otherPrograms. All are in one directory.
 func Build(name string) (string, error) {
-	pkg := "muster/cmd/" + name
-	if name == "etcd" {
-		pkg = "go.etcd.io/etcd/server/v3"
-	}
+	pkg := cmp.Or(otherPrograms[name], "muster/cmd/"+name)
 	return cached(name, func(output string) error { return goBuild("", output, pkg) })
 }
 
