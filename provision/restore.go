@@ -164,6 +164,8 @@ type RestoreReport struct {
 	NewCA bool
 	restore.Moves
 	ControlPlane ControlPlane
+	// Remaining are the problems that status still reports, with Options.AskKubernetes.
+	Remaining []Finding
 }
 
 // ControlPlane says which components of Kubernetes were restarted, and what is left to do.
@@ -235,10 +237,16 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 	}
 	observe.RememberVerified(ctx, s.State)
 	encryptWorkingCopy(ctx, s.State, how.File)
-	return &RestoreReport{
+	report := &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),
 		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
-	}, nil
+	}
+	if o.AskKubernetes {
+		var asked Report
+		asked.askStatus(ctx, s.State)
+		report.Remaining = asked.Remaining // ControlPlane tells of Kubernetes
+	}
+	return report, nil
 }
 
 // useClient lets an operation ask the members, if the workstation has the certificates for that.

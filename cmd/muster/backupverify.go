@@ -90,7 +90,7 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 		printVerification(w, result)
 		fmt.Fprint(w, warning)
 	})
-	if err == nil && result.Late && backup.State.Periodic {
+	if err == nil && result.Late && cluster.SendsSnapshots() {
 		return a.withFirstFix(errors.New("the backup location has no recent snapshot"), result.Findings)
 	}
 	if err == nil && result.Late {

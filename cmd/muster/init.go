@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -63,6 +64,10 @@ func (a *app) init(starter inventories.Starter) error {
 	if err := inventories.WriteNew(file, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "wrote %s\nnext: %s\n", file, a.completer(false).Complete("muster apply"))
+	fmt.Fprintf(a.err, "wrote %s\n", file)
+	if strings.Contains(starter.BackupTo, "://") {
+		fmt.Fprintln(a.err, "first set backup.endpoint and backup.credentials there, unless the hosts have a role on AWS")
+	}
+	fmt.Fprintf(a.err, "next: %s\n", a.completer(false).Complete("muster apply"))
 	return nil
 }

@@ -81,7 +81,9 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 		}
 		return a.askName(ctx, find.Cluster, lose != "")
 	}
-	report, err := provision.Recover(ctx, cluster, a.options(ctx, flags, r), how)
+	o := a.options(ctx, flags, r)
+	o.AskKubernetes = a.output == outputText
+	report, err := provision.Recover(ctx, cluster, o, how)
 	if errors.Is(err, provision.ErrDeclined) {
 		return errNameNotTyped
 	}
@@ -93,6 +95,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 			count(report.Changes, "change"), a.worked(report.Elapsed))
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
+		fmt.Fprint(w, kubernetesText(a.advice, &provision.Report{Remaining: report.Remaining}))
 	})
 	return cmp.Or(err, controlPlaneError(report))
 }

@@ -163,7 +163,9 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		}
 		return a.askName(ctx, loss.Cluster, lose != "")
 	}
-	report, err := provision.Restore(ctx, cluster, a.options(ctx, flags, r), how)
+	o := a.options(ctx, flags, r)
+	o.AskKubernetes = a.output == outputText
+	report, err := provision.Restore(ctx, cluster, o, how)
 	if errors.Is(err, provision.ErrDeclined) {
 		return errNameNotTyped
 	}
@@ -179,6 +181,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		fmt.Fprintln(w)
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
+		fmt.Fprint(w, kubernetesText(a.advice, &provision.Report{Remaining: report.Remaining}))
 	})
 	return cmp.Or(err, controlPlaneError(report))
 }

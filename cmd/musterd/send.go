@@ -41,6 +41,7 @@ It leaves the result in DIR, for muster status. The scheduled snapshots of an et
   --member URL        client URL of the member, with --cacert, --cert and --key
   --keep DURATION     retention; the newest three snapshots always stay
   --window DURATION   one snapshot suffices for this time
+  --look              send nothing: list the location, and print the result as JSON
   --as-owner-of PATH  write to a directory as the user that owns PATH
 
 The flags for a bucket are those of musterd archive.
@@ -65,6 +66,7 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	flags.DurationVar(&o.Keep, "keep", 0, "")
 	flags.DurationVar(&o.Window, "window", 0, "")
+	looks := flags.Bool("look", false, "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, sendHelp)
@@ -77,15 +79,35 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 		return usageError{hint.Add(err, "run musterd send --help")}
 	}
 	o.dir, o.Place.URL = flags.Arg(0), flags.Arg(1)
-	return o.sendAndRecord(ctx, stdout)
-}
-
-func (o sendOptions) sendAndRecord(ctx context.Context, stdout io.Writer) error {
 	file := filepath.Join(o.dir, report.SentFile(o.cluster))
 	var last report.Sent
 	if readJSON(file, &last) != nil || last.To != o.Place.URL || last.Endpoint != o.Place.Endpoint {
 		last = report.Sent{}
 	}
+	if *looks {
+		return o.look(ctx, last, stdout)
+	}
+	return o.sendAndRecord(ctx, file, last, stdout)
+}
+
+// lookLimit keeps muster status quick while the location is down.
+const lookLimit = 8 * time.Second
+
+func (o sendOptions) look(ctx context.Context, last report.Sent, stdout io.Writer) error {
+	if o.ownerOf != "" {
+		if _, err := actAsOwner(o.ownerOf); err != nil {
+			return err
+		}
+	}
+	if last.ClusterID != "" {
+		ctx, cancel := context.WithTimeout(ctx, lookLimit)
+		defer cancel()
+		last = o.Look(ctx, last)
+	}
+	return json.NewEncoder(stdout).Encode(last)
+}
+
+func (o sendOptions) sendAndRecord(ctx context.Context, file string, last report.Sent, stdout io.Writer) error {
 	result, err := o.send(ctx, last)
 	if err != nil {
 		result = last

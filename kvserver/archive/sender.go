@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,29 @@ func (s Sender) Send(ctx context.Context, snapshot Scheduled, last report.Sent) 
 		run.result.Error, run.result.Hint, run.result.Own = err.Error(), hint.Of(err), last.Own
 	}
 	return run.result
+}
+
+// Look corrects the last result by what the place lists now: somebody may have deleted objects, or changed the keys.
+func (s Sender) Look(ctx context.Context, last report.Sent) report.Sent {
+	run := sending{Sender: s}
+	var l listing
+	var err error
+	if run.store, err = s.Place.open(""); err == nil {
+		l, err = run.list(ctx, last.ClusterID+".")
+	}
+	if err != nil {
+		last.Unlisted, last.Hint = err.Error(), cmp.Or(last.Hint, hint.Of(err))
+		return last
+	}
+	var newest object
+	if all, _ := l.periodicSeries(); len(all) > 0 {
+		newest = all[len(all)-1].tip()
+	}
+	// A newer snapshot may be ahead of the revision that the caller has read. The result of its host has it.
+	if int64(newest.last) <= last.Revision {
+		last.Newest, last.Revision = newest.time, int64(newest.last)
+	}
+	return last
 }
 
 // sending is one run of a Sender.

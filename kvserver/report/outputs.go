@@ -88,6 +88,8 @@ type Sent struct {
 	Error   string `json:"error,omitempty"`
 	Hint    string `json:"hint,omitempty"`
 	Warning string `json:"warning,omitempty"`
+	// Unlisted says why musterd send --look cannot list the location. It is never in the file.
+	Unlisted string `json:"unlisted,omitempty"`
 }
 
 // SentFile returns the name of that file for a cluster.

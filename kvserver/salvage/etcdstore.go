@@ -23,7 +23,7 @@ func readStore(path string, state *State, log []*raftpb.Entry) (err error) {
 	case err != nil:
 		return nil
 	}
-	defer store.Close()
+	defer store.Close() //nolint:errcheck // it was only read
 	// bbolt panics at a wrong page, and a truncated file is a fault in its mapped memory.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -22,9 +23,15 @@ func IsLate(newest, now time.Time, gap time.Duration) bool {
 func (d *diagnosis) sentSnapshots(b *Backup) {
 	apply := Command{Verb: Apply}
 	f := Finding{Where: Cluster, Code: BackupBroken, Next: apply, Remedy: apply.run() + ", which sends one"}
-	failure := fmt.Sprintf("the last upload from %s has failed: %s", strings.Join(b.Unsent, ", "), b.Error)
+	failure := b.Error
+	if len(b.Unsent) > 0 {
+		failure = fmt.Sprintf("the last upload from %s has failed: %s", strings.Join(b.Unsent, ", "), b.Error)
+	}
+	finishes := slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unfinished.Finish.Verb != "" })
 	switch late := IsLate(b.Complete, d.Now, b.Every); {
 	case b.LeaderUnread: // the gaps name the cause
+		return
+	case b.Complete.IsZero() && finishes: // the last steps of a restore send one
 		return
 	case b.Complete.IsZero():
 		f.What, f.Late = b.To+" has no snapshot of this cluster", true

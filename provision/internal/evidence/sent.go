@@ -5,23 +5,48 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/remote"
+	"muster/templates"
 )
 
+// sentScript prints the file $1, as the command in its other arguments corrects it. Other checks report a missing program.
+const sentScript = `file=$1
+shift
+if [ $# -gt 0 ] && [ -x "$1" ]; then "$@"; elif [ -e "$file" ]; then cat "$file"; fi`
+
+// lookCommand has the sender list the location with the settings that are installed. It is empty if none are.
+func lookCommand(h Host) []string {
+	_, settings, _ := templates.ReadUnit(h.Facts.Files[h.Want.Paths.BackupUnits()[0]].Text) // other checks report a damaged unit
+	for _, s := range settings {
+		words, _ := templates.SplitCommand(strings.TrimPrefix(s.Value, "-"), func(string) string { return "" })
+		if s.Name == "Service/ExecStartPost" && len(words) > 2 && words[0] == h.Want.Paths.Sender && words[1] == "send" {
+			return slices.Insert(words, 2, "--look")
+		}
+	}
+	return nil
+}
+
 // ReadSent reads the result of the last upload of a host. It is absent if that went to another location.
-func ReadSent(ctx context.Context, cluster *inventory.Cluster, h Host) Reading[report.Sent] {
+// If looks is set, the host also lists the location.
+func ReadSent(ctx context.Context, cluster *inventory.Cluster, h Host, looks bool) Reading[report.Sent] {
 	b := cluster.Backup
 	file := path.Join(b.Directory, report.SentFile(cluster.Name))
 	var sent report.Sent
 	if err := needRoot(h.Remote); err != nil {
 		return readingOf(sent, err)
 	}
-	text, err := h.run(ctx, remote.Command{Label: "read " + file, Script: `[ ! -e "$1" ] || cat "$1"`, Args: []string{file}})
+	args := []string{file}
+	if looks {
+		args = append(args, lookCommand(h)...)
+	}
+	text, err := h.run(ctx, remote.Command{Label: "read " + file, Script: sentScript, Args: args})
 	if err == nil && text != "" {
 		if err = json.Unmarshal([]byte(text), &sent); err != nil {
 			err = fmt.Errorf("%s: %w", file, err)
@@ -68,6 +93,8 @@ func (r *Result) useSent(b *diagnosis.Backup) {
 		}
 		if sent.Error != "" {
 			b.Unsent, b.Error, b.Hint = append(b.Unsent, h.Name), sent.Error, sent.Hint
+		} else if sent.Unlisted != "" && len(b.Unsent) == 0 {
+			b.Error, b.Hint = h.Name+" cannot read "+b.To+": "+sent.Unlisted, sent.Hint
 		}
 		b.PruneFailed = b.PruneFailed || sent.Warning != "" && sent.Error == "" && !newest.Before(b.Complete)
 	}

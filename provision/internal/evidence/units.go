@@ -114,7 +114,7 @@ func (c *reader) readUnits(ctx context.Context, h *Host, to *OfHost) {
 		return
 	}
 	if c.Setup.Periodic && !c.Setup.Spared && to.Facts.Value.Installed && !to.Facts.Value.Unprivileged {
-		to.Sent = ReadSent(ctx, c.cluster, *h)
+		to.Sent = ReadSent(ctx, c.cluster, *h, c.o.Inspects)
 	}
 	unit := h.Want.Paths.BackupService
 	out, err := h.run(ctx, remote.Command{Label: "read the state of " + unit, Script: `systemctl show --property=Result "$1"`, Args: []string{unit}, AsLogin: true})

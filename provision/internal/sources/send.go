@@ -54,7 +54,7 @@ func send(ctx context.Context, s *converge.State, h *engine.Host) error {
 	var before report.Sent
 	// The first run may be one that began under the former unit.
 	for runs := 0; ; runs++ {
-		read := evidence.ReadSent(ctx, s.Cluster, subject.Host(h))
+		read := evidence.ReadSent(ctx, s.Cluster, subject.Host(h), runs == 0)
 		sent := read.Value
 		if runs == 0 && read.State == evidence.Present {
 			before = sent
@@ -70,7 +70,7 @@ func send(ctx context.Context, s *converge.State, h *engine.Host) error {
 				h.Changed("sent a snapshot to " + sent.To)
 			}
 			return nil
-		case read.State == evidence.Present && sent.Error == "" && isRecent(s, h, sent):
+		case runs == 0 && read.State == evidence.Present && sent.Error+sent.Unlisted == "" && isRecent(s, h, sent):
 			return nil
 		case runs > 1:
 			cause := cmp.Or(read.Error, "the service has left no result")

@@ -125,7 +125,12 @@ func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provisio
 	}
 	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
 	if command := s.restoreBefore(err); command != "" && s.At == "" { // the command may have no flag --at
-		return Opened{}, hint.Add(err, "muster status shows whether the leader repairs the backup; if the cluster is lost, run: "+command)
+		repair := "muster status shows whether the leader repairs the backup"
+		if cluster.SendsSnapshots() {
+			service := strings.TrimSuffix("musterd-"+cluster.Instance, "-")
+			repair = "send a new snapshot with muster exec " + cluster.Hosts[0].Name + " -- systemctl start " + service + "-backup.service"
+		}
+		return Opened{}, hint.Add(err, repair+"; if the cluster is lost, run: "+command)
 	}
 	if err != nil {
 		return Opened{}, err
@@ -226,7 +231,7 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 	want.Choose, want.ForRestore = choose, true
 	state, err := provision.SaveFromArchive(ctx, cluster, o, want)
 	if command := s.restoreBefore(err); command != "" {
-		return nil, hint.Add(err, "to restore the newest state before them, run: "+command)
+		return nil, hint.Add(err, "to restore the newest state that can be read, run: "+command)
 	}
 	if err != nil {
 		return nil, err

@@ -96,9 +96,6 @@ func dataRows() []row {
 		code: "restored-by-hand", long: true,
 		cause: func(s *scene) { s.restoreByHand(0, 1, 2) },
 	}, {
-		code: "split", long: true,
-		cause: func(s *scene) { s.restoreByHand(0) },
-	}, {
 		code: "interrupted",
 		cause: func(s *scene) {
 			s.backedUp()
@@ -114,6 +111,10 @@ kill -KILL $!`, s.machines[0].Path("/etc/muster/restore.json"))
 until grep -qs 'clients can write again' restore.log; do kill -0 $! || { cat restore.log; exit 1; }; sleep 0.01; done
 kill -KILL $!`)
 		},
+	}, {
+		// It comes last: it leaves a second history in the backup, so restore would ask.
+		code: "split", long: true,
+		cause: func(s *scene) { s.restoreByHand(0) },
 	}}
 }
 
