@@ -29,8 +29,11 @@ esac`
 func VerifySending(ctx context.Context, s *converge.State) error {
 	if b := s.Cluster.Backup; !path.IsAbs(b.To) && b.MissingKeys() == nil {
 		// This comes first, because each run of the service pushes an older snapshot off the host.
-		if err := s.On(s.Hosts, func(h *engine.Host) error { return onHost(h, probeWith(ctx, s, h, h.Want.Paths.Sender)) }); err != nil {
-			return err
+		// rclone can return an object as empty while several hosts write, so they take turns.
+		for _, h := range s.Hosts {
+			if err := probeWith(ctx, s, h, h.Want.Paths.Sender); err != nil {
+				return engine.OnHost(h.Name, onHost(h, err))
+			}
 		}
 	}
 	for _, hosts := range [][]*engine.Host{s.Hosts[:1], s.Hosts[1:]} {
