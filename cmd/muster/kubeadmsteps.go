@@ -19,9 +19,7 @@ func newProcedureCommands(a *app) []*cobra.Command {
 	return []*cobra.Command{
 		newKubeadmInitCommand(a),
 		newKubeadmJoinCommand(a),
-		a.procedureCommand(keyless(procedure.ControlPlane.Upgrade), "upgrade VERSION", "upgrade the control plane",
-			`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.
-The script also renews all certificates of etcd, as kubeadm does with its own.`),
+		newKubeadmUpgradeCommand(a),
 		a.procedureCommand(keyless(procedure.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
 			`In a stacked cluster the script also removes the member of HOST and deletes its data.
 Remove HOST from the inventory afterwards.`),
@@ -63,6 +61,33 @@ and replaces its discovery and certificateKey.`)
 	return cmd
 }
 
+func newKubeadmUpgradeCommand(a *app) *cobra.Command {
+	var file string
+	script := func(plane procedure.ControlPlane, version string) (string, error) {
+		return plane.Upgrade(version, file)
+	}
+	cmd := a.procedureCommand(keyless(script), "upgrade VERSION", "upgrade the control plane",
+		`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.
+The script also renews all certificates of etcd, as kubeadm does with its own.
+
+A node gets the patches again with which muster kubeadm init or join has created it.
+Name other patches in an UpgradeConfiguration: under apply for the first node, and
+under node for the others. The script contains that file.`)
+	cmd.Flags().StringVar(&file, "config", "", "`file` with your UpgradeConfiguration")
+	return cmd
+}
+
+// scriptProgram returns muster with the flags that a script needs to reach the hosts and the keys as this command would.
+func scriptProgram(cmd *cobra.Command) []string {
+	words := program("muster")
+	for _, name := range []string{"connect-timeout", "ca-identity"} {
+		if flag := cmd.Flag(name); flag.Changed {
+			words = append(words, "--"+name, flag.Value.String())
+		}
+	}
+	return words
+}
+
 // scriptWriter returns the script for the argument of a command.
 type scriptWriter func(context.Context, *inventory.Cluster, procedure.ControlPlane, string) (string, error)
 
@@ -74,7 +99,7 @@ func keyless(script func(procedure.ControlPlane, string) (string, error)) script
 
 func (a *app) procedureCommand(script scriptWriter, use, purpose, details string) *cobra.Command {
 	var yes bool
-	example := strings.NewReplacer("VERSION", "v1.34.3", "HOST", "controller-1", "FILE", "kubeadm.yaml")
+	example := strings.NewReplacer("VERSION", "v1.37.3", "HOST", "controller-1", "FILE", "kubeadm.yaml")
 	cmd := &cobra.Command{
 		Use:     use,
 		Example: "  muster kubeadm " + example.Replace(use) + " >steps.sh",
@@ -92,7 +117,7 @@ func (a *app) procedureCommand(script scriptWriter, use, purpose, details string
 			if file, _ := a.oneFile(); file == standardInput {
 				return usage.Error(errors.New("the script cannot read the inventory from the standard input"), "pass a file with --file")
 			}
-			plane, err := procedure.For(cluster, program("muster"), yes)
+			plane, err := procedure.For(cluster, scriptProgram(cmd), yes)
 			if err != nil {
 				return err
 			}

@@ -22,6 +22,8 @@ type joining struct {
 	SkippedPhases string
 	// NodeName is empty if the node has the name of its machine.
 	NodeName string
+	// Guessed reports that the advertiseAddress in Text is that of the member, and not the choice of the user.
+	Guessed bool
 }
 
 // Join returns the script that adds a node. file has its JoinConfiguration, and may be empty.
@@ -29,8 +31,9 @@ func (p ControlPlane) Join(name, file string) (string, error) {
 	if err := p.choose(name, "muster kubeadm init prints the commands for the first node"); err != nil {
 		return "", err
 	}
-	config, err := readJoinConfiguration(file)
+	config, err := readDocument(file, "JoinConfiguration")
 	if err == nil {
+		p.values.Patches = patchesIn(config)
 		p.values.Joining, err = joiningOf(config, p.values.Node.Address, p.values.Stacked)
 	}
 	if err != nil {
@@ -40,7 +43,8 @@ func (p ControlPlane) Join(name, file string) (string, error) {
 	return p.render("join")
 }
 
-func readJoinConfiguration(file string) (mapping, error) {
+// readDocument returns an empty document if there is no file.
+func readDocument(file, kind string) (mapping, error) {
 	if file == "" {
 		return mapping{}, nil
 	}
@@ -49,10 +53,10 @@ func readJoinConfiguration(file string) (mapping, error) {
 		return nil, err
 	}
 	byKind, err := documents(text)
-	if err == nil && byKind["JoinConfiguration"] == nil {
-		err = errors.New("it has no JoinConfiguration")
+	if err == nil && byKind[kind] == nil {
+		err = errors.New("it has no " + kind)
 	}
-	return byKind["JoinConfiguration"], err
+	return byKind[kind], err
 }
 
 var phaseShape, nodeNameShape = regexp.MustCompile(`^[a-z/-]+$`), regexp.MustCompile(`^[a-z0-9.-]*$`)
@@ -68,7 +72,7 @@ func joiningOf(config mapping, address string, stacked bool) (joining, error) {
 	plane := child(config, "controlPlane")
 	delete(plane, "certificateKey")
 	if endpoint := child(plane, "localAPIEndpoint"); address != "" && endpoint["advertiseAddress"] == nil {
-		endpoint["advertiseAddress"] = address
+		endpoint["advertiseAddress"], j.Guessed = address, true
 	}
 	delete(config, "controlPlane")
 	delete(config, "discovery")

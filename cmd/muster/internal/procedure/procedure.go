@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"text/template"
@@ -50,6 +49,9 @@ type values struct {
 	// OwnAddress is an advertiseAddress of the user that is not that of Node.
 	OwnAddress string
 	Joining    joining
+	// Patches is the directory in the configuration of Node, as a word of a shell.
+	Patches  string
+	Upgrades []upgrading
 }
 
 type node struct {
@@ -123,6 +125,8 @@ func (p ControlPlane) Init(file string, saved []pki.File, restore bool) (string,
 	if address := advertisedIn(p.values.Config); address != p.values.Node.Address {
 		p.values.OwnAddress = address
 	}
+	byKind, _ := documents([]byte(p.values.Config)) // complete has read them
+	p.values.Patches = patchesIn(byKind["InitConfiguration"])
 	return p.render("init")
 }
 
@@ -132,17 +136,6 @@ func (p ControlPlane) Reset(name string) (string, error) {
 		return "", err
 	}
 	return p.render("reset")
-}
-
-var versionShape = regexp.MustCompile(`^v?\d+\.\d+\.\d+[-+.0-9A-Za-z]*$`)
-
-// Upgrade returns the script that upgrades all nodes.
-func (p ControlPlane) Upgrade(version string) (string, error) {
-	if !versionShape.MatchString(version) {
-		return "", usage.Error(fmt.Errorf("%q is not a version of Kubernetes", version), "write a version such as v1.34.3")
-	}
-	p.values.Version = version
-	return p.render("upgrade")
 }
 
 // choose sets Node and Other.
