@@ -10,6 +10,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/takeover"
 	"muster/provision/inventory"
 )
@@ -128,7 +129,8 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	a := how.adoption()
 	a.State = s
 	defer tidy(ctx, s, a.TidyTools)
-	err = a.Do(ctx, append(lookSteps(a), engine.Together("plan", a.PlanKubeadm(how.Undo)))...)
+	var kubernetes kube.Service
+	err = a.Do(ctx, append(lookSteps(a), engine.Together("plan", noting(s, &kubernetes, a.PlanKubeadm(how.Undo))))...)
 	switch {
 	case err != nil:
 	case how.Undo:
@@ -155,6 +157,9 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 			return nil, ErrDeclined
 		}
 		return nil, withJournals(ctx, s.Run, err)
+	}
+	if err := stillWorks(ctx, s, kubernetes); err != nil {
+		return nil, err
 	}
 	report := &AdoptReport{Changes: s.Changes(), Elapsed: time.Since(begun), Pause: a.Pause}
 	if !how.Undo {

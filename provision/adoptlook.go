@@ -104,6 +104,9 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 			f.Inventory.PKI.KeyAlgorithm = inventory.RSA2048
 		}
 		one.Server.MetricsAddress, one.Server.DataDir = old.MetricsAddress(), newDataDir(old, server, topology)
+		if allowed(inventory.Cluster{Server: inventory.Server{Resources: old.Resources()}}) {
+			one.Server.Resources = old.Resources()
+		}
 		f.Inventory.Hosts = append(f.Inventory.Hosts, one)
 	}
 	shared, own := found.Shared(flags)
@@ -119,6 +122,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 		}
 	}
 	lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.Server.DataDir }, &f.Inventory.Server.DataDir)
+	lift(f.Inventory.Hosts, func(h *inventory.Host) *inventory.Resources { return &h.Server.Resources }, &f.Inventory.Server.Resources)
 	lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.SSH.User }, &f.Inventory.SSH.User)
 	lift(f.Inventory.Hosts, func(h *inventory.Host) *string { return &h.SSH.IdentityFile }, &f.Inventory.SSH.IdentityFile)
 	if f.Inventory.Hosts[0].Server.MetricsAddress == "0.0.0.0" { // also right for hosts that join later
@@ -204,14 +208,14 @@ func other(port, usual int) int {
 }
 
 // lift moves what all hosts have in common to the top.
-func lift(hosts []inventory.Host, field func(*inventory.Host) *string, top *string) {
+func lift[T comparable](hosts []inventory.Host, field func(*inventory.Host) *T, top *T) {
 	first := *field(&hosts[0])
 	if slices.ContainsFunc(hosts, func(h inventory.Host) bool { return *field(&h) != first }) {
 		return
 	}
 	*top = first
 	for i := range hosts {
-		*field(&hosts[i]) = ""
+		*field(&hosts[i]) = *new(T)
 	}
 }
 

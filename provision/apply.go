@@ -250,7 +250,11 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	}
 	s.Replaces = replaces
 	creates, show := false, o.Show
+	var kubernetes kube.Service
 	o.Show = func(p *plan.Plan) { // before the first change
+		if !p.Empty() {
+			kubernetes = s.ControlPlane().Service(ctx)
+		}
 		if creates = len(s.ControlPlane().Members.Leaving)+len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
 			show(p)
 		}
@@ -275,6 +279,9 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {
 		return nil, s.Changes(), withJournals(ctx, s.Run, err)
+	}
+	if err := stillWorks(ctx, s, kubernetes); err != nil {
+		return nil, s.Changes(), err
 	}
 	if err := incomplete(ctx, s); err != nil {
 		observe.KeepPictures(ctx, s)

@@ -12,6 +12,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube"
 	"muster/provision/inventory"
 	"muster/provision/rotation"
 )
@@ -202,9 +203,10 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 }
 
 func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase, follows bool) (*CertificateReport, error) {
-	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation) error {
+	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation, kubernetes *kube.Service) error {
 		r.Follows, r.Prepared = follows, o.Prepared
-		if err := r.Do(ctx, append(openSteps(r), engine.Together("new CA", r.CheckShared(until)), engine.Together("new CA", r.StartRotation))...); err != nil {
+		start := engine.Together("new CA", noting(r.State, kubernetes, r.StartRotation))
+		if err := r.Do(ctx, append(openSteps(r), engine.Together("new CA", r.CheckShared(until)), start)...); err != nil {
 			return err
 		}
 		healthy := []engine.Step{engine.Together("ready", r.Members.AwaitReady), engine.Together("verify", r.Verify)}
@@ -254,7 +256,9 @@ func clientSteps(r *rotation.Rotation, phase pki.Phase) []engine.Step {
 }
 
 // certificates runs an operation on certificates.
-func certificates(ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*rotation.Rotation) error) (*CertificateReport, error) {
+func certificates(
+	ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*rotation.Rotation, *kube.Service) error,
+) (*CertificateReport, error) {
 	begun := time.Now()
 	o = o.withDefaults()
 	s, err := begin(operation, cluster, o)
@@ -263,8 +267,12 @@ func certificates(ctx context.Context, operation string, cluster *inventory.Clus
 	}
 	defer finish(s, o)
 	r := &rotation.Rotation{State: s}
-	if err := do(r); err != nil {
+	var kubernetes kube.Service
+	if err := do(r, &kubernetes); err != nil {
 		return nil, withJournals(ctx, r.Run, err)
+	}
+	if err := stillWorks(ctx, s, kubernetes); err != nil {
+		return nil, err
 	}
 	if err := incomplete(ctx, s); err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/kube"
 	"muster/provision/preflight"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -56,6 +57,23 @@ func incomplete(ctx context.Context, s *converge.State) error {
 	return withJournals(ctx, s.Run, s.Do(ctx, engine.Together(step, func(context.Context) error {
 		return engine.Errors{{Step: step, Err: engine.Local(err)}}
 	})))
+}
+
+// stillWorks returns the Failure of an operation that has ended well for the members, but has left Kubernetes down.
+func stillWorks(ctx context.Context, s *converge.State, kubernetes kube.Service) error {
+	err := kubernetes.Check(ctx)
+	if err == nil {
+		return nil
+	}
+	return withJournals(ctx, s.Run, s.Do(ctx, engine.Together(kube.Step, func(context.Context) error { return err })))
+}
+
+// noting returns a step function that first notes whether Kubernetes works.
+func noting(s *converge.State, kubernetes *kube.Service, do func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		*kubernetes = s.ControlPlane().Service(ctx)
+		return do(ctx)
+	}
 }
 
 // Unwrap gives errors.Is and errors.As the causes.

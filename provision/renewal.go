@@ -11,6 +11,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
@@ -124,9 +125,10 @@ func firstLook(ctx context.Context, s *converge.State, watch *lookout, unreachab
 }
 
 func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
+	var kubernetes kube.Service
 	_, deliver := apiServerSteps(r.State)
 	steps := append(renewalSteps(r),
-		engine.Together("certificates", r.RenewCertificates(which.dueIn(r.Cluster))),
+		engine.Together("certificates", noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
 		engine.Together("take up", r.RollCertificates),
 		engine.Together("ready", r.Members.AwaitReady),
 		engine.Together("verify", r.Verify))
@@ -138,6 +140,9 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 	}
 	presentNewCertificate(ctx, r.State)
 	observe.RememberKubernetes(r.State, r.Seen)
+	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
+		return err
+	}
 	if r.Incomplete() == nil {
 		observe.KeepPictures(ctx, r.State)
 	}

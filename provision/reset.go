@@ -11,6 +11,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/observe"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
@@ -142,6 +143,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 	}
 	s.Members.CA, s.Members.Client, s.Replaces = ca, client, []string{host}
 	r := &removal.Removal{State: s, Data: reset.Data, Host: host}
+	var kubernetes kube.Service
 	steps := []engine.Step{
 		engine.Together("connect", s.ConnectPresent),
 		engine.Together("lock", s.Lock),
@@ -161,7 +163,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		engine.Together("survey", r.AskMembers),
 		engine.Together("check", r.CheckLeaving(host)),
 		engine.Together("confirm", r.Confirm(reset.Confirm)),
-		engine.Together("leave", r.Leave(host)),
+		engine.Together("leave", noting(s, &kubernetes, r.Leave(host))),
 		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
 		engine.EachHost("files/remove", r.RemoveFiles),
@@ -179,5 +181,5 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 	s.Note(func(e *workstation.Ledger) {
 		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
 	})
-	return r.Changes(), nil
+	return r.Changes(), stillWorks(ctx, s, kubernetes)
 }

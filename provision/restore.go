@@ -12,6 +12,7 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/install"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/kube"
@@ -53,6 +54,7 @@ func lockSteps(s *converge.State) []engine.Step {
 // restoreSteps returns what Restore does on the locked hosts, in order. Everything that can fail for a
 // known reason comes before the members stop, with every server.
 func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *ControlPlane) []engine.Step {
+	var kubernetes kube.Service
 	steps := []engine.Step{
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", func(ctx context.Context) error {
@@ -89,7 +91,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			return ctx.Err()
 		}),
 		engine.Together("confirm", s.Confirm(how.Confirm)),
-		engine.Together("save", s.SaveEarlier),
+		engine.Together("save", noting(s.State, &kubernetes, s.SaveEarlier)),
 		engine.Together("certificates", s.MakeCertificates),
 	}
 	steps = append(steps, installSteps(s.State,
@@ -116,20 +118,25 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
 		engine.Together("deliver", deliverIfPossible(s.State)),
-		dropCachesStep(s, restarts),
+		dropCachesStep(s, &kubernetes, restarts),
 		engine.Together("save/replaced", s.SaveReplaced),
 	)
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
-func dropCachesStep(s *restore.Restore, restarts *ControlPlane) engine.Step {
+func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *ControlPlane) engine.Step {
 	return engine.Together(kube.Step, func(ctx context.Context) error {
 		plane := s.ControlPlane()
 		for _, url := range s.Moves().Gone {
 			plane.Members.Leaving = append(plane.Members.Leaving, evidence.HostAt("", url))
 		}
 		outcome := plane.DropCaches(ctx)
+		if !outcome.Failed {
+			if err := kubernetes.Check(ctx); err != nil {
+				outcome.Failed, outcome.Left = true, append(outcome.Left, err.Error()+"; "+hint.Of(err))
+			}
+		}
 		outcome.Left = append(restarts.Left, outcome.Left...)
 		*restarts = ControlPlane(outcome)
 		return ctx.Err()

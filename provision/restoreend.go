@@ -48,7 +48,7 @@ func endRestore(ctx context.Context, s *converge.State) error {
 		engine.EachHost("look", converge.Look),
 		engine.Together("resume", r.Resume),
 		engine.Together("examine", r.FindPresent),
-		dropCachesStep(r, &restarts),
+		dropCachesStep(r, new(kube.Service), &restarts),
 		engine.Together("save/replaced", r.SaveReplaced),
 		engine.EachHost("tidy", r.Tidy),
 		engine.Together("final check", func(context.Context) error {

@@ -73,6 +73,8 @@ func TestPodIsKubeadms(t *testing.T) {
 	}
 	// With kubeadm's four minutes the kubelet would kill a member that restores a large database.
 	theirs = []byte(strings.Replace(string(theirs), "failureThreshold: 24", "failureThreshold: 360", 1))
+	// No registry has the image, and a kubelet that restarts during a pull would never start it again.
+	theirs = []byte(strings.Replace(string(theirs), "imagePullPolicy: IfNotPresent", "imagePullPolicy: Never", 1))
 	if diff := cmp.Diff(fields(t, theirs), fields(t, text)); diff != "" {
 		t.Errorf("(-kubeadm +muster):\n%s", diff)
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/found"
 	"muster/provision/hint"
+	"muster/provision/internal/kube"
 	"muster/provision/internal/phase"
 	"muster/provision/internal/seal"
 	"muster/provision/internal/sources"
@@ -33,6 +34,9 @@ const moveHint = "remove dataDir from the inventory, so that muster moves the da
 // Preflight is Examine that also prepares the programs.
 func (a *Adoption) Preflight(ctx context.Context) error {
 	if err := a.Examine(ctx); err != nil {
+		return err
+	}
+	if err := kube.CheckRequests(ctx, a.Run); err != nil {
 		return err
 	}
 	return a.FindPrograms(ctx)

@@ -10,6 +10,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/kube"
 	"muster/provision/membership"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -61,7 +62,14 @@ func (a transfer) takeOver(ctx context.Context, c *membership.Conversation, h *e
 	if err := writeAdoption(ctx, h, adoption, "recorded how to start the old etcd in "+h.Want.Paths.Adoption); err != nil {
 		return err
 	}
+	working := a.ControlPlane().WorkingOn(ctx, h)
+	if a.examination().whyNewCA() != "" {
+		working = working.OnlyAdmitted()
+	}
 	err := a.succeed(ctx, h, adoption)
+	if err == nil {
+		err = working.Await(ctx)
+	}
 	if err == nil {
 		adoption.Done = true
 		return writeAdoption(ctx, h, adoption, "recorded that the member was taken over")
@@ -106,6 +114,9 @@ func (e *GivenBackError) Unwrap() error { return e.Cause }
 
 // Hint says what to do about it.
 func (e *GivenBackError) Hint() string {
+	if lost := new(kube.LostError); errors.As(e.Cause, &lost) {
+		return "no data was lost; " + lost.Hint()
+	}
 	return "no data was lost; correct the flags or the binary in the inventory and run muster adopt again"
 }
 

@@ -17,6 +17,7 @@ import (
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/kube"
 	"muster/provision/internal/takeover"
+	"muster/provision/inventory"
 	"muster/provision/member"
 	"muster/provision/observed"
 	"muster/provision/remote"
@@ -51,6 +52,7 @@ type Old struct {
 	sharedCA    bool     // with Kubernetes
 	closedDir   string   // keeps the new member from its data directory
 	ignoresV2   bool
+	resources   inventory.Resources
 	namedDir    string // the data directory before links were resolved
 }
 
@@ -87,6 +89,9 @@ func FindOld(ctx context.Context, h *engine.Host) (*Old, error) {
 		o.Owner = told["ids"]
 	}
 	o.Flags["data-dir"] = cmp.Or(told["directory"], o.DataDir())
+	if o.resources, err = takeover.Resources(ctx, h, o.Unit, o.Source); err != nil {
+		return nil, err
+	}
 	if !strings.HasPrefix(o.ClientURL(), "https:") {
 		return o, nil
 	}

@@ -18,6 +18,9 @@ import (
 
 // tryOld refuses the return to an etcd that was deleted or upgraded since the adoption, and would not start with its flags.
 func tryOld(ctx context.Context, h *engine.Host) error {
+	if err := fetchOldImage(ctx, h); err != nil {
+		return err
+	}
 	old, err := takeover.Stopped(ctx, h, h.Facts.Adoption.Kept)
 	if errors.Is(err, found.ErrNothing) {
 		return nil

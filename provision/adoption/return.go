@@ -66,7 +66,7 @@ func (a transfer) returnAll(ctx context.Context) error {
 		engine.Together("await", func(ctx context.Context) error { return a.awaitOld(ctx, c) }),
 		engine.Together("compare", a.compareReturned),
 		engine.Together("unseal", func(ctx context.Context) error { return a.unseal(ctx, c, "old") }),
-		engine.EachHost("forget", remembers(leave)),
+		engine.EachHost("forget", remembers(a.leaveToKubeadm)),
 		engine.Together("remember", func(context.Context) error {
 			a.State.Note((*workstation.Ledger).Delete)
 			return nil

@@ -11,6 +11,7 @@ import (
 	"muster/pki"
 	"muster/provision/engine"
 	"muster/provision/internal/evidence"
+	"muster/provision/internal/takeover"
 	"muster/provision/inventory"
 )
 
@@ -23,6 +24,9 @@ func (o *Old) ExtraSANs(hosts []inventory.Host) []string {
 	}
 	return without(o.names, usual)
 }
+
+// Resources returns the requests and limits of the old member, apart from kubeadm's defaults.
+func (o *Old) Resources() inventory.Resources { return o.resources }
 
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(one string) bool { return slices.Contains(some, one) })
@@ -52,11 +56,15 @@ func (a examination) losses(h *engine.Host) (lost []string) {
 	if old.Mount != h.Facts.DataMount && old.Mount != "/" {
 		lost = append(lost, fmt.Sprintf("the data leaves the disk at %s for the disk at %s; server.dataDir chooses the disk", old.Mount, h.Facts.DataMount))
 	}
+	if keys := takeover.Dropped(old.resources, h.Server.Resources); len(keys) > 0 {
+		lost = append(lost, fmt.Sprintf("the old member has %s; the new one has only what server.resources says", strings.Join(keys, ", ")))
+	}
 	return append(lost, a.surroundings(h, old)...)
 }
 
 // tuning matches the settings of a unit that muster's unit does not have.
-var tuning = regexp.MustCompile(`(?m)^(?:Nice|OOMScoreAdjust|Slice|(?:CPU|IO|BlockIO|IPAddress)\w+|Memory(?:Max|High|Low|Min|Limit)|Exec(?:StartPre|StartPost|StopPost)|OnFailure)=|\bGO(?:MAXPROCS|GC|MEMLIMIT)=`)
+var tuning = regexp.MustCompile(`(?m)^(?:Nice|OOMScoreAdjust|Slice|(?:CPU|IO|BlockIO|IPAddress)\w+|` +
+	`Memory(?:High|Low|Min|Limit)|Exec(?:StartPre|StartPost|StopPost)|OnFailure)=|\bGO(?:MAXPROCS|GC|MEMLIMIT)=`)
 
 // surroundings names what else on the host depends on the old member.
 func (a examination) surroundings(h *engine.Host, old *Old) (notes []string) {

@@ -87,6 +87,9 @@ func (a *Adoption) Undo(ctx context.Context) error {
 	if err := a.transfer().checkDone(ctx, done); err != nil {
 		return err
 	}
+	if err := a.On(done, func(h *engine.Host) error { return fetchOldImage(ctx, h) }); err != nil {
+		return err
+	}
 	a.oldCluster().askOld()
 	c, err := a.Members.Converse()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/desired"
 	"muster/provision/engine"
+	"muster/provision/internal/kube"
 	"muster/provision/membership"
 	"muster/provision/remote"
 	"muster/provision/runner"
@@ -49,7 +50,7 @@ func forgetOld(ctx context.Context, h *engine.Host) error {
 	return err
 }
 
-// RolledBackError is a canary that did not come back with what is new.
+// RolledBackError is a canary that did not come back with what is new, or a member beside which Kubernetes did not.
 type RolledBackError struct {
 	Host  string
 	Cause error
@@ -61,6 +62,11 @@ type RolledBackError struct {
 	Healthy  bool
 	// PeerURL is the new one, if it could not be taken out of the member list again.
 	PeerURL string
+
+	// later reports that other members were changed before.
+	later bool
+	// stillLost is a part of Kubernetes that is not known to work with the old files either.
+	stillLost error
 }
 
 func (e *RolledBackError) Error() string {
@@ -70,9 +76,14 @@ func (e *RolledBackError) Error() string {
 		state = "there was nothing to roll back"
 	case !e.Healthy:
 		state = "it was rolled back, but is not ready with the old files either"
+	case e.stillLost != nil:
+		state = "it was rolled back and is running, but that has not helped (" + e.stillLost.Error() + ")"
 	}
 	if e.PeerURL != "" {
 		state += ", but the member list still has its new peer URL " + e.PeerURL
+	}
+	if e.later {
+		return fmt.Sprintf("%v; the member on %s: %s; the members before it keep the change", e.Cause, e.Host, state)
 	}
 	return fmt.Sprintf("%v; %s was the first member to be changed: %s; no other member was changed", e.Cause, e.Host, state)
 }
@@ -81,16 +92,32 @@ func (e *RolledBackError) Unwrap() error { return e.Cause }
 
 // Hint says what to do about it.
 func (e *RolledBackError) Hint() string {
-	if e.Healthy && e.PeerURL == "" {
+	switch lost := new(kube.LostError); {
+	case !e.Healthy || e.PeerURL != "":
+	case e.stillLost != nil:
+		return "run muster status, which names the cause and the repair"
+	case errors.As(e.Cause, &lost):
+		return lost.Hint()
+	default:
 		return "the cluster runs as before; correct the flags or the binary in the inventory and run the same command again"
 	}
 	return "run muster status, and muster logs " + e.Host + " to see why the member is not ready; the other members run as before"
 }
 
-// rollBack restores the old files of the canary, which answered at was before, and returns the
-// cause.
-func (s roller) rollBack(ctx context.Context, c *membership.Conversation, h *engine.Host, was desired.Member, cause error) error {
-	failure := &RolledBackError{Host: h.Name, Cause: cause, Journal: service.Journal(ctx, h)}
+// rollback is the state of a host before its restart.
+type rollback struct {
+	// was is where its member answered.
+	was     desired.Member
+	working kube.Working
+	first   bool
+}
+
+// rollBack restores the old files of a member, and returns the cause.
+func (s roller) rollBack(ctx context.Context, c *membership.Conversation, h *engine.Host, to rollback, cause error) error {
+	failure, was := &RolledBackError{Host: h.Name, Cause: cause, later: !to.first}, to.was
+	if !errors.As(cause, new(*kube.LostError)) { // that one quotes the log which has the reason
+		failure.Journal = service.Journal(ctx, h)
+	}
 	// The member needs its former entry to catch up, and a single member must run to change that entry.
 	announce := func() {
 		if was.PeerURL != h.Want.Member.PeerURL {
@@ -123,5 +150,8 @@ func (s roller) rollBack(ctx context.Context, c *membership.Conversation, h *eng
 	h.Serving = was
 	failure.Healthy = s.Members.Ready.Await(ctx, h) == nil
 	announce()
+	if failure.Healthy {
+		failure.stillLost = to.working.Afresh().Await(ctx)
+	}
 	return failure
 }

@@ -10,6 +10,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/firewall"
+	"muster/provision/internal/kube"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/preflight"
@@ -34,6 +35,9 @@ func (s *State) Preflight(ctx context.Context) error {
 		s.Report(engine.Warning, "preflight", "", "the hosts keep their keys of the continuous backup, because this workstation has none: "+missing.Text)
 	}
 	if _, err := s.Roster.Members.Moves(s.Members.Wanted()); err != nil {
+		return err
+	}
+	if err := kube.CheckRequests(ctx, s.Run); err != nil {
 		return err
 	}
 	if err := s.FindPrograms(ctx); err != nil {

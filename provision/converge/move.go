@@ -76,7 +76,7 @@ func (s *State) MoveData(ctx context.Context) error {
 			return err
 		}
 		if _, err = c.PrepareStop(ctx, h); err == nil {
-			err = s.roller().move(ctx, h)
+			err = s.ControlPlane().Turn(ctx, h, func() error { return s.roller().move(ctx, h) })
 		}
 		if err != nil {
 			return engine.OnHost(h.Name, err)

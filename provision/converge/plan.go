@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/apiserver"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/observed"
 	"muster/provision/plan"
@@ -100,6 +101,14 @@ func (s planner) planLockouts() (notes []plan.Change) {
 func (s planner) checkEvidence(moves []plan.Change) error {
 	if s.Seen == nil {
 		return nil
+	}
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls || s.moves(h) }) {
+		// The records of a pull do not concern a new image.
+		bar := s.Seen.Of(h.Name).Settings.Value.Surroundings.ImageBar
+		if bar.Policy != "" || (len(bar.Records) > 0 && slices.Contains(h.Facts.Images, h.Want.Image)) {
+			err := fmt.Errorf("%s: the member must restart, but would not start again: %s", h.Name, bar.Cause())
+			return engine.Local(hint.Add(err, bar.Repair(h.Name).Remedy))
+		}
 	}
 	// A member that only a certificate keeps from answering is asked again when it has the new files.
 	restart := diagnosis.Operation{Action: diagnosis.Reconfigure, Names: engine.Names(s.Only(func(h *engine.Host) bool {

@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/kube"
 	"muster/provision/membership"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -50,7 +51,8 @@ func (s *State) StartStopped(ctx context.Context) error {
 
 // Roll installs the changes on the healthy members, one at a time: install, restart, wait until it
 // is ready, and only then the next. Each is restarted while the others have a quorum, the leader
-// last. The first one is the canary: when it does not become ready, its old files are restored.
+// last. The first one is the canary: when it does not become ready, its old files are restored. So
+// are those of any member beside which a static pod or a kube-apiserver does not return.
 // Members that are not ready cannot be disturbed and have everything already: they are restarted
 // first.
 func (s *State) Roll(ctx context.Context) error {
@@ -76,8 +78,8 @@ func (s *State) Roll(ctx context.Context) error {
 		if err := s.roller().beforeRestart(ctx, h); err != nil {
 			return err
 		}
-		if err := s.roller().roll(ctx, c, h, i == 0); err != nil {
-			if i > 0 {
+		if err := s.roller().roll(ctx, c, h, place{first: i == 0, last: i == len(due)-1}); err != nil {
+			if i > 0 && !errors.As(err, new(*RolledBackError)) {
 				err = &StoppedError{error: err, Done: i, Left: len(due) - i}
 			}
 			return engine.OnHost(h.Name, err)
@@ -137,7 +139,7 @@ func (s roller) restartUnhealthy(ctx context.Context) error {
 		if err := s.beforeRestart(ctx, h); err != nil {
 			return err
 		}
-		if err := c.Restart(ctx, h); err != nil {
+		if err := s.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
 			return err
 		}
 	}
@@ -154,6 +156,9 @@ func (e *StoppedError) Unwrap() error { return e.error }
 
 // Hint says what to do about it.
 func (e *StoppedError) Hint() string {
+	if lost := new(kube.LostError); errors.As(e.error, &lost) {
+		return lost.Hint()
+	}
 	return fmt.Sprintf("%d members were changed and are running, and %d were not changed; the other members keep the quorum. Check muster status and muster logs, correct the cause and run the same command again", e.Done, e.Left)
 }
 
@@ -169,7 +174,22 @@ func (s roller) installAll(ctx context.Context, h *engine.Host) error {
 	return nil
 }
 
-func (s roller) roll(ctx context.Context, c *membership.Conversation, h *engine.Host, canary bool) error {
+// place is that of a member among those that are restarted.
+type place struct{ first, last bool }
+
+// workingOn notes what must work after the restart of a member. A kube-apiserver that needs another address or CA
+// cannot work before a later step.
+func (s roller) workingOn(ctx context.Context, h *engine.Host) kube.Working {
+	w := s.ControlPlane().WorkingOn(ctx, h)
+	changesCA := slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return path.Base(c.Name) == "ca.crt" })
+	if changesCA || h.Serving.ClientURL != h.Want.Member.ClientURL {
+		return w.OnlyAdmitted()
+	}
+	return w
+}
+
+func (s roller) roll(ctx context.Context, c *membership.Conversation, h *engine.Host, at place) error {
+	working := s.workingOn(ctx, h)
 	now, err := c.PrepareStop(ctx, h)
 	if err != nil {
 		return err
@@ -177,25 +197,34 @@ func (s roller) roll(ctx context.Context, c *membership.Conversation, h *engine.
 	if err := c.Announce(ctx, h, now); err != nil {
 		return err
 	}
-	if canary {
+	keeps := at.first || working.Any()
+	if keeps {
 		if err := keepOld(ctx, h); err != nil {
 			return err
 		}
 	}
-	was := h.Serving
-	h.Take(plan.RestartMember)
-	err = s.installAll(ctx, h)
-	if err == nil {
-		err = service.Restart(ctx, h)
-	}
-	if err == nil {
-		err = s.Members.Ready.Await(ctx, h)
-	}
+	// When the last member has a new release, the cluster may write data that the old one cannot read.
+	final := at.last && slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return c.Kind == plan.Program || c.Kind == plan.Image })
+	back := rollback{was: h.Serving, working: working, first: at.first}
+	served, err := s.restartChanged(ctx, h, working)
 	switch {
-	case err == nil && canary:
+	case err == nil && keeps:
 		return forgetOld(ctx, h)
-	case err == nil || !canary || ctx.Err() != nil || errors.Is(err, remote.ErrConnectionLost):
+	case err == nil || ctx.Err() != nil || errors.Is(err, remote.ErrConnectionLost):
 		return err
+	case at.first && !served, errors.As(err, new(*kube.LostError)) && !final:
+		return s.rollBack(ctx, c, h, back, err)
 	}
-	return s.rollBack(ctx, c, h, was, err)
+	return err
+}
+
+// restartChanged installs the changes of a host. served reports that its member has been ready with them.
+func (s roller) restartChanged(ctx context.Context, h *engine.Host, working kube.Working) (served bool, err error) {
+	h.Take(plan.RestartMember)
+	for _, do := range []func(context.Context, *engine.Host) error{s.installAll, service.Restart, s.Members.Ready.Await} {
+		if err := do(ctx, h); err != nil {
+			return false, working.Explain(ctx, err)
+		}
+	}
+	return true, working.Await(ctx)
 }

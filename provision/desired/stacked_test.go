@@ -11,7 +11,7 @@ import (
 )
 
 // What kubeadm 1.36 writes for a first control-plane node and what muster writes
-// for a cluster of one are the same text, but for the image, the volume of the start guard and the
+// for a cluster of one are the same text, but for the image and its pull policy, the volume of the start guard and the
 // patience of the startup probe.
 func TestStackedIsKubeadms(t *testing.T) {
 	theirs, err := os.ReadFile("../../templates/testdata/kubeadm-1.36.yaml")
@@ -32,6 +32,7 @@ func TestStackedIsKubeadms(t *testing.T) {
 		ours, _, _ = strings.Cut(ours, "  # No container is created") // the last volume
 		ours = strings.Replace(ours, "    - mountPath: /etc/muster/member-data\n      name: member-data\n      readOnly: true\n", "", 1)
 		ours = strings.Replace(ours, "failureThreshold: 360", "failureThreshold: 24", 1)
+		ours = strings.Replace(ours, "imagePullPolicy: Never", "imagePullPolicy: IfNotPresent", 1)
 		if strings.TrimSpace(ours) != strings.TrimSpace(theirs) {
 			t.Errorf("kubeadm's:\n%s\nmuster's:\n%s", theirs, ours)
 		}

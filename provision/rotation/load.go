@@ -52,7 +52,7 @@ func (r *Rotation) awaitLoaded(ctx context.Context, hosts []*engine.Host, prove 
 	}
 	defer c.Close()
 	for _, h := range c.LeaderLast(ctx, due) {
-		if err := c.Restart(ctx, h); err != nil {
+		if err := r.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
 			return err
 		}
 		if err := r.awaitProof(ctx, h, prove, r.Members.Ready.Timeout); err != nil {

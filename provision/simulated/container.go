@@ -87,6 +87,9 @@ func ctrTool(c *call) error {
 	case command == "label" && len(args) == 2:
 		_, err := c.files.imageRoot(args[0])
 		return err
+	case command == "pull" && len(args) > 0:
+		_, err := c.files.imageRoot(args[len(args)-1])
+		return err
 	case command == "rm" && len(args) == 1:
 		return c.files.remove(imageDir(args[0]), true)
 	}

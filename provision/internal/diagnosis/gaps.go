@@ -41,6 +41,7 @@ const (
 	OtherMember       Topic = "a member that the inventory lacks"
 	FormerMember      Topic = "a member of a replaced cluster"
 	KubeAPIServer     Topic = "the state of the kube-apiserver"
+	StaticPods        Topic = "the state of the static pods"
 	ControlPlaneKeys  Topic = "the keys of Kubernetes"
 	FormerMachines    Topic = "the former machines of the cluster"
 )

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -28,6 +27,7 @@ type Surroundings struct {
 	// Manifests are further files for the pod of the member. OtherPod reports that one differs from muster's.
 	Manifests []string `json:",omitzero"`
 	OtherPod  bool     `json:",omitzero"`
+	ImageBar  ImageBar `json:",omitzero"`
 	// Disks has each file system once, first that of the data.
 	Disks []FileSystem `json:",omitzero"`
 }
@@ -50,6 +50,9 @@ func (h host) obstacles() []string {
 	if program := h.Surroundings.MissingProgram; program != "" {
 		all = append(all, "the binary "+program+" is missing, or cannot be run")
 	}
+	if cause := h.Surroundings.ImageBar.Cause(); cause != "" {
+		all = append(all, cause)
+	}
 	return all
 }
 
@@ -67,6 +70,9 @@ const mountWritable = "look for errors of the disk in dmesg, and mount it writab
 
 // repair returns a finding with the fix for the obstacles of a member. apply cannot repair what it has not installed.
 func (d *diagnosis) repair(h host, installer Command, purpose string) Finding {
+	if bar := h.Surroundings.ImageBar; bar.Cause() != "" {
+		return bar.Repair(h.Name)
+	}
 	f := Finding{Where: h.Name, Next: installer, Remedy: installer.run() + purpose}
 	faults := strings.Join(h.Trial.Value, "; ")
 	switch inData := strings.Contains(faults, h.DataDir+"/"); {
@@ -160,21 +166,6 @@ func (d *diagnosis) wouldNotStart() {
 			f := d.repair(h, apply, " before you restart a member or a host")
 			f.Code, f.Warning, f.What = WouldNotStart, true, "the member runs, but would not start again: "+strings.Join(obstacles, "; ")
 			d.add(f)
-		}
-	}
-}
-
-// secondManifests reports the files that the kubelet may run instead of muster's. It reads all but hidden files.
-func (d *diagnosis) secondManifests() {
-	for _, h := range d.hosts {
-		for _, file := range h.Surroundings.Manifests {
-			away := path.Join(path.Dir(path.Dir(file)), path.Base(file)+"."+d.Now.UTC().Format("20060102T150405Z"))
-			next := onHost(h, shellword.Quote(shellword.Join("mv", file, away)))
-			d.add(Finding{
-				Where: h.Name, Code: SecondManifest, Warning: true, Next: next,
-				What:   file + " describes the same pod as muster's manifest, and the kubelet may run either",
-				Remedy: "the member may restart, so on one host at a time " + next.run(),
-			})
 		}
 	}
 }

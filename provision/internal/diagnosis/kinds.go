@@ -53,6 +53,7 @@ const (
 	APIServerLockedOut  Code = "apiserver-locked-out"
 	APIServerOutdated   Code = "apiserver-outdated"
 	APIServerNotReady   Code = "apiserver-not-ready"
+	PodRefused          Code = "pod-refused"
 	CannotStart         Code = "cannot-start"
 	WouldNotStart       Code = "would-not-start"
 	KubeletStopped      Code = "kubelet-stopped"
@@ -264,6 +265,7 @@ func table() []rule {
 				Cause: "The member list differs from the inventory.",
 				Fix:   "`apply`; if a member is missing in the inventory, get the current one"},
 		}},
+		{find: (*diagnosis).refusedMembers, repair: true},
 		{find: (*diagnosis).failing, repair: true, hiddenBy: append(noCertificates, PortClosed), kinds: []Kind{
 			{Code: MemberStarting,
 				Cause: "The member started less than 30 s ago, and does not serve yet.",
@@ -275,6 +277,12 @@ func table() []rule {
 		{find: (*diagnosis).unreadHistory, repair: true},
 		{find: (*diagnosis).missingKey, repair: true, hiddenBy: []Code{CertificatesExpired}},
 		{find: (*diagnosis).quorumFirst, repair: true},
+		{find: (*diagnosis).refusedPods, repair: true, kinds: []Kind{
+			{Code: PodRefused, Effects: ShowsChanges,
+				Cause: "The kubelet has refused a static pod, usually because the [requests](sizing.md#requests-and-limits) do not fit together. " +
+					"This is a warning unless it is the member, the kube-apiserver, the controller manager or the scheduler.",
+				Fix: "Lower the requests, and `apply`; or correct what the kubelet names, and restart it."},
+		}},
 		{find: (*diagnosis).apiServers, repair: true, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: APIServerLockedOut,
 				Cause: "The members serve, but a kube-apiserver cannot use them, or lacks a file for its next connection.",
@@ -359,8 +367,9 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).secondManifests, kinds: []Kind{
 			{Code: SecondManifest, Effects: Overrides,
-				Cause: "A copy such as `etcd.yaml.bak` lies beside the manifest, and the kubelet may run it. This is a warning. While the two differ, `apply` exits with 1.",
-				Fix:   "`exec`, to move it away"},
+				Cause: "A copy such as `etcd.yaml.bak` or `kube-apiserver.yaml.old` lies beside a manifest, and the kubelet may run it. " +
+					"This is a warning. While a copy of the member's manifest differs from it, `apply` exits with 1.",
+				Fix: "`exec`, to move it away"},
 		}},
 		{find: (*diagnosis).settings, hiddenBy: []Code{Interrupted}, kinds: []Kind{
 			{Code: SettingsDiffer, Effects: ShowsChanges | Overrides,

@@ -16,6 +16,8 @@ type Observation struct {
 	Workstation    Workstation
 	APIServers     []APIServer
 	KubernetesKeys []KubernetesKeys
+	// StaticPods are those beside the kube-apiservers that are refused, or have several manifests.
+	StaticPods []StaticPod `json:",omitzero"`
 	// Use is read with the kube-apiservers. Partial reports that Kubernetes works without this cluster.
 	Use     Reading[StoreUse]
 	Partial bool

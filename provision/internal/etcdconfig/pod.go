@@ -12,8 +12,9 @@ import (
 // Pod is the container of a static pod that runs etcd.
 type Pod struct {
 	// Flags have the paths of the container.
-	Flags Flags
-	Image string
+	Flags     Flags
+	Image     string
+	Resources Resources
 
 	mounts map[string]string // the host's paths by those of the container
 }
@@ -22,6 +23,7 @@ type manifest struct {
 	Spec struct {
 		Containers []struct {
 			Image         string
+			Resources     Resources
 			Command, Args []string
 			Env           []struct{ Name, Value string }
 			VolumeMounts  []struct {
@@ -55,7 +57,7 @@ func OfManifest(text string) (*Pod, error) {
 		for _, v := range c.Env {
 			environment = append(environment, v.Name+"="+v.Value)
 		}
-		pod := &Pod{Flags: Of(words, environment), Image: c.Image, mounts: map[string]string{}}
+		pod := &Pod{Flags: Of(words, environment), Image: c.Image, Resources: c.Resources, mounts: map[string]string{}}
 		for _, mount := range c.VolumeMounts {
 			for _, v := range m.Spec.Volumes {
 				if v.Name == mount.Name && v.HostPath.Path != "" {

@@ -29,6 +29,7 @@ type Caller struct {
 type OfCaller struct {
 	Name       string
 	APIServers Reading[[]diagnosis.APIServer] `json:",omitzero"`
+	StaticPods Reading[[]diagnosis.StaticPod] `json:",omitzero"`
 	// Keys is asked for only if the inventory has kubernetes.saveKeys.
 	Keys Reading[[]diagnosis.KubernetesKeys] `json:",omitzero"`
 
@@ -43,6 +44,9 @@ func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []Of
 	for i, c := range callers {
 		all.Go(func() {
 			read[i] = OfCaller{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
+			if !owner.IsCopy && read[i].APIServers.State == Present {
+				read[i].StaticPods = readingOf(c.readStaticPods(ctx))
+			}
 			if kubekeys.Wanted(owner.Cluster) && !owner.IsCopy && read[i].APIServers.State == Present {
 				read[i].Keys = readingOf(c.compareKeys(ctx, owner, &read[i]))
 			}

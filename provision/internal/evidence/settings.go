@@ -55,7 +55,8 @@ func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Setti
 		next = live
 	}
 	out, err := h.run(ctx, remote.Command{
-		Label: "read the settings of the member", Functions: tryStartFunction, Script: trialScript(h, next) + surroundingsScript + settingsScript, Args: args,
+		Label: "read the settings of the member", Functions: tryStartFunction, Args: args,
+		Script: trialScript(h, next) + imageRulesScript(h) + surroundingsScript + settingsScript,
 	})
 	if err != nil {
 		return Settings{}, err

@@ -36,9 +36,15 @@ func surroundingsArgs(h *Host, command []string) []string {
 
 func parseSurroundings(output string, h *Host) (s diagnosis.Surroundings) {
 	ours := h.Facts.Files[h.unit().Path].Text
+	var kubelet string
+	var records []string
 	for _, part := range strings.Split(output, "\nmuster ")[1:] {
 		title, text, _ := strings.Cut(part, "\n")
 		switch kind, name, _ := strings.Cut(title, " "); kind {
+		case "kubelet":
+			kubelet = text
+		case "pull":
+			records = strings.Fields(text)
 		case "program":
 			s.MissingProgram = name
 		case "manifest":
@@ -53,6 +59,7 @@ func parseSurroundings(output string, h *Host) (s diagnosis.Surroundings) {
 			}
 		}
 	}
+	s.ImageBar = imageBarOf(kubelet, records)
 	return s
 }
 

@@ -31,6 +31,12 @@ func readRun(ctx context.Context, host *remote.Host, source string, works bool) 
 	return parseRuns(parts).last(works), err
 }
 
+// LastWords returns the last error of a static pod that does not run, or of the kubelet about it; empty if there is none.
+func LastWords(ctx context.Context, host *remote.Host, pod string) (diagnosis.Quote, error) {
+	run, err := readRun(ctx, host, "pod:"+pod, false)
+	return run.Quote, err
+}
+
 func (h *Host) logSource() string {
 	if h.unit().IsPod() {
 		return "pod:etcd"

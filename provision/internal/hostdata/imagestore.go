@@ -17,18 +17,27 @@ package hostdata
 //
 // ctr unpacks an image for its own default snapshotter, which the host may lack. The runtime then unpacks it
 // for the snapshotter of the kubelet when it creates the container.
-const ImageFunctions = `image_socket() (
-	flags=$(ps -C kubelet -o pid=,args= 2>/dev/null | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) ") ||
-		flags=$(cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null)
+const ImageFunctions = `image_flags() {
+	ps -C kubelet -o pid=,args= 2>/dev/null | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) " ||
+		cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null
+}
+image_settings() (
 	config=/var/lib/kubelet/config.yaml dropins='' last=''
-	for word in $flags; do
+	for word in $1; do
 		case "$last $word" in
 		'--config '* | *' --config='*) config=${word#--config=} ;;
 		'--config-dir '* | *' --config-dir='*) dropins=${word#--config-dir=} ;;
 		esac
 		last=$word
 	done
-	{ cat /var/lib/kubelet/instance-config.yaml "$config" ${dropins:+"$dropins"/*.conf} 2>/dev/null; echo; echo "$flags"; } |
+	for file in /var/lib/kubelet/instance-config.yaml "$config" ${dropins:+"$dropins"/*.conf}; do
+		cat "$file" 2>/dev/null || continue
+		printf '\n%s\n' ---
+	done
+)
+image_socket() (
+	flags=$(image_flags) || true
+	{ image_settings "$flags"; echo "$flags"; } |
 		grep -v '^ *#' | grep -Eo '(containerRuntimeEndpoint"?: *|--container-runtime-endpoint[= ])[^ ,}]+' |
 		tail -n 1 | grep -Eo '/[^/][^"'\'']*'
 )

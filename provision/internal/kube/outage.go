@@ -13,12 +13,6 @@ import (
 	"muster/provision/plan"
 )
 
-// Working are the kube-apiservers that worked before the outage of a machine.
-type Working struct {
-	plane   Plane
-	servers []component
-}
-
 // Outage is the absence of a member, of a machine, or of both, for a while.
 type Outage struct {
 	Member, Machine string
@@ -69,6 +63,11 @@ func (p Plane) BeforeOutage(ctx context.Context, o Outage) (Working, error) {
 			w.servers = append(w.servers, c.component)
 		}
 	}
+	for _, h := range Machines(p.Run) {
+		if h.Name == o.Machine && h.Remote != nil && err == nil {
+			w.notePods(ctx, h)
+		}
+	}
 	return w, err
 }
 
@@ -78,7 +77,7 @@ func (p Plane) AwaitOn(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	return Working{p, servers}.Await(ctx)
+	return Working{plane: p, servers: servers}.Await(ctx)
 }
 
 // Unserved returns the names of the machines on which no kube-apiserver is known to work.
@@ -91,23 +90,6 @@ func (p Plane) Unserved(ctx context.Context) []string {
 		}
 	}
 	return names
-}
-
-// Await waits until all of them are ready again.
-func (w Working) Await(ctx context.Context) error {
-	for _, c := range w.servers {
-		err := w.plane.ask(ctx, c, "")
-		if err == nil {
-			continue
-		}
-		if !errors.Is(err, evidence.ErrPrivate) {
-			c.host.Note("waiting: the kube-apiserver is not ready: " + err.Error())
-		}
-		if err := w.plane.await(ctx, c, ""); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // IsDelivery reports a change of a stacked node that its kube-apiserver needs, and that cannot disturb its member.

@@ -39,6 +39,7 @@ func allRows() []row {
 // exempt are the codes without a row, each with its reason.
 var exempt = map[string]string{
 	"kubelet-stopped": "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
+	"pod-refused":     "lab hosts have no kubelet; TestLifecycle/crowded of the package lifecycle causes it",
 	"second-manifest": "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
 	"old-installer":   "it needs a cluster that kubeadm or kubespray has installed, and lab hosts have neither",
 }
