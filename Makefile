@@ -57,6 +57,8 @@ TEST_PARTS ?= test-unit test-clusters test-chaos-short test-lab test-manual
 # The one package that test-unit or test-clusters runs.
 ONLY :=
 SCENARIO ?=
+# BUILT=yes gives test-kubeadm the Kubernetes and the containerd of test-kubernetes.
+BUILT ?=
 CODE ?=
 ROUNDS ?= 20
 SEEDS ?= 50
@@ -343,8 +345,8 @@ test-kubernetes: $(LINT) $(ROOTFS)/nodes
 
 test-kubeadm: build
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
-	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
-	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle \
+	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm $(if $(BUILT),built)
+	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle $(if $(BUILT),-kubeadm.built) \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
 
 test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS)

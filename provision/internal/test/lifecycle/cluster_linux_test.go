@@ -21,8 +21,16 @@ import (
 var (
 	files    = flag.String("kubeadm.files", "", "directory that testdata/prepare has filled")
 	programs = flag.String("kubeadm.programs", "", "directory with muster, musterd and musterctl")
+	built    = flag.Bool("kubeadm.built", false, "use the Kubernetes and the containerd that testdata/prepare has built from source")
 	hold     = flag.Duration("kubeadm.hold", 0, "keep the nodes for this time after a failure")
 )
+
+func kubernetesFiles() string {
+	if *built {
+		return *files + "/built"
+	}
+	return *files + "/kubernetes"
+}
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -46,7 +54,11 @@ type cluster struct {
 	t       *testing.T
 	nodes   []*realhost.Host
 	stacked bool
-	writer  *writer.Writer
+	// release is the directory of testdata/prepare with which the nodes begin.
+	release string
+	// byKubeadm reports nodes that kubeadm has created without the scripts.
+	byKubeadm bool
+	writer    *writer.Writer
 	// api is the client of the administrator.
 	api     *http.Client
 	checker kubeworks.Checker
@@ -55,8 +67,12 @@ type cluster struct {
 func newCluster(t *testing.T, stacked bool) *cluster { return newClusterOf(t, stacked, 3) }
 
 func newClusterOf(t *testing.T, stacked bool, nodes int) *cluster {
+	return newClusterFrom(t, "old", stacked, nodes)
+}
+
+func newClusterFrom(t *testing.T, release string, stacked bool, nodes int) *cluster {
 	w := realhost.NewWorkstation(t, *programs+"/muster", *programs+"/musterd", *programs+"/musterctl")
-	c := &cluster{Workstation: w, t: t, stacked: stacked}
+	c := &cluster{Workstation: w, t: t, stacked: stacked, release: release}
 	c.checker = kubeworks.Checker{
 		Pod: `nodeName: cp1, hostNetwork: true, automountServiceAccountToken: false, terminationGracePeriodSeconds: 0, tolerations: [{operator: Exists}],
   containers: [{name: c, image: "localhost:1/pause:sandbox"}]`,
@@ -77,13 +93,17 @@ func (c *cluster) newNode(number int) *realhost.Host {
 	}
 	n := c.NewHost(*files+"/rootfs", fmt.Sprint("cp", number), 10+number)
 	c.Must(`cp -r "$1/." "$2"`, overlay, n.Path("/"))
-	n.Mount(*files+"/kubernetes", "/opt/kubernetes", "ro")
+	n.Mount(kubernetesFiles(), "/opt/kubernetes", "ro")
 	for _, disk := range []string{"/var/lib/containerd", "/var/lib/kubelet", dataDisk} {
 		n.AddDisk(disk)
 	}
+	if *built {
+		c.Must(`ln -sf /opt/kubernetes/runtime/{containerd,containerd-shim-runc-v2,ctr} "$1"`, n.Path("/usr/bin"))
+	}
 	n.Boot()
-	n.Must("ln -s /opt/kubernetes/old/kube* /usr/bin; systemctl enable --now kubelet")
-	importImages(n, "pause etcd old")
+	furnish(n, number == 1)
+	n.Must("ln -s /opt/kubernetes/" + c.release + "/kube* /usr/bin; systemctl enable --now kubelet")
+	importImages(n, "pause etcd "+c.release)
 	return n
 }
 
@@ -157,7 +177,7 @@ func (c *cluster) serves(nodes ...*realhost.Host) {
 
 func (c *cluster) servers(nodes []*realhost.Host) (all []kubeworks.Server) {
 	for _, n := range nodes {
-		all = append(all, kubeworks.NewServer(c.api, n.Address+":6443", ""))
+		all = append(all, kubeworks.NewServer(c.api, n.Address+":"+apiPort, ""))
 	}
 	return all
 }
@@ -174,7 +194,7 @@ func (c *cluster) works(nodes []*realhost.Host, store kubeworks.Store) {
 func (c *cluster) hasWrites(nodes ...*realhost.Host) {
 	c.t.Helper()
 	for _, n := range nodes {
-		own := kubectl + "--server https://" + n.Address + ":6443 "
+		own := kubectl + "--server https://" + n.Address + ":" + apiPort + " "
 		c.await(n.Run, own+"get --raw /readyz; "+own+"wait --for condition=Ready node/"+n.Name)
 		written := c.writer.Acknowledged()
 		stored, err := writer.ConfigMaps.Stored(func(_, path, _ string) ([]byte, error) {

@@ -58,12 +58,12 @@ func (c *cluster) comeBack() {
 	served := c.nodes[:1]
 	if c.stacked {
 		c.list(c.nodes)
-		c.follow(guide, "Add a node")
+		c.addNode("cp2", joinConfiguration)
 		served = c.nodes
 	}
 	for _, n := range served {
 		n.Write("/root/old.conf", kubeconfig)
-		own := "kubectl --request-timeout 20s --server https://" + n.Address + ":6443 "
+		own := "kubectl --request-timeout 20s --server https://" + n.Address + ":" + apiPort + " "
 		c.contains(c.await(n.Run, own+"--kubeconfig old.conf get secret before after -o 'go-template={{range .items}}{{.data.word | base64decode}} {{end}}'"), "early late")
 		c.contains(c.await(n.Run, own+"--certificate-authority /etc/kubernetes/pki/ca.crt --token "+token+" auth whoami"), "system:serviceaccount:default:default")
 		c.await(n.Run, own+"--kubeconfig old.conf wait --for condition=Ready node/"+n.Name)

@@ -74,7 +74,7 @@ func (c *cluster) storesEvents(port, otherPort string) {
 	for _, n := range c.nodes {
 		name := n.Name + "-" + port
 		n.Write("/root/event.yaml", "apiVersion: v1\nkind: Event\nmetadata: {name: "+name+"}\ninvolvedObject: {namespace: default}\n")
-		c.await(n.Run, kubectl+"--server https://"+n.Address+":6443 apply -f event.yaml")
+		c.await(n.Run, kubectl+"--server https://"+n.Address+":"+apiPort+" apply -f event.yaml")
 		get := "cd /etc/kubernetes/pki; musterctl-events --cacert etcd/ca.crt --cert apiserver-etcd-client.crt --key apiserver-etcd-client.key " +
 			"get --keys-only /registry/events/default/" + name + " --endpoints https://127.0.0.1:"
 		c.contains(c.await(n.Run, get+port), name)

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,8 @@ import (
 )
 
 const guide = "kubernetes.md"
+
+var documentedVersion = regexp.MustCompile(`v1\.\d+\.\d+`)
 
 func TestLifecycle(t *testing.T) {
 	if *files == "" {
@@ -40,6 +43,15 @@ func TestLifecycle(t *testing.T) {
 		})
 	}
 	t.Run("own-join", func(t *testing.T) { newCluster(t, true).joinWithOwnConfiguration() })
+	t.Run("like-kubeadm", compareWithKubeadm)
+	t.Run("crowded", func(t *testing.T) { newClusterOf(t, true, 1).crowd() })
+	t.Run("undo", func(t *testing.T) { newClusterOf(t, true, 1).adoptOne() })
+	t.Run("image", func(t *testing.T) {
+		if !*built {
+			t.Skip("it needs a kubelet from 1.35 on: make test-kubeadm BUILT=yes")
+		}
+		newClusterOf(t, true, 1).barImage()
+	})
 	t.Run("reboots", func(t *testing.T) { newCluster(t, true).rebootInTurn() })
 	t.Run("pod", func(t *testing.T) {
 		c := newCluster(t, true)
@@ -108,12 +120,14 @@ func (c *cluster) operate() {
 }
 
 func (c *cluster) kubeadmConfig(etcd string) string {
-	return c.block(guide, "Create the control plane", "yaml") + etcd + c.read("testdata/kubeadm.yaml")
+	own := documentedVersion.ReplaceAllString(c.block(guide, "Create the control plane", "yaml"), c.version(c.release))
+	return initConfiguration + "---\n" + own + etcd + c.read("testdata/kubeadm.yaml")
 }
 
 // createWithEtcd creates the control plane without muster.
 func (c *cluster) createWithEtcd() {
 	first := c.nodes[0]
+	c.byKubeadm = true
 	first.Write("/root/kubeadm.yaml", c.kubeadmConfig(`etcd:
   local:
     dataDir: `+dataDisk+`/etcd
@@ -125,7 +139,8 @@ func (c *cluster) createWithEtcd() {
 	c.startWriter()
 	for i, n := range c.nodes[1:] {
 		c.await(first.Run, kubectl+"-n kube-system wait --for condition=Ready pod/etcd-"+c.nodes[i].Name)
-		n.Must(strings.Replace(join, "join ", "join --apiserver-advertise-address "+n.Address+" ", 1))
+		own := "--apiserver-advertise-address " + n.Address + " --apiserver-bind-port " + apiPort + " --patches " + patches
+		n.Must(strings.Replace(join, "join ", "join "+own+" ", 1))
 	}
 	c.serves(c.nodes...)
 }
@@ -173,8 +188,14 @@ func (c *cluster) list(nodes []*realhost.Host) {
 
 func (c *cluster) join(i int) {
 	c.list(c.nodes[:i+1])
-	c.follow(guide, "Add a node", "cp2", c.nodes[i].Name)
+	c.addNode(c.nodes[i].Name, joinConfiguration)
 	c.settled(c.nodes[:i+1]...)
+}
+
+func (c *cluster) addNode(name, configuration string) {
+	c.Write("join.yaml", configuration)
+	c.follow(guide, "Add a node", "cp2 --yes", name+" --yes --config join.yaml")
+	c.hasPatches(c.nodes[slices.IndexFunc(c.nodes, func(n *realhost.Host) bool { return n.Name == name })])
 }
 
 // onAll returns the output of a script for each node.
@@ -245,7 +266,15 @@ func (c *cluster) upgradeKubernetes() {
 	}
 	before := c.onAll(memberProcess)
 	c.contains(c.doctor(), noRenewal)
-	c.changes("grep image: /etc/kubernetes/manifests/kube-*; "+leafSums, func() { c.follow(guide, "Upgrade Kubernetes") })
+	c.changes("grep image: /etc/kubernetes/manifests/kube-*; "+leafSums, func() {
+		arguments := c.version("new")
+		if c.byKubeadm { // muster does not know their patches
+			c.Write("upgrade.yaml", upgradeConfiguration)
+			arguments += " --config upgrade.yaml"
+		}
+		c.follow(guide, "Upgrade Kubernetes", documentedVersion.FindString(c.block(guide, "Upgrade Kubernetes", "sh")), arguments)
+	})
+	c.hasPatches(c.nodes...)
 	if out := c.doctor(); strings.Contains(out, noRenewal) {
 		c.t.Errorf("doctor still warns:\n%s", out)
 	}

@@ -36,11 +36,11 @@ func startBalancer(t *testing.T, nodes []*realhost.Host) {
 	t.Cleanup(func() { listener.Close() })
 	client := apiClient()
 	ready := func(n *realhost.Host) bool {
-		return succeeded(client.Get("https://" + n.Address + ":6443/readyz")) //nolint:bodyclose // succeeded closes it
+		return succeeded(client.Get("https://" + n.Address + ":" + apiPort + "/readyz")) //nolint:bodyclose // succeeded closes it
 	}
 	pass := func(front net.Conn) {
 		defer front.Close()
-		back, err := net.Dial("tcp", nodes[max(0, slices.IndexFunc(nodes, ready))].Address+":6443")
+		back, err := net.Dial("tcp", nodes[max(0, slices.IndexFunc(nodes, ready))].Address+":"+apiPort)
 		if err != nil {
 			return
 		}
