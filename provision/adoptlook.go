@@ -104,8 +104,8 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 			f.Inventory.PKI.KeyAlgorithm = inventory.RSA2048
 		}
 		one.Server.MetricsAddress, one.Server.DataDir = old.MetricsAddress(), newDataDir(old, server, topology)
-		if allowed(inventory.Cluster{Server: inventory.Server{Resources: old.Resources()}}) {
-			one.Server.Resources = old.Resources()
+		if allowed(inventory.Cluster{Server: inventory.Server{Resources: old.Resources}}) {
+			one.Server.Resources = old.Resources
 		}
 		f.Inventory.Hosts = append(f.Inventory.Hosts, one)
 	}

@@ -106,7 +106,10 @@ func certificatesDue(ctx context.Context, cluster *inventory.Cluster, o Options)
 	}
 	defer finish(s, o)
 	glance(ctx, s)
-	return (&rotation.Rotation{State: s, KeepNames: true}).Due(ctx, Renewal{}.dueIn(cluster)), nil
+	var due bool
+	look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
+	err = look.RenewCertificates(Renewal{}.dueIn(cluster))(ctx)
+	return due, err
 }
 
 // findDamaged returns the name of the first host whose member has damaged data, or "".

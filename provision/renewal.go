@@ -69,8 +69,8 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 	if !due {
 		err = r.Do(ctx, engine.Together("look", func(ctx context.Context) error {
 			unreachable = glance(ctx, s)
-			due = r.Due(ctx, which.dueIn(cluster))
-			return ctx.Err()
+			look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
+			return look.RenewCertificates(which.dueIn(cluster))(ctx)
 		}))
 	}
 	if err == nil && due {

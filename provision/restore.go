@@ -91,8 +91,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			return ctx.Err()
 		}),
 		engine.Together("confirm", s.Confirm(how.Confirm)),
-		engine.Together("save", noting(s.State, &kubernetes, s.SaveEarlier)),
-		engine.Together("certificates", s.MakeCertificates),
+		engine.Together("certificates", noting(s.State, &kubernetes, s.MakeCertificates)),
 	}
 	steps = append(steps, installSteps(s.State,
 		engine.Together("save", s.SaveUnserved),

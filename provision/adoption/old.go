@@ -52,8 +52,10 @@ type Old struct {
 	sharedCA    bool     // with Kubernetes
 	closedDir   string   // keeps the new member from its data directory
 	ignoresV2   bool
-	resources   inventory.Resources
 	namedDir    string // the data directory before links were resolved
+
+	// Resources are the requests and limits of the old member, apart from kubeadm's defaults.
+	Resources inventory.Resources
 }
 
 // oldScript looks at the data directory and at the CA $2.
@@ -89,7 +91,7 @@ func FindOld(ctx context.Context, h *engine.Host) (*Old, error) {
 		o.Owner = told["ids"]
 	}
 	o.Flags["data-dir"] = cmp.Or(told["directory"], o.DataDir())
-	if o.resources, err = takeover.Resources(ctx, h, o.Unit, o.Source); err != nil {
+	if o.Resources, err = takeover.Resources(ctx, h, o.Unit, o.Source); err != nil {
 		return nil, err
 	}
 	if !strings.HasPrefix(o.ClientURL(), "https:") {

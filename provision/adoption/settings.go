@@ -25,9 +25,6 @@ func (o *Old) ExtraSANs(hosts []inventory.Host) []string {
 	return without(o.names, usual)
 }
 
-// Resources returns the requests and limits of the old member, apart from kubeadm's defaults.
-func (o *Old) Resources() inventory.Resources { return o.resources }
-
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(one string) bool { return slices.Contains(some, one) })
 }
@@ -56,7 +53,7 @@ func (a examination) losses(h *engine.Host) (lost []string) {
 	if old.Mount != h.Facts.DataMount && old.Mount != "/" {
 		lost = append(lost, fmt.Sprintf("the data leaves the disk at %s for the disk at %s; server.dataDir chooses the disk", old.Mount, h.Facts.DataMount))
 	}
-	if keys := takeover.Dropped(old.resources, h.Server.Resources); len(keys) > 0 {
+	if keys := takeover.Dropped(old.Resources, h.Server.Resources); len(keys) > 0 {
 		lost = append(lost, fmt.Sprintf("the old member has %s; the new one has only what server.resources says", strings.Join(keys, ", ")))
 	}
 	return append(lost, a.surroundings(h, old)...)

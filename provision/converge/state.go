@@ -104,14 +104,14 @@ func (s *State) UpdateWant() error {
 // updateWant reads the facts of no other hosts, which may be changing.
 func (s surveyor) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
 	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
-	known.NoReadyz, known.ExperimentalFlags = map[string]bool{}, map[string]bool{}
+	known.NoReadyz, known.ExperimentalFlags, known.Manifests = map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, h := range hosts {
 		known.Systems[h.Name] = h.Facts.System
 		if version := s.etcds[h.Name]; version != nil {
 			known.NoReadyz[h.Name] = !etcdprogram.HasReadyz(*version)
 			known.ExperimentalFlags[h.Name] = version.Minor < 6
 		} else if len(h.Want.Units) > 0 { // a command that only reads asks no program
-			known.ExperimentalFlags[h.Name] = desired.HasExperimentalFlags(h.Host, h.Facts.Files[h.Unit().Path].Text)
+			known.Manifests[h.Name] = h.Facts.Files[h.Unit().Path].Text
 		}
 	}
 	want, err := desired.ForMembers(s.effective(hosts), s.Bundle, known)

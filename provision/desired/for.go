@@ -79,8 +79,10 @@ type Known struct {
 	Images map[string]string
 	// NoReadyz has the hosts whose image has an etcd without /readyz and /livez.
 	NoReadyz map[string]bool
-	// ExperimentalFlags has the hosts whose image has an etcd before 3.6.
+	// ExperimentalFlags says of a host whether its image has an etcd before 3.6. Without an entry, its installed
+	// manifest in Manifests decides.
 	ExperimentalFlags map[string]bool
+	Manifests         map[string]string
 	// Unguarded are the hosts, by name, whose unit does not get the start guard yet.
 	Unguarded map[string]bool
 	// Systems are those of the hosts, by name.

@@ -42,7 +42,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		NoReadyz:            known.NoReadyz[h.Name],
 		Guard:               guard,
 		HostRoots:           isContinuous(cluster),
-		Args:                podArguments(cluster, h, bootstrap, known.ExperimentalFlags[h.Name]),
+		Args:                podArguments(cluster, h, bootstrap, known.hasExperimentalFlags(h)),
 		Resources:           resourcesOf(h),
 	}.Render()
 	if err != nil {
@@ -118,8 +118,11 @@ var renamedFlags = []struct{ now, before templates.Argument }{
 	},
 }
 
-// HasExperimentalFlags reports whether the manifest of a host was written for an etcd before 3.6.
-func HasExperimentalFlags(h inventory.Host, manifest string) bool {
+func (k Known) hasExperimentalFlags(h inventory.Host) bool {
+	if experimental, asked := k.ExperimentalFlags[h.Name]; asked {
+		return experimental
+	}
+	manifest := k.Manifests[h.Name]
 	for _, f := range renamedFlags {
 		if _, listed := h.Server.Flags[f.before.Flag]; h.Server.Binary != "" && !listed && strings.Contains(manifest, "--"+f.before.Flag+"=") {
 			return true

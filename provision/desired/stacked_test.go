@@ -100,7 +100,7 @@ func TestFlagsOfAPodFitItsEtcd(t *testing.T) {
 		if got := strings.Join(renamed.FindAllString(manifest, -1), " "); got != c.want {
 			t.Errorf("%s: the pod has %s, want %s", name, got, c.want)
 		}
-		if HasExperimentalFlags(*h, manifest) != c.experimental {
+		if (Known{Manifests: map[string]string{h.Name: manifest}}).hasExperimentalFlags(*h) != c.experimental {
 			t.Errorf("%s: status would expect other flags than the manifest has", name)
 		}
 	}

@@ -37,7 +37,11 @@ func (s *Restore) CheckCAKey(ctx context.Context) error {
 
 // MakeCertificates creates the missing certificates and determines what is to be installed. A CA
 // that has expired, or whose key is lost, is replaced, unless other clusters have it too.
+// As the first step that changes something, it begins by saving what an earlier restore has replaced.
 func (s *Restore) MakeCertificates(ctx context.Context) error {
+	if err := s.saveEarlier(ctx); err != nil {
+		return err
+	}
 	_, missing := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.crt"))
 	err := s.State.MakeCertificates(ctx)
 	if missing != nil && err == nil {

@@ -26,9 +26,9 @@ import (
 // replaced. muster never deletes one.
 const beforeDir = "before-restore"
 
-// SaveEarlier saves what an interrupted restore has replaced, if its cluster has served. This restore is about to
+// saveEarlier saves what an interrupted restore has replaced, if its cluster has served. This restore is about to
 // overwrite the records and the programs that are needed for that.
-func (s *Restore) SaveEarlier(ctx context.Context) error {
+func (s *Restore) saveEarlier(ctx context.Context) error {
 	if s.plan().Inherits || !s.earlier.HasHistory {
 		return nil
 	}

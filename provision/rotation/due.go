@@ -38,9 +38,9 @@ func (r *Rotation) spec() (pki.Spec, error) {
 	return spec, nil
 }
 
-// Due reports whether a renewal has work to do, on the workstation or on a host whose facts were read. It
+// isDue reports whether a renewal has work to do, on the workstation or on a host whose facts were read. It
 // changes nothing. What it cannot judge counts as work, so that the renewal explains it.
-func (r *Rotation) Due(ctx context.Context, selected func(path string, expires time.Time) bool) bool {
+func (r *Rotation) isDue(ctx context.Context, selected func(path string, expires time.Time) bool) bool {
 	spec, err := r.spec()
 	if err != nil {
 		return true

@@ -37,6 +37,8 @@ type Rotation struct {
 	Prepared []string
 	// KeepNames lets a renewal give each host the names that its certificate has, and not those of the inventory.
 	KeepNames bool
+	// Due, unless nil, makes RenewCertificates change nothing, and receives whether a renewal has work to do.
+	Due *bool
 }
 
 // CheckMembers refuses hosts that are not installed members of the inventory's cluster, before
@@ -76,6 +78,10 @@ func checkMember(e *preflight.Exam) error {
 // workstation, and those that would not do any more.
 func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bool) func(context.Context) error {
 	return func(ctx context.Context) error {
+		if r.Due != nil {
+			*r.Due = r.isDue(ctx, due)
+			return ctx.Err()
+		}
 		if err := r.checkTrust(ctx); err != nil {
 			return engine.Local(err)
 		}

@@ -266,7 +266,7 @@ func (c *cluster) upgradeKubernetes() {
 	}
 	before := c.onAll(memberProcess)
 	c.contains(c.doctor(), noRenewal)
-	c.changes("grep image: /etc/kubernetes/manifests/kube-*; "+leafSums, func() {
+	c.changes("grep image: /etc/kubernetes/manifests/kube-{api,con,sch}*; "+leafSums, func() {
 		arguments := c.version("new")
 		if c.byKubeadm { // muster does not know their patches
 			c.Write("upgrade.yaml", upgradeConfiguration)
