@@ -22,15 +22,19 @@ shift
 if [ $# -gt 0 ] && [ -x "$1" ]; then "$@"; elif [ -e "$file" ]; then cat "$file"; fi`
 
 // lookCommand has the sender list the location with the settings that are installed. It is empty if none are.
-func lookCommand(h Host) []string {
-	_, settings, _ := templates.ReadUnit(h.Facts.Files[h.Want.Paths.BackupUnits()[0]].Text) // other checks report a damaged unit
-	for _, s := range settings {
-		words, _ := templates.SplitCommand(strings.TrimPrefix(s.Value, "-"), func(string) string { return "" })
-		if s.Name == "Service/ExecStartPost" && len(words) > 2 && words[0] == h.Want.Paths.Sender && words[1] == "send" {
-			return slices.Insert(words, 2, "--look")
-		}
+func lookCommand(h Host) ([]string, error) {
+	_, settings, err := templates.ReadUnit(h.Facts.Files[h.Want.Paths.BackupUnits()[0]].Text)
+	at := slices.IndexFunc(settings, func(s templates.Setting) bool {
+		return s.Name == "Service/ExecStartPost" && strings.HasPrefix(s.Value, "-"+h.Want.Paths.Sender+" send ")
+	})
+	if at < 0 {
+		return nil, err
 	}
-	return nil
+	words, err := templates.SplitCommand(settings[at].Value[1:], func(string) string { return "" })
+	if err != nil {
+		return nil, err
+	}
+	return slices.Insert(words, 2, "--look"), nil
 }
 
 // ReadSent reads the result of the last upload of a host. It is absent if that went to another location.
@@ -44,7 +48,11 @@ func ReadSent(ctx context.Context, cluster *inventory.Cluster, h Host, looks boo
 	}
 	args := []string{file}
 	if looks {
-		args = append(args, lookCommand(h)...)
+		command, err := lookCommand(h)
+		if err != nil {
+			return readingOf(sent, err)
+		}
+		args = append(args, command...)
 	}
 	text, err := h.run(ctx, remote.Command{Label: "read " + file, Script: sentScript, Args: args})
 	if err == nil && text != "" {
