@@ -144,6 +144,9 @@ func (h *Host) runInSession(ctx context.Context, c Command) (Result, error) {
 		return Result{}, h.commandError(ctx, c, err, "", "")
 	}
 	defer session.Close() //nolint:errcheck // it is closed already after a normal end
+	if ctx.Err() != nil { // otherwise the command races with the closing of its session, and changes a host after Ctrl-C
+		return Result{}, h.commandError(ctx, c, ctx.Err(), "", "")
+	}
 	stop := context.AfterFunc(ctx, func() { _ = session.Close() })
 	defer stop()
 

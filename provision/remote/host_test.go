@@ -81,6 +81,21 @@ func TestVariablesOfTheLoginReachOnlyTheUsersCommand(t *testing.T) {
 	}
 }
 
+func TestNoCommandStartsAfterAnInterruption(t *testing.T) {
+	h, _ := testHost(t)
+	mark := filepath.Join(t.TempDir(), "ran")
+	ended, cancel := context.WithCancel(testContext(t))
+	cancel()
+	for range 200 {
+		if _, err := h.Run(ended, Command{Label: "mark", Script: ": >" + mark}); !errors.Is(err, context.Canceled) {
+			t.Fatalf("error %v, want the context's", err)
+		}
+	}
+	if _, err := h.Run(testContext(t), Command{Label: "look", Script: "test ! -e " + mark}); err != nil {
+		t.Errorf("a command has run: %v", err)
+	}
+}
+
 func TestRunIsCancelled(t *testing.T) {
 	h, _ := testHost(t)
 	ctx, cancel := context.WithTimeout(testContext(t), 50*time.Millisecond)
