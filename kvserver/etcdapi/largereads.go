@@ -28,7 +28,7 @@ func budgetResponses(responses *budget.Budget) grpc.UnaryServerInterceptor {
 			return chargeWrite(ctx, responses, response), err
 		}
 		var response any
-		hold, err := metered(ctx, responses, func(ctx context.Context) (err error) {
+		hold, err := metered(ctx, responses, false, func(ctx context.Context) (err error) {
 			response, err = handle(ctx, request)
 			return err
 		})
@@ -39,15 +39,15 @@ func budgetResponses(responses *budget.Budget) grpc.UnaryServerInterceptor {
 	}
 }
 
-// metered runs a read, and returns its share of the budget: nil after an error, or if it needs none. A read
+// metered runs a read, and returns its hold on the budget: nil after an error, or if it needs none. A read
 // that has to wait is run again, so it holds nothing of the store meanwhile.
-func metered(ctx context.Context, responses *budget.Budget, run func(context.Context) error) (*budget.Hold, error) {
+func metered(ctx context.Context, responses *budget.Budget, isLarge bool, run func(context.Context) error) (*budget.Hold, error) {
 	if responses == nil {
 		return nil, run(ctx)
 	}
-	read := &meteredRead{Context: ctx, budget: responses}
+	read := &meteredRead{Context: ctx, budget: responses, isLarge: isLarge}
 	err := run(read)
-	if read.refused {
+	for read.refused {
 		if err := read.hold.Wait(ctx); err != nil {
 			return nil, wireError(err)
 		}
@@ -77,7 +77,7 @@ func chargeWrite(ctx context.Context, responses *budget.Budget, response any) an
 	case *pb.PutResponse, *pb.DeleteRangeResponse, *pb.TxnResponse:
 		memory := 2 * proto.Size(response.(proto.Message)) // with its encoding
 		if !isFree(ctx, memory) {
-			return withHold(ctx, response, responses.Charge(nil, int64(memory)))
+			return withHold(ctx, response, responses.Charge(budget.Connection(ctx), nil, int64(memory)))
 		}
 	}
 	return response
@@ -104,6 +104,7 @@ func isRead(request any) bool {
 type meteredRead struct {
 	context.Context
 	budget    *budget.Budget
+	isLarge   bool         // a later part of a stream
 	hold      *budget.Hold // nil while the read is free
 	uncharged int
 	refused   bool
@@ -123,8 +124,10 @@ func (r *meteredRead) Collect(bytes int) error {
 	switch {
 	case r.hold == nil && isFree(r.Context, r.uncharged):
 		return nil
+	case r.hold == nil && r.isLarge:
+		r.hold = r.budget.HoldPart(budget.Connection(r))
 	case r.hold == nil:
-		r.hold = r.budget.Hold()
+		r.hold = r.budget.Hold(budget.Connection(r))
 	case r.uncharged < budgetStep:
 		return nil
 	}

@@ -136,7 +136,7 @@ type streamedList struct {
 
 // read returns the next message when the budget has room for it.
 func (l *streamedList) read(ctx context.Context) (p listPart) {
-	p.hold, p.err = metered(ctx, l.responses, func(ctx context.Context) (err error) {
+	p.hold, p.err = metered(ctx, l.responses, l.count > 0, func(ctx context.Context) (err error) {
 		p.message, p.last, err = l.next(ctx)
 		return err
 	})

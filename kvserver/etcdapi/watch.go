@@ -215,7 +215,7 @@ func (s *watchService) sendWhole(client pb.Watch_WatchServer, message *pb.WatchR
 	message.Events = nil
 	response := &budget.Response{Message: message, Shared: events.Fields}
 	if events.Memory > budget.Free {
-		response.Hold = s.responses.Charge(events.Owner, int64(events.Memory))
+		response.Hold = s.responses.Charge(budget.Connection(client.Context()), events.Owner, int64(events.Memory))
 		response.Hold.ReleaseAfter(client.Context())
 	}
 	return client.SendMsg(response)

@@ -42,7 +42,7 @@ func charge(_ context.Context, to http.ResponseWriter, message proto.Message) er
 	w, ok := to.(*budgetedWriter)
 	if memory := jsonFactor * proto.Size(message); ok && memory > budget.Free {
 		w.release()
-		w.hold = w.budget.Charge(w, int64(memory))
+		w.hold = w.budget.Charge(w, w, int64(memory))
 	}
 	return nil
 }

@@ -3,109 +3,140 @@ package budget
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
 	"time"
 )
 
-// size leaves 100 bytes beside the reserve.
-const size = 114
+const mib = 1 << 20
 
-func TestSmallResponsesHaveAReserve(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := New(64 << 20)
-		for h := b.Hold(); h.Grow(3 << 20); h = b.Hold() {
-			h.Built()
-		}
-		go b.Hold().Wait(t.Context())
-		synctest.Wait()
-		small := 0
-		for ; b.Hold().Grow(1 << 20); small++ {
-		}
-		if stats := b.Stats(); small < 8 || stats.Used > stats.Size+3<<20 || stats.Waiting != 1 {
-			t.Errorf("%d small responses have passed the queue: %+v", small, stats)
-		}
-	})
-}
-
-func TestTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := New(size)
-		expect := func(used, waiting, stalled int64) {
-			t.Helper()
+// fill builds responses of a size for a connection until one is refused, and lets that one wait.
+func fill(t *testing.T, b *Budget, conn any, size int64) (built []*Hold) {
+	for {
+		h := b.Hold(conn)
+		if !h.Grow(size) {
+			go h.Wait(t.Context())
 			synctest.Wait()
-			if got, want := b.Stats(), (Stats{size, used, waiting, stalled}); got != want {
-				t.Fatalf("%+v, want %+v", got, want)
-			}
+			return built
 		}
-		first, second, third := b.Hold(), b.Hold(), b.Hold()
-		if !first.Grow(50) || !second.Grow(50) || !first.Grow(500) || second.Grow(1) {
-			t.Fatal("exactly one response must be able to exceed the budget")
+		h.Built()
+		h.Sending(int(size))
+		built = append(built, h)
+	}
+}
+
+func TestShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(256 * mib)
+		if lists := len(fill(t, b, "apiserver", 4*mib)); lists*4 < 256*7/8 {
+			t.Errorf("one connection alone gets only %d MiB", lists*4)
 		}
-		ctx, cancel := context.WithCancel(t.Context())
-		go b.Hold().Wait(ctx)
-		expect(600, 1, 0)
-		go second.Wait(t.Context())
-		expect(550, 2, 0)
-		go third.Wait(t.Context())
-		cancel()
-		first.Built()
-		dropped := make(chan struct{})
-		first.OnStall(func() { close(dropped) })
-		first.Sending(550)
-		for range 3 { // a client that will end in time keeps the rest of its share
-			first.Sent(120)
-			<-time.After(patience / 2)
+		if !b.Hold("apiserver").Grow(1_500_000) {
+			t.Error("a get waits for the lists of its connection")
 		}
-		expect(190, 2, 0)
-		<-dropped
-		expect(0, 1, 1)
-		if b.Hold().Grow(30) || !second.Grow(60) {
-			t.Fatal("the queue was overtaken")
+		if b.HoldPart("apiserver").Grow(Free) {
+			t.Error("a part of a list passes the queue of its connection")
 		}
-		second.Built()
-		expect(60, 0, 1)
-		for _, h := range []*Hold{first, second, third} {
-			h.Release()
+		if !b.Hold("other").Grow(20 * mib) {
+			t.Error("a list waits for those of another connection")
 		}
-		expect(0, 0, 1)
 	})
 }
 
-func TestNobodyWaitsLongForASlowClient(t *testing.T) {
+func TestEventsDelayNoSmallRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(size)
-		slow := b.Hold()
-		slow.Grow(1000)
-		slow.Built()
-		slow.Sending(1000)
-		go b.Hold().Wait(t.Context())
-		synctest.Wait()
-		if !b.Hold().Grow(20) {
-			t.Error("a modest response has to wait")
+		b := New(256 * mib)
+		b.Charge("watchers", nil, 1000*mib)
+		if gets := len(fill(t, b, "watchers", mib)); gets < 200 {
+			t.Errorf("%d gets were built", gets)
 		}
-		for range 12 {
-			slow.Sent(1)
-			<-time.After(patience / 10)
-		}
-		if got, want := b.Stats(), (Stats{Size: size, Used: 20, Stalled: 1}); got != want {
-			t.Errorf("%+v, want %+v", got, want)
+		if lists := len(fill(t, b, "other", 4*mib)); lists != 1 {
+			t.Errorf("%d lists were built, want one at a time", lists)
 		}
 	})
+}
+
+func TestConnectionsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(64 * mib)
+		first := b.Hold("a")
+		first.Grow(100 * mib)
+		canceled, cancel := context.WithCancel(t.Context())
+		go b.HoldPart("b").Wait(canceled)
+		synctest.Wait()
+		order := ""
+		for _, conn := range "aaabbc" {
+			go func() {
+				h := b.HoldPart(string(conn))
+				if h.Wait(t.Context()) == nil && h.Grow(100*mib) {
+					order += string(conn)
+				}
+				h.Release()
+			}()
+			synctest.Wait()
+		}
+		cancel()
+		synctest.Wait()
+		first.Release()
+		synctest.Wait()
+		if stats := b.Stats(); order != "bacbaa" || stats != (Stats{Size: 64 * mib}) || len(b.connections) > 0 {
+			t.Errorf("the order is %s, and %+v is left", order, stats)
+		}
+	})
+}
+
+func TestWhoIsSlow(t *testing.T) {
+	for name, c := range map[string]struct {
+		own, others int // bytes a second for a response of 100 MiB, and for the rest of its connection
+		lostAfter   time.Duration
+	}{
+		"frozen":                 {0, 0, patience},
+		"too slow":               {mib, 0, patience},
+		"reads other streams":    {0, 10 * mib, longestTransfer},
+		"fast enough":            {4 * mib, 0, 0},
+		"shares a fast link":     {mib, 10 * mib, 0},
+		"shares a very slow one": {mib / 2, mib / 2, patience},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, began := New(mib), time.Now()
+			response, rest := b.Hold("client"), b.Charge("client", "events", 1)
+			response.Grow(100 * mib)
+			response.Built()
+			response.Sending(100 * mib)
+			rest.Sending(math.MaxInt32 / 8)
+			var lost atomic.Int64
+			response.OnStall(func() { lost.Store(int64(time.Since(began))) })
+			go b.HoldPart("other").Wait(t.Context())
+			for sent := 0; sent < 100*mib && lost.Load() == 0; sent += c.own {
+				if c.own > 0 {
+					response.Sent(c.own)
+				}
+				if c.others > 0 {
+					rest.Sent(c.others)
+				}
+				<-time.After(time.Second)
+				synctest.Wait()
+			}
+			if got := time.Duration(lost.Load()); got != c.lostAfter {
+				t.Errorf("%s: the response is lost after %v, want %v", name, got, c.lostAfter)
+			}
+		})
+	}
 }
 
 func TestSharedMemoryCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(size)
-		b.Charge("events", 80)
-		b.Charge("events", 80).Release()
+		b := New(100)
+		b.Charge("a", "events", 80)
+		b.Charge("b", "events", 80).Release()
 		if used := b.Stats().Used; used != 80 {
 			t.Errorf("%d bytes are used", used)
 		}
 		<-time.After(patience)
-		b.Charge(nil, 30)
-		if got, want := b.Stats(), (Stats{Size: size, Used: 30, Stalled: 1}); got != want {
+		b.Charge("b", nil, 30)
+		if got, want := b.Stats(), (Stats{Size: 100, Used: 30, Stalled: 1}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	})

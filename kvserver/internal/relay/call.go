@@ -111,9 +111,9 @@ func (r *Relay) reserve(ctx context.Context, header metadata.MD, mayWait bool) (
 	}
 	memory := 2 * size // as it arrives, and as it leaves
 	if !mayWait {
-		return r.responses.Charge(nil, memory), nil
+		return r.responses.Charge(budget.Connection(ctx), nil, memory), nil
 	}
-	hold := r.responses.Hold()
+	hold := r.responses.Hold(budget.Connection(ctx))
 	for !hold.Grow(memory) {
 		if err := hold.Wait(ctx); err != nil {
 			return nil, err

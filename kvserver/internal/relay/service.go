@@ -44,7 +44,7 @@ func RegisterEvents(server grpc.ServiceRegistrar, store watch.Source, watches *w
 				if err != nil {
 					return nil, err
 				}
-				return charged(responses, response), nil
+				return charged(ctx, responses, response), nil
 			},
 		}, {
 			MethodName: "Previous",
@@ -83,13 +83,13 @@ func history(ctx context.Context, store watch.Source, r *pb.RangeRequest) (*pb.W
 }
 
 // charged counts the events of a large revision in the budget, as for a watcher of this member.
-func charged(responses *budget.Budget, response *pb.WatchResponse) any {
+func charged(ctx context.Context, responses *budget.Budget, response *pb.WatchResponse) any {
 	size := proto.Size(response)
 	if size <= budget.Free {
 		return response
 	}
-	hold := responses.Charge(nil, 2*int64(size)) // with its encoding
-	time.AfterFunc(time.Minute, hold.Release)    // grpc-go does not free the buffers of a closed connection
+	hold := responses.Charge(budget.Connection(ctx), nil, 2*int64(size)) // with its encoding
+	time.AfterFunc(time.Minute, hold.Release)                            // grpc-go does not free the buffers of a closed connection
 	return &budget.Response{Message: response, Hold: hold}
 }
 
