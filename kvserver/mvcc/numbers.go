@@ -41,8 +41,8 @@ type recordReader struct {
 	reader   pebble.Reader
 	keysOnly bool
 
-	numbers      *pebble.Iterator // opened for the first large value
-	seek, buffer []byte
+	numbers             *pebble.Iterator // opened for the first large value
+	seek, limit, buffer []byte
 }
 
 // of returns an encoded record, which is valid until the next call. It is fastest for ascending keys.
@@ -75,9 +75,14 @@ func (r *recordReader) stored(versionKey []byte) (numbers []byte, ok bool, err e
 		}
 	}
 	r.seek = appendNumbersKey(r.seek[:0], versionKey)
+	// The removal of an earlier release's versions leaves deletions without records between them.
+	// Without a limit, the search for each missing record would walk over all of those.
+	r.limit = appendSuffix(append(r.limit[:0], r.seek[:split(r.seek)]...), Revision{})
+	isFound := func(state pebble.IterValidityState) bool {
+		return state == pebble.IterValid && bytes.Equal(r.numbers.Key(), r.seek)
+	}
 	// In a list, the next record is usually the right one, and a step costs less than a seek.
-	ok = r.numbers.Valid() && r.numbers.Next() && bytes.Equal(r.numbers.Key(), r.seek) ||
-		r.numbers.SeekGE(r.seek) && bytes.Equal(r.numbers.Key(), r.seek)
+	ok = r.numbers.Valid() && isFound(r.numbers.NextWithLimit(r.limit)) || isFound(r.numbers.SeekGEWithLimit(r.seek, r.limit))
 	if err = r.numbers.Error(); ok {
 		numbers, err = r.numbers.ValueAndErr()
 	}

@@ -123,6 +123,34 @@ func TestNumbersFollowTheVersions(t *testing.T) {
 	must(t, verifyAll(t.Context(), s))
 }
 
+// A compaction just after an upgrade deletes numbers that were never written.
+func TestMissingNumbersAmongDeletions(t *testing.T) {
+	const keys = 1000
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	asEarlierRelease(t, s, func() {
+		w := s.NewWriter()
+		for i := range 2 * keys {
+			must(t, w.Put(fmt.Appendf(nil, "k%04d", i%keys), make([]byte, blobValue), 0))
+			w.EndTxn()
+		}
+		must(t, s.Commit(w))
+	})
+	must(t, s.Flush())
+	change(t, s, fmt.Sprint("compact ", s.Head().Current))
+	purge(t, s, 100)
+	change(t, s, "put z "+strings.Repeat("v", blobValue))
+	records := recordReader{ctx: t.Context(), reader: s.db, keysOnly: true}
+	err := s.view(s.db, s.Head()).scan(t.Context(), []byte("k"), noUpperEnd, s.Head().Current, func(found version) (bool, error) {
+		_, err := records.of(found)
+		return true, err
+	})
+	steps := records.numbers.Stats().ForwardStepCount[pebble.InternalIterCall]
+	if must(t, records.close(err)); steps > 10*keys {
+		t.Errorf("a list of %d keys has taken %d steps", keys, steps)
+	}
+}
+
 // countedBlobs counts the blob files that are opened.
 type countedBlobs struct {
 	vfs.FS

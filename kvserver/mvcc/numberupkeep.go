@@ -91,6 +91,14 @@ func (v *PinnedView) matchNumbers(ctx context.Context, from []byte, batch *pebbl
 		return nil, err
 	}
 	defer func() { err = closeIter(numbers, err) }()
+	// Without an end, each step would walk over the deleted numbers of all later steps.
+	versions.SeekGE(from)
+	for i := 0; i < numberRecords && versions.Valid(); i++ {
+		versions.Next()
+	}
+	if versions.Valid() {
+		numbers.SetBounds([]byte{numbersPrefix}, appendNumbersKey(nil, versions.Key()))
+	}
 	versions.SeekGE(from)
 	numbers.SeekGE(appendNumbersKey(nil, from))
 	for records, read := 0, 0; err == nil && (versions.Valid() || numbers.Valid()); records++ {
