@@ -426,6 +426,10 @@ bench-size: build $(ROOTFS)/lab
 	  $(GO) run -exec '$(AS_ROOT)' . -only musterd -parts capacity -phase 5m -members $$store $(BENCHFLAGS); \
 	done
 
+bench-reboot: $(RELEASED_PROGRAMS)
+	cd kvserver/test/benchmark && $(GO) run -exec '$(AS_ROOT)' . -only released,musterd -released $(abspath $(RELEASED_PROGRAMS))/musterd \
+	  -parts reboot-lists -pods 400000 $(BENCHFLAGS)
+
 bench-faults:
 	examples/lab/require ip:iproute2 iptables:iptables strace:strace
 	cd kvserver/test/benchmark && $(GO) run . -parts faults,sick $(BENCHFLAGS)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"runtime"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -64,7 +63,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, files *files) *pebble.Opti
 	log := newPebbleLogger(opts.Logger, opts.OnFatal)
 	o := &pebble.Options{
 		Comparer:         newComparer(),
-		FS:               prefetching{cmp.Or(opts.FS, vfs.Default), time.Now},
+		FS:               newPrefetching(cmp.Or(opts.FS, vfs.Default), budget.Memory()),
 		Cache:            cache,
 		MemTableSize:     opts.MemTableBytes,
 		MaxOpenFiles:     openFilesFor(budget.OpenFiles()),

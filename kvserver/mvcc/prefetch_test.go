@@ -2,23 +2,27 @@ package mvcc
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/kvserver/disk"
 )
 
-// watchedBlobs records how blob files are read.
+const page = 4096
+
+// watchedBlobs records how blob files are read, with a page cache that forgets nothing.
 type watchedBlobs struct {
 	vfs.FS
-	mu         sync.Mutex
-	last       string // the file of the last read
-	changes    int    // of that file
-	prefetched int64  // bytes
+	mu      sync.Mutex
+	last    string // the file of the last read
+	changes int    // of that file
+	cached  map[string]bool
+	reads   int // from the disk
 }
 
 func (fs *watchedBlobs) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -36,46 +40,79 @@ type watchedBlob struct {
 }
 
 func (f watchedBlob) ReadAt(p []byte, offset int64) (int, error) {
+	_ = f.Prefetch(offset, int64(len(p)))
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if f.fs.last != f.name {
+	if isValue := len(p) > 1; isValue && f.fs.last != f.name {
 		f.fs.last = f.name
 		f.fs.changes++
 	}
 	return f.File.ReadAt(p, offset)
 }
 
-func (f watchedBlob) Prefetch(_, length int64) error {
+func (f watchedBlob) Prefetch(offset, length int64) error {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	f.fs.prefetched += length
+	if f.fs.cached == nil {
+		f.fs.cached = map[string]bool{}
+	}
+	before := len(f.fs.cached)
+	for at := offset / page; at*page < offset+length; at++ {
+		f.fs.cached[fmt.Sprint(f.name, " ", at)] = true
+	}
+	if len(f.fs.cached) > before {
+		f.fs.reads++
+	}
 	return nil
 }
 
 func TestPrefetch(t *testing.T) {
-	const size, value = 1 << 20, 4 << 10
+	const files, values, all = 8, 1024, 8 * 1024 // a value has one page
+	random := rand.New(rand.NewPCG(1, 2))
+	order := random.Perm(values)
+	list := func(i int) (file, value int) { return i % files, i / files }
 	for name, test := range map[string]struct {
-		reads int
-		apart time.Duration
-		want  int64
+		count                int
+		at                   func(i int) (file, value int)
+		memory               int64
+		mostReads, mostPages int
 	}{
-		"a scan":             {size / value, time.Millisecond, size},
-		"some values":        {size/value/prefetchShare - 1, time.Millisecond, 0},
-		"all values, slowly": {size / value, 100 * time.Millisecond, 0},
+		"a list":                {all, list, 1 << 30, all / 25, all},
+		"a list on a busy disk": {all, list, 1 << 30, all / 25, all},
+		"every third value":     {all / 3, func(i int) (int, int) { return i % files, i / files * 3 }, 1 << 30, all / 25, all},
+		"two lists":             {all, func(i int) (int, int) { return i % files, i/files/2 + i/files%2*values/2 }, 1 << 30, all / 20, all},
+		"a short list":          {all / 16, list, 1 << 30, all / 25, all / 4},
+		"a list, little memory": {all / 2, list, aheadShare * files * 8 * page, all / 10, all/2 + files*8},
+		"a list, no memory":     {all / 2, list, aheadShare * files * page, all / 2, all / 2},
+		"the history":           {all, func(i int) (int, int) { return i / values, order[i%values] }, 1 << 30, all / 15, all},
+		"gets":                  {100, func(i int) (int, int) { return i % files, order[i] }, 1 << 30, 100, 100},
 	} {
-		t.Run(name, func(t *testing.T) {
-			fs, now := &watchedBlobs{FS: vfs.NewMem()}, time.Now()
-			must(t, disk.WriteFile(fs, "/1.blob", make([]byte, size)))
-			file, err := prefetching{fs, func() time.Time { return now }}.Open("/1.blob")
-			must(t, err)
-			for i := range test.reads {
-				now = now.Add(test.apart)
-				_, err := file.ReadAt(make([]byte, value), int64(i)*value)
+		synctest.Test(t, func(t *testing.T) {
+			kernel := &watchedBlobs{FS: vfs.NewMem()}
+			fs, opened := newPrefetching(kernel, test.memory), make([]vfs.File, files)
+			for i := range opened {
+				path := fmt.Sprintf("/%d.blob", i)
+				must(t, disk.WriteFile(kernel, path, make([]byte, values*page)))
+				file, err := fs.Open(path)
 				must(t, err)
+				defer func() { must(t, file.Close()) }()
+				opened[i] = file
 			}
-			must(t, file.Close())
-			if fs.prefetched != test.want {
-				t.Errorf("%d bytes were prefetched, want %d", fs.prefetched, test.want)
+			for isBusy := strings.Contains(name, "busy disk"); isBusy && len(fs.steps) < prefetchDepth; {
+				fs.steps <- struct{}{}
+			}
+			for i := range test.count {
+				file, value := test.at(i)
+				_, err := opened[file].ReadAt(make([]byte, page), int64(value)*page)
+				must(t, err)
+				synctest.Wait()
+			}
+			for len(fs.steps) > 0 {
+				<-fs.steps
+				synctest.Wait()
+			}
+			if kernel.reads > test.mostReads || len(kernel.cached) > test.mostPages {
+				t.Errorf("%s: %d values cost %d reads of %d pages", name, test.count, kernel.reads, len(kernel.cached))
 			}
 		})
 	}

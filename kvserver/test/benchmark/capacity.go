@@ -37,7 +37,7 @@ type capacity struct {
 func (o options) measureCapacity(ctx context.Context, dir string, k kind, members, keys int, results table) (err error) {
 	places := make([]place, members)
 	for i := range places {
-		group, failure := cgroup.New(memberMemory)
+		group, failure := cgroup.New(cgroup.Limits{Memory: memberMemory})
 		if failure != nil {
 			return failure
 		}

@@ -56,7 +56,7 @@ func main() {
 	flag.StringVar(&o.members, "members", "1,3", "cluster sizes, separated by commas")
 	flag.StringVar(&o.parts, "parts", scoreboard,
 		"what to measure, separated by commas; there are also requests, rewrites, deletions, neighbours, growth, idle, lists, bulk, upkeep, "+
-			"backup-check, size, recovery, large-deletion, capacity, which needs root, sick, which needs strace, "+
+			"backup-check, size, recovery, large-deletion, capacity and reboot-lists, which need root, sick, which needs strace, "+
 			"and faults, which like outages needs root, ip and iptables")
 	flag.StringVar(&o.rows, "rows", "", "measure only the rows of the default parts that have this text before their colon or comma")
 	flag.StringVar(&o.more, "more-rows", "", "add the measurements in this file to the table")
@@ -73,7 +73,7 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "measure only these of etcd, released and musterd, separated by commas")
 	flag.IntVar(&o.kills, "kills", 3, "how often the part outages kills the leader, and how often it cuts its host off")
 	flag.StringVar(&o.sick, "sick", "", "measure only the faults of the part sick that have this text in their name")
-	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the part apiserver")
+	flag.IntVar(&o.pods, "pods", 15_000, "number of Pods in the parts apiserver and reboot-lists")
 	flag.DurationVar(&o.phase, "phase", 30*time.Second, "length of each of its three phases")
 	flag.DurationVar(&o.syncDelay, "sync-delay", 0, "make each sync of a member take this much longer; needs strace")
 	flag.DurationVar(&o.roundTrip, "round-trip", 0, "make a round trip between two members take this much longer")
@@ -162,6 +162,10 @@ func run(ctx context.Context, o options) error {
 		"store": {{"Pods with scattered names", func(k kind, pass func() error) error {
 			return o.measureStore(ctx, tools, k, results, pass)
 		}}},
+		"reboot": {{"a reboot", func(k kind, pass func() error) error { return o.measureReboot(ctx, tools.dir, k, results, pass) }}},
+		"reboot-lists": {{"lists after a reboot", func(k kind, pass func() error) error {
+			return o.measureColdLists(ctx, tools.dir, k, results, pass)
+		}}},
 		"compaction":     {{"a large compaction", with(3, o.measureCompaction)}},
 		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
 		"rewrites":       {rewritten, rewritten},
@@ -195,6 +199,7 @@ func run(ctx context.Context, o options) error {
 	}
 	rowsOf := map[string][]string{
 		"apiserver": kubernetesRows, "store": storeRows, "compaction": {"beside " + neighbours.InBackground}, "outages": outageRows,
+		"reboot": {rebootRows},
 	}
 	begun := time.Now()
 	for round := range o.rounds {

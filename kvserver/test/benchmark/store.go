@@ -81,7 +81,7 @@ func (o options) measureStore(ctx context.Context, t tools, k kind, results tabl
 	}
 	return runSteps(
 		func() error {
-			return errors.Join(s.writePods(ctx, storedPods), fill(ctx, s.client, scattered, 0, 2*storedPods))
+			return errors.Join(s.writePods(ctx, storedPods, 1), fill(ctx, s.client, scattered, 0, 2*storedPods))
 		},
 		list(keysRow, s.listKeys), list(streamRow, s.listStream), list(pagesRow, s.listPages), list(wholeRow, s.listWhole),
 		measure(func() error { return s.catchUp(ctx) }, catchUpRow, resumeRow, compactionRow),
@@ -99,15 +99,16 @@ func (s *podStore) timed(row string, do func() error) error {
 	return err
 }
 
-func (s *podStore) writePods(ctx context.Context, pods int) error {
+// writePods writes every Pod whose number is a multiple of step, up to a number of Pods.
+func (s *podStore) writePods(ctx context.Context, pods, step int) error {
 	const atOnce, writers = 20, 12
 	writing, ctx := errgroup.WithContext(ctx)
 	writing.SetLimit(writers)
 	for first := 0; first < pods; first += atOnce {
 		writing.Go(func() error {
-			puts := make([]clientv3.Op, atOnce)
+			puts := make([]clientv3.Op, min(atOnce, pods-first))
 			for i := range puts {
-				puts[i] = clientv3.OpPut(podPrefix+scattered(first+i), string(kubeload.AppendValue(nil, 4000+rand.N(8001))))
+				puts[i] = clientv3.OpPut(podPrefix+scattered((first+i)*step), string(kubeload.AppendValue(nil, 4000+rand.N(8001))))
 			}
 			_, err := s.client.Txn(ctx).Then(puts...).Commit()
 			return err
@@ -155,9 +156,11 @@ func (s *podStore) listWhole(ctx context.Context) (int, error) {
 	return len(answer.GetKvs()), err
 }
 
-func (s *podStore) listPages(ctx context.Context) (listed int, _ error) {
+func (s *podStore) listPages(ctx context.Context) (int, error) { return s.listPagesOf(ctx, 500) }
+
+func (s *podStore) listPagesOf(ctx context.Context, pods int64) (listed int, _ error) {
 	r := allPods()
-	for r.Limit = 500; ; {
+	for r.Limit = pods; ; {
 		answer, err := s.get(ctx, r)
 		if listed += len(answer.GetKvs()); !answer.GetMore() {
 			return listed, err
@@ -185,7 +188,7 @@ func (s *podStore) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(m.kill(), s.writePods(ctx, updatedPods), wait(ctx, time.Second)); err != nil {
+	if err := errors.Join(m.kill(), s.writePods(ctx, updatedPods, 1), wait(ctx, time.Second)); err != nil {
 		return err
 	}
 	return s.timed(catchUpRow, func() error { return errors.Join(s.run(m), m.await(ctx)) })

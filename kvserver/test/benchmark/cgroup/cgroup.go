@@ -1,4 +1,4 @@
-// Package cgroup limits the memory of a process, with its share of the kernel's page cache. It needs root.
+// Package cgroup limits the reads of a process, or its memory with its share of the kernel's page cache. It needs root.
 package cgroup
 
 import (
@@ -8,41 +8,109 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
-// Group is the directory of a cgroup.
-type Group string
+// Limits are those of a process. Zero is no limit.
+type Limits struct {
+	Memory int // bytes
+	// Reads and ReadBytes are for each second, on the disk of the directory Dir.
+	Reads, ReadBytes int
+	Dir              string
+}
 
-// New creates a group without swap.
-func New(bytes int) (Group, error) {
+// Groups are the cgroups of a process: one with version 2, and one for each controller with version 1.
+type Groups []string
+
+// New creates groups without swap.
+func New(limits Limits) (groups Groups, err error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
+		return nil, err
+	}
+	version1 := strings.Contains(string(own), ":memory:")
+	settings, err := limits.settings(version1)
+	if err != nil {
+		return nil, err
+	}
+	dirs := map[string]string{} // by parent
+	for file, value := range settings {
+		parent := "/sys/fs/cgroup" // in version 2, a group with processes cannot limit its children
+		if controller, _, _ := strings.Cut(file, "."); version1 {
+			_, rest, _ := strings.Cut(string(own), ":"+controller+":")
+			path, _, _ := strings.Cut(rest, "\n")
+			parent = filepath.Join(parent, controller, path)
+		}
+		if dirs[parent] == "" {
+			if dirs[parent], err = os.MkdirTemp(parent, "muster-benchmark-"); err != nil {
+				return nil, errors.Join(fmt.Errorf("create a cgroup (run this part as root): %w", err), groups.Remove())
+			}
+			groups = append(groups, dirs[parent])
+		}
+		path := filepath.Join(dirs[parent], file)
+		if _, err := os.Stat(path); err != nil && strings.Contains(file, "swap") {
+			continue
+		}
+		if err := os.WriteFile(path, []byte(value), 0o600); err != nil {
+			return nil, errors.Join(err, groups.Remove())
+		}
+	}
+	return groups, nil
+}
+
+// settings returns the contents of the files of a cgroup.
+func (l Limits) settings(version1 bool) (map[string]string, error) {
+	files := map[string]string{}
+	switch {
+	case l.Memory == 0:
+	case version1:
+		files["memory.limit_in_bytes"], files["memory.swappiness"] = strconv.Itoa(l.Memory), "0"
+	default:
+		files["memory.max"], files["memory.swap.max"] = strconv.Itoa(l.Memory), "0"
+	}
+	if l.Dir == "" {
+		return files, nil
+	}
+	disk, err := diskOf(l.Dir)
+	if version1 {
+		files["blkio.throttle.read_iops_device"] = fmt.Sprint(disk, " ", l.Reads)
+		files["blkio.throttle.read_bps_device"] = fmt.Sprint(disk, " ", l.ReadBytes)
+	} else {
+		files["io.max"] = fmt.Sprintf("%s riops=%d rbps=%d", disk, l.Reads, l.ReadBytes)
+	}
+	return files, err
+}
+
+// diskOf returns the number of the disk of a directory. The kernel takes no limit for a partition.
+func diskOf(dir string) (string, error) {
+	var stat unix.Stat_t
+	if err := unix.Stat(dir, &stat); err != nil {
 		return "", err
 	}
-	// In version 2, a group with processes cannot limit its children.
-	parent, limit, swap := "/sys/fs/cgroup", "memory.max", "memory.swap.max"
-	if _, rest, version1 := strings.Cut(string(own), ":memory:"); version1 {
-		path, _, _ := strings.Cut(rest, "\n")
-		parent, limit, swap = filepath.Join(parent, "memory", path), "memory.limit_in_bytes", "memory.swappiness"
+	device := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev))
+	if _, err := os.Stat(device + "/partition"); err == nil {
+		device += "/.." // not cleaned: the kernel follows the link first
 	}
-	dir, err := os.MkdirTemp(parent, "muster-benchmark-")
+	number, err := os.ReadFile(device + "/dev")
 	if err != nil {
-		return "", fmt.Errorf("create a cgroup (run this part as root): %w", err)
+		return "", fmt.Errorf("%s is not directly on a disk, so its reads cannot be limited; choose another place with -dir", dir)
 	}
-	err = os.WriteFile(filepath.Join(dir, limit), []byte(strconv.Itoa(bytes)), 0o600)
-	if _, noSwap := os.Stat(filepath.Join(dir, swap)); err == nil && noSwap == nil {
-		err = os.WriteFile(filepath.Join(dir, swap), []byte("0"), 0o600)
-	}
-	if err != nil {
-		return "", errors.Join(err, os.Remove(dir))
-	}
-	return Group(dir), nil
+	return strings.TrimSpace(string(number)), nil
 }
 
-// Enter begins a command line whose rest runs in the group.
-func (g Group) Enter() []string {
-	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, string(g)}
+// Enter begins a command line whose rest runs in the groups.
+func (g Groups) Enter() (command []string) {
+	for _, dir := range g {
+		command = append(command, "sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir)
+	}
+	return command
 }
 
-// Remove deletes a group whose processes have ended.
-func (g Group) Remove() error { return os.Remove(string(g)) }
+// Remove deletes groups whose processes have ended.
+func (g Groups) Remove() (err error) {
+	for _, dir := range g {
+		err = errors.Join(err, os.Remove(dir))
+	}
+	return err
+}
