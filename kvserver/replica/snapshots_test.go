@@ -16,6 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/hint"
 	"muster/kvserver/machine"
 	"muster/kvserver/metrics"
 	"muster/kvserver/replica/internal/raftconfig"
@@ -391,7 +392,36 @@ func TestDamagedLogRefusesToStart(t *testing.T) {
 			if !strings.Contains(err.Error(), dir) {
 				t.Errorf("the error does not name the directory: %v", err)
 			}
+			if fix := hint.Of(err); !strings.Contains(fix, "musterd salvage "+dir) {
+				t.Errorf("the only member is told: %s", fix)
+			}
 		})
+	}
+}
+
+func TestCoveredDamageIsDropped(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int{1, 3} {
+		c := startCluster(t, members)
+		damaged := c.leader()
+		for i := range 6 {
+			c.put(damaged, "needle", "v")
+			if i != 2 { // the last three puts are only in the log
+				continue
+			}
+			if err := c.members[damaged].Machine().Flush(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		dir := c.members[damaged].config.Dir
+		c.stopAll()
+		testlog.FlipByte(t, filepath.Join(dir, "log"), []byte("needle"), 2)
+		for restart := range int64(2) {
+			c.startAll()
+			c.expectVersion("needle", 6+restart)
+			c.put(damaged, "needle", "v")
+			c.stopAll()
+		}
 	}
 }
 

@@ -207,8 +207,10 @@ func (r *Replica) openLog() error {
 	if had = max(had, readHistory(r.config.disk, r.config.Dir).Tip().Last); had <= r.snapshots.Index() || !r.identity.Founded {
 		had = 0 // the entries came with a snapshot
 	}
-	if err = r.convertLog(dir, had); err == nil {
-		r.log, err = raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.failWrite)
+	if err = r.reopenLog(dir, had); raftlog.IsDamage(err) {
+		if err = r.dropCoveredDamage(dir, err); err == nil {
+			err = r.reopenLog(dir, had)
+		}
 	}
 	if errors.Is(err, raftlog.ErrFileMissing) {
 		return fmt.Errorf("%w: %w", missingData(r.config.Dir, "raft log"), err)

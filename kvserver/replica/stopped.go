@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/hint"
@@ -133,26 +135,42 @@ func openCopy(ctx context.Context, dir, copied string, logger *slog.Logger, part
 	return s, s.measure()
 }
 
-// openLog opens the copy of the log. If files are missing, it keeps the entries that continue the store.
-func (s *Stopped) openLog(logger *slog.Logger) (err error) {
-	dir := filepath.Join(s.dir, "log")
-	open := func() (*raftlog.Log, error) {
-		return raftlog.Open(dir, nil, hashicorpLogger("log", logger), func(error) {})
+// openLog opens the copy of the log. If files are missing or damaged, it keeps the entries that continue the store.
+func (s *Stopped) openLog(logger *slog.Logger) error {
+	dir, logOfWAL := filepath.Join(s.dir, "log"), hashicorpLogger("log", logger)
+	problem := s.openWholeLog(dir, logOfWAL)
+	if !raftlog.IsDamage(problem) && !errors.Is(problem, raftlog.ErrFileMissing) {
+		return problem
 	}
-	index, term := s.snapshots.Position()
-	if s.log, err = open(); err == nil && s.machine != nil {
-		return s.log.Fit(index, term)
-	} else if !errors.Is(err, raftlog.ErrFileMissing) {
+	covered := s.snapshots.Covered()
+	usable, err := raftlog.FindUsable(dir, nil, covered)
+	if err != nil {
 		return err
 	}
-	if s.machine != nil {
-		applied, _ := s.machine.Applied()
-		index = max(index, applied)
+	if s.LogLost = usable.Lost; s.LogLost && s.machine != nil {
+		logger.Warn("the raft log has lost entries: the writes after lastIndex are missing",
+			"lastIndex", max(covered, usable.Last), "appliedIndex", s.Lineage.Tip().Last, "error", problem)
 	}
-	if s.LogLost, err = raftlog.DropMissing(dir, index); err == nil {
-		s.log, err = open()
+	if err := errors.Join(s.snapshots.RecordCovered(), usable.Rebuild(logOfWAL)); err != nil {
+		return fmt.Errorf("copy the whole entries of the raft log: %w", err)
 	}
-	return err
+	return s.openWholeLog(dir, logOfWAL)
+}
+
+func (s *Stopped) openWholeLog(dir string, logger hclog.Logger) error {
+	log, err := raftlog.Open(dir, nil, logger, func(error) {})
+	if err != nil {
+		return err
+	}
+	index, term := s.snapshots.Position()
+	if err = log.CheckSealed(index, math.MaxUint64); err == nil && s.machine != nil {
+		err = log.Fit(index, term)
+	}
+	if err != nil {
+		return errors.Join(err, log.Close())
+	}
+	s.log = log
+	return nil
 }
 
 // measure determines the extent of the log, or of the snapshot behind which it is empty.

@@ -253,6 +253,10 @@ func checksum(log *raft.Log) uint32 {
 	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, log.Data)
 }
 
+func hasItsChecksum(log *raft.Log) bool {
+	return len(log.Extensions) == crc32.Size && binary.BigEndian.Uint32(log.Extensions) == checksum(log)
+}
+
 func sealed(logs []*raft.Log) []*raft.Log {
 	copies := make([]raft.Log, len(logs))
 	pointers := make([]*raft.Log, len(logs))
@@ -287,7 +291,7 @@ func (l *Log) getAsStored(index uint64, log *raft.Log) error {
 	if err := l.entries.GetLog(index, log); err != nil {
 		return err
 	}
-	if len(log.Extensions) != crc32.Size || binary.BigEndian.Uint32(log.Extensions) != checksum(log) || log.Index != index {
+	if !hasItsChecksum(log) || log.Index != index {
 		return fmt.Errorf("entry %d: %w", index, errChecksum)
 	}
 	log.Extensions = nil

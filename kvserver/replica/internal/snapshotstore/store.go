@@ -226,6 +226,27 @@ func (s *Store) Position() (index, term uint64) {
 	return s.current.Index, s.current.Term
 }
 
+// Covered is the index that RecordCovered would record.
+func (s *Store) Covered() uint64 {
+	if s.machine == nil || s.machine.Position().Configuration == nil {
+		return s.Index()
+	}
+	return max(s.Index(), s.machine.Position().Index)
+}
+
+// RecordCovered records a snapshot of all that the state machine has applied. raft must not be running.
+func (s *Store) RecordCovered() error {
+	if s.Covered() == s.Index() {
+		return nil
+	}
+	if err := s.machine.Flush(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.recordLocked(recordAt(s.machine.Position()))
+}
+
 func (s *Store) recordLocked(record snapshotRecord) error {
 	data, err := jsonrecord.Encode(record)
 	if err != nil {
