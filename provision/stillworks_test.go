@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,8 +23,13 @@ const (
 // failsBeside starts a kube-apiserver that has no store while the member of a host has the harmful flag.
 func (a apiServer) failsBeside(host int) {
 	a.t.Helper()
+	a.failsWhile(func() bool { return a.hasHarmfulFlag(host) })
+}
+
+func (a apiServer) failsWhile(hasNoStore func() bool) {
+	a.t.Helper()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if a.hasHarmfulFlag(host) {
+		if hasNoStore() {
 			http.Error(w, "[-]etcd failed: reason withheld", http.StatusInternalServerError)
 		}
 	}))
@@ -62,9 +68,24 @@ func TestApplyFailsIfItHasTakenKubernetesDown(t *testing.T) {
 	}
 }
 
+func TestOtherCommandsFailIfTheyHaveTakenKubernetesDown(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 2), 1}
+	a.describe("", "")
+	a.mustApply()
+	var isDown atomic.Bool
+	a.failsWhile(isDown.Load)
+	a.atStep("verify", func() { isDown.Store(true) })
+	_, err := RenewCertificates(a.context(), a.cluster, a.opts, Renewal{All: true})
+	if err == nil || !strings.Contains(err.Error(), "KUBERNETES IS DOWN") {
+		t.Errorf("certs renew has ended with: %v", err)
+	}
+}
+
+// The leader is restarted last, and the others in their order. So the third host is never the first.
 func TestApplyTakesBackWhatCostsAKubeAPIServer(t *testing.T) {
 	t.Parallel()
-	a := apiServer{newLab(t, 3), 1}
+	a := apiServer{newLab(t, 3), 2}
 	machine := a.hosts[a.host]
 	api := fmt.Sprintf("kubernetes: {apiservers: [{name: %s, address: 127.0.0.1, ssh: {port: %d, hostKey: %q}}]}\n",
 		machine.Name(), machine.Ports().SSH, machine.Fingerprint())
@@ -76,6 +97,9 @@ func TestApplyTakesBackWhatCostsAKubeAPIServer(t *testing.T) {
 	var back *converge.RolledBackError
 	if !errors.As(err, &back) || back.Host != machine.Name() || !back.Healthy || a.hasHarmfulFlag(a.host) {
 		t.Fatalf("the member was not rolled back: %v", err)
+	}
+	if !a.hasHarmfulFlag(0) && !a.hasHarmfulFlag(1) {
+		t.Error("an earlier host has lost its change, too")
 	}
 	if text := err.Error(); !strings.Contains(text, "its check of etcd fails") || !strings.Contains(text, "rolled back and is running;") {
 		t.Errorf("the error is: %v", err)

@@ -188,6 +188,9 @@ func (s *site) compare(h *realhost.Host, announced, before string) {
 		}
 	}
 	unless(!s.has("tuned") || s.style == "pod", "Nice=")
+	if s.has("tuned") && s.style != "pod" {
+		s.same("the memory limit", h.Must("systemctl show -p MemoryMax --value musterd"), fmt.Sprintln(1536<<20))
+	}
 	for trait, job := range map[string]string{"timer": "nightly.timer", "cron": "/etc/cron.d/hourly"} {
 		s.same(job+" is named", fmt.Sprint(strings.Contains(announced, job)), fmt.Sprint(s.has(trait)))
 	}

@@ -227,7 +227,8 @@ func (s *site) writeUnit(h *realhost.Host) {
 	}
 	h.Write(choose(s.has("packaged"), "/usr/lib", "/etc")+"/systemd/system/"+s.unit+".service", fmt.Sprintf(
 		"[Service]\nType=notify\nNotifyAccess=all\nUser=%s\nWorkingDirectory=/srv\nRestart=always\nRestartSec=2\n%sExecStart=%s\n[Install]\nWantedBy=multi-user.target\nAlias=etcd3.service\n", s.user, more, command))
-	h.Write("/etc/systemd/system/"+s.unit+".service.d/local.conf", "[Service]\n"+choose(s.has("tuned"), "Nice=1\n", "")+choose(s.has("sandbox"), "ProtectSystem=full\nPrivateTmp=yes\n", ""))
+	h.Write("/etc/systemd/system/"+s.unit+".service.d/local.conf", "[Service]\n"+
+		choose(s.has("tuned"), "Nice=1\nMemoryMax=1536M\n", "")+choose(s.has("sandbox"), "ProtectSystem=full\nPrivateTmp=yes\n", ""))
 }
 
 // writePod prepares a kubelet without a control plane.
