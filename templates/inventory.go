@@ -29,6 +29,7 @@ type Inventory struct {
 
 // Controller is one host of a starter inventory.
 type Controller struct {
+	Name    string // of the member; may be empty
 	Address string
 	User    string // when it differs between hosts
 	Port    int    // when it differs between hosts

@@ -83,6 +83,8 @@ type app struct {
 	root, command *cobra.Command
 	// advice is set when the inventory is loaded.
 	advice paste.Completer
+	// askNames is provision.FindNames for the command that runs.
+	askNames func([]*inventory.Cluster) error
 
 	started bool // the command line is valid
 	// screen is locked during a prompt and during each write of the live
@@ -143,6 +145,10 @@ func (a *app) start(cmd *cobra.Command) error {
 	a.print = output.Printer{Format: a.output, Out: a.out, Err: &quietWriter{mu: &a.screen, out: a.err}}
 	if command != "muster logs" && command != "muster exec" && !strings.HasPrefix(command, "muster kubeadm") { // their output is no advice
 		a.print.Edit = func(text string) string { return a.advice.Complete(text) }
+	}
+	a.askNames = func(clusters []*inventory.Cluster) error {
+		ctx := cmd.Context()
+		return provision.FindNames(ctx, strings.TrimPrefix(command, "muster "), clusters, a.options(ctx, operationFlags{}, nil))
 	}
 	a.started = true
 	return nil

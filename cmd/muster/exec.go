@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -93,6 +94,7 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	if err != nil {
 		return err
 	}
+	hosts = inventories.HostNames(hosts, cluster)
 	if cluster, err = provision.Select(withAPIServers(cluster, hosts), hosts); err != nil {
 		return usage.Error(err, listHosts)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/hint"
@@ -30,11 +31,13 @@ func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {
 	return nil
 }
 
-// rollingClusters returns the clusters of one Kubernetes, and the names of their hosts.
+// rollingClusters returns the clusters of one Kubernetes, and the names of their hosts. It replaces
+// the addresses in hosts by names.
 func (a *app) rollingClusters(hosts []string) (clusters []*inventory.Cluster, names []string, err error) {
 	if clusters, err = a.loadInventories(); err != nil {
 		return nil, nil, err
 	}
+	copy(hosts, inventories.HostNames(hosts, clusters...))
 	all := *withAPIServers(clusters[0], hosts)
 	for _, c := range clusters[1:] {
 		if !slices.Contains(clusters[0].Siblings(), c) {

@@ -34,10 +34,14 @@ func errSeveralClusters(clusters []*inventory.Cluster) error {
 }
 
 // loadInventories reads the clusters selected by --file and --cluster, at least
-// one, and prints the warnings about them.
+// one, and prints the warnings about them. A command passes options only if it can work
+// without a login. For all others, the hosts are asked for the names that the inventory lacks.
 func (a *app) loadInventories(opts ...inventory.Option) ([]*inventory.Cluster, error) {
 	clusters, warnings, err := a.readInventories(append(opts, inventory.OptionalServer())...)
 	printWarnings(a.err, warnings)
+	if err == nil && len(opts) == 0 && a.askNames != nil {
+		err = a.askNames(clusters)
+	}
 	if err == nil {
 		a.advice = a.completer(len(a.selected) > 0, clusters...)
 	}

@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
@@ -53,6 +53,7 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	if err != nil {
 		return err
 	}
+	host = inventories.HostName(host, cluster)
 	if _, err := provision.Select(cluster, []string{host}); err != nil {
 		return usage.Error(err, listHosts)
 	}
@@ -74,23 +75,8 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 			endpoints = append(endpoints, h.ClientURL())
 		}
 	}
-	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s%[5]s",
-		host, cluster.Name, stays.text(), keepNames(cluster, host), a.advice.Complete(keepHostKey(cluster, host)+followersText(endpoints))))
-}
-
-// keepNames warns of the hosts that may be named after their position, which the removal of an entry would change.
-func keepNames(cluster *inventory.Cluster, removed string) (text string) {
-	after := false
-	for i, h := range cluster.Hosts {
-		if after && h.Name == fmt.Sprintf("controller-%d", i) {
-			text += fmt.Sprintf("  - {name: %s, address: %q}\n", h.Name, h.Address)
-		}
-		after = after || h.Name == removed
-	}
-	if text == "" {
-		return ""
-	}
-	return "the later entries must keep their names, so write these if they have none:\n" + text
+	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s",
+		host, cluster.Name, stays.text(), a.advice.Complete(keepHostKey(cluster, host)+followersText(endpoints))))
 }
 
 // keepHostKey warns if the entry of a kube-apiserver has its SSH settings from the entry that is to be deleted.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -48,6 +49,7 @@ You can run replace again at any time; it resumes where it stopped.`,
 			if err != nil {
 				return err
 			}
+			args = inventories.HostNames(args, cluster)
 			return a.apply(cmd.Context(), flags, cluster, func(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (*provision.Report, error) {
 				if _, err := provision.Select(cluster, args); err != nil {
 					return nil, usage.Error(err, listHosts)

@@ -133,8 +133,8 @@ func (c *Cluster) File() string { return c.doc.file }
 // Host is one controller.
 type Host struct {
 	// Name is the name of the member, a DNS name that is unique in the
-	// cluster. Defaults to controller-N, where N is the position in the list,
-	// starting at 0.
+	// cluster. Defaults to the name that the host has recorded, or else a free
+	// controller-N.
 	Name string `yaml:"name,omitempty" json:"name,omitempty"`
 	// Address is the IP address or host name that the workstation connects to.
 	Address string `yaml:"address" json:"address"`

@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
 	"strings"
@@ -37,9 +36,14 @@ func (d *document) fillDefaults(c *Cluster) {
 	c.Backup.fillDefaults()
 	d.completeSSH(&c.SSH)
 	d.completeServer(&c.Server)
+	for i, h := range c.Hosts {
+		if h.Name == "" {
+			d.unnamed = append(d.unnamed, i)
+		}
+	}
+	c.NameHosts(nil, nil)
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
-		fill(&h.Name, fmt.Sprintf("controller-%d", i))
 		h.SSH.respell(&h.Address)
 		fill(&h.InternalAddress, h.Address)
 		h.InternalAddress, h.ClientAddress = canonical(h.InternalAddress), canonical(h.ClientAddress)

@@ -18,6 +18,7 @@ type document struct {
 	fields   map[string]*yaml.Node // the value of each field given, by path
 	bad      map[string]bool       // fields whose value could not be read
 	visited  int                   // nodes decoded so far, aliases followed
+	unnamed  []int                 // positions of the controllers without a name
 	problems Problems
 	warnings Problems
 }

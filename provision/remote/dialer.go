@@ -56,6 +56,9 @@ type Options struct {
 	Kept *Kept
 	// Masters, unless it is nil, keeps the logins of OpenSSH for other Dialers. The caller closes it.
 	Masters *Masters
+	// Advance is for a look at the hosts just before a command works on them. The Dialer leaves its connections and
+	// its keys in Masters, so that the next one does not log in or ask again. It leaves AwaitBoot and Sudo to that one.
+	Advance bool
 }
 
 // DefaultConnectTimeout is enough if two packets are lost.
@@ -112,13 +115,11 @@ func NewDialer(opts Options) (*Dialer, error) {
 	if opts.KeepAlive == 0 {
 		opts.KeepAlive = 15 * time.Second
 	}
-	return &Dialer{
-		opts:     opts,
-		config:   readClientConfig(opts),
-		keys:     newKeyring(opts),
-		masters:  cmp.Or(opts.Masters, new(Masters)),
-		bastions: map[string]*bastion{},
-	}, nil
+	d := &Dialer{opts: opts, config: readClientConfig(opts), masters: cmp.Or(opts.Masters, new(Masters)), bastions: map[string]*bastion{}}
+	if d.keys = d.masters.advanceKeys.Swap(nil); d.keys == nil {
+		d.keys = newKeyring(opts)
+	}
+	return d, nil
 }
 
 // Dial connects and logs in to one host and finds out how to become root
@@ -146,6 +147,29 @@ func (d *Dialer) DialAndTell(ctx context.Context, t Target, tell func(text strin
 	if h := d.opts.Kept.take(key); h != nil {
 		return h, nil
 	}
+	last, logins := route[len(route)-1], d.masters.of(route)
+	h := logins.takeOpened(t.Name, d.opts.Log)
+	if h == nil {
+		if h, err = d.open(ctx, t, route); err != nil {
+			return nil, err
+		}
+	}
+	if d.opts.Advance && d.opts.Masters != nil {
+		h.leaveTo = logins
+		return h, nil
+	}
+	h.kept, h.keptAs = d.opts.Kept, key
+	if d.opts.Sudo != nil && needsPassword(h.privilege) {
+		if err := d.opts.Sudo.try(ctx, h, last.user+"@"+last.address()); err != nil {
+			_ = h.Close()
+			return nil, err
+		}
+	}
+	return h, nil
+}
+
+// open logs in to the last of route, and examines it.
+func (d *Dialer) open(ctx context.Context, t Target, route []hop) (*Host, error) {
 	last := route[len(route)-1]
 	client, way, err := d.reach(ctx, t, route, nil)
 	if err != nil {
@@ -156,11 +180,8 @@ func (d *Dialer) DialAndTell(ctx context.Context, t Target, tell func(text strin
 		return client, err
 	}
 	h := newHost(t.Name, last.host, client, login, d.opts.Log)
-	h.kept, h.keptAs, h.way = d.opts.Kept, key, way
-	if err = examineWhenOpen(ctx, h, last); err == nil && d.opts.Sudo != nil && needsPassword(h.privilege) {
-		err = d.opts.Sudo.try(ctx, h, last.user+"@"+last.address())
-	}
-	if err != nil {
+	h.way = way
+	if err := examineWhenOpen(ctx, h, last); err != nil {
 		_ = h.Close()
 		return nil, err
 	}
@@ -182,6 +203,10 @@ func (d *Dialer) approach(ctx context.Context, t Target, route []hop) (via *ssh.
 // Close closes the connections to bastions, and with them those to the hosts
 // behind.
 func (d *Dialer) Close() error {
+	if d.opts.Advance && d.opts.Masters != nil {
+		d.masters.handOver(d)
+		return nil
+	}
 	if d.opts.Kept.keepBastions(d) {
 		return nil
 	}
@@ -408,16 +433,20 @@ func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: connect: %w", l.hop.title(), err)
 	case errors.As(err, &slow) && slow.Timeout():
-		return hint.Add(fmt.Errorf("%s: connect: no answer within %v (%w)", l.hop.title(), d.opts.ConnectTimeout, err),
-			"check the address, the port and that the host is up, or pass a longer --connect-timeout")
+		cause := fmt.Sprintf("no answer within %v", d.opts.ConnectTimeout)
+		return l.hop.unreachable(cause, hint.Add(fmt.Errorf("%s (%w)", cause, err),
+			"check the address, the port and that the host is up, or pass a longer --connect-timeout"))
 	case l.isRefusal(err):
-		return l.refused()
+		err = l.refused()
+		refusal := l.hop.unreachable(err.Error(), err)
+		refusal.Refused = true
+		return refusal
 	case errors.As(err, &channel) && channel.Reason == ssh.Prohibited:
 		return hint.Add(fmt.Errorf("%s: connect: the bastion does not forward the connection: %w", l.hop.title(), err),
 			"allow it in the bastion's sshd_config (AllowTcpForwarding, DisableForwarding, PermitOpen), or use a ProxyCommand")
 	case errors.Is(err, openssh.ErrNotForwarded):
-		return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err),
-			"check the address, the port, that sshd is running, and that the bastion allows forwarding")
+		return l.hop.unreachable(whyNotReached(err),
+			hint.Add(err, "check the address, the port, that sshd is running, and that the bastion allows forwarding"))
 	case l.endedAfterKey(err):
 		return hint.Add(fmt.Errorf("%s: log in as %s: the host accepts the key and ends the login%s (%w)",
 			l.hop.title(), l.hop.user, l.lastWords(), err),
@@ -428,7 +457,11 @@ func (d *Dialer) loginError(ctx context.Context, l *login, err error) error {
 		return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err),
 			"check the address, the port and that sshd is running; sshd also drops connections for a while after failed logins (PerSourcePenalties)")
 	}
-	return hint.Add(fmt.Errorf("%s: connect: %w", l.hop.title(), err), "check the address, the port and that sshd is running")
+	err = hint.Add(err, "check the address, the port and that sshd is running")
+	if cause := whyNotReached(err); cause != "" {
+		return l.hop.unreachable(cause, err)
+	}
+	return fmt.Errorf("%s: connect: %w", l.hop.title(), err)
 }
 
 func ignoreClosed(err error) error {

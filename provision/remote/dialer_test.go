@@ -607,3 +607,39 @@ func TestDroppedConnectionIsNotRepeated(t *testing.T) {
 		t.Errorf("%d connections: %v", connections.Load(), err)
 	}
 }
+
+func TestLoginsInAdvanceAreNotRepeated(t *testing.T) {
+	w := newWorkstation(t)
+	jump, bastion := pinned(t, w)
+	works, target := pinned(t, w)
+	refuses, foreign := pinned(t, newWorkstation(t))
+	target.Bastion = &bastion
+	var masters Masters
+	defer masters.Close()
+	for _, name := range []string{"guessed", "recorded"} {
+		opts := w.dialer().opts
+		opts.Masters, opts.Advance, target.Name = &masters, name == "guessed", name
+		d, err := NewDialer(opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !opts.Advance { // however slow this machine is
+			later := time.Now().Add(time.Hour)
+			masters.advanceEnded.Store(&later)
+		}
+		if _, err := d.Dial(testContext(t), foreign); !errors.As(err, new(*UnreachableError)) {
+			t.Errorf("a refused login gives %v", err)
+		}
+		h, err := d.Dial(testContext(t), target)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = h.Run(testContext(t), Command{Label: "test", Script: "true"})
+		if err = errors.Join(err, h.Close(), d.Close()); err != nil || h.Name() != name {
+			t.Errorf("%s is called %s: %v", name, h.Name(), err)
+		}
+	}
+	if got := fmt.Sprint(jump.accepted.Load(), works.accepted.Load(), refuses.accepted.Load()); got != "1 1 1" {
+		t.Errorf("connections to the bastion, the host behind it and the one that refuses: %s", got)
+	}
+}

@@ -53,6 +53,7 @@ type Host struct {
 	kept       *Kept
 	way        string
 	keptAs     string
+	leaveTo    *serverLogins // nil unless Close leaves the connection to the next Dialer
 }
 
 func newHost(name, address string, client *ssh.Client, login loginAgain, log *slog.Logger) *Host {
@@ -85,7 +86,7 @@ func (h *Host) Attached(key, initial any) any {
 
 // Close removes the files of uploads and closes the connection.
 func (h *Host) Close() error {
-	if h.kept.keep(h) {
+	if h.leaveTo.leave(h) || h.kept.keep(h) {
 		return nil
 	}
 	return h.close()

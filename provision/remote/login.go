@@ -137,7 +137,7 @@ func (l *login) lastWords() string {
 // refused says why no key was accepted. A problem with the identity file of the
 // inventory, or with an accepted key, matters more than the keys that were refused.
 func (l *login) refused() error {
-	what := fmt.Sprintf("%s: log in as %s", l.hop.title(), l.hop.user)
+	what := "log in as " + l.hop.user
 	if l.signing != nil {
 		return fmt.Errorf("%s: %w", what, l.signing)
 	}

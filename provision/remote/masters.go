@@ -20,6 +20,9 @@ type Masters struct {
 	// quietProxy is set once a ProxyCommand has connected without a question.
 	quietProxy atomic.Bool
 	warned     sync.Map
+	// These are of the last Dialer with Options.Advance.
+	advanceKeys  atomic.Pointer[keyring]
+	advanceEnded atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	servers map[string]*serverLogins // by route
@@ -35,6 +38,9 @@ type serverLogins struct {
 	starting turn // taken while a master is added
 	// ownWorked is set once the own client has logged in.
 	ownWorked atomic.Bool
+	// opened is the connection that a Dialer with Options.Advance has left, and failed why it had none.
+	opened atomic.Pointer[Host]
+	failed atomic.Pointer[failedLogin]
 
 	mu        sync.Mutex
 	masters   []*openssh.Master
@@ -92,6 +98,12 @@ func (m *Masters) Close() {
 	m.servers, m.carriers = nil, nil
 	m.mu.Unlock()
 	var closing sync.WaitGroup
+	for _, s := range servers {
+		if h := s.opened.Swap(nil); h != nil {
+			closing.Go(func() { _ = h.close() }) // nothing was changed through it
+		}
+	}
+	closing.Wait()
 	for _, s := range servers {
 		s.mu.Lock()
 		for _, master := range s.masters {

@@ -36,12 +36,19 @@ func (d *Dialer) patienceFor(route []hop, tell func(string)) *patience {
 	if !d.opts.AwaitBoot || allowed <= d.opts.RetryFor || logins.ownWorked.Load() || logins.hadMaster() {
 		return nil
 	}
-	return &patience{until: logins.firstAttempt().Add(allowed), tell: tell}
+	until := logins.firstAttempt().Add(allowed)
+	if d.opts.Advance { // its time counts, but the next Dialer waits
+		return nil
+	}
+	return &patience{until: until, tell: tell}
 }
+
+// lasts reports whether there is time left.
+func (p *patience) lasts() bool { return p != nil && time.Now().Before(p.until) }
 
 // wait pauses before another attempt. It returns false if there is to be none.
 func (p *patience) wait(ctx context.Context, h hop, pause time.Duration, cause string) bool {
-	if p == nil || pause == 0 || ctx.Err() != nil || !time.Now().Before(p.until) {
+	if !p.lasts() || pause == 0 || ctx.Err() != nil {
 		return false
 	}
 	left := time.Until(p.until)

@@ -100,7 +100,7 @@ func (d *Dialer) logIn(ctx context.Context, via *ssh.Client, route []hop, used [
 			return nil, err
 		}
 	}
-	client, err := d.connect(ctx, via, h, check)
+	client, err := d.connectOnce(ctx, via, route, check)
 	if err == nil {
 		logins.ownWorked.Store(true)
 	}

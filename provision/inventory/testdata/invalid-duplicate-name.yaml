@@ -2,5 +2,4 @@ cluster: prod
 controllers:
   - {name: alpha, address: 10.240.0.10}
   - {name: alpha, address: 10.240.0.11}
-  - {name: controller-3, address: 10.240.0.12}
-  - 10.240.0.13
+  - 10.240.0.12

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/archive"
@@ -57,7 +58,7 @@ func (s Source) local(ctx context.Context, cluster *inventory.Cluster, o provisi
 		return s.File, nil
 	}
 	host, file, _ := strings.Cut(s.File, ":")
-	return provision.FetchSnapshot(ctx, cluster, o, host, file)
+	return provision.FetchSnapshot(ctx, cluster, o, inventories.HostName(host, cluster), file)
 }
 
 var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"),

@@ -39,6 +39,9 @@ func (s Starter) Render() ([]byte, error) {
 			starter.APIServers[i].User = "" // a controller has its login in its own entry
 		}
 	}
+	for i := range starter.Controllers {
+		starter.Controllers[i].Name = fmt.Sprintf("controller-%d", i)
+	}
 	shareLogin(&starter)
 	if starter.CompressLog = s.ServerBinary == ""; !starter.CompressLog {
 		// The inventory may be written to another directory.

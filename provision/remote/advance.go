@@ -1,0 +1,78 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// This file passes what a Dialer with Options.Advance has found on to the next one.
+
+// failureLasts is how long the next Dialer takes a failed login for its own. A host that is down then delays
+// a command once, and sshd counts one failure against the workstation.
+const failureLasts = 2 * time.Second
+
+// failedLogin is an error, with the title of the server that its text has.
+type failedLogin struct {
+	title string
+	err   error
+}
+
+// handOver takes the keys and the bastions of a Dialer that is closed.
+func (m *Masters) handOver(d *Dialer) {
+	now := time.Now()
+	m.advanceKeys.Store(d.keys)
+	m.advanceEnded.Store(&now)
+	d.mu.Lock()
+	carries := len(d.bastions) > 0
+	d.mu.Unlock()
+	if carries {
+		m.addCarrier(d)
+	}
+}
+
+// leave keeps a connection, unless one is kept already.
+func (s *serverLogins) leave(h *Host) bool {
+	return s != nil && (s.opened.CompareAndSwap(nil, h) || s.opened.Load() == h)
+}
+
+// takeOpened returns the connection that was left, with a new name; nil if there is none that works.
+func (s *serverLogins) takeOpened(name string, log *slog.Logger) *Host {
+	h := s.opened.Swap(nil)
+	if h == nil {
+		return nil
+	}
+	if h.conns.alive.Err() != nil {
+		_ = h.close()
+		return nil
+	}
+	h.name, h.log, h.leaveTo = name, log.With("host", name), nil
+	return h
+}
+
+// ForgetFailures lets the next Dialer try the servers again that have failed in advance.
+func (m *Masters) ForgetFailures() { m.advanceEnded.Store(nil) }
+
+// connectOnce is connect, unless that has just failed in advance.
+func (d *Dialer) connectOnce(ctx context.Context, via *ssh.Client, route []hop, check *hostKeyCheck) (*ssh.Client, error) {
+	h, logins := route[len(route)-1], d.masters.of(route)
+	failed, ended := logins.failed.Load(), d.masters.advanceEnded.Load()
+	if !d.opts.Advance && failed != nil && ended != nil && time.Since(*ended) < failureLasts && !h.patience.lasts() {
+		var silent *UnreachableError
+		switch {
+		case failed.title == h.title():
+			return nil, failed.err
+		case errors.As(failed.err, &silent) && !silent.Refused:
+			return nil, h.unreachable(silent.Cause, silent.err)
+		}
+	}
+	client, err := d.connect(ctx, via, h, check)
+	logins.failed.Store(nil)
+	if d.opts.Advance && err != nil {
+		logins.failed.Store(&failedLogin{h.title(), err})
+	}
+	return client, err
+}
