@@ -77,6 +77,9 @@ func isWithin(name, dir string) bool { return strings.HasPrefix(name+"/", dir+"/
 
 func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool) error {
 	facts, err := evidence.ReadFacts(ctx, h.Remote, want, probe)
+	for err == nil && lateAddress(h, facts) != "" && h.Remote.AwaitBoot(ctx, "it does not have the address "+lateAddress(h, facts)+" yet") {
+		facts, err = evidence.ReadFacts(ctx, h.Remote, want, probe)
+	}
 	if err != nil {
 		return err
 	}
@@ -89,6 +92,17 @@ func observe(ctx context.Context, h *engine.Host, want desired.Host, probe bool)
 		return err
 	}
 	return observe(ctx, h, h.Want, probe) // the programs are in another directory
+}
+
+// lateAddress returns an address that a new host lacks; a cloud attaches a private network after the start. The address
+// of SSH does not count: behind NAT the host never gets it.
+func lateAddress(h *engine.Host, f observed.Facts) string {
+	for _, address := range []string{h.InternalAddress, h.ClientAddress} {
+		if f.Record.ClusterID == "" && address != h.Address && evidence.LacksAddress(f, address) {
+			return address
+		}
+	}
+	return ""
 }
 
 // serving determines where the running member answers: at the addresses of its unit, or while a

@@ -14,7 +14,7 @@ import (
 // Name checks that the member can use its addresses. A cloud's public address is on no
 // interface of the host, and an alias in the SSH configuration is known only to the workstation.
 func Name(e *Exam) error {
-	if e.ClientAddress != e.InternalAddress && isForeign(e.Facts, e.ClientAddress) {
+	if e.ClientAddress != e.InternalAddress && evidence.LacksAddress(e.Facts, e.ClientAddress) {
 		e.Problem(fmt.Sprintf("no interface of this host has the address %s, so the member cannot listen on it", e.ClientAddress),
 			"set clientAddress in the inventory to an address of this host that the clients reach, or to a name if they reach it through NAT")
 	}
@@ -22,22 +22,26 @@ func Name(e *Exam) error {
 	switch {
 	case e.Facts.Unresolved != "":
 		cause = fmt.Sprintf("the name %s does not resolve on this host, but the members use it as internal address", e.Facts.Unresolved)
-	case isForeign(e.Facts, e.InternalAddress):
+	case evidence.LacksAddress(e.Facts, e.InternalAddress):
 		cause = fmt.Sprintf("no interface of this host has the address %s, so the member cannot listen on it", e.InternalAddress)
 	default:
 		return nil
 	}
 	const setting = "set internalAddress: %s for this host in the inventory"
 	login := e.Remote.Address()
-	if !hasSeparateNetwork(e.Host) && login != e.InternalAddress && !isForeign(e.Facts, login) && !isForwarded(login) {
+	if !hasSeparateNetwork(e.Host) && login != e.InternalAddress && !evidence.LacksAddress(e.Facts, login) && !isForwarded(login) {
 		e.Problem(cause, fmt.Sprintf(setting, login))
 		e.suggest(login)
 		return nil
 	}
-	switch own := ownAddresses(e.Host, e.run.Hosts); len(own) {
-	case 0:
+	own := slices.DeleteFunc(ownAddresses(e.Host, e.run.Hosts), func(a string) bool { return isAvoided(e.Host, a, login) })
+	switch {
+	case len(own) == 0 && hasSeparateNetwork(e.Host):
+		e.Problem(cause, "attach the network of "+e.InternalAddress+" to this host, or correct internalAddress in the inventory; "+
+			"--connect-timeout 2m waits for a new machine")
+	case len(own) == 0:
 		e.Problem(cause, "set internalAddress in the inventory to an address of this host that the other members reach")
-	case 1:
+	case len(own) == 1:
 		e.Problem(cause, fmt.Sprintf(setting, own[0]))
 		e.suggest(own[0])
 	default:
@@ -48,6 +52,21 @@ func Name(e *Exam) error {
 
 // hasSeparateNetwork reports that the inventory keeps the member off the address of SSH, which may be public.
 func hasSeparateNetwork(h *engine.Host) bool { return h.InternalAddress != h.Address }
+
+// isAvoided reports whether an address of a host is outside the separate network, and is that of SSH or a public one.
+func isAvoided(h *engine.Host, address, login string) bool {
+	ip, _ := netip.ParseAddr(address)
+	written, _ := netip.ParseAddr(h.InternalAddress)
+	if !hasSeparateNetwork(h) || inSubnet(h.Facts.Network, ip, written) {
+		return false
+	}
+	return address == login || address == h.Address || written.IsPrivate() && !ip.IsPrivate()
+}
+
+// inSubnet reports whether another address is in the subnet of an address of a host.
+func inSubnet(network observed.Network, own, other netip.Addr) bool {
+	return slices.ContainsFunc(network.Subnets, func(s netip.Prefix) bool { return s.Addr() == own && s.Contains(other) })
+}
 
 // isForwarded reports a login at a loopback address of the workstation, such as a forwarded port of Vagrant.
 func isForwarded(login string) bool {
@@ -66,17 +85,6 @@ func (e *Exam) suggest(address string) {
 	e.found.InternalAddresses[e.Name] = address
 }
 
-// isForeign reports whether a host is known not to have an IP address.
-func isForeign(f observed.Facts, address string) bool {
-	ip, err := netip.ParseAddr(address)
-	return err == nil && !ip.IsLoopback() && len(f.Network.Local) > 0 && !has(f, ip) &&
-		!slices.ContainsFunc(f.Sockets, func(s observed.Socket) bool { return s.Address.Addr() == ip }) // ip_nonlocal_bind
-}
-
-func has(f observed.Facts, ip netip.Addr) bool {
-	return slices.ContainsFunc(f.Network.Local, func(p netip.Prefix) bool { return p.Contains(ip) })
-}
-
 // ownAddresses returns the best addresses for a member. It prefers the subnet of the address in the inventory.
 func ownAddresses(h *engine.Host, all []*engine.Host) (addresses []string) {
 	network := h.Facts.Network
@@ -90,9 +98,7 @@ func ownAddresses(h *engine.Host, all []*engine.Host) (addresses []string) {
 	written, _ := netip.ParseAddr(h.InternalAddress)
 	for _, worse := range []func(observed.InterfaceAddress) bool{
 		func(a observed.InterfaceAddress) bool { return a.IP.Is6() != strings.Contains(h.InternalAddress, ":") },
-		func(a observed.InterfaceAddress) bool {
-			return !slices.ContainsFunc(network.Subnets, func(s netip.Prefix) bool { return s.Addr() == a.IP && s.Contains(written) })
-		},
+		func(a observed.InterfaceAddress) bool { return !inSubnet(network, a.IP, written) },
 		func(a observed.InterfaceAddress) bool {
 			return !hasSeparateNetwork(h) && !slices.Contains(network.Uplinks, a.Interface)
 		},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"muster/provision/engine"
+	"muster/provision/internal/evidence"
 	"muster/provision/observed"
 	"muster/provision/remote"
 )
@@ -36,18 +37,21 @@ func TestOwnAddresses(t *testing.T) {
 		if got := strings.Join(ownAddresses(h, []*engine.Host{h, hostWith("eth0=10.0.2.15")}), " "); got != want {
 			t.Errorf("%s: %q, want %q", addresses, got, want)
 		}
-		if !isForeign(h.Facts, "192.0.2.1") || isForeign(h.Facts, want) {
+		if !evidence.LacksAddress(h.Facts, "192.0.2.1") || evidence.LacksAddress(h.Facts, want) {
 			t.Errorf("%s: own and foreign addresses are confused", addresses)
 		}
 	}
 }
 
 func TestHintForAWrongAddressKeepsThePrivateNetwork(t *testing.T) {
-	for written, want := range map[string]string{
-		"10.2.0.6":  "set internalAddress: 10.2.0.5 for",
-		"10.22.0.5": "reach: 10.1.0.5 or 10.2.0.5",
+	for _, c := range []struct{ addresses, written, want string }{
+		{"eth0=10.1.0.5 eth1=10.2.0.5", "10.2.0.6", "set internalAddress: 10.2.0.5 for"},
+		{"eth0=10.1.0.5 eth1=10.2.0.5 eth2=10.3.0.5", "10.22.0.5", "reach: 10.2.0.5 or 10.3.0.5"},
+		{"eth0=10.1.0.5", "10.1.0.6", "set internalAddress: 10.1.0.5 for"},
+		{"eth0=10.1.0.5", "10.2.0.5", "attach the network of 10.2.0.5"},
+		{"eth0=203.0.113.5", "10.2.0.5", "attach the network of 10.2.0.5"},
 	} {
-		h := hostWith("eth0=10.1.0.5 eth1=10.2.0.5")
+		h, written, want := hostWith(c.addresses), c.written, c.want
 		h.Address, h.InternalAddress, h.Remote = "10.1.0.5", written, &remote.Host{}
 		e := &Exam{Host: h, run: &engine.Run{Hosts: []*engine.Host{h}}, found: &Error{}}
 		if err := Name(e); err != nil || !strings.Contains(fmt.Sprint(e.found.Problems), want) {

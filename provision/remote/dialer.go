@@ -46,7 +46,7 @@ type Options struct {
 	HandshakeTimeout time.Duration
 	// RetryFor is the time to retry a host that refuses connections. Default 5 s.
 	RetryFor time.Duration
-	// AwaitBoot extends the first connection to a host that is still starting: it is repeated for
+	// AwaitBoot extends the first connection to a host that is still starting, or lacks the key: it is repeated for
 	// ConnectTimeout, or for as many seconds as the SSH configuration has ConnectionAttempts.
 	AwaitBoot bool
 	// KeepAlive is the interval of keepalive requests; a connection that
@@ -158,7 +158,7 @@ func (d *Dialer) DialAndTell(ctx context.Context, t Target, tell func(text strin
 		h.leaveTo = logins
 		return h, nil
 	}
-	h.kept, h.keptAs = d.opts.Kept, key
+	h.kept, h.keptAs, h.boot = d.opts.Kept, key, d.bootTime(route, tell)
 	if d.opts.Sudo != nil && needsPassword(h.privilege) {
 		if err := d.opts.Sudo.try(ctx, h, last.user+"@"+last.address()); err != nil {
 			_ = h.Close()
@@ -290,7 +290,11 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 		if err == nil {
 			return client, nil
 		}
+		l.connections++
 		pause, cause := l.whileStarting(err)
+		if pause == 0 && h.patience.lasts() && d.lacksKey(ctx, l, err) {
+			pause, cause = keyPause(l.refusals, l.connections), "it does not accept the key yet"
+		}
 		switch {
 		case errors.Is(err, ErrHostKey):
 			if isRevoked(err) { // it is the pinned key, so the search is over
@@ -303,8 +307,8 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 			}
 			i++
 		case l.closedEarly(err) && len(l.tried) > tried:
-		case h.patience.wait(ctx, h, pause, cause):
-			l = &login{hop: h, tried: map[string]bool{}}
+		case h.patience.wait(ctx, h.address(), pause, cause):
+			l = &login{hop: h, tried: map[string]bool{}, refusals: l.refusals + min(1, len(l.tried))}
 		case worthRetry(err) && h.tunnel == nil && time.Now().Before(deadline) && ctx.Err() == nil:
 			select {
 			case <-ctx.Done():

@@ -53,6 +53,7 @@ type Host struct {
 	kept       *Kept
 	way        string
 	keptAs     string
+	boot       *patience     // nil for none
 	leaveTo    *serverLogins // nil unless Close leaves the connection to the next Dialer
 }
 

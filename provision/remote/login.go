@@ -23,6 +23,8 @@ type login struct {
 	last     string          // the last of them
 	files    []string        // identity files among them
 	signing  error           // the first failure to sign with an accepted key
+	// connections counts those that have failed, and refusals the earlier logins in which keys were offered.
+	connections, refusals int
 
 	signed      bool     // the server has accepted a key, and has got its signature
 	banner      string   // the last one

@@ -17,6 +17,8 @@ const (
 	bootPause = time.Second
 	// penaltyPause outlasts the five seconds for which sshd 9.8 counts a failed login against its source.
 	penaltyPause = 6 * time.Second
+	// longestKeyPause limits the growing pause between logins with a key that the host does not know yet.
+	longestKeyPause = 30 * time.Second
 	// nologinStatus ends a session of an sshd without PAM while /etc/nologin exists.
 	nologinStatus = 254
 )
@@ -28,32 +30,43 @@ type patience struct {
 	told  sync.Once
 }
 
-// patienceFor returns nil unless the user has allowed more time than each login gets, and the server has not been reached yet.
+// patienceFor is bootTime, but nil if the server has been reached.
 func (d *Dialer) patienceFor(route []hop, tell func(string)) *patience {
-	h, logins := route[len(route)-1], d.masters.of(route)
-	attempts, _ := strconv.Atoi(h.settings.get("connectionattempts")) // ssh has checked it
+	p, logins := d.bootTime(route, tell), d.masters.of(route)
+	// The time of a Dialer with Advance counts, but the next one waits.
+	if d.opts.Advance || logins.ownWorked.Load() || logins.hadMaster() {
+		return nil
+	}
+	return p
+}
+
+// bootTime returns nil unless the user has allowed more time than each login gets.
+func (d *Dialer) bootTime(route []hop, tell func(string)) *patience {
+	attempts, _ := strconv.Atoi(route[len(route)-1].settings.get("connectionattempts")) // ssh has checked it
 	allowed := max(d.opts.ConnectTimeout, time.Duration(attempts)*bootPause)
-	if !d.opts.AwaitBoot || allowed <= d.opts.RetryFor || logins.ownWorked.Load() || logins.hadMaster() {
+	if !d.opts.AwaitBoot || allowed <= d.opts.RetryFor {
 		return nil
 	}
-	until := logins.firstAttempt().Add(allowed)
-	if d.opts.Advance { // its time counts, but the next Dialer waits
-		return nil
-	}
-	return &patience{until: until, tell: tell}
+	return &patience{until: d.masters.of(route).firstAttempt().Add(allowed), tell: tell}
+}
+
+// AwaitBoot pauses for a host that lets the user in, but has not finished its start. It returns false at once if
+// Options.AwaitBoot allows no more time. The cause is for the user.
+func (h *Host) AwaitBoot(ctx context.Context, cause string) bool {
+	return h.boot.wait(ctx, h.address, 2*bootPause, cause)
 }
 
 // lasts reports whether there is time left.
 func (p *patience) lasts() bool { return p != nil && time.Now().Before(p.until) }
 
 // wait pauses before another attempt. It returns false if there is to be none.
-func (p *patience) wait(ctx context.Context, h hop, pause time.Duration, cause string) bool {
+func (p *patience) wait(ctx context.Context, address string, pause time.Duration, cause string) bool {
 	if !p.lasts() || pause == 0 || ctx.Err() != nil {
 		return false
 	}
 	left := time.Until(p.until)
 	p.told.Do(func() {
-		p.tell(fmt.Sprintf("waiting up to %v for %s: %s", left.Round(time.Second), h.address(), cause))
+		p.tell(fmt.Sprintf("waiting up to %v for %s: %s", left.Round(time.Second), address, cause))
 	})
 	select {
 	case <-ctx.Done():
@@ -83,13 +96,29 @@ func (l *login) whileStarting(err error) (pause time.Duration, cause string) {
 	return 0, ""
 }
 
+// lacksKey reports whether the host has refused the keys, and nothing else could get in. A cloud's agent writes the
+// user's key after sshd has started.
+func (d *Dialer) lacksKey(ctx context.Context, l *login, err error) bool {
+	var o *obstacle
+	if !l.isRefusal(err) || !errors.As(d.asObstacle(l, err, err), &o) {
+		return false
+	}
+	canType := o.asks && d.prompter(ctx, l.hop) != nil
+	return o.seen.keysRefused && !o.forSSH && !canType && !exists(l.hop.controlPath())
+}
+
+// keyPause outlasts the penalty for each connection of a login. It grows, because fail2ban counts the attempts.
+func keyPause(waits, connections int) time.Duration {
+	return max(time.Duration(connections)*penaltyPause, min(time.Duration(waits+1)*penaltyPause, longestKeyPause))
+}
+
 // examineWhenOpen is examine for a host that may let the user in, but run no command yet.
 func examineWhenOpen(ctx context.Context, h *Host, last hop) error {
 	for {
 		err := h.examine(ctx)
 		var failed *CommandError
 		closed := errors.As(err, &failed) && failed.ExitStatus == nologinStatus
-		if !closed || !last.patience.wait(ctx, last, bootPause, "it allows no login yet: "+lastLines(failed.Output(), 1)) {
+		if !closed || !last.patience.wait(ctx, last.address(), bootPause, "it allows no login yet: "+lastLines(failed.Output(), 1)) {
 			return err
 		}
 	}

@@ -182,6 +182,9 @@ func (c clientConfig) run(ctx context.Context, t Target, more string) (settings,
 	for _, keyword := range []string{"userknownhostsfile", "globalknownhostsfile"} {
 		s[keyword] = c.ownHome(splitFiles(s.get(keyword), cmp.Or(c.passwdHome, c.home)))
 	}
+	if s.is("challengeresponseauthentication", "yes") { // before OpenSSH 8.7 it is a setting of its own, which overrides the other one
+		s["kbdinteractiveauthentication"] = []string{"yes"}
+	}
 	return s, nil
 }
 
@@ -205,16 +208,30 @@ func includeAll(files []string, more string) (string, error) {
 func splitFiles(text, home string) []string {
 	var files []string
 	for _, word := range strings.Split(text, " ") {
-		if rest, inHome := strings.CutPrefix(word, "~/"); inHome {
-			word = home + "/" + rest
-		}
-		if filepath.IsAbs(word) || len(files) == 0 || strings.EqualFold(word, "none") {
+		if word = expandTilde(word, home); filepath.IsAbs(word) || len(files) == 0 || strings.EqualFold(word, "none") {
 			files = append(files, word)
 		} else {
 			files[len(files)-1] += " " + word
 		}
 	}
 	return files
+}
+
+// expandTilde replaces ~/ and ~USER/ at the beginning of a path.
+func expandTilde(path, home string) string {
+	first, rest, isPath := strings.Cut(path, "/")
+	name, isHome := strings.CutPrefix(first, "~")
+	if !isPath || !isHome {
+		return path
+	}
+	if name != "" {
+		owner, err := user.Lookup(name)
+		if err != nil {
+			return path
+		}
+		home = owner.HomeDir
+	}
+	return filepath.Join(home, rest)
 }
 
 // ownHome replaces the home directory that ssh uses by muster's, which is $HOME,

@@ -121,3 +121,32 @@ func TestKnownHostsFilesOfEachOpenSSH(t *testing.T) {
 		}
 	}
 }
+
+// OpenSSH 8.0 prints paths as they are written, and has two settings for questions.
+func TestSettingsOfOldOpenSSH(t *testing.T) {
+	w := newWorkstation(t)
+	d := w.dialer()
+	me := d.config.localUser
+	d.config.program = filepath.Join(t.TempDir(), "ssh")
+	printed := `user root
+hostname host
+port 22
+challengeresponseauthentication yes
+kbdinteractiveauthentication no
+identityfile ~` + me + `/key
+userknownhostsfile /first ~` + me + `/second
+`
+	if err := os.WriteFile(d.config.program, []byte("#!/bin/sh\ncat <<'END'\n"+printed+"END\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	h, s, err := d.hop(testContext(t), Target{Address: "host", User: "root"}, "root")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if files := h.trust.userFiles; len(files) != 2 || !filepath.IsAbs(files[1]) || !filepath.IsAbs(h.identityFiles[0]) {
+		t.Errorf("known hosts are in %q, and keys in %q", files, h.identityFiles)
+	}
+	if !s.is("kbdinteractiveauthentication", "yes") {
+		t.Error("ssh would ask for a code, and muster does not")
+	}
+}

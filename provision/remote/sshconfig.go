@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -235,9 +234,7 @@ func (t tokens) percent(text string) string { return t.values.Replace(text) }
 
 // file expands the name of a file: ~, tokens and ${VARIABLE}.
 func (t tokens) file(name string) string {
-	if rest, ok := strings.CutPrefix(name, "~/"); ok {
-		name = filepath.Join(t.home, rest)
-	}
+	name = expandTilde(name, t.home)
 	var expanded strings.Builder
 	for {
 		before, rest, found := strings.Cut(name, "${")

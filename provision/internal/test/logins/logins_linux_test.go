@@ -280,6 +280,7 @@ echo 'System is booting up.' >nologin`
 		{name: "timeout", flags: "--connect-timeout 2m", cause: "no SSH server listens yet"},
 		{name: "attempts", client: "ConnectionAttempts 120", cause: "no SSH server listens yet"},
 		{name: "nologin", client: "User guest", flags: "--connect-timeout 2m", prepare: nologin, cause: "System is booting up."},
+		{name: "late key", flags: "--connect-timeout 2m", prepare: "mv authorized later; : >authorized", cause: "does not accept the key yet"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSite(t)
@@ -294,7 +295,7 @@ echo 'System is booting up.' >nologin`
 			}
 			muster := s.background("exec muster exec --as-login " + c.flags + " -- true >out 2>&1")
 			s.await("grep 'waiting up to.*" + c.cause + "' out")
-			if s.sh("rm -f nologin"); c.prepare == "" {
+			if s.sh("rm -f nologin; [ ! -e later ] || cat later >authorized"); c.prepare == "" {
 				s.sshd("host", "")
 			}
 			if err := muster.Wait(); err != nil {
