@@ -58,7 +58,7 @@ func TestNewAddressesKeepTheQuorum(t *testing.T) {
 				}
 			}
 			if restarts != 3 || !slices.ContainsFunc(l.events.texts(engine.Note), func(s string) bool { return strings.Contains(s, "saved ") }) {
-				t.Errorf("%d restarts: %q", restarts, l.events.all())
+				t.Errorf("%d restarts: %v", restarts, l.events.all())
 			}
 			l.mustBeDone()
 		})

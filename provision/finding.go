@@ -34,6 +34,11 @@ type Finding struct {
 	Command string `json:"command,omitempty"`
 	// Warning is set if the cluster is healthy all the same.
 	Warning bool `json:"warning,omitempty"`
+
+	// LogLine is the end of Quote, without its time and source.
+	LogLine string `json:"-"`
+	// Server is set if muster could not log in to that SSH server. Cause is then What without a name or an address.
+	Server, Cause string `json:"-"`
 }
 
 func findingsOf(all diagnosis.Findings) []Finding {
@@ -42,6 +47,7 @@ func findingsOf(all diagnosis.Findings) []Finding {
 		found = append(found, Finding{
 			Where: f.Where, What: f.What, Quote: f.Quote, Remedy: f.Remedy, Code: string(f.Code),
 			Next: f.Next.String(), Command: string(f.Next.Verb), Needs: string(f.Needs), Warning: f.Warning,
+			LogLine: f.LogLine, Server: f.NoLogin.Server, Cause: f.NoLogin.Cause,
 		})
 	}
 	return found

@@ -124,7 +124,7 @@ type MemberStatus struct {
 	RaftTerm  uint64 `json:"raftTerm"`
 	RaftIndex uint64 `json:"raftIndex"`
 	Healthy   bool   `json:"healthy"`
-	// Health is "ok", "degraded", "failing" or "unknown". It is missing in the result of an operation.
+	// Health is "ok", "degraded", "failing", "unknown", or "empty" for a new host. It is missing in the result of an operation.
 	Health string `json:"health,omitempty"`
 	// CertificateExpires is the end of the certificate the member serves
 	// with; zero when it does not answer.

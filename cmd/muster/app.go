@@ -188,12 +188,6 @@ func (a *app) close() {
 	}
 }
 
-// hinter is an error with a hint on how to fix it.
-type hinter interface {
-	error
-	Hint() string
-}
-
 // answeredError is an error after which standard output already has a complete
 // JSON result.
 type answeredError struct{ error }
@@ -233,11 +227,7 @@ func (a *app) report(err error) int {
 	if errors.Is(err, errUnhealthy) && a.brief(a.out) && isTerminal(a.err) { // the next command stays the last line
 		return exitFailed
 	}
-	text := hintsIn(a.advice, errorText(err))
-	if a.brief(a.err) {
-		text = mergeCauses(text, a.advice.Hosts)
-	}
-	fmt.Fprintf(a.err, "error: %s\n", text)
+	fmt.Fprintf(a.err, "error: %s\n", hintsIn(a.advice, errorText(err, a.brief(a.err))))
 	wrongUsage := !a.started || usage.Is(err)
 	hint := a.advice.Complete(finalHint(err))
 	var undone *adoption.UndoneError

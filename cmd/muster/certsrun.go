@@ -159,7 +159,7 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	}
 	r := c.newJobReporter(flags, names)
 	shown := reporterFunc(func(e engine.Event) {
-		if isSerial := e.Kind == engine.Note && strings.HasPrefix(e.Text, "serves "); !isSerial || !c.brief(c.err) {
+		if !e.Detail || !c.brief(c.err) {
 			r.Report(e)
 		}
 	})

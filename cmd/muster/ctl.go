@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -83,10 +84,20 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	switch {
 	case errors.As(err, &failed) && failed.Exited():
 		return &clientError{failed.ExitCode()}
+	case failed != nil:
+		return endedBySignal(failed)
 	case err != nil:
 		return usage.Error(fmt.Errorf("run the client: %w", err), "install musterctl in the directory of muster, or etcdctl")
 	}
 	return nil
+}
+
+// endedBySignal is silent, as a shell is, if the reader of a pipe or the operator has had enough.
+func endedBySignal(failed *exec.ExitError) error {
+	if status, _ := failed.Sys().(syscall.WaitStatus); status.Signal() == syscall.SIGPIPE || status.Signal() == syscall.SIGINT {
+		return &clientError{128 + int(status.Signal())}
+	}
+	return fmt.Errorf("run the client: %w", failed)
 }
 
 // wayToMembers returns the endpoints and the proxy variables for the client. A way through SSH lasts
@@ -104,7 +115,7 @@ func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, stor
 	}
 	members, end, err := provision.DialMembers(ctx, cluster, a.options(ctx, operationFlags{}, nil))
 	if err != nil { // the client may still get there, for example through a proxy of the user
-		fmt.Fprintf(a.err, "warning: no member answers at its internal address, and SSH fails: %s\n", errorText(err))
+		fmt.Fprintf(a.err, "warning: no member answers at its internal address, and SSH fails: %s\n", errorText(err, a.brief(a.err)))
 		return urls, nil, nil
 	}
 	context.AfterFunc(ctx, end)

@@ -4,71 +4,79 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"muster/provision"
 	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
-// errorText returns the text of an error. If an operation failed on several hosts, each
-// cause is on its own line, with its hint below.
-func errorText(err error) string {
-	var failure *provision.Failure
-	if !errors.As(err, &failure) || sharedHint(failure) {
-		return err.Error()
-	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s failed on %d hosts:", failure.Operation, len(failure.Errors))
-	for _, cause := range failure.Errors {
-		fmt.Fprintf(&b, "\n  %v", cause)
-		if text := hintOf(cause); text != "" && !isNewHost(cause) {
-			fmt.Fprintf(&b, "\n    hint: %s", text)
+// cause is an entry in the list below the first line of an error.
+type cause struct{ step, host, text, hint string }
+
+// errorText returns the text of an error, with each cause on its own line. With brief, hosts that have the
+// same cause share a line.
+func errorText(err error, brief bool) string {
+	text, final := err.Error(), finalHint(err)
+	var causes []cause
+	if refusal := new(preflight.Error); errors.As(err, &refusal) {
+		for _, p := range refusal.Problems {
+			causes = append(causes, cause{host: p.Host, text: p.Text, hint: p.Hint})
 		}
+		list, lines := listCauses(causes, final, brief)
+		return strings.Replace(text, refusal.Error(), count(lines, "problem")+" found before any change"+list, 1)
 	}
-	return b.String()
+	var failed engine.Errors
+	if !errors.As(err, &failed) || len(failed) < 2 {
+		return text
+	}
+	for _, e := range failed {
+		causes = append(causes, causeOf(e, brief))
+	}
+	list, _ := listCauses(causes, final, brief)
+	return strings.Replace(text, failed.Error(), count(len(failed), "host")+" failed"+list, 1)
 }
 
-// listedCause is a cause below the first line of an error, and its hint.
-var listedCause = regexp.MustCompile(`\n  (\S.*)(\n    hint: .*)?`)
+func causeOf(e *engine.Error, brief bool) cause {
+	c := cause{step: e.Attempted() + ": ", host: e.Host, text: strings.TrimPrefix(e.Err.Error(), e.Host+": ")}
+	if !isNewHost(e) {
+		c.hint = hint.Of(e)
+	}
+	var unreached *remote.UnreachableError
+	switch isUnreached := errors.As(e, &unreached) && brief; {
+	case isUnreached && unreached.Bastion:
+		c.text = "bastion " + unreached.Address + ": " + unreached.Cause
+	case isUnreached:
+		c.text = unreached.Cause
+	case !brief || strings.HasPrefix(c.text, e.Host+" "): // the text names the host
+		c.host, c.text = "", e.Err.Error()
+	}
+	return c
+}
 
-// failedDial is the part of a failed SSH connection that differs between hosts, after their name.
-var failedDial = regexp.MustCompile(` \((\S+:\d+)\): connect: dial tcp \S+ (connect: )?`)
-
-// mergeCauses writes the causes of an error that differ only in their host as one, with the names of all.
-func mergeCauses(text string, hosts []string) string {
-	const mark = "\x00"
-	entries := listedCause.FindAllStringSubmatch(text, -1)
-	patterns, names, hints := make([]string, len(entries)), map[string][]string{}, map[string][]string{}
-	for i, entry := range entries {
-		patterns[i] = entry[1]
-		for _, host := range hosts {
-			at := regexp.MustCompile(`(?:^| )(` + regexp.QuoteMeta(host) + `)[: ]`).FindStringSubmatchIndex(entry[1])
-			if at == nil {
-				continue
+// listCauses prints each hint once, below the causes that have it, unless the final hint ends with it.
+func listCauses(causes []cause, final string, brief bool) (list string, lines int) {
+	for _, fixed := range groups(causes, func(c cause) string { return c.hint }) {
+		for _, same := range groups(fixed, func(c cause) cause {
+			if brief {
+				c.host = ""
 			}
-			patterns[i] = entry[1][:at[2]] + mark + failedDial.ReplaceAllString(entry[1][at[3]:], ": ")
-			names[patterns[i]] = append(names[patterns[i]], host)
-			if !slices.Contains(hints[patterns[i]], entry[2]) {
-				hints[patterns[i]] = append(hints[patterns[i]], entry[2])
+			return c
+		}) {
+			list, lines = list+"\n  "+same[0].step, lines+1
+			if hosts := joined(same, func(c cause) string { return c.host }); hosts != "" {
+				list += hosts + ": "
 			}
-			break
+			list += same[0].text
+		}
+		if !strings.HasSuffix(final, fixed[0].hint) {
+			list += "\n    hint: " + fixed[0].hint
 		}
 	}
-	i := -1
-	return listedCause.ReplaceAllStringFunc(text, func(entry string) string {
-		i++
-		switch pattern := patterns[i]; {
-		case len(names[pattern]) < 2:
-			return entry
-		case slices.Index(patterns, pattern) < i:
-			return ""
-		default:
-			return "\n  " + strings.Replace(pattern, mark, strings.Join(names[pattern], ", "), 1) + strings.Join(hints[pattern], "")
-		}
-	})
+	return list, lines
 }
 
 // finalHint returns the hint that follows errorText, or "".
@@ -77,21 +85,19 @@ func finalHint(err error) string {
 	if errors.As(err, &failure) && slices.ContainsFunc(failure.Errors, func(cause *engine.Error) bool { return isNewHost(cause) }) {
 		return "run muster trust: it shows the keys of new hosts and adds them to the inventory"
 	}
-	if failure != nil && !sharedHint(failure) {
+	if failure != nil && len(groups(failure.Errors, func(e *engine.Error) string { return hint.Of(e) })) > 1 {
 		return "correct the causes and run the same command again"
 	}
-	return hintOf(err)
+	return hint.Of(err)
 }
 
 // lostHalf reports whether an operation has failed because half of the hosts, or more, do not answer.
 func lostHalf(err error, hosts int) bool {
-	var failure *provision.Failure
-	if !errors.As(err, &failure) {
-		return false
-	}
+	var failed engine.Errors
+	errors.As(err, &failed)
 	silent := 0
-	for _, cause := range failure.Errors {
-		if text := cause.Error(); failedDial.MatchString(text) || strings.Contains(text, "no answer within") {
+	for _, cause := range failed {
+		if unreached := new(remote.UnreachableError); errors.As(cause, &unreached) && !unreached.Refused && !unreached.Bastion {
 			silent++
 		}
 	}
@@ -102,25 +108,6 @@ func lostHalf(err error, hosts int) bool {
 func isNewHost(err error) bool {
 	var refused *remote.HostKeyError
 	return errors.As(err, &refused) && refused.Unknown
-}
-
-// sharedHint reports whether one hint is enough for all causes of a failure.
-func sharedHint(f *provision.Failure) bool {
-	for _, cause := range f.Errors {
-		if hintOf(cause) != hintOf(f.Errors[0]) {
-			return false
-		}
-	}
-	return true
-}
-
-// hintOf returns the hint of an error, or "".
-func hintOf(err error) string {
-	var h hinter
-	if errors.As(err, &h) {
-		return h.Hint()
-	}
-	return ""
 }
 
 // maxDetails is the number of lines about a failure that are printed in full.

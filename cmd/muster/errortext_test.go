@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"muster/provision"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
@@ -31,16 +31,17 @@ func TestErrorText(t *testing.T) {
 		"no hint": {errors.New("it failed"), "it failed", ""},
 		"one":     {failed(refused), "apply failed: connect: connection refused", "start sshd"},
 		"one hint for all": {failed(refused, refused),
-			"apply failed: 2 hosts failed\n  connect: connection refused\n  connect: connection refused", "start sshd"},
+			"apply failed: 2 hosts failed\n  connect: connection refused", "start sshd"},
 		"different hints": {failed(refused, full, errors.New("it failed")),
-			"apply failed on 3 hosts:\n  connect: connection refused\n    hint: start sshd\n  connect: the disk is full\n    hint: delete files\n  connect: it failed",
+			"apply failed: 3 hosts failed\n  connect: connection refused\n    hint: start sshd\n" +
+				"  connect: the disk is full\n    hint: delete files\n  connect: it failed",
 			"correct the causes and run the same command again"},
 		"a new host": {failed(unknown, refused),
-			"apply failed on 2 hosts:\n  connect: a: host key is not known\n  connect: connection refused\n    hint: start sshd",
+			"apply failed: 2 hosts failed\n  connect: a: host key is not known\n  connect: connection refused\n    hint: start sshd",
 			"run muster trust: it shows the keys of new hosts and adds them to the inventory"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := errorText(c.err); got != c.text {
+			if got := errorText(c.err, false); got != c.text {
 				t.Errorf("text\n%s\nwant\n%s", got, c.text)
 			}
 			if got := finalHint(c.err); got != c.hint {
@@ -70,42 +71,48 @@ func TestDetailsText(t *testing.T) {
 }
 
 func TestASharedCauseIsPrintedOnce(t *testing.T) {
-	hosts := []string{"n1", "n11", "n2"}
-	got := mergeCauses("3 hosts failed\n  connect: n1 (10.0.0.1:22): connect: dial tcp 10.0.0.1:22: connect: refused\n    hint: start sshd\n"+
-		"  connect: n2: timeout\n"+
-		"  connect: n11 (10.0.0.11:22): connect: dial tcp 10.0.0.11:22: connect: refused\n    hint: start sshd", hosts)
-	if want := "3 hosts failed\n  connect: n1, n11: refused\n    hint: start sshd\n  connect: n2: timeout"; got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
+	on := func(host string, err error) *engine.Error {
+		return &engine.Error{Step: "connect", Host: host, Err: err}
+	}
+	silent := hint.Add(&remote.UnreachableError{Cause: "connection refused"}, "start sshd")
+	noBastion := &remote.UnreachableError{Address: "gate:22", Bastion: true, Cause: "no route to host"}
+	refusal := &preflight.Error{}
+	refusal.Add("a", "no systemd", "install it")
+	refusal.Add("a", "the disk is full", "delete files")
+	refusal.Add("b", "no systemd", "install it")
+	refusal.Add("b", "the disk is almost full", "delete files")
+	for want, err := range map[string]error{
+		"3 hosts failed\n  connect: a, c: connection refused\n    hint: start sshd\n  connect: b: it broke": &provision.Failure{
+			Errors: engine.Errors{on("a", silent), on("b", errors.New("b: it broke")), on("c", silent)},
+		},
+		"2 hosts failed\n  connect: a, b: bastion gate:22: no route to host": engine.Errors{on("a", noBastion), on("b", noBastion)},
+		"3 problems found before any change\n  a, b: no systemd\n  a: the disk is full\n  b: the disk is almost full\n" +
+			"    hint: delete files": refusal,
+	} {
+		if got := errorText(err, true); !strings.HasSuffix(got, want) {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	}
+	if got, want := finalHint(refusal), "no host was changed; a, b: install it"; got != want {
+		t.Errorf("the final hint is %q, want %q", got, want)
 	}
 }
 
-const refusedDial = "%s (192.0.2.%d:22): connect: dial tcp 192.0.2.1:22: connect: connection refused"
-
 func TestLostHalf(t *testing.T) {
-	dial := &engine.Error{Step: "connect", Err: fmt.Errorf(refusedDial, "a", 1)}
-	other := &engine.Error{Step: "connect", Err: errors.New("the host refuses the offered key")}
+	silent := &engine.Error{Err: &remote.UnreachableError{}}
+	refused := &engine.Error{Err: &remote.UnreachableError{Refused: true}}
+	bastion := &engine.Error{Err: &remote.UnreachableError{Bastion: true}}
 	for name, c := range map[string]struct {
 		causes []*engine.Error
 		want   bool
 	}{
-		"one of three":   {[]*engine.Error{dial}, false},
-		"two of three":   {[]*engine.Error{dial, dial}, true},
-		"refused logins": {[]*engine.Error{other, other, dial}, false},
+		"one of three":   {[]*engine.Error{silent}, false},
+		"two of three":   {[]*engine.Error{silent, silent}, true},
+		"refused logins": {[]*engine.Error{refused, refused, silent}, false},
+		"no bastion":     {[]*engine.Error{bastion, bastion, bastion}, false},
 	} {
 		if got := lostHalf(&provision.Failure{Errors: c.causes}, 3); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
-	}
-}
-
-func TestShortStatusHasTheAddressesOfLostHosts(t *testing.T) {
-	var s provision.Status
-	for i, host := range []string{"a", "b"} {
-		s.Findings = append(s.Findings, provision.Finding{Where: host, Code: "host-unreachable", What: fmt.Sprintf(refusedDial, host, i+1)})
-	}
-	var out strings.Builder
-	printBriefStatus(&out, s)
-	if want := "problem: a, b: no SSH connection to 192.0.2.1:22, 192.0.2.2:22: connection refused\n"; !strings.Contains(out.String(), want) {
-		t.Errorf("%q is not in\n%s", want, &out)
 	}
 }

@@ -122,7 +122,7 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 		return err
 	}
 	fix := rollingHint(a.explain(stopped.Err), flags, exec, stopped.Remaining)
-	final := stoppedRun{text: errorText(stopped.Err)}
+	final := stoppedRun{text: errorText(stopped.Err, false)}
 	var refusal interface{ RefusalCode() string }
 	if errors.As(stopped.Err, &refusal) {
 		final.code = refusal.RefusalCode()

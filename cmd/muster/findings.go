@@ -29,34 +29,67 @@ const causeWidth = 3 * 80
 
 // printFindings prints each cause once, with all hosts that have it and the fix for the first one.
 func printFindings(w io.Writer, format string, found []provision.Finding, kind func(provision.Finding) string) {
-	type cause struct {
-		provision.Finding
-		places, hosts []string
-		quotes        string
+	key := func(f provision.Finding) [3]string {
+		return [3]string{kind(f), sharedCause(f), withoutHost(f, f.Remedy)}
 	}
-	var causes []*cause
-	known := map[[3]string]*cause{}
-	for _, f := range found {
-		host, _, _ := strings.Cut(f.Where, " -> ")
-		name := regexp.MustCompile(`(^|\s)` + regexp.QuoteMeta(host) + `($|[\s,;])`)
-		f.What = name.ReplaceAllString(strings.TrimSuffix(f.What, "; "+f.Quote), "${1}\x00${2}")
-		key := [3]string{kind(f), f.What, name.ReplaceAllString(f.Remedy, "${1}\x00${2}")}
-		if known[key] == nil {
-			known[key] = &cause{Finding: f}
-			causes = append(causes, known[key])
+	for _, same := range groups(found, key) {
+		first, quotes := same[0], ""
+		what := strings.ReplaceAll(sharedCause(first), hostMark, joined(same, hostOf))
+		if first.Server != "" {
+			what = "no SSH connection to " + joined(same, func(f provision.Finding) string { return f.Server }) + ": " + what
 		}
-		if f.Quote != "" {
-			known[key].quotes += "\n  " + host + ": " + f.Quote
-		}
-		known[key].places, known[key].hosts = append(known[key].places, f.Where), append(known[key].hosts, host)
-	}
-	for _, c := range causes {
-		text := kind(c.Finding) + ": " + strings.Join(c.places, ", ") + ": " + strings.ReplaceAll(c.What, "\x00", strings.Join(c.hosts, ", "))
-		if c.Command != "recover" && c.Command != "restore" { // their doubts decide about lost writes
+		text := kind(first) + ": " + joined(same, func(f provision.Finding) string { return f.Where }) + ": " + what
+		if first.Command != "recover" && first.Command != "restore" { // their doubts decide about lost writes
 			text = shortened(text)
 		}
-		fmt.Fprintf(w, format, text+c.quotes, orDash(c.Remedy))
+		for _, f := range same {
+			if f.Quote != "" {
+				quotes += "\n  " + hostOf(f) + ": " + f.Quote
+			}
+		}
+		fmt.Fprintf(w, format, text+quotes, orDash(first.Remedy))
 	}
+}
+
+// sharedCause is the cause of a finding without what differs between hosts.
+func sharedCause(f provision.Finding) string {
+	if f.Server != "" {
+		return f.Cause
+	}
+	return withoutHost(f, strings.TrimSuffix(f.What, "; "+f.Quote))
+}
+
+const hostMark = "\x00"
+
+func withoutHost(f provision.Finding, text string) string {
+	return regexp.MustCompile(`(^|\s)`+regexp.QuoteMeta(hostOf(f))+`($|[\s,;])`).ReplaceAllString(text, "${1}"+hostMark+"${2}")
+}
+
+func hostOf(f provision.Finding) string {
+	host, _, _ := strings.Cut(f.Where, " -> ")
+	return host
+}
+
+// groups returns the elements that have the same key together, in the order of the first ones.
+func groups[T any, K comparable](all []T, key func(T) K) (grouped [][]T) {
+	at := map[K]int{}
+	for _, one := range all {
+		k := key(one)
+		if _, known := at[k]; !known {
+			at[k], grouped = len(grouped), append(grouped, nil)
+		}
+		grouped[at[k]] = append(grouped[at[k]], one)
+	}
+	return grouped
+}
+
+// joined lists a text of each element, and none twice.
+func joined[T any](all []T, text func(T) string) string {
+	var texts []string
+	for _, same := range groups(all, text) {
+		texts = append(texts, text(same[0]))
+	}
+	return strings.Join(texts, ", ")
 }
 
 // shortened leaves out the last clauses of a long cause.
@@ -115,7 +148,7 @@ func share(used, of int64) string {
 	if of <= 0 {
 		return "-"
 	}
-	return fmt.Sprintf("%d%% of %s", used*100/of, humanize.IBytes(uint64(of)))
+	return percent(used, of) + " of " + humanize.IBytes(uint64(of))
 }
 
 // printAside lists data that was moved aside.

@@ -327,7 +327,7 @@ func (f *fleet) printFailure(c *inventory.Cluster, err error) {
 
 func (f *fleet) failureText(c *inventory.Cluster, err error) output.Text {
 	return func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s: %s\n", c.Name, hintsIn(f.completer(true, c), errorText(err)))
+		fmt.Fprintf(w, "cluster %s: %s\n", c.Name, hintsIn(f.completer(true, c), errorText(err, f.brief(f.err))))
 		var failure *provision.Failure
 		if errors.As(err, &failure) {
 			fmt.Fprint(w, detailsText(failure))

@@ -12,9 +12,11 @@ import (
 
 const helpWidth = 80
 
-// wrapHelp makes the help of all commands fit helpWidth.
+// wrapHelp makes the help of all commands fit helpWidth. Only that of muster itself lists the global flags.
 func wrapHelp(root *cobra.Command) {
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", helpWidth)))
+	usage := strings.NewReplacer(".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", helpWidth), ".HasAvailableInheritedFlags", "false")
+	root.SetUsageTemplate(usage.Replace(root.UsageTemplate()) +
+		"{{if .HasParent}}\nmuster --help lists the global flags, such as --file and --output.\n{{end}}")
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		fmt.Fprint(cmd.OutOrStdout(), reflow(cmp.Or(cmd.Long, cmd.Short)+"\n\n"+cmd.UsageString()))
 	})

@@ -19,6 +19,10 @@ func TestHelpFitsATerminal(t *testing.T) {
 				t.Errorf("%s: %q", cmd.CommandPath(), line)
 			}
 		}
+		lists, refers := strings.Contains(out.String(), "--log-level string"), strings.HasSuffix(out.String(), "--file and --output.\n")
+		if lists == cmd.HasParent() || refers != cmd.HasParent() {
+			t.Errorf("%s lists the global flags: %v, and refers to them: %v", cmd.CommandPath(), lists, refers)
+		}
 		for _, sub := range cmd.Commands() {
 			visit(sub)
 		}

@@ -20,6 +20,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/preflight"
 	"muster/provision/remote"
@@ -269,7 +270,7 @@ type errorLine struct {
 }
 
 func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
-	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster, Error: hintsIn(advice, err.Error()), Hint: advice.Complete(hintOf(err))}
+	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster, Error: hintsIn(advice, err.Error()), Hint: advice.Complete(hint.Of(err))}
 	var f *provision.Failure
 	if errors.As(err, &f) {
 		line.Details = f.Details()

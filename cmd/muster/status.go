@@ -34,7 +34,7 @@ func newStatusCommand(a *app) *cobra.Command {
 		Long: `status says in its first line whether Kubernetes is down, whether clients can
 write now, and how many more members may fail. On a terminal, the problems follow,
 then one line per member, and last the next command. HEALTH is ok, degraded (it serves, with a warning), failing,
-or unknown (it could not be asked).
+unknown (it could not be asked), or empty (not added yet).
 
 status verifies that the members have the same history and the same keys,
 and changes nothing on the hosts. For each problem it prints the cause and the next

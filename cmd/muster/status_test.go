@@ -64,14 +64,13 @@ func TestStatusNamesThePageForEmergencies(t *testing.T) {
 }
 
 func TestQuotesAreCutToTheirCause(t *testing.T) {
-	const source = "at noon it says: "
 	for line, want := range map[string]string{
 		`{"level":"fatal","msg":"no start","error":"disk full","stacktrace":"main"}`: "no start: disk full",
 		strings.Repeat("x", 200) + ": open ca.crt: no such file":                     "... open ca.crt: no such file",
 		"open ca.crt: no such file":                                                  "open ca.crt: no such file",
 	} {
-		if got := causeOfQuote(source + line); got != source+want {
-			t.Errorf("got %q, want %q", got, source+want)
+		if got := causeOfLine(line); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

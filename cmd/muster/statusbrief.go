@@ -17,18 +17,9 @@ import (
 func printBriefStatus(w io.Writer, s provision.Status) {
 	printVerdict(w, s)
 	s.Findings = slices.Clone(s.Findings)
-	undialed := map[string][]string{} // the addresses for each cause
-	for _, f := range s.Findings {
-		if at := failedDial.FindStringSubmatchIndex(f.What); at != nil {
-			undialed[f.What[at[1]:]] = append(undialed[f.What[at[1]:]], f.What[at[2]:at[3]])
-		}
-	}
 	for i, f := range s.Findings {
-		if at := failedDial.FindStringIndex(f.What); at != nil { // hosts with the same text share a line
-			cause := f.What[at[1]:]
-			f.What = "no SSH connection to " + strings.Join(undialed[cause], ", ") + ": " + cause
-		}
-		s.Findings[i].What, s.Findings[i].Quote = strings.TrimSuffix(f.What, "; "+f.Quote), causeOfQuote(f.Quote)
+		s.Findings[i].What = strings.TrimSuffix(f.What, "; "+f.Quote)
+		s.Findings[i].Quote = strings.TrimSuffix(f.Quote, f.LogLine) + causeOfLine(f.LogLine)
 	}
 	printProblems(w, s)
 	printMachineChanges(w, s)
@@ -74,12 +65,8 @@ func printNext(w io.Writer, found []provision.Finding) {
 // quoteWidth is two lines of a terminal.
 const quoteWidth = 150
 
-// causeOfQuote shortens a line of a log. In a chain of errors the cause stands last.
-func causeOfQuote(quote string) string {
-	source, line, found := strings.Cut(quote, " says: ")
-	if !found {
-		return quote
-	}
+// causeOfLine shortens a line of a log. In a chain of errors the cause stands last.
+func causeOfLine(line string) string {
 	if fields, isJSON := logFields(line); isJSON {
 		var parts []string
 		for _, f := range fields {
@@ -92,13 +79,15 @@ func causeOfQuote(quote string) string {
 	for cut := ""; ; cut = "... " {
 		_, cause, isChain := strings.Cut(line, ": ")
 		if len(line) <= quoteWidth || !isChain {
-			return source + " says: " + cut + line
+			return cut + line
 		}
 		line = cause
 	}
 }
 
 func percent(used, of int64) string {
-	text, _, _ := strings.Cut(share(used, of), " of ")
-	return text
+	if of <= 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d%%", used*100/of)
 }

@@ -25,6 +25,8 @@ type Event struct {
 	Step    string
 	Host    string // empty for the cluster as a whole
 	Text    string
+	// Detail marks a note that a short display leaves out.
+	Detail bool
 
 	key string // of the step, if it differs from Step
 }

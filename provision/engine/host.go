@@ -172,3 +172,10 @@ func (h *Host) Warn(text string) { h.run.Report(Warning, h.step, h.Name, text) }
 
 // Note reports a fact about the host.
 func (h *Host) Note(text string) { h.run.Report(Note, h.step, h.Name, text) }
+
+// NoteDetail is Note with Event.Detail.
+func (h *Host) NoteDetail(text string) {
+	e := newEvent(Note, h.step, h.Name, text)
+	e.Detail = true
+	h.run.Reporter.Report(e)
+}

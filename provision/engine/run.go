@@ -81,11 +81,15 @@ func (r *Run) Close() error {
 
 // Report reports an event of a step. The host is empty for the cluster as a whole.
 func (r *Run) Report(kind Kind, step, host, text string) {
+	r.Reporter.Report(newEvent(kind, step, host, text))
+}
+
+func newEvent(kind Kind, step, host, text string) Event {
 	e := Event{Time: time.Now(), Kind: kind, Step: nameOf(step), Host: host, Text: text}
 	if e.Step != step {
 		e.key = step
 	}
-	r.Reporter.Report(e)
+	return e
 }
 
 // Changed reports and counts a change that was not made on a host: on the

@@ -6,6 +6,8 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"muster/provision/internal/diagnosis"
 )
@@ -48,7 +50,13 @@ func (e *Error) Hint() string {
 	if len(e.Problems) == 0 || e.Problems[0].Hint == "" {
 		return "no host was changed; correct the problems and run the same command again"
 	}
-	return "no host was changed; " + e.Problems[0].Host + ": " + e.Problems[0].Hint
+	var hosts []string
+	for _, p := range e.Problems {
+		if p.Hint == e.Problems[0].Hint && !slices.Contains(hosts, p.Host) {
+			hosts = append(hosts, p.Host)
+		}
+	}
+	return "no host was changed; " + strings.Join(hosts, ", ") + ": " + e.Problems[0].Hint
 }
 
 // Add adds a problem with the fitness of a host.

@@ -138,7 +138,7 @@ func (r *Rotation) RollCertificates(ctx context.Context) error {
 		}
 	}
 	for _, h := range r.Hosts {
-		h.Note(r.servedNote(h))
+		h.NoteDetail(r.servedNote(h))
 	}
 	return nil
 }

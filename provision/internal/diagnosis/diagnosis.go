@@ -152,14 +152,15 @@ func (d *diagnosis) unreachable() {
 		case h.UnreachableHint != "":
 			remedy = h.UnreachableHint + "; if the machine is lost, enter a new one in the inventory and run muster status again"
 		}
-		what := h.Unreachable
+		what, noLogin := h.Unreachable, h.NoLogin
 		if changedKey.MatchString(what) && h.Member.ID == "" {
 			remedy = "first check that no second machine has this address (arping shows two answers then); otherwise " + remedy
 		}
 		if h.Member.Silent > 0 {
-			what += "; the leader has no contact with its member either"
+			const silent = "; the leader has no contact with its member either"
+			what, noLogin.Cause = what+silent, noLogin.Cause+silent
 		}
-		d.add(Finding{Where: h.Name, Code: HostUnreachable, What: what, Remedy: remedy, Needs: Machine, Next: status})
+		d.add(Finding{Where: h.Name, Code: HostUnreachable, What: what, NoLogin: noLogin, Remedy: remedy, Needs: Machine, Next: status})
 	}
 }
 

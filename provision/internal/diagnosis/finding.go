@@ -11,6 +11,9 @@ type Finding struct {
 	Code         Code
 	// Quote is the end of What, if that is a line of a log.
 	Quote string `json:",omitzero"`
+	// LogLine is the end of Quote, without its time and source. NoLogin is What in parts, for a host without a login.
+	LogLine string  `json:"-"`
+	NoLogin NoLogin `json:"-"`
 	// Next is the command to run; Needs is what a person must provide before it.
 	Next  Command
 	Needs Need

@@ -139,6 +139,7 @@ type Host struct {
 	// Unreachable says why the host could not be examined, and UnreachableHint what to do. All
 	// other fields but Member are empty then.
 	Unreachable, UnreachableHint string
+	NoLogin                      NoLogin `json:"-"`
 	// Unprivileged says that muster cannot see the files of the host.
 	Unprivileged bool
 	// ClockOffset is how much the clock certainly differs from that of the workstation.

@@ -23,7 +23,12 @@ type Reading[T any] struct {
 	Value T     `json:",omitzero"`
 	// Error says why it has failed, or what shows that it is absent. Hint is the fix, if one is known.
 	Error, Hint string `json:",omitzero"`
+	// NoLogin has the parts of Error, if muster could not log in.
+	NoLogin NoLogin `json:"-"`
 }
+
+// NoLogin is an SSH server to which muster could not log in. Hosts that fail in the same way have the same Cause.
+type NoLogin struct{ Server, Cause string }
 
 // Err returns the error of a failed reading, or nil.
 func (r Reading[T]) Err() error {

@@ -41,7 +41,7 @@ func (q Quote) String() string {
 // quote ends the cause with a line of a log, unless it has one.
 func (f *Finding) quote(q Quote) {
 	if q.Line != "" && f.Quote == "" {
-		f.Quote = q.String()
+		f.Quote, f.LogLine = q.String(), q.Line
 		f.What += "; " + f.Quote
 	}
 }

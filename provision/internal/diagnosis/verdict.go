@@ -162,6 +162,8 @@ const (
 	Degraded      Health = "degraded"
 	Failing       Health = "failing"
 	HealthUnknown Health = "unknown"
+	// Empty is a new host, whose member has not been added yet.
+	Empty Health = "empty"
 )
 
 // HealthOf returns the state of the member of a host.
@@ -169,7 +171,10 @@ func HealthOf(h Host, found Findings) Health {
 	_, wrong := found.With(DataDiffers).About(h.Name)
 	_, apart := found.With(Split).About(h.Name)
 	_, weak := found.Having(Degrades).About(h.Name)
+	_, wasMember := found.With(MemberEmptied).About(h.Name)
 	switch m := h.Member; {
+	case dataOf(h).state == bare && !h.Started && !wasMember && len(found.With(MembersDiffer)) > 0:
+		return Empty
 	case wrong || apart || len(m.Alarms) > 0 || m.Pending >= hangingDisk:
 		return Failing
 	case h.unknown() || h.works() && m.ID == "":

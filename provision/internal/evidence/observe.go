@@ -101,7 +101,7 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	h := of.Facts.Value
 	h.Name, h.DataDir, h.PeerURL, h.ClientURL, h.Member = of.Name, of.DataDir, of.PeerURL, of.ClientURL, e.member(of)
 	if of.Facts.State != Present {
-		h.Unreachable, h.UnreachableHint = of.Facts.Error, of.Facts.Hint
+		h.Unreachable, h.UnreachableHint, h.NoLogin = of.Facts.Error, of.Facts.Hint, of.Facts.NoLogin
 		return h
 	}
 	h.CloneOf, h.Closed, h.Settings = of.Clone.Value, of.Closed.Value, of.Settings.Value.Settings

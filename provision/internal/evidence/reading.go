@@ -43,7 +43,18 @@ func readingOf[T any](value T, err error) Reading[T] {
 	case errors.As(err, new(absence)):
 		return Reading[T]{State: Absent, Error: err.Error()}
 	}
-	return Reading[T]{State: Failed, Error: err.Error(), Hint: hint.Of(err)}
+	return Reading[T]{State: Failed, Error: err.Error(), Hint: hint.Of(err), NoLogin: noLogin(err)}
+}
+
+func noLogin(err error) diagnosis.NoLogin {
+	var unreached *remote.UnreachableError
+	switch {
+	case !errors.As(err, &unreached):
+		return diagnosis.NoLogin{}
+	case unreached.Bastion:
+		return diagnosis.NoLogin{Server: "the bastion " + unreached.Address, Cause: unreached.Cause}
+	}
+	return diagnosis.NoLogin{Server: unreached.Address, Cause: unreached.Cause}
 }
 
 // within returns a context whose cause names its time limit.
