@@ -120,7 +120,8 @@ func readRecord(ctx context.Context, h *engine.Host) (record observed.Record, er
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "read the name of the member", Script: `cat "$1"`, Args: []string{h.Want.Paths.Record}, AsLogin: h.Remote.Privilege().Problem != "",
+		Label: "read the name of the member", Script: `cat "$1"`, Args: []string{h.Want.Paths.Record},
+		AsLogin: h.Remote.Privilege().Problem != "",
 	})
 	if err != nil {
 		return record, err

@@ -270,7 +270,8 @@ type errorLine struct {
 }
 
 func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
-	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster, Error: hintsIn(advice, err.Error()), Hint: advice.Complete(hint.Of(err))}
+	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster}
+	line.Error, line.Hint = hintsIn(advice, err.Error()), advice.Complete(hint.Of(err))
 	var f *provision.Failure
 	if errors.As(err, &f) {
 		line.Details = f.Details()

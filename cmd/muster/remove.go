@@ -75,7 +75,8 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 			endpoints = append(endpoints, h.ClientURL())
 		}
 	}
-	return a.print.Line(stays.result(changes), output.Textf("%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s",
+	return a.print.Line(stays.result(changes), output.Textf(
+		"%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s",
 		host, cluster.Name, stays.text(), a.advice.Complete(keepHostKey(cluster, host)+followersText(endpoints))))
 }
 

@@ -21,16 +21,33 @@ type failedLogin struct {
 	err   error
 }
 
-// handOver takes the keys and the bastions of a Dialer that is closed.
-func (m *Masters) handOver(d *Dialer) {
+// handOver keeps a Dialer with Options.Advance, with its keys and its bastions, instead of closing it.
+func (m *Masters) handOver(d *Dialer) bool {
 	now := time.Now()
-	m.advanceKeys.Store(d.keys)
 	m.advanceEnded.Store(&now)
-	d.mu.Lock()
-	carries := len(d.bastions) > 0
-	d.mu.Unlock()
-	if carries {
-		m.addCarrier(d)
+	return m.advanced.CompareAndSwap(nil, d)
+}
+
+// resume returns the Dialer that was handed over, with the options that differ within a command; nil for none.
+func (m *Masters) resume(opts Options) *Dialer {
+	if m == nil {
+		return nil
+	}
+	d := m.advanced.Swap(nil)
+	if d != nil {
+		d.opts.Advance, d.opts.Sudo, d.opts.Kept, d.opts.CacheDir = opts.Advance, opts.Sudo, opts.Kept, opts.CacheDir
+	}
+	return d
+}
+
+// closeOpened closes the connections that nobody has taken over.
+func (m *Masters) closeOpened() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.servers {
+		if h := s.opened.Swap(nil); h != nil {
+			_ = h.close() // nothing was changed through it
+		}
 	}
 }
 

@@ -56,8 +56,9 @@ type Options struct {
 	Kept *Kept
 	// Masters, unless it is nil, keeps the logins of OpenSSH for other Dialers. The caller closes it.
 	Masters *Masters
-	// Advance is for a look at the hosts just before a command works on them. The Dialer leaves its connections and
-	// its keys in Masters, so that the next one does not log in or ask again. It leaves AwaitBoot and Sudo to that one.
+	// Advance is for a look at the hosts just before a command works on them. The Dialer and its connections stay in
+	// Masters, and the next NewDialer resumes it with its own Sudo, Kept and CacheDir. So nobody logs in or is asked twice.
+	// The wait of AwaitBoot is left to that one, too.
 	Advance bool
 }
 
@@ -92,6 +93,9 @@ func DefaultSSHDir() string {
 
 // NewDialer returns a Dialer for the user's SSH configuration.
 func NewDialer(opts Options) (*Dialer, error) {
+	if d := opts.Masters.resume(opts); d != nil {
+		return d, nil
+	}
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
@@ -115,11 +119,13 @@ func NewDialer(opts Options) (*Dialer, error) {
 	if opts.KeepAlive == 0 {
 		opts.KeepAlive = 15 * time.Second
 	}
-	d := &Dialer{opts: opts, config: readClientConfig(opts), masters: cmp.Or(opts.Masters, new(Masters)), bastions: map[string]*bastion{}}
-	if d.keys = d.masters.advanceKeys.Swap(nil); d.keys == nil {
-		d.keys = newKeyring(opts)
-	}
-	return d, nil
+	return &Dialer{
+		opts:     opts,
+		config:   readClientConfig(opts),
+		keys:     newKeyring(opts),
+		masters:  cmp.Or(opts.Masters, new(Masters)),
+		bastions: map[string]*bastion{},
+	}, nil
 }
 
 // Dial connects and logs in to one host and finds out how to become root
@@ -203,10 +209,10 @@ func (d *Dialer) approach(ctx context.Context, t Target, route []hop) (via *ssh.
 // Close closes the connections to bastions, and with them those to the hosts
 // behind.
 func (d *Dialer) Close() error {
-	if d.opts.Advance && d.opts.Masters != nil {
-		d.masters.handOver(d)
+	if d.opts.Advance && d.opts.Masters != nil && d.masters.handOver(d) {
 		return nil
 	}
+	d.masters.closeOpened() // they may lead through the bastions
 	if d.opts.Kept.keepBastions(d) {
 		return nil
 	}

@@ -20,8 +20,8 @@ type Masters struct {
 	// quietProxy is set once a ProxyCommand has connected without a question.
 	quietProxy atomic.Bool
 	warned     sync.Map
-	// These are of the last Dialer with Options.Advance.
-	advanceKeys  atomic.Pointer[keyring]
+	// advanced is the last Dialer with Options.Advance, until the next one resumes it.
+	advanced     atomic.Pointer[Dialer]
 	advanceEnded atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
@@ -93,17 +93,15 @@ func (m *Masters) needs(d *Dialer) bool {
 
 // Close ends the masters that muster has started. Those of the user keep running.
 func (m *Masters) Close() {
+	m.closeOpened()
+	if d := m.advanced.Swap(nil); d != nil {
+		m.addCarrier(d)
+	}
 	m.mu.Lock()
 	servers, carriers := m.servers, m.carriers
 	m.servers, m.carriers = nil, nil
 	m.mu.Unlock()
 	var closing sync.WaitGroup
-	for _, s := range servers {
-		if h := s.opened.Swap(nil); h != nil {
-			closing.Go(func() { _ = h.close() }) // nothing was changed through it
-		}
-	}
-	closing.Wait()
 	for _, s := range servers {
 		s.mu.Lock()
 		for _, master := range s.masters {
