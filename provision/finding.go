@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"muster/pki"
 	"muster/provision/converge"
@@ -37,17 +38,22 @@ type Finding struct {
 
 	// LogLine is the end of Quote, without its time and source.
 	LogLine string `json:"-"`
-	// Server is set if muster could not log in to that SSH server. Cause is then What without a name or an address.
-	Server, Cause string `json:"-"`
+	// Cause is What without the Quote; it may be empty without one. If muster could not log in, it lacks the name
+	// and the address, too, and Server is the SSH server.
+	Cause, Server string `json:"-"`
 }
 
 func findingsOf(all diagnosis.Findings) []Finding {
 	found := []Finding{}
 	for _, f := range all {
+		cause := strings.TrimSuffix(f.What, "; "+f.Quote)
+		if f.NoLogin.Server != "" {
+			cause = f.NoLogin.Cause
+		}
 		found = append(found, Finding{
 			Where: f.Where, What: f.What, Quote: f.Quote, Remedy: f.Remedy, Code: string(f.Code),
 			Next: f.Next.String(), Command: string(f.Next.Verb), Needs: string(f.Needs), Warning: f.Warning,
-			LogLine: f.LogLine, Server: f.NoLogin.Server, Cause: f.NoLogin.Cause,
+			LogLine: f.LogLine, Server: f.NoLogin.Server, Cause: cause,
 		})
 	}
 	return found

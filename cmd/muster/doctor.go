@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -119,17 +117,12 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 
 // printWays prints one line for the hosts that are reached in the same way.
 func printWays(w io.Writer, hosts []provision.HostCheck) {
-	names := map[string][]string{}
-	for _, h := range hosts {
-		if h.SSH != "" {
-			names[h.SSH] = append(names[h.SSH], h.Name)
+	gap := "\n"
+	for _, same := range groups(hosts, func(h provision.HostCheck) string { return h.SSH }) {
+		if way := same[0].SSH; way != "" {
+			fmt.Fprintf(w, "%sSSH to %s: %s\n", gap, joined(same, func(h provision.HostCheck) string { return h.Name }), way)
+			gap = ""
 		}
-	}
-	if len(names) > 0 {
-		fmt.Fprintln(w)
-	}
-	for _, way := range slices.Sorted(maps.Keys(names)) {
-		fmt.Fprintf(w, "SSH to %s: %s\n", strings.Join(names[way], ", "), way)
 	}
 }
 

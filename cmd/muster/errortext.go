@@ -14,30 +14,28 @@ import (
 	"muster/provision/remote"
 )
 
-// cause is an entry in the list below the first line of an error.
+// cause is an entry in the list below the first line of an error. Hosts with the same step and text share a line.
 type cause struct{ step, host, text, hint string }
 
-// errorText returns the text of an error, with each cause on its own line. With brief, hosts that have the
-// same cause share a line.
+// errorText returns the text of an error, with each cause on its own line. Brief leaves out the addresses of hosts.
 func errorText(err error, brief bool) string {
-	text, final := err.Error(), finalHint(err)
 	var causes []cause
 	if refusal := new(preflight.Error); errors.As(err, &refusal) {
 		for _, p := range refusal.Problems {
 			causes = append(causes, cause{host: p.Host, text: p.Text, hint: p.Hint})
 		}
-		list, lines := listCauses(causes, final, brief)
-		return strings.Replace(text, refusal.Error(), count(lines, "problem")+" found before any change"+list, 1)
+		list, lines := listCauses(causes, finalHint(err))
+		return strings.Replace(err.Error(), refusal.Error(), count(lines, "problem")+" found before any change"+list, 1)
 	}
 	var failed engine.Errors
 	if !errors.As(err, &failed) || len(failed) < 2 {
-		return text
+		return err.Error()
 	}
 	for _, e := range failed {
 		causes = append(causes, causeOf(e, brief))
 	}
-	list, _ := listCauses(causes, final, brief)
-	return strings.Replace(text, failed.Error(), count(len(failed), "host")+" failed"+list, 1)
+	list, _ := listCauses(causes, finalHint(err))
+	return strings.Replace(err.Error(), failed.Error(), count(len(failed), "host")+" failed"+list, 1)
 }
 
 func causeOf(e *engine.Error, brief bool) cause {
@@ -46,31 +44,23 @@ func causeOf(e *engine.Error, brief bool) cause {
 		c.hint = hint.Of(e)
 	}
 	var unreached *remote.UnreachableError
-	switch isUnreached := errors.As(e, &unreached) && brief; {
+	switch isUnreached := brief && errors.As(e, &unreached); {
 	case isUnreached && unreached.Bastion:
 		c.text = "bastion " + unreached.Address + ": " + unreached.Cause
 	case isUnreached:
 		c.text = unreached.Cause
-	case !brief || strings.HasPrefix(c.text, e.Host+" "): // the text names the host
-		c.host, c.text = "", e.Err.Error()
+	case strings.HasPrefix(c.text, e.Host+" "): // the text names the host
+		c.host = ""
 	}
 	return c
 }
 
 // listCauses prints each hint once, below the causes that have it, unless the final hint ends with it.
-func listCauses(causes []cause, final string, brief bool) (list string, lines int) {
+func listCauses(causes []cause, final string) (list string, lines int) {
 	for _, fixed := range groups(causes, func(c cause) string { return c.hint }) {
-		for _, same := range groups(fixed, func(c cause) cause {
-			if brief {
-				c.host = ""
-			}
-			return c
-		}) {
-			list, lines = list+"\n  "+same[0].step, lines+1
-			if hosts := joined(same, func(c cause) string { return c.host }); hosts != "" {
-				list += hosts + ": "
-			}
-			list += same[0].text
+		for _, same := range groups(fixed, func(c cause) string { return c.step + c.text }) {
+			hosts := joined(same, func(c cause) string { return c.host })
+			list, lines = list+"\n  "+same[0].step+strings.TrimLeft(hosts+": ", ",: ")+same[0].text, lines+1
 		}
 		if !strings.HasSuffix(final, fixed[0].hint) {
 			list += "\n    hint: " + fixed[0].hint

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -29,34 +30,24 @@ const causeWidth = 3 * 80
 
 // printFindings prints each cause once, with all hosts that have it and the fix for the first one.
 func printFindings(w io.Writer, format string, found []provision.Finding, kind func(provision.Finding) string) {
-	key := func(f provision.Finding) [3]string {
-		return [3]string{kind(f), sharedCause(f), withoutHost(f, f.Remedy)}
-	}
+	what := func(f provision.Finding) string { return withoutHost(f, cmp.Or(f.Cause, f.What)) }
+	key := func(f provision.Finding) [3]string { return [3]string{kind(f), what(f), withoutHost(f, f.Remedy)} }
 	for _, same := range groups(found, key) {
-		first, quotes := same[0], ""
-		what := strings.ReplaceAll(sharedCause(first), hostMark, joined(same, hostOf))
+		first, text := same[0], strings.ReplaceAll(what(same[0]), hostMark, joined(same, hostOf))
 		if first.Server != "" {
-			what = "no SSH connection to " + joined(same, func(f provision.Finding) string { return f.Server }) + ": " + what
+			text = "no SSH connection to " + joined(same, func(f provision.Finding) string { return f.Server }) + ": " + text
 		}
-		text := kind(first) + ": " + joined(same, func(f provision.Finding) string { return f.Where }) + ": " + what
+		text = kind(first) + ": " + joined(same, func(f provision.Finding) string { return f.Where }) + ": " + text
 		if first.Command != "recover" && first.Command != "restore" { // their doubts decide about lost writes
 			text = shortened(text)
 		}
 		for _, f := range same {
 			if f.Quote != "" {
-				quotes += "\n  " + hostOf(f) + ": " + f.Quote
+				text += "\n  " + hostOf(f) + ": " + f.Quote
 			}
 		}
-		fmt.Fprintf(w, format, text+quotes, orDash(first.Remedy))
+		fmt.Fprintf(w, format, text, orDash(first.Remedy))
 	}
-}
-
-// sharedCause is the cause of a finding without what differs between hosts.
-func sharedCause(f provision.Finding) string {
-	if f.Server != "" {
-		return f.Cause
-	}
-	return withoutHost(f, strings.TrimSuffix(f.What, "; "+f.Quote))
 }
 
 const hostMark = "\x00"

@@ -32,7 +32,7 @@ problem: cluster: ` + long + ": restore\n"
 
 func TestAQuoteHasItsOwnLine(t *testing.T) {
 	var b strings.Builder
-	printProblems(&b, provision.Status{Findings: []provision.Finding{{Where: "a", What: "it ends; log", Quote: "log", Remedy: "read"}}})
+	printProblems(&b, provision.Status{Findings: []provision.Finding{{Where: "a", Cause: "it ends", Quote: "log", Remedy: "read"}}})
 	if want := "\nproblem: a: it ends\n  a: log\n  fix: read\n"; b.String() != want {
 		t.Errorf("got %q", &b)
 	}

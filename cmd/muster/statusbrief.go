@@ -18,7 +18,6 @@ func printBriefStatus(w io.Writer, s provision.Status) {
 	printVerdict(w, s)
 	s.Findings = slices.Clone(s.Findings)
 	for i, f := range s.Findings {
-		s.Findings[i].What = strings.TrimSuffix(f.What, "; "+f.Quote)
 		s.Findings[i].Quote = strings.TrimSuffix(f.Quote, f.LogLine) + causeOfLine(f.LogLine)
 	}
 	printProblems(w, s)
