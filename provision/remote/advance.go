@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -45,20 +46,33 @@ func (m *Masters) closeOpened() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range m.servers {
-		if h := s.opened.Swap(nil); h != nil {
+		for h := s.nextOpened(); h != nil; h = s.nextOpened() {
 			_ = h.close() // nothing was changed through it
 		}
 	}
 }
 
-// leave keeps a connection, unless one is kept already.
-func (s *serverLogins) leave(h *Host) bool {
-	return s != nil && (s.opened.CompareAndSwap(nil, h) || s.opened.Load() == h)
+// leave keeps a connection. Two clusters on one machine leave one each.
+func (s *serverLogins) leave(h *Host) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Contains(s.opened, h) {
+		s.opened = append(s.opened, h)
+	}
 }
 
-// takeOpened returns the connection that was left, with a new name; nil if there is none that works.
+func (s *serverLogins) nextOpened() (h *Host) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.opened) > 0 {
+		h, s.opened = s.opened[0], s.opened[1:]
+	}
+	return h
+}
+
+// takeOpened returns a connection that was left, with a new name; nil if there is none that works.
 func (s *serverLogins) takeOpened(name string, log *slog.Logger) *Host {
-	h := s.opened.Swap(nil)
+	h := s.nextOpened()
 	if h == nil {
 		return nil
 	}

@@ -87,7 +87,11 @@ func (h *Host) Attached(key, initial any) any {
 
 // Close removes the files of uploads and closes the connection.
 func (h *Host) Close() error {
-	if h.leaveTo.leave(h) || h.kept.keep(h) {
+	if h.leaveTo != nil {
+		h.leaveTo.leave(h)
+		return nil
+	}
+	if h.kept.keep(h) {
 		return nil
 	}
 	return h.close()

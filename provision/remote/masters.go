@@ -38,12 +38,12 @@ type serverLogins struct {
 	starting turn // taken while a master is added
 	// ownWorked is set once the own client has logged in.
 	ownWorked atomic.Bool
-	// opened is the connection that a Dialer with Options.Advance has left, and failed why it had none.
-	opened atomic.Pointer[Host]
+	// failed is the login of a Dialer with Options.Advance, if it has failed.
 	failed atomic.Pointer[failedLogin]
 
 	mu        sync.Mutex
 	masters   []*openssh.Master
+	opened    []*Host // that a Dialer with Options.Advance has left
 	refusal   error
 	refusedAt time.Time
 	triedAt   time.Time
