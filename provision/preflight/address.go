@@ -36,7 +36,7 @@ func Name(e *Exam) error {
 	}
 	own := slices.DeleteFunc(ownAddresses(e.Host, e.run.Hosts), func(a string) bool { return isAvoided(e.Host, a, login) })
 	switch {
-	case len(own) == 0 && hasSeparateNetwork(e.Host):
+	case len(own) == 0 && hasSeparateNetwork(e.Host) && e.Facts.Unresolved == "":
 		e.Problem(cause, "attach the network of "+e.InternalAddress+" to this host, or correct internalAddress in the inventory; "+
 			"--connect-timeout 2m waits for a new machine")
 	case len(own) == 0:
