@@ -78,6 +78,12 @@ func finalHint(err error) string {
 	if failure != nil && len(groups(failure.Errors, func(e *engine.Error) string { return hint.Of(e) })) > 1 {
 		return "correct the causes and run the same command again"
 	}
+	if refusal := new(preflight.Error); errors.As(err, &refusal) {
+		fixes := groups(refusal.Problems, func(p preflight.Problem) string { return p.Hint })
+		if len(fixes) > 1 && strings.HasSuffix(hint.Of(err), fixes[0][0].Hint) { // each stands below its problems
+			return new(preflight.Error).Hint()
+		}
+	}
 	return hint.Of(err)
 }
 

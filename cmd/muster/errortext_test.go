@@ -86,12 +86,19 @@ func TestASharedCauseIsPrintedOnce(t *testing.T) {
 			Errors: engine.Errors{on("a", silent), on("b", errors.New("b: it broke")), on("c", silent)},
 		},
 		"2 hosts failed\n  connect: a, b: bastion gate:22: no route to host": engine.Errors{on("a", noBastion), on("b", noBastion)},
-		"3 problems found before any change\n  a, b: no systemd\n  a: the disk is full\n  b: the disk is almost full\n" +
-			"    hint: delete files": refusal,
+		"3 problems found before any change\n  a, b: no systemd\n    hint: install it\n  a: the disk is full\n" +
+			"  b: the disk is almost full\n    hint: delete files": refusal,
 	} {
 		if got := errorText(err, true); !strings.HasSuffix(got, want) {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
+	}
+	if got := finalHint(refusal); strings.Contains(got, "install it") {
+		t.Errorf("the final hint repeats one of several: %q", got)
+	}
+	refusal.Problems = []preflight.Problem{refusal.Problems[0], refusal.Problems[2]}
+	if got := errorText(refusal, false); strings.Contains(got, "install it") {
+		t.Errorf("the list repeats the final hint: %q", got)
 	}
 	if got, want := finalHint(refusal), "no host was changed; a, b: install it"; got != want {
 		t.Errorf("the final hint is %q, want %q", got, want)

@@ -101,16 +101,29 @@ func (s *site) setInternalAddress(name, address string) {
 }
 
 var (
-	problemWithHint = regexp.MustCompile(`(?m)^ +(node\d+): .*\n +hint: (.*)`)
+	problemWithHint = regexp.MustCompile(`(?m)((?:^ +node\d+[:,] .*\n)+) *hint: (?:no host was changed; [^:]*: )?(.*)`)
+	hostsOfProblem  = regexp.MustCompile(`(?m)^ +(node\d+(?:, node\d+)*): `)
 	proposedAddress = regexp.MustCompile(`^set internalAddress(?:: | in the inventory to the address of this host that the other members reach: )([0-9a-f.:]+)`)
 	lineForHosts    = regexp.MustCompile("write `([^`]+)` into /etc/hosts")
 	portToOpen      = regexp.MustCompile("on node(\\d+) run .*?`ufw allow (\\d+)/tcp`")
 )
 
+// hintsByHost returns pairs of a host and a hint. A hint follows all problems that have it.
+func hintsByHost(out string) (pairs [][2]string) {
+	for _, block := range problemWithHint.FindAllStringSubmatch(out, -1) {
+		for _, problem := range hostsOfProblem.FindAllStringSubmatch(block[1], -1) {
+			for host := range strings.SplitSeq(problem[1], ", ") {
+				pairs = append(pairs, [2]string{host, block[2]})
+			}
+		}
+	}
+	return pairs
+}
+
 // followHints takes the first way that each hint names.
 func (s *site) followHints(out string) {
-	for _, problem := range problemWithHint.FindAllStringSubmatch(out, -1) {
-		switch host, fix := problem[1], problem[2]; {
+	for _, problem := range hintsByHost(out) {
+		switch host, fix := problem[0], problem[1]; {
 		case proposedAddress.MatchString(fix):
 			s.setInternalAddress(host, proposedAddress.FindStringSubmatch(fix)[1])
 		case lineForHosts.MatchString(fix):
