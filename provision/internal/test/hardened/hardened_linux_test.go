@@ -143,5 +143,8 @@ func (c *cluster) mustRefuse(texts ...string) string {
 	c.each(`[ ! -e /etc/muster ] && ! getent group muster`)
 	_, hint, _ := strings.Cut(refusal, "hint: ")
 	hint, _, _ = strings.Cut(hint, "\n")
+	if rest, isFinal := strings.CutPrefix(hint, "no host was changed; "); isFinal {
+		_, hint, _ = strings.Cut(rest, ": ") // the hosts come first
+	}
 	return hint
 }
