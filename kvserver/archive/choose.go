@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // Point says which state of an archive is wanted.
@@ -95,7 +96,8 @@ type gapError struct {
 func gapAfter(before Span, after []Span) error {
 	end := before.To.UTC().Format(time.RFC3339Nano)
 	if len(after) == 0 {
-		return hint.Add(gapError{fmt.Errorf("the backup lacks the writes after %s: an object is missing or damaged", end), before}, "pass --at %s to restore the state before them", end)
+		return hint.Add(gapError{fmt.Errorf("the backup lacks the writes after %s: an object is missing or damaged", end), before},
+			report.RestoreAt+" the state before them", end)
 	}
 	next := after[0].From.UTC().Format(time.RFC3339Nano)
 	return hint.Add(gapError{fmt.Errorf("the backup has no states between %s and %s", end, next), before}, "pass --at %s or --at %s", end, next)

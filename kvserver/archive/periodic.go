@@ -17,6 +17,7 @@ import (
 	"filippo.io/age"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // A periodic series has the scheduled snapshots of an etcd, and no log. Its names differ from all of the
@@ -110,7 +111,7 @@ func (s Span) savePeriodic(ctx context.Context, store Store, at time.Time, file 
 		return errors.Join(cmp.Or(copySnapshot(out, content), checkTrailer(out)), out.Sync(), out.Close())
 	})
 	if position := slices.Index(s.objects, o); errors.As(err, new(unreadableError)) && position > 0 {
-		return nil, hint.Add(err, "pass --at %s to restore the snapshot before it", s.objects[position-1].time.Format(time.RFC3339))
+		return nil, hint.Add(err, report.RestoreAt+" the snapshot before it", s.objects[position-1].time.Format(time.RFC3339))
 	}
 	if err != nil {
 		return nil, err

@@ -139,3 +139,6 @@ type Divergence struct {
 	Own            struct{ Revision int64 }
 	CommonRevision int64
 }
+
+// RestoreAt begins the hint for a backup whose last objects are missing or damaged. muster reads the time from it.
+const RestoreAt = "pass --at %s to restore"

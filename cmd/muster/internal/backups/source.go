@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
+	"muster/kvserver/report"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/hint"
@@ -144,16 +145,13 @@ func (s Source) Open(ctx context.Context, cluster *inventory.Cluster, o provisio
 	return opened, err
 }
 
-// lastState matches musterd's hint for a backup whose last objects are missing or damaged.
-var lastState = regexp.MustCompile(`^pass --at (\S+) to restore`)
-
 // restoreBefore returns the command that restores the newest state which an error names; empty if it names none.
 func (s Source) restoreBefore(err error) string {
-	named := lastState.FindStringSubmatch(hint.Of(err))
-	if named == nil {
+	var at string
+	if _, unnamed := fmt.Sscanf(hint.Of(err), report.RestoreAt, &at); unnamed != nil {
 		return ""
 	}
-	words := []string{"muster", "restore", "--at", named[1]}
+	words := []string{"muster", "restore", "--at", at}
 	for _, given := range [][]string{{"--history", s.History}, {"--identity", s.Identity}, {s.File}} {
 		if given[len(given)-1] != "" {
 			words = append(words, given...)
