@@ -3,11 +3,13 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/hostdata"
@@ -16,6 +18,7 @@ import (
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/removal"
+	"muster/provision/snapshot"
 )
 
 // ErrDeclined is returned when the operator does not confirm a Reset.
@@ -28,6 +31,12 @@ type ResetOptions struct {
 	// Confirm is shown what will be removed, by host, and says whether to go
 	// on. It is not called when there is nothing to remove. Nil to go on.
 	Confirm func(removal map[string][]string) (bool, error)
+	// Review, unless it is nil, is called in place of Confirm, and also learns what the removal means for the cluster.
+	Review func(Outlook) (bool, error)
+	// Saved, unless it is nil, makes a Reset with Data save a snapshot first if the cluster serves, and gets its path.
+	// If that fails, nothing is changed, unless MayLackSnapshot is set.
+	Saved           func(file string)
+	MayLackSnapshot bool
 	// Kept, unless it is nil, is called at the end for each copy of the data that stays although Data is set.
 	Kept func(KeptData)
 	// Elsewhere, unless it is nil, is called at the end of a Reset if the cluster has members that the inventory lacks.
@@ -36,6 +45,34 @@ type ResetOptions struct {
 
 // KeptData is a copy of the data that muster does not delete, such as the scheduled snapshots of a host.
 type KeptData hostdata.Kept
+
+// Outlook is what the removal of hosts means for their cluster.
+type Outlook hostdata.Outlook
+
+func (o ResetOptions) removal(s *converge.State, host string) *removal.Removal {
+	r := &removal.Removal{State: s, Data: o.Data, Host: host}
+	if o.Review != nil {
+		r.Review = func(outlook hostdata.Outlook) (bool, error) { return o.Review(Outlook(outlook)) }
+	}
+	return r
+}
+
+// save deletes no earlier snapshot of a reset: each may be the last one of its cluster.
+func (o ResetOptions) save(ctx context.Context, r *removal.Removal) error {
+	if !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return r.Roster.Views[h.Name].Leader != 0 }) {
+		return nil
+	}
+	saved, err := r.Members.Save(ctx, snapshot.Place{Dir: r.Members.BackupDir("before-reset")})
+	switch {
+	case err == nil:
+		o.Saved(saved.Path)
+	case o.MayLackSnapshot && ctx.Err() == nil:
+		r.Report(engine.Warning, "save", "", fmt.Sprintf("no snapshot was saved before the data is deleted: %v", err))
+	default:
+		return engine.Local(hint.Add(err, "nothing was removed; correct the cause, or pass --yes to delete the data without a snapshot"))
+	}
+	return nil
+}
 
 func (o ResetOptions) tellKept(r *removal.Removal) {
 	for _, kept := range r.Kept() {
@@ -60,6 +97,11 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
 		}),
 		engine.Together("confirm", r.Confirm(o.Confirm)),
+	)
+	if o.Data && o.Saved != nil {
+		steps = append(steps, engine.Together("save", func(ctx context.Context) error { return o.save(ctx, r) }))
+	}
+	steps = append(steps,
 		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
 		engine.EachHost("files/remove", r.RemoveFiles),
@@ -104,7 +146,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 	if len(cluster.Resources()) > 0 && len(cluster.Siblings()) == 0 {
 		s.APIServers = nil // they need their certificates for the main store
 	}
-	r := &removal.Removal{State: s, Data: reset.Data}
+	r := reset.removal(s, "")
 	if err := r.Do(ctx, resetSteps(reset, r)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return 0, ErrDeclined
@@ -142,7 +184,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		return 0, err
 	}
 	s.Members.CA, s.Members.Client, s.Replaces = ca, client, []string{host}
-	r := &removal.Removal{State: s, Data: reset.Data, Host: host}
+	r := reset.removal(s, host)
 	var kubernetes kube.Service
 	steps := []engine.Step{
 		engine.Together("connect", s.ConnectPresent),

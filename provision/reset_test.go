@@ -5,11 +5,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/internal/workstation"
 )
 
 func (l *lab) reset(o ResetOptions) (int, error) {
@@ -74,6 +77,63 @@ func TestResetKeepsTheData(t *testing.T) {
 	if again := l.mustApply().Status.ClusterID; again != id {
 		t.Errorf("cluster %s came back as %s", id, again)
 	}
+}
+
+func TestResetSavesASnapshot(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	var saved string
+	erase := ResetOptions{Data: true, Saved: func(file string) { saved = file }}
+	obstacle := filepath.Join(workstation.BackupsBesidePKI(l.cluster), "before-reset")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(obstacle), 0o700), os.WriteFile(obstacle, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if changes, err := l.reset(erase); changes > 0 || !strings.Contains(hint.Of(err), "--yes") {
+		t.Fatalf("without a snapshot: %d changes, error %v", changes, err)
+	}
+	erase.MayLackSnapshot = true
+	l.mustReset(erase)
+	l.mustHaveWarned("no snapshot was saved")
+
+	if err := os.Remove(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	l.mustApply()
+	l.put(0, "precious", "v")
+	l.mustReset(erase)
+	if report, _ := l.restoreByDefault(saved); report.Snapshot.Keys == 0 {
+		t.Errorf("%s has no key", saved)
+	}
+}
+
+func TestOutlookOfARemoval(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	var got Outlook
+	decline := ResetOptions{Review: func(o Outlook) (bool, error) { got, got.Removal = o, nil; return false, nil }}
+	check := func(what string, err error, want Outlook) {
+		t.Helper()
+		if !errors.Is(err, ErrDeclined) || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: error %v, outlook %+v, want %+v", what, err, got, want)
+		}
+	}
+	_, err := l.reset(decline)
+	check("reset", err, Outlook{Serves: true, Members: 3, Voters: 3})
+	one := Outlook{Serves: true, Elsewhere: true, Members: 1, Voters: 1, Others: 2, Working: 2}
+	_, err = Remove(l.context(), l.cluster, l.opts, "controller-2", decline)
+	check("remove", err, one)
+	some, _ := Select(l.cluster, []string{"controller-2"})
+	_, err = Reset(l.context(), some, l.opts, decline)
+	check("reset of one host", err, one)
+
+	if _, err := Reset(l.context(), some, l.opts, ResetOptions{Data: true}); err != nil {
+		t.Fatal(err)
+	}
+	one.Serves = false
+	_, err = Remove(l.context(), l.cluster, l.opts, "controller-2", decline)
+	check("remove of an empty host", err, one)
 }
 
 func TestResetWithData(t *testing.T) {

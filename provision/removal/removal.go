@@ -35,6 +35,8 @@ type Removal struct {
 
 	// Host is the one host to remove anything from; empty for all.
 	Host string
+	// Review, unless it is nil, is asked in place of the function of Confirm.
+	Review func(hostdata.Outlook) (bool, error)
 
 	copies map[string][]string // earlier data directories, by host
 	voters map[string]int      // members that stay in the cluster, by the host of a voter
@@ -114,22 +116,30 @@ func (r *Removal) Outlived() bool {
 	return len(r.voters) > 0 || mostHaveLeft
 }
 
-// describe lists what is removed from a host, one line each. It is empty when nothing of ours is
-// there.
-func (r *Removal) describe(h *engine.Host) []string {
-	var lines []string
-	if h.Facts.Unit.Loaded {
-		lines = append(lines, "stop and disable "+h.Unit().Title())
-	}
-	if others := r.voters[h.Name]; others > 0 {
-		lines = append(lines, fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum (muster remove %s takes it out of the cluster first)", others, h.Name))
-	} else if r.Host == "" && r.Roster.Views[h.Name].Leader != 0 {
+// cautions precede the list of a host for a caller that gets no outlook.
+func (r *Removal) cautions(h *engine.Host) []string {
+	switch others := r.voters[h.Name]; {
+	case r.Review != nil:
+	case others > 0:
+		return []string{fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum "+
+			"(muster remove %s takes it out of the cluster first)", others, h.Name)}
+	case r.Host == "" && r.Roster.Views[h.Name].Leader != 0:
 		serving := "CLUSTER " + r.Cluster.Name + " IS SERVING: its clients, such as Kubernetes, lose their database"
 		// A drill has the name of its original. The warning stays whole, because a copy may have become production.
 		if h.Facts.Record.Copy {
 			serving = "THIS COPY OF " + serving
 		}
-		lines = slices.Insert(lines, 0, serving)
+		return []string{serving}
+	}
+	return nil
+}
+
+// describe lists what is removed from a host, one line each. It is empty when nothing of ours is
+// there.
+func (r *Removal) describe(h *engine.Host) []string {
+	lines := r.cautions(h)
+	if h.Facts.Unit.Loaded {
+		lines = append(lines, "stop and disable "+h.Unit().Title())
 	}
 	lines = append(lines, plan.BackupLeftovers(h.Want.Paths, h.Facts)...)
 	lines = append(lines, installed(h)...)
@@ -258,10 +268,7 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 				removal[r.Host] = append(removal[r.Host], fmt.Sprintf("its address from %s on %s (%s)", c.Name, c.Host, strings.Join(c.Details, "; ")))
 			}
 		}
-		if len(removal) == 0 || ask == nil {
-			return nil
-		}
-		ok, err := ask(removal)
+		ok, err := r.ask(ask, removal)
 		if err != nil {
 			return engine.Local(err)
 		}
@@ -270,6 +277,19 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 		}
 		return nil
 	}
+}
+
+func (r *Removal) ask(confirm func(map[string][]string) (bool, error), removal map[string][]string) (bool, error) {
+	if r.Review != nil {
+		// The member of an empty host still counts for the quorum.
+		if o := r.outlook(removal); len(removal) > 0 || r.Host != "" && o.Members > 0 {
+			return r.Review(o)
+		}
+	}
+	if len(removal) == 0 || confirm == nil {
+		return true, nil
+	}
+	return confirm(removal)
 }
 
 // StopMember stops the member and keeps it from starting at boot.

@@ -116,3 +116,18 @@ func MovedFrom(aside string) (member string, dirs []string) {
 	}
 	return member, dirs
 }
+
+// Outlook is what the removal of hosts means for their cluster.
+type Outlook struct {
+	// Removal lists what is removed, by machine.
+	Removal map[string][]string
+	// Serves says that a member on these hosts has a leader, and Copy that the cluster is a copy, as in a drill.
+	Serves, Copy bool
+	// Elsewhere says that the cluster has members on other hosts.
+	Elsewhere bool
+	// Members counts those on these hosts, and Voters those of them that vote. Others counts the remaining
+	// voters, and Working those of them that are known to work. All are 0 if the member list cannot be read.
+	Members, Voters, Others, Working int
+	// APIServers are the machines on which the files of a kube-apiserver change.
+	APIServers []string
+}

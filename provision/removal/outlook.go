@@ -1,0 +1,43 @@
+package removal
+
+import (
+	"slices"
+
+	"muster/provision/apiserver"
+	"muster/provision/engine"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/hostdata"
+	"muster/provision/plan"
+)
+
+func (r *Removal) outlook(removal map[string][]string) hostdata.Outlook {
+	o := hostdata.Outlook{Removal: removal, Copy: r.Copy.Is}
+	cleared := r.Only(func(h *engine.Host) bool { return r.Host == "" || r.Host == h.Name })
+	o.Serves = slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Roster.Views[h.Name].Leader != 0 })
+	for _, l := range r.Roster.Members {
+		switch leaves := slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Roster.ID(h) == l.ID }); {
+		case leaves && l.Learner:
+			o.Members++
+		case leaves:
+			o.Members, o.Voters = o.Members+1, o.Voters+1
+		case l.Learner:
+		case l.Alive:
+			o.Others, o.Working = o.Others+1, o.Working+1
+		default:
+			o.Others++
+		}
+	}
+	// The list of a serving member is newer than the ledger.
+	o.Elsewhere = o.Others > 0 || !o.Serves && (r.Outlived() || evidence.Remembered(r.Cluster).Value.Unlisted > 0)
+	for _, a := range r.APIServers {
+		if r.Host == "" && len(apiserver.Delivered(a, r.PKI)) > 0 {
+			o.APIServers = append(o.APIServers, a.Name)
+		}
+	}
+	for _, c := range r.lists {
+		if c.Action == plan.Update && !slices.Contains(o.APIServers, c.Host) {
+			o.APIServers = append(o.APIServers, c.Host)
+		}
+	}
+	return o
+}
