@@ -44,6 +44,8 @@ type AdoptReport struct {
 	// their data one after the other, or when an earlier run has begun it.
 	Pause  time.Duration
 	Status Status
+	// Remaining are the problems that status still reports, with Options.AskKubernetes.
+	Remaining []Finding
 }
 
 // lookSteps is how an adoption begins: nothing is changed.
@@ -164,6 +166,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	report := &AdoptReport{Changes: s.Changes(), Elapsed: time.Since(begun), Pause: a.Pause}
 	if !how.Undo {
 		report.Status = verified(ctx, s)
+		report.Remaining = remaining(ctx, s, o)
 	}
 	return report, nil
 }

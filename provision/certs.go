@@ -156,6 +156,8 @@ type CertificateReport struct {
 	// none is under way.
 	Phase  pki.Phase
 	Status Status
+	// Remaining are the problems that status still reports after a rotation has ended, with Options.AskKubernetes.
+	Remaining []Finding
 }
 
 // RotateCA replaces the CA without a pause, in phases: every member learns to
@@ -281,5 +283,9 @@ func certificates(
 	if err != nil {
 		return nil, err
 	}
-	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: rotation.Phase, Status: verified(ctx, s)}, nil
+	report := &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: rotation.Phase, Status: verified(ctx, s)}
+	if report.Phase == pki.Settled { // until then status reports the rotation itself
+		report.Remaining = remaining(ctx, s, o)
+	}
+	return report, nil
 }

@@ -247,12 +247,17 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),
 		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
 	}
-	if o.AskKubernetes {
-		var asked Report
-		asked.askStatus(ctx, s.State)
-		report.Remaining = asked.Remaining // ControlPlane tells of Kubernetes
-	}
+	report.Remaining = remaining(ctx, s.State, o) // ControlPlane tells of Kubernetes
 	return report, nil
+}
+
+// remaining returns the problems that status reports after an operation, if the options ask for them.
+func remaining(ctx context.Context, s *converge.State, o Options) []Finding {
+	var asked Report
+	if o.AskKubernetes {
+		asked.askStatus(ctx, s)
+	}
+	return asked.Remaining
 }
 
 // useClient lets an operation ask the members, if the workstation has the certificates for that.

@@ -84,7 +84,8 @@ type AbortReport struct {
 	Aborted bool
 	Changes int
 	Elapsed time.Duration
-	// Status is nil unless all hosts of the inventory had a member of the old cluster, which is verified then.
+	// Status is nil unless all hosts of the inventory had a member of the old cluster, which is verified then. With
+	// Options.AskKubernetes its findings are the problems that status still reports.
 	Status *Status
 }
 
@@ -127,6 +128,9 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
+	if report.Status != nil {
+		report.Status.Findings = append(report.Status.Findings, remaining(ctx, s, o)...)
+	}
 	return report, nil
 }
 
