@@ -18,6 +18,7 @@ import (
 
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/adoption"
@@ -218,7 +219,8 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 		return a.explain(err)
 	}
 	event := foundEvent{Time: time.Now(), Kind: "found", Found: *takeover, Left: etcd.Left}
-	if err := a.print.Notice(event, output.Textf("%s", takeoverText(*takeover))); err != nil {
+	if err := a.print.Notice(event, output.Textf("%s%s%s%s", oldMembersText(*takeover), leftText(takeover.Dropped),
+		takeoverWarnings(*takeover), question.Adopt(cluster, *takeover, flags.dropV2).Text())); err != nil {
 		return err
 	}
 	if file == standardInput {
@@ -240,32 +242,14 @@ type foundEvent struct {
 	Left  map[string]string `json:"left,omitempty"`
 }
 
-// takeoverText describes the members that were found and what will happen.
-func takeoverText(t adoption.Takeover) string {
-	var b strings.Builder
-	if t.Returns {
-		fmt.Fprintf(&b, "cluster %s returns to its old members, database size %s:\n", t.Cluster, humanize.IBytes(uint64(max(t.Bytes, 0))))
-		for _, h := range t.Hosts {
-			fmt.Fprintf(&b, "  %s: etcd %s, data in %s\n", h.Name, originText(h), h.DataDir)
-		}
-		b.WriteString("Everything written since the takeover is moved back too. Writes are refused until all data is verified\non the old members, and reads while no member is running. The current data is kept.\n")
-		return b.String() + kubeadmText(t) + takeoverWarnings(t)
-	}
-	b.WriteString(oldMembersText(t))
-	switch {
-	case t.InPlace:
-		fmt.Fprintf(&b, "The cluster keeps running etcd with this data. Members are restarted one at a time as %s, while the\nothers serve. Writes are not refused. The old units or manifests are disabled and kept.\n", t.Unit)
-	default:
-		fmt.Fprintf(&b, "The cluster moves to %s (%s, data in %s).\nWrites are refused from before the final snapshot is taken until all data is verified on the new members, and reads\nwhile no member is running. The old data and the old units or manifests are kept.\n", t.Server, t.Unit, t.DataDir)
-	}
-	if t.PauseSeconds > 0 {
-		fmt.Fprintf(&b, "Writes will pause for about %.0f s.\n", t.PauseSeconds)
-	}
-	return b.String() + kubeadmText(t) + leftText(t.Dropped) + takeoverWarnings(t)
-}
-
 func oldMembersText(t adoption.Takeover) string {
 	var b strings.Builder
+	if t.Returns {
+		for _, h := range t.Hosts {
+			fmt.Fprintf(&b, "%s: etcd %s, data in %s\n", h.Name, originText(h), h.DataDir)
+		}
+		return b.String()
+	}
 	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, count(len(t.Hosts), "member"), humanize.IBytes(uint64(max(t.Bytes, 0))))
 	for _, h := range t.Hosts {
 		state := "etcd " + h.Version
@@ -295,13 +279,6 @@ func takeoverWarnings(t adoption.Takeover) string {
 	return b.String()
 }
 
-func kubeadmText(t adoption.Takeover) string {
-	if t.Kubeadm == "" {
-		return ""
-	}
-	return "The ConfigMap kubeadm-config changes: " + t.Kubeadm + ".\n"
-}
-
 func leftText(left map[string]string) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(left)) {
@@ -309,8 +286,6 @@ func leftText(left map[string]string) string {
 	}
 	return b.String()
 }
-
-var errAdoptUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes")
 
 func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	cluster, err := a.loadInventory()
@@ -324,23 +299,18 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 	if flags.rehearse {
 		return a.rehearse(ctx, flags, how, cluster)
 	}
+	d := a.newDialog(hostNames(cluster))
 	how.Confirm = func(ctx context.Context, t adoption.Takeover) (bool, error) {
-		_ = a.print.Notice(nil, output.Textf("%s", takeoverText(t)))
-		switch {
-		case flags.yes:
-			return true, nil
-		case !a.canPrompt():
-			return false, errAdoptUnconfirmed
-		}
-		return a.askYes(ctx, "Continue? [y/N] ")
+		_ = a.print.Notice(nil, output.Textf("%s", takeoverWarnings(t)))
+		form := question.Adopt(cluster, t, flags.dropV2)
+		form.Details = oldMembersText(t) + leftText(t.Dropped)
+		return d.ask(ctx, form, flags.consent())
 	}
-	r := a.lineReporter(a.err)
-	report, err := provision.Adopt(ctx, cluster, a.options(ctx, flags.operationFlags, r), how)
-	if errors.Is(err, provision.ErrDeclined) {
-		return errDeclined
-	}
-	if err != nil {
-		return a.explain(err)
+	o := a.options(ctx, flags.operationFlags, d)
+	o.AskKubernetes = a.output == outputText
+	report, err := provision.Adopt(ctx, cluster, o, how)
+	if err := d.end(err); err != nil {
+		return err
 	}
 	return a.print.Line(adoptResult{newApplyResult(report.Changes, report.Elapsed, report.Status), report.Pause.Seconds()}, func(w io.Writer) {
 		if flags.undo {
@@ -356,7 +326,8 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 		if flags.newCA {
 			fmt.Fprintf(w, "\nEach client needs the URL %s and the files of: %s\n", cluster.Hosts[0].ClientURL(), advice.Complete("muster certs export --client app ./app-pki"))
 		}
-		fmt.Fprintf(w, "\nnext: change the cluster with %s. Its data is in %s; an undo needs the other files of the old etcd.\n", advice.Complete("muster apply"), cluster.Hosts[0].Server.DataDir)
+		fmt.Fprintf(w, "\nThe data is in %s; an undo needs the other files of the old etcd.\n", cluster.Hosts[0].Server.DataDir)
+		fmt.Fprint(w, "next: change the cluster with muster apply\n", remainingText(report.Remaining))
 	})
 }
 

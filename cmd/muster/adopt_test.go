@@ -61,7 +61,8 @@ func (w *workstation) adopts(t *testing.T) {
 	}
 	for _, want := range []string{
 		"cluster mine runs etcd with 1 member, database size ", "installed by kubespray (etcd.service), data in /var/lib/etcd",
-		"The cluster moves to musterd (musterd.service, data in /var/lib/muster).", "flag proxy is dropped: ", "; no host was changed\nnext: muster adopt -f " + file,
+		"Move mine to musterd (musterd.service, data in /var/lib/muster)\n",
+		"flag proxy is dropped: ", "; no host was changed\nnext: muster adopt -f " + file,
 	} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("it does not say %q:\n%s", want, out)
@@ -82,9 +83,10 @@ func (w *workstation) adopts(t *testing.T) {
 	if again := w.mustApply(t, file); again.Changes != 0 {
 		t.Errorf("%d changes were left", again.Changes)
 	}
-	if out, err := w.command("adopt", "-f", file, "--undo").CombinedOutput(); err == nil || !strings.Contains(string(out), "cluster mine returns to its old members") || !strings.Contains(string(out), "standard input is not a terminal") {
-		t.Errorf("undone without a question: %v\n%s", err, out)
+	if out, err = w.command("adopt", "-f", file, "--undo").CombinedOutput(); err == nil {
+		t.Errorf("undone without a question:\n%s", out)
 	}
+	mustContain(t, string(out), "Return mine to its old members", "standard input is not a terminal")
 	story = w.run(t, "adopt", "-f", file, "--undo", "--yes")
 	if !strings.Contains(story, "cluster mine is back on its old members: ") || !strings.Contains(story, ", writes were refused for ") {
 		t.Errorf("it says\n%s", story)

@@ -159,7 +159,7 @@ func formatsOf(command string) []string {
 	switch strings.TrimPrefix(command, "muster ") {
 	case "status":
 		return []string{outputText, outputWide, outputJSON, outputYAML, outputHTML}
-	case "apply", "backup list", "plan", "replace":
+	case "adopt", "apply", "backup list", "plan", "recover", "remove", "replace", "reset", "restore":
 		return []string{outputText, outputWide, outputJSON}
 	}
 	return []string{outputText, outputJSON}

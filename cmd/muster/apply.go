@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/paste"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/desired"
@@ -107,34 +109,46 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 		flags.kept = new(remote.Kept)
 		defer flags.kept.Close()
 	}
-	return a.applyAtOwnAddresses(ctx, flags, clusters[0], a.apply(ctx, flags, clusters[0], provision.Apply))
+	return a.applyAtOwnAddresses(ctx, flags, clusters[0], a.apply(ctx, flags, clusters[0], nil))
 }
 
-// apply runs do, which is provision.Apply or provision.Replace, and prints the
-// result.
-func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventory.Cluster, do func(context.Context, *inventory.Cluster, provision.Options) (*provision.Report, error)) error {
+// apply runs apply, or replace for some hosts, and prints the result.
+func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventory.Cluster, replaced []string) error {
 	a.briefProgress = true
-	r, resume := a.newLateReporter(hostNames(cluster))
-	o := a.options(ctx, flags, r)
+	d := a.newDialog(hostNames(cluster))
+	d.plans = true
+	o := a.options(ctx, flags, d)
 	o.AskKubernetes = a.output == outputText
 	isNew := false
 	o.Approved, o.Show = flags.approved, func(p *plan.Plan) {
 		isNew = isNew || createsCluster(cluster, p)
 		if !flags.asks() && !p.Empty() && !a.live() { // a prompt has shown the plan, and a live display replaces it
-			_ = a.print.Notice(newPlanEvent(p), func(w io.Writer) { _ = p.WriteText(w, false) })
+			_ = a.print.Notice(newPlanEvent(p), func(w io.Writer) { a.writePlan(w, w, cluster, p) })
 		}
-		resume()
+		d.resume()
 	}
+	keys := keyOffer{app: a, cluster: cluster, open: flags.asks() && a.canPrompt()}
 	if flags.asks() {
-		o.Confirm = a.confirmPlan(cluster)
+		o.Confirm = func(ctx context.Context, p *plan.Plan) (bool, error) {
+			d.stop(false) // a further plan
+			if err := keys.beforePlan(ctx, p); err != nil {
+				return false, err
+			}
+			return a.confirmPlan(ctx, cluster, p, replaced)
+		}
 	}
-	report, err := do(ctx, cluster, o)
-	r.stop(err == nil)
-	if errors.Is(err, provision.ErrDeclined) {
-		return errDeclined
+	report, err := provision.ReplaceHosts(ctx, cluster, o, replaced) // without hosts it is Apply
+	d.stop(err == nil)
+	if changed, failed := keys.afterRun(ctx, err); failed != nil {
+		return failed
+	} else if changed != nil {
+		return a.apply(ctx, flags, changed, replaced)
 	}
-	if err != nil {
-		return a.explain(err)
+	if err != nil && len(replaced) > 0 {
+		err = cmp.Or(a.notInstalled(ctx, cluster), err)
+	}
+	if err := d.end(err); err != nil {
+		return err
 	}
 	return a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew) })
 }
@@ -174,15 +188,21 @@ func newPlanEvent(p *plan.Plan) planEvent {
 	return planEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()}
 }
 
-// confirmPlan returns a function that shows the plan and asks for confirmation.
-func (a *app) confirmPlan(cluster *inventory.Cluster) func(context.Context, *plan.Plan) (bool, error) {
-	return func(ctx context.Context, p *plan.Plan) (bool, error) {
-		if !a.canPrompt() {
-			return false, errApplyUnconfirmed
-		}
+// confirmPlan shows the plan and asks for confirmation.
+func (a *app) confirmPlan(ctx context.Context, cluster *inventory.Cluster, p *plan.Plan, replaced []string) (bool, error) {
+	if !a.canPrompt() {
+		return false, errApplyUnconfirmed
+	}
+	if len(replaced) == 0 {
 		a.writePlan(a.err, a.err, cluster, p)
 		return a.askYes(ctx, fmt.Sprintf("cluster %s: %s. Continue? [y/N] ", p.Cluster, p.Summary()))
 	}
+	form, listed := question.Replace(cluster, replaced, p)
+	if !a.brief(a.err) {
+		listed = p
+	}
+	a.writePlan(a.err, a.err, cluster, listed)
+	return a.ask(ctx, form, consent{})
 }
 
 // applyResult has the fields of every result in JSON output.

@@ -53,11 +53,17 @@ func kubernetesText(advice paste.Completer, report *provision.Report) string {
 		b.WriteString("\nKUBERNETES IS DOWN, although the members work\n")
 		printProblems(&b, provision.Status{Findings: report.KubernetesDown})
 	}
-	if len(report.Remaining) > 0 {
+	return advice.Complete(b.String() + remainingText(report.Remaining))
+}
+
+// remainingText has the problems that status still reports after an operation.
+func remainingText(problems []provision.Finding) string {
+	var b strings.Builder
+	if len(problems) > 0 {
 		b.WriteString("\nTHE CLUSTER IS NOT HEALTHY, although the members work\n")
-		printProblems(&b, provision.Status{Findings: report.Remaining})
+		printProblems(&b, provision.Status{Findings: problems})
 	}
-	return advice.Complete(b.String())
+	return b.String()
 }
 
 func printAddresses(w io.Writer, cluster *inventory.Cluster, s provision.Status) {

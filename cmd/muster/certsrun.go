@@ -17,6 +17,7 @@ import (
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/pki/userkey"
@@ -191,6 +192,7 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 			fmt.Fprintln(w)
 			printMemberTable(w, report.Status, false)
 		}
+		fmt.Fprint(w, remainingText(report.Remaining))
 	})
 }
 
@@ -268,6 +270,7 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string, p
 	}
 	options := c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
 	options.Prepared = inventories.HostNames(prepared, clusters...)
+	options.AskKubernetes = c.output == outputText
 	for _, stop := range stops {
 		phase, err := c.showRotation(ctx, options, clusters, stop)
 		if err != nil {
@@ -280,11 +283,17 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string, p
 		if advice == "" || c.output == outputJSON || stop != "" && phase != stop { // an earlier run has printed it
 			continue
 		}
-		fmt.Fprintf(c.out, "\n%s\n", advice)
-		if until == "" && !flags.yes && phase != pki.Settled {
-			if confirmed, err := c.askYes(ctx, "Continue now? [y/N] "); err != nil || !confirmed {
+		asks := until == "" && !flags.yes && phase != pki.Settled
+		if asks {
+			fmt.Fprintln(c.err)
+			if confirmed, err := c.ask(ctx, question.Rotate(clusters, phase), flags.consent()); err != nil {
 				return err
+			} else if confirmed {
+				continue
 			}
+		}
+		if fmt.Fprintf(c.out, "\n%s\n", advice); asks {
+			return nil
 		}
 	}
 	return nil
@@ -318,24 +327,10 @@ func (c certs) showRotation(ctx context.Context, o provision.Options, clusters [
 	return reports[len(reports)-1].Phase, nil
 }
 
-// controlPlaneNames lists the machines on which the inventory expects a kube-apiserver.
-func controlPlaneNames(cluster *inventory.Cluster) string {
-	var names []string
-	if cluster.Topology == inventory.Stacked {
-		names = hostNames(cluster)
-	}
-	for _, a := range cluster.Callers() {
-		if !slices.Contains(names, a.Name) {
-			names = append(names, a.Name)
-		}
-	}
-	return strings.Join(names, ", ")
-}
-
 // afterPhase describes the manual steps after a phase.
 func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 	const whichExports = " (for each export and its command, run muster certs check)"
-	cluster, delivered := clusters[0], controlPlaneNames(clusters[0])
+	cluster, delivered := clusters[0], question.ControlPlane(clusters[0])
 	switch {
 	case phase == pki.Trusting && delivered != "":
 		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -44,6 +46,7 @@ the shell:
     muster exec -- systemctl is-active musterd
     muster exec controller-0 -- 'df -h /var/lib | tail -n 1'
 
+exec asks before it reboots or stops a majority; scripts get a warning.
 --rolling is for a command that reboots the host or restarts its member:
 
     muster exec --rolling -- 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
@@ -75,7 +78,7 @@ Clusters of one file with the same pki.dir are taken together.`,
 	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
 	f.BoolVar(&exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
 	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
-	f.BoolVarP(&flags.yes, "yes", "y", false, "with --rolling, accept a pause of writes or of the Kubernetes API")
+	f.BoolVarP(&flags.yes, "yes", "y", false, "accept a pause of writes or of the Kubernetes API")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -95,8 +98,12 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 		return err
 	}
 	hosts = inventories.HostNames(hosts, cluster)
+	whole := cluster
 	if cluster, err = provision.Select(withAPIServers(cluster, hosts), hosts); err != nil {
 		return usage.Error(err, listHosts)
+	}
+	if err := a.guardQuorum(ctx, flags, exec, whole, hostNames(cluster)); err != nil {
+		return err
 	}
 	if err := exec.readStdin(a.in); err != nil {
 		return err
@@ -142,6 +149,38 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 		return fmt.Errorf("%w on %s", errExecFailed, strings.Join(failed, ", "))
 	}
 	return copied.problem()
+}
+
+// guardQuorum asks before a command takes the quorum from a serving cluster. A script only gets a warning,
+// which rests on the inventory alone, so that it neither waits for the cluster nor depends on it.
+func (a *app) guardQuorum(ctx context.Context, flags operationFlags, exec execFlags, cluster *inventory.Cluster, hosts []string) error {
+	effect := question.EffectOf(cluster, exec.Command)
+	if effect == question.Harmless {
+		return nil
+	}
+	asks := !flags.yes && a.canPrompt() && isTerminal(a.err)
+	var status *provision.Status
+	if asks {
+		o := a.options(ctx, flags, nil)
+		o.Quick, o.SSH.AwaitBoot = true, false
+		status, _ = provision.GetStatus(ctx, cluster, o) // without it the cluster may serve
+	}
+	if !question.CostsQuorum(cluster, hosts, status) {
+		return nil
+	}
+	if !asks {
+		fmt.Fprintf(a.err, "warning: cluster %s has no quorum while these members are down; --rolling takes one host at a time\n", cluster.Name)
+		return nil
+	}
+	named := hosts
+	if slices.Equal(hosts, hostNames(cluster)) {
+		named = nil
+	}
+	form := question.Exec(cluster, hosts, effect, remainingCommand(flags, exec, named))
+	if agreed, err := a.ask(ctx, form, flags.consent()); !agreed {
+		return cmp.Or(err, errDeclined)
+	}
+	return nil
 }
 
 func (e *execFlags) readStdin(in io.Reader) (err error) {

@@ -17,6 +17,9 @@ import (
 func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan) {
 	if !a.brief(stream) {
 		_ = p.WriteText(w, a.colorsOn(stream))
+		if p.Overview.Server != "" {
+			fmt.Fprintln(w, "server: "+p.Overview.Server)
+		}
 		return
 	}
 	var b strings.Builder

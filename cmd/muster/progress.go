@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/progress"
@@ -151,27 +150,6 @@ func only(w io.Writer, wanted func(engine.Event) bool) reporter {
 
 func isTrouble(e engine.Event) bool { return e.Kind == engine.Warning || e.Kind == engine.Failed }
 
-// lateReporter reports only warnings and failures until it is given another reporter, so that prompts are not disturbed.
-type lateReporter struct{ now atomic.Pointer[reporter] }
-
-// newLateReporter is newReporter for an operation that asks for confirmation: a
-// live display starts only with resume.
-func (a *app) newLateReporter(hosts []string) (r reporter, resume func()) {
-	if !a.live() {
-		return a.newReporter(hosts), func() {}
-	}
-	late := new(lateReporter)
-	var seen sync.Map // the hosts are checked before the question, and again after it
-	late.now.Store(new(only(a.err, func(e engine.Event) bool {
-		_, again := seen.LoadOrStore([2]string{e.Host, e.Text}, true)
-		return e.Kind == engine.Failed || e.Kind == engine.Warning && !again
-	})))
-	return late, sync.OnceFunc(func() { late.now.Store(new(a.newReporter(hosts))) })
-}
-
-func (r *lateReporter) Report(e engine.Event) { (*r.now.Load()).Report(e) }
-func (r *lateReporter) stop(ok bool)          { (*r.now.Load()).stop(ok) }
-
 // allHosts replaces the host in lines about the whole cluster.
 const allHosts = "cluster"
 
@@ -314,6 +292,12 @@ func (r *liveReporter) stop(ok bool) {
 		}
 		t.MarkAsDone()
 	}
-	r.writer.Stop()
-	<-r.done
+	for { // Stop has no effect until Render has begun
+		r.writer.Stop()
+		select {
+		case <-r.done:
+			return
+		case <-time.After(liveUpdate):
+		}
+	}
 }

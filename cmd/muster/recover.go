@@ -3,17 +3,14 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/recovery"
@@ -76,70 +73,25 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 	if lose != "" && lose != cluster.Name {
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
-	r := a.lineReporter(a.err)
+	d := a.newDialog(hostNames(cluster))
 	how.Confirm = func(find recovery.Find) (bool, error) {
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, output.Textf("%s%s", findText(find), restartsText(cluster))); err != nil {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, nil); err != nil {
 			return false, err
 		}
-		return a.askName(ctx, find.Cluster, lose != "")
+		return d.ask(ctx, question.Recover(cluster, find), consentToLose(lose))
 	}
-	o := a.options(ctx, flags, r)
+	o := a.options(ctx, flags, d)
 	o.AskKubernetes = a.output == outputText
 	report, err := provision.Recover(ctx, cluster, o, how)
-	if errors.Is(err, provision.ErrDeclined) {
-		return errNameNotTyped
-	}
-	if err != nil {
-		return a.explain(err)
+	if err := d.end(err); err != nil {
+		return err
 	}
 	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"),
 			count(report.Changes, "change"), a.worked(report.Elapsed))
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
-		fmt.Fprint(w, kubernetesText(a.advice, &provision.Report{Remaining: report.Remaining}))
+		fmt.Fprint(w, remainingText(report.Remaining))
 	})
 	return cmp.Or(err, controlPlaneError(report))
-}
-
-func findText(f recovery.Find) string {
-	var b strings.Builder
-	other := func(c recovery.Copy) bool { return c.Differs || c.Cluster != f.Copies[0].Cluster }
-	for i, c := range f.Copies {
-		fmt.Fprintf(&b, "%s: term %d, index %d", c.Host, c.Term, c.Index)
-		if c.Time != nil {
-			fmt.Fprintf(&b, ", last write %s", c.Time.Local().Format("2006-01-02 15:04:05"))
-		}
-		if c.Revision > 0 && slices.ContainsFunc(f.Copies, other) {
-			fmt.Fprintf(&b, ", revision %d", c.Revision)
-		}
-		if other(c) {
-			b.WriteString(" (another history: ITS WRITES ARE LOST)")
-		}
-		if i == 0 {
-			b.WriteString(" (the source)")
-		}
-		b.WriteString("\n")
-	}
-	for _, name := range f.Without {
-		fmt.Fprintf(&b, "%s: no data\n", name)
-	}
-	if f.Complete {
-		b.WriteString("the copy has every acknowledged write\n  (unless a disk was rolled back to an earlier state: " +
-			"nothing that is left shows that)\n")
-	} else if len(f.Without) == 0 && len(f.Copies) >= f.Copies[0].Voters && f.Copies[0].Voters > 0 {
-		fmt.Fprintf(&b, "WRITES THAT THE COPY ON %s LACKS ARE LOST\n", f.Copies[0].Host)
-	} else {
-		fmt.Fprintf(&b, "WRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST: the newest ones may not have reached %s\n", f.Copies[0].Host)
-	}
-	for _, doubt := range f.Doubts {
-		b.WriteString(doubt + "\n")
-	}
-	if s := f.Backup; s != nil {
-		fmt.Fprintf(&b, "THE CONTINUOUS BACKUP HAS NEWER WRITES than the copy, up to %s: muster restore --history %s keeps them\n", s.To.Local().Format(timeFormat), s.Name())
-	}
-	b.WriteString(movesText(f.Moves))
-	fmt.Fprintf(&b, "\nrecover will stop all members and create cluster %s again from the data on %s; it keeps the data of all hosts\n",
-		f.Cluster, f.Copies[0].Host)
-	return b.String()
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -22,7 +23,7 @@ func newRemoveCommand(a *app) *cobra.Command {
 		Example: "  muster remove controller-2",
 		Long: `remove transfers the leadership if the member of the host has it, removes the member
 from the cluster, and then removes the server, its unit and its certificates from
-the host. It lists what it will remove and asks for confirmation. Nothing is changed
+the host. It asks for confirmation; -o wide lists the files. Nothing is changed
 if the other members would lose the quorum, or a kube-apiserver its last member.
 A kube-apiserver in a static pod first gets the list of the other members.
 
@@ -57,17 +58,19 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	if _, err := provision.Select(cluster, []string{host}); err != nil {
 		return usage.Error(err, listHosts)
 	}
-	r := a.lineReporter(a.err)
+	d := a.newDialog([]string{host})
 	stays := keptData{advice: a.advice}
-	changes, err := provision.Remove(ctx, cluster, a.options(ctx, flags, r), host, provision.ResetOptions{
+	changes, err := provision.Remove(ctx, cluster, a.options(ctx, flags, d), host, provision.ResetOptions{
 		Data: data,
 		Kept: stays.add,
-		Confirm: func(removal map[string][]string) (bool, error) {
-			return a.confirmRemoval(ctx, "remove", []string{host}, removal, flags.yes)
+		Review: func(o provision.Outlook) (bool, error) {
+			answer := flags.consent()
+			answer.given = answer.given || len(o.Removal) == 0 && !a.canPrompt() // scripts need no --yes for an empty host
+			return d.ask(ctx, a.withFiles(question.Remove(cluster, host, o, data), o), answer)
 		},
 	})
-	if err != nil {
-		return a.explain(err)
+	if err := d.end(err); err != nil {
+		return err
 	}
 	var endpoints []string
 	for _, h := range cluster.Hosts {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -9,7 +8,6 @@ import (
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/inventory"
 )
 
 func newReplaceCommand(a *app) *cobra.Command {
@@ -50,18 +48,10 @@ You can run replace again at any time; it resumes where it stopped.`,
 				return err
 			}
 			args = inventories.HostNames(args, cluster)
-			return a.apply(cmd.Context(), flags, cluster, func(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (*provision.Report, error) {
-				if _, err := provision.Select(cluster, args); err != nil {
-					return nil, usage.Error(err, listHosts)
-				}
-				report, err := provision.ReplaceHosts(ctx, cluster, o, args)
-				if err != nil {
-					if missing := a.notInstalled(ctx, cluster); missing != nil {
-						return nil, missing
-					}
-				}
-				return report, err
-			})
+			if _, err := provision.Select(cluster, args); err != nil {
+				return usage.Error(err, listHosts)
+			}
+			return a.apply(cmd.Context(), flags, cluster, args)
 		},
 	}
 	flags.forApply(cmd)

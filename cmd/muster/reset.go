@@ -4,16 +4,15 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/paste"
-	"muster/cmd/muster/internal/usage"
+	"muster/cmd/muster/internal/question"
 	"muster/provision"
+	"muster/provision/snapshot"
 )
 
 func newResetCommand(a *app) *cobra.Command {
@@ -25,12 +24,12 @@ func newResetCommand(a *app) *cobra.Command {
 		Short:      "remove the cluster from its hosts; keep the data unless --data is given",
 		Example:    "  muster reset -f lab.yaml --data",
 		Long: `reset stops the members and removes the server, its unit and its certificates from
-every host of the inventory. It lists what it will remove and asks for
-confirmation.
+every host of the inventory. It asks for confirmation; -o wide lists the files.
 
 The data of the members stays on the hosts, and apply can start the cluster from
-it again. With --data, the data is deleted permanently, with the copies that operations
-have left. Scheduled snapshots stay: reset names them, and the command that deletes them.
+it again. With --data, reset saves a snapshot if the cluster serves, and deletes the
+data, with the copies that operations have left. With --yes a failed snapshot is a warning.
+Scheduled snapshots stay: reset names them, and the command that deletes them.
 The CA and the certificates on this workstation are always kept.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.reset(cmd.Context(), flags, data) },
@@ -50,20 +49,22 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	if err != nil {
 		return err
 	}
-	r := a.lineReporter(a.err)
 	hosts := hostNames(cluster)
+	d := a.newDialog(hosts)
 	stays := keptData{advice: a.advice}
-	elsewhere := false
-	changes, err := provision.Reset(ctx, cluster, a.options(ctx, flags, r), provision.ResetOptions{
+	elsewhere, saved := false, ""
+	changes, err := provision.Reset(ctx, cluster, a.options(ctx, flags, d), provision.ResetOptions{
 		Data:      data,
 		Kept:      stays.add,
 		Elsewhere: func() { elsewhere = true },
-		Confirm: func(removal map[string][]string) (bool, error) {
-			return a.confirmRemoval(ctx, "reset", hosts, removal, flags.yes)
+		Review: func(o provision.Outlook) (bool, error) {
+			return d.ask(ctx, a.withFiles(question.Reset(cluster, o, data), o), flags.consent())
 		},
+		Saved:           func(file string) { saved = file },
+		MayLackSnapshot: flags.yes,
 	})
-	if err != nil {
-		return a.explain(err)
+	if err := d.end(err); err != nil {
+		return err
 	}
 	return a.print.Line(stays.result(changes), func(w io.Writer) {
 		if changes == 0 {
@@ -86,7 +87,18 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 			kept = "the data of its members is deleted, its certificates stay in %s"
 		}
 		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n%s", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
+		if saved != "" {
+			fmt.Fprintf(w, "to return to the state before:\n  muster %s\n", snapshot.RestoreCommand(saved))
+		}
 	})
+}
+
+// withFiles adds the files of a removal to its form, for -o wide.
+func (a *app) withFiles(form question.Form, o provision.Outlook) question.Form {
+	if a.wide {
+		form.Details = question.Files(o.Removal)
+	}
+	return form
 }
 
 // keptData collects the copies that stay after --data.
@@ -119,43 +131,6 @@ func (k *keptData) text() string {
 		if kept.Delete != "" {
 			fmt.Fprintf(&b, "    %s\n", kept.Delete)
 		}
-	}
-	return b.String()
-}
-
-var errResetUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes")
-
-func (a *app) confirmRemoval(ctx context.Context, command string, hosts []string, removal map[string][]string, yes bool) (bool, error) {
-	if yes {
-		return true, nil
-	}
-	if !a.canPrompt() {
-		return false, errResetUnconfirmed
-	}
-	fmt.Fprintln(a.err, command+" will remove:")
-	fmt.Fprint(a.err, a.advice.Complete(removalText(hosts, removal)))
-	return a.askYes(ctx, "Continue? [y/N] ")
-}
-
-// removalText lists what is removed from each host, in the order of hosts. Hosts
-// with the same list are grouped.
-func removalText(hosts []string, removal map[string][]string) string {
-	var lists []string
-	sharers := map[string][]string{}
-	apiServers := slices.DeleteFunc(slices.Sorted(maps.Keys(removal)), func(name string) bool { return slices.Contains(hosts, name) })
-	for _, h := range slices.Concat(hosts, apiServers) {
-		if len(removal[h]) == 0 {
-			continue
-		}
-		list := "    " + strings.Join(removal[h], "\n    ") + "\n"
-		if sharers[list] == nil {
-			lists = append(lists, list)
-		}
-		sharers[list] = append(sharers[list], h)
-	}
-	var b strings.Builder
-	for _, list := range lists {
-		fmt.Fprintf(&b, "  %s:\n%s", strings.Join(sharers[list], ", "), list)
 	}
 	return b.String()
 }

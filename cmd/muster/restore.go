@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/hint"
@@ -57,7 +57,7 @@ an argument, or another one by its place (s3://BUCKET/PREFIX or a directory). --
 selects the state at a time. If several histories could be meant, for example after
 the cluster was created again, restore lists them and asks; scripts pass --history.
 
-restore names the source, shows what will be lost and, if a host has data, asks for the
+If a host has data, restore shows what will be lost, and asks for the
 name of the cluster (scripts: --yes-lose-writes CLUSTER). Each host builds the new database
 beside its running member. Then restore stops all members, moves their data aside and
 starts a cluster with a new cluster ID. Afterwards it saves the replaced state on this
@@ -144,33 +144,30 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if lose != "" && lose != cluster.Name {
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}
-	a.announce("FULL RESTORE: all data on the hosts of this inventory (cluster %s) is replaced, and their members restart\n"+
-		"if this run only finishes an interrupted restore, it keeps the data and says so below", cluster)
-	r := a.lineReporter(a.err)
-	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, r), &how, func(states []provision.ArchivedState) (int, error) {
+	d := a.newDialog(hostNames(cluster))
+	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, d), &how, func(states []provision.ArchivedState) (int, error) {
 		return a.chooseHistory(ctx, cluster, states)
 	})
 	if err != nil {
 		return err
 	}
 	defer source.Discard(cluster, how.File)
-	printLastWrite(a.err, source, state)
+	if !a.brief(a.err) || state != nil && source.AfterNewest(state.Spans) { // else the form has the time
+		printLastWrite(a.err, source, state)
+	}
 	first := "the history of the cluster starts" // a resumed restore does not ask, and clients may have written since
 	how.Confirm = func(loss restore.Loss) (bool, error) {
 		first = "new writes continue"
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, output.Textf("%s%s", lossText(loss), restartsText(cluster))); err != nil {
+		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, nil); err != nil {
 			return false, err
 		}
-		return a.askName(ctx, loss.Cluster, lose != "")
+		return d.ask(ctx, question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump), consentToLose(lose))
 	}
-	o := a.options(ctx, flags, r)
+	o := a.options(ctx, flags, d)
 	o.AskKubernetes = a.output == outputText
 	report, err := provision.Restore(ctx, cluster, o, how)
-	if errors.Is(err, provision.ErrDeclined) {
-		return errNameNotTyped
-	}
-	if err != nil {
-		return a.explain(err)
+	if err := d.end(err); err != nil {
+		return err
 	}
 	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision,
@@ -181,7 +178,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		fmt.Fprintln(w)
 		printMembers(w, report.Status)
 		printAftermath(w, cluster, report, len(a.selected) > 0)
-		fmt.Fprint(w, kubernetesText(a.advice, &provision.Report{Remaining: report.Remaining}))
+		fmt.Fprint(w, remainingText(report.Remaining))
 	})
 	return cmp.Or(err, controlPlaneError(report))
 }
@@ -218,15 +215,6 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 	fmt.Fprint(w, "\n"+text)
 }
 
-// restartsText lists the restarts of the control plane before the confirmation.
-func restartsText(cluster *inventory.Cluster) string {
-	if machines := controlPlaneNames(cluster); machines != "" {
-		return "afterwards muster restarts the kube-apiserver, kube-controller-manager and kube-scheduler of this cluster, one at a time, on " + machines + "\n" +
-			"muster also updates --etcd-servers of each kube-apiserver in a static pod\n"
-	}
-	return ""
-}
-
 func controlPlaneError(r *provision.RestoreReport) error {
 	if !r.ControlPlane.Failed {
 		return nil
@@ -252,55 +240,6 @@ func movesText(m restore.Moves) string {
 	return b.String()
 }
 
-var (
-	errNameNotTyped       = errors.New("the name of the cluster was not typed; nothing was changed")
-	errRestoreUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes-lose-writes CLUSTER")
-)
-
-// askName asks for the name of the cluster, unless the operator has agreed before.
-func (a *app) askName(ctx context.Context, cluster string, agreed bool) (bool, error) {
-	if agreed {
-		return true, nil
-	}
-	if !a.canPrompt() {
-		return false, errRestoreUnconfirmed
-	}
-	text, err := a.readLine(ctx, "Type the name of the cluster to continue: ")
-	return err == nil && text == cluster, err
-}
-
-func lossText(l restore.Loss) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "the snapshot ends at revision %d and has %s", l.Snapshot.Revision, count(l.Snapshot.Keys, "key"))
-	if l.Origin.Cluster != "" {
-		fmt.Fprintf(&b, " (from cluster %s, %s)", l.Origin.Cluster, l.Origin.ClusterID)
-	}
-	b.WriteString("\n")
-	if c := l.Current; c == nil {
-		fmt.Fprintf(&b, "cluster %s does not respond: ALL WRITES SINCE THE SNAPSHOT WILL BE LOST, and their number is unknown\n", l.Cluster)
-	} else {
-		state := fmt.Sprintf("cluster %s (%s) is at revision %d and has %s", l.Cluster, c.ClusterID, c.Revision, count(int(c.Keys), "key"))
-		fmt.Fprintln(&b, strings.TrimSuffix(state+": "+l.Extent(), ": "))
-	}
-	if c := l.Current; c != nil && l.Begins > l.Snapshot.Revision && l.Begins <= c.Revision {
-		fmt.Fprintf(&b, "the new cluster would start at revision %d, which clients have already seen: pass --bump-revision %d, or restart all clients\n", l.Begins, c.Revision-l.Snapshot.Revision+defaultBump)
-	}
-	if n := l.Newer; n != nil {
-		command := "muster recover"
-		if n.Outvoted {
-			command += " --from " + n.Host
-		}
-		fmt.Fprintf(&b, "%s HAS NEWER DATA than the snapshot: %s keeps it\n", n.Host, command)
-	}
-	for _, text := range l.Further {
-		b.WriteString("LOST: " + text + "\n")
-	}
-	if l.Current != nil && l.PauseSeconds > 0 {
-		fmt.Fprintf(&b, "writes will pause for about %.0f s\n", l.PauseSeconds)
-	}
-	b.WriteString("clients cannot connect until the new cluster runs; the old data is moved aside:\n")
-	for _, at := range l.Aside {
-		fmt.Fprintf(&b, "  %s: %s\n", at.Host, at.Dir)
-	}
-	return b.String()
+func consentToLose(cluster string) consent {
+	return consent{cluster != "", "--yes-lose-writes CLUSTER"}
 }

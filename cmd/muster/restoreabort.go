@@ -37,9 +37,13 @@ func (a *app) abortRestore(ctx context.Context, given *pflag.FlagSet, flags oper
 	if err != nil {
 		return err
 	}
-	report, err := provision.AbortRestore(ctx, cluster, a.options(ctx, flags, a.lineReporter(a.err)))
-	if err != nil {
-		return a.explain(err)
+	d := a.newDialog(hostNames(cluster))
+	o := a.options(ctx, flags, d)
+	o.AskKubernetes = a.output == outputText
+	d.resume()
+	report, err := provision.AbortRestore(ctx, cluster, o)
+	if err := d.end(err); err != nil {
+		return err
 	}
 	result := abortResult{Time: time.Now(), Kind: "result", Aborted: report.Aborted, Changes: report.Changes, Status: report.Status}
 	return a.print.Line(result, func(w io.Writer) {
@@ -52,7 +56,8 @@ func (a *app) abortRestore(ctx context.Context, given *pflag.FlagSet, flags oper
 			fmt.Fprintln(w, a.advice.Complete("next: muster status"))
 		default:
 			fmt.Fprintf(w, "the restore is given up; cluster %s has all its writes, and is verified\n\n", cluster.Name)
-			printMembers(w, *report.Status)
+			printMemberTable(w, *report.Status, false)
+			fmt.Fprint(w, remainingText(report.Status.Findings))
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
@@ -86,7 +87,7 @@ func (a *app) restorePart(ctx context.Context, flags operationFlags, source back
 	if err != nil {
 		return err
 	}
-	a.announce("PARTIAL RESTORE: cluster %s keeps running, and only the listed keys change", cluster)
+	_ = a.print.Notice(nil, output.Textf("PARTIAL RESTORE: cluster %s keeps running, and only the listed keys change\n", cluster.Name))
 	keys, err := a.readPart(ctx, cluster, flags, source, part)
 	if err != nil {
 		return a.explain(err)
@@ -94,13 +95,6 @@ func (a *app) restorePart(ctx context.Context, flags operationFlags, source back
 	return a.explain(provision.WithClients(ctx, cluster, a.options(ctx, flags, nil), func(clients map[string]*clientv3.Client) error {
 		return a.writePart(ctx, cluster, keys, partial.NewStore(clients), part.yes, source.Identity)
 	}))
-}
-
-// announce prints the first line of a restore, which says what kind it is.
-func (a *app) announce(format string, cluster *inventory.Cluster) {
-	if a.output != outputJSON {
-		fmt.Fprintf(a.err, format+"\n", cluster.Name)
-	}
 }
 
 func (a *app) readPart(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source backups.Source, part partFlags) (_ *partial.Source, err error) {

@@ -143,7 +143,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 	flags.StringArrayVarP(&a.files, "file", "f", []string{defaultInventory}, `inventory file, or directory of inventory files; "-" reads standard input; can be repeated`)
 	flags.StringSliceVar(&a.selected, "cluster", nil, "names of the clusters to work on, if the inventory has several (default all)")
 	flags.StringVarP(&a.output, "output", "o", outputText,
-		`output format: "text" or "json"; "wide" for status, plan, apply, replace and backup list; "yaml" and "html" for status`)
+		`output format: "text" or "json"; "wide" for all details; "yaml" and "html" for status`)
 	flags.BoolVar(&a.json, "json", false, "same as --output json")
 	flags.StringVar(&a.logLevel, "log-level", "warn", "minimum severity of the log messages to print: debug, info, warn or error")
 	flags.StringVar(&a.logFile, "log-file", "", "append all log messages, including debug, to this file as JSON lines")

@@ -37,7 +37,7 @@ func TestScreens(t *testing.T) {
 		if start < 0 {
 			t.Fatalf("%s lacks %q:\n%s", name, from, output)
 		}
-		output = ofBusyMachine.ReplaceAllString(output[start:], "")
+		output = progressNotes.ReplaceAllString(ofBusyMachine.ReplaceAllString(output[start:], ""), "$1...\n$2")
 		for _, command := range printedCommand.FindAllString(output, -1) {
 			mustParse(t, regexp.MustCompile(`[;,]$| (to|shows) $`).ReplaceAllString(command, ""))
 		}
@@ -63,6 +63,7 @@ func TestScreens(t *testing.T) {
 	if rows := screen("status-problem", "practice serves", "status"); !strings.HasSuffix(rows, "\nnext: muster apply\n") {
 		t.Errorf("the last line is not the next command:\n%s", rows)
 	}
+	w.questionScreens(t, dir, screen)
 }
 
 var (
@@ -113,7 +114,7 @@ func (w *workstation) stamped(t *testing.T, suffix string) string {
 	return dir
 }
 
-// onTerminal runs muster, answers its question with y, and returns its text.
+// onTerminal runs muster, agrees to its questions, and returns the text that stays on the screen.
 func (w *workstation) onTerminal(t *testing.T, dir string, args []string) string {
 	t.Helper()
 	must := func(err error) {
@@ -140,10 +141,12 @@ func (w *workstation) onTerminal(t *testing.T, dir string, args []string) string
 		n, err := terminal.Read(buffer)
 		if err != nil { // the program has closed the terminal
 			_ = cmd.Wait() // the screen shows a failure
-			return escapeSequence.ReplaceAllString(output, "")
+			return escapeSequence.ReplaceAllString(withoutErased(output), "")
 		}
 		if output += string(buffer[:n]); strings.HasSuffix(output, "[y/N] ") {
 			fmt.Fprintln(terminal, "y")
+		} else if strings.HasSuffix(output, " to continue: ") {
+			fmt.Fprintln(terminal, "practice")
 		}
 	}
 }

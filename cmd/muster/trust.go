@@ -1,18 +1,24 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision"
 	"muster/provision/inventory"
+	"muster/provision/plan"
+	"muster/provision/remote"
 )
 
 func newTrustCommand(a *app) *cobra.Command {
@@ -73,13 +79,15 @@ func (a *app) trust(ctx context.Context, yes bool) error {
 
 // confirmKeys shows the keys and asks whether they are right.
 func (a *app) confirmKeys(ctx context.Context, keys []inventories.NewKey, yes bool) (bool, error) {
-	table := tabwriter.NewWriter(a.err, 0, 0, 2, ' ', 0)
+	var lines strings.Builder // a terminal wraps only whole lines
+	table := tabwriter.NewWriter(&lines, 0, 0, 2, ' ', 0)
 	for _, k := range keys {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", k.Host, k.KeyType, k.Fingerprint)
 	}
 	if err := table.Flush(); err != nil {
 		return false, err
 	}
+	fmt.Fprint(a.err, lines.String())
 	if yes {
 		return true, nil
 	}
@@ -88,6 +96,72 @@ func (a *app) confirmKeys(ctx context.Context, keys []inventories.NewKey, yes bo
 	}
 	fmt.Fprintf(a.err, "Compare them on the console of each host: ssh-keygen -lf %s\n", keys[0].KeyFile())
 	return a.askYes(ctx, fmt.Sprintf("Add %s to the inventory? [y/N] ", count(len(keys), "host key")))
+}
+
+// keyOffer lets a person at a terminal accept the unknown host keys that apply meets. It asks once for each run.
+type keyOffer struct {
+	app     *app
+	cluster *inventory.Cluster
+	open    bool
+	added   bool
+}
+
+// beforePlan ends the run if keys were added, or if the plan has nothing for a host without them.
+func (k *keyOffer) beforePlan(ctx context.Context, p *plan.Plan) error {
+	leftOut := question.LeftOut(k.cluster, p)
+	if len(leftOut) == 0 {
+		return nil
+	}
+	err := k.offer(ctx, leftOut)
+	switch {
+	case k.added:
+		return provision.ErrDeclined
+	case errors.Is(err, provision.ErrDeclined) && len(p.Of("")) < len(p.Changes):
+		return nil
+	}
+	return err
+}
+
+// afterRun returns the changed inventory if keys were added.
+func (k *keyOffer) afterRun(ctx context.Context, result error) (*inventory.Cluster, error) {
+	if key := new(remote.HostKeyError); errors.As(result, &key) && key.Unknown {
+		if err := k.offer(ctx, nil); err != nil && !errors.Is(err, provision.ErrDeclined) {
+			return nil, err
+		}
+	}
+	if !k.added {
+		return nil, nil
+	}
+	clusters, _, err := k.app.readInventories(inventory.OptionalServer())
+	if err != nil {
+		return nil, err
+	}
+	return clusters[0], nil
+}
+
+// offer asks about the keys of some hosts, or of all.
+func (k *keyOffer) offer(ctx context.Context, hosts []string) error {
+	some, err := provision.Select(k.cluster, hosts)
+	if err != nil || !k.open {
+		return err
+	}
+	k.open = false
+	o := k.app.options(ctx, operationFlags{}, nil)
+	o.SSH.AwaitBoot = false                               // the run has waited
+	unknown, _ := provision.UnknownHostKeys(ctx, some, o) // the run reports the other problems
+	var keys []inventories.NewKey
+	for _, key := range unknown {
+		keys = append(keys, inventories.NewKey{Cluster: k.cluster, HostKeyError: key})
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	if confirmed, err := k.app.confirmKeys(ctx, keys, false); !confirmed {
+		return cmp.Or(err, provision.ErrDeclined)
+	}
+	err = inventories.Pin(keys)
+	k.added = err == nil
+	return err
 }
 
 // trustedKey is a host key in the JSON output of trust.

@@ -48,6 +48,7 @@ var steps = map[string]declared{
 	"drop the old CA":         {"removing the old CA from all members", "drop the old CA", 0},
 	"encryption keys":         {"looking for the encryption keys", "look for the encryption keys", 0},
 	"examine":                 {"examining the present state", "look at the present state", 0},
+	"examine/source":          {"examining the present state", "look at the present state", routine},
 	"facts":                   {"reading the current state", "read the state of the hosts", 0},
 	"files":                   {"installing files", "files", routine},
 	"files/remove":            {"removing files", "files", 0},
@@ -136,7 +137,7 @@ type Display struct {
 	Activity string
 	// Waits is set if it can take long without any output.
 	Waits bool
-	// Routine is set if it only installs what the plan has listed.
+	// Routine is set if it only installs what the plan has listed, or tells what the question repeats.
 	Routine bool
 }
 

@@ -38,6 +38,8 @@ type Loss struct {
 	Newer *Newer `json:"newer,omitempty"`
 	// Further describes the other places with writes that the snapshot lacks.
 	Further []string `json:"further,omitempty"`
+	// OfCurrent is the entry of Further that only repeats Extent; empty for none.
+	OfCurrent string `json:"-"`
 	// PauseSeconds is roughly how long the members will be stopped.
 	PauseSeconds float64 `json:"pauseSeconds,omitempty"`
 }

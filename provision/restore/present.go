@@ -90,7 +90,7 @@ func (s *Restore) Moves() Moves { return s.replaced().moves }
 // FindPresent names the source, and finds out what the restore replaces.
 func (s *Restore) FindPresent(ctx context.Context) error {
 	if s.Readable() != "" {
-		s.Report(engine.Note, "examine", "", s.Source.describe(s.Saved))
+		s.Report(engine.Note, "examine/source", "", s.Source.describe(s.Saved))
 	}
 	seen := s.evidence(ctx)
 	known := seen.Ledger
@@ -182,6 +182,9 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 		case !slices.ContainsFunc(decision.Best, func(best diagnosis.Source) bool { return best.Name == other.Name }):
 		case other.Serves:
 			loss.Further = append(loss.Further, other.Loss())
+			if now := loss.Current; now != nil && now.ClusterID == other.Holds.Cluster && loss.Extent() != "" {
+				loss.OfCurrent = other.Loss()
+			}
 		case other.Kind == diagnosis.Copy && loss.Newer == nil:
 			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced().live || len(decision.Best) > 1}
 		default:

@@ -188,13 +188,13 @@ func Extent(snapshot, current report.Position) string {
 	switch since := current.Revision - snapshot.Revision; {
 	case snapshot.Cluster == "", snapshot.Cluster == current.Cluster && since < 0:
 		// Without the origin, or after the cluster has lost writes, the revisions cannot be compared.
-		return "EVERYTHING THAT IS NOT IN THE SNAPSHOT WILL BE LOST"
+		return "everything that is not in the snapshot"
 	case snapshot.Cluster != current.Cluster:
-		return "the snapshot is from another cluster, or from before a restore; ALL THIS DATA WILL BE LOST"
+		return "all present data: the snapshot is from another cluster, or from before a restore"
 	case since == 1:
-		return "1 revision since the snapshot WILL BE LOST"
+		return "1 revision since the snapshot"
 	case since > 1:
-		return fmt.Sprintf("%d revisions since the snapshot WILL BE LOST", since)
+		return fmt.Sprintf("%d revisions since the snapshot", since)
 	}
 	return ""
 }

@@ -9,7 +9,8 @@ import (
 
 var (
 	colorCode = regexp.MustCompile(`\x1b\[[\d;]*m`)
-	number    = regexp.MustCompile(`^\d+\. `)
+	// label is the number of a point, or the label in the form of a question.
+	label = regexp.MustCompile(`^\d+\. |^[a-z]+:  +`)
 	// word keeps a quoted argument whole, because further spaces would change its meaning.
 	word = regexp.MustCompile(`^(?:(?:'[^']*'|"[^"]*")(?:\\.|'[^']*'|"[^"]*"|[^ ])*|[^ ]+)`)
 )
@@ -32,7 +33,7 @@ func Wrap(text string, columns int, commandLength func(string) int) string {
 
 func wrapLine(line string, columns int, commandLength func(string) int) string {
 	var b strings.Builder
-	indent, column := min(spacesOf(line)+max(hang, len(number.FindString(line))), columns/2), 0
+	indent, column := min(spacesOf(line)+max(hang, len(label.FindString(line[spacesOf(line):]))), columns/2), 0
 	for rest := line; strings.Trim(rest, " ") != ""; {
 		gap := spacesOf(rest)
 		rest = rest[gap:]

@@ -9,13 +9,15 @@ import (
 	"testing"
 )
 
-// The ways in which commands announce a loss.
+// The ways in which commands announce a loss. The capitals are those of warnings, and of the last release.
 var (
-	lossOfAll    = regexp.MustCompile(`(NOT IN THE SNAPSHOT|ALL THIS DATA) WILL BE LOST`)
-	lossSince    = regexp.MustCompile(`(?s)the snapshot ends at revision (\d+).*(?i:since the snapshot|since then) (?:WILL BE|ARE) LOST`)
-	lossOfAbsent = regexp.MustCompile(`ONLY THE LOST MEMBERS HAD ARE LOST`)
-	lossBesides  = regexp.MustCompile(`THE COPY ON (\S+) LACKS ARE LOST`)
-	lossOfHost   = regexp.MustCompile(`(controller-\d).*(?:ITS WRITES ARE LOST|has writes that this source lacks)`)
+	lossOfAll = regexp.MustCompile(`(NOT IN THE SNAPSHOT|ALL THIS DATA) WILL BE LOST|` +
+		`lost: +(everything that is not in the snapshot|all present data)`)
+	lossSince = regexp.MustCompile(`(?s)(?:the snapshot ends at|Restore all of \S+ to) revision (\d+).*` +
+		`(?:(?i:since the snapshot|since then) (?:WILL BE|ARE) LOST|lost: +(?:all writes|\d+ revisions?) since the snapshot)`)
+	lossOfAbsent = regexp.MustCompile(`ONLY THE LOST MEMBERS HAD ARE LOST|lost: +the writes that only the lost members had`)
+	lossBesides  = regexp.MustCompile(`(?:THE COPY ON|lost: +the writes that the copy on) (\S+) (?:LACKS ARE LOST|lacks)`)
+	lossOfHost   = regexp.MustCompile(`(controller-\d).*(?:ITS WRITES ARE LOST|has writes that this source lacks|which has another history)`)
 	survivorLine = regexp.MustCompile(`(?m)^(controller-\d): term `)
 )
 
@@ -82,6 +84,15 @@ func TestAnnouncedIn(t *testing.T) {
 		"WRITES THAT THE COPY ON controller-0 LACKS ARE LOST":                           "{2-5}",
 		"controller-1: term 2\nWRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST":          "{3-5}",
 		"controller-1: term 2 (another history: ITS WRITES ARE LOST)":                   "{0-2}",
+
+		"Restore all of a to revision 12\n  lost:   no write of the running cluster": "{}",
+		"Restore all of a to revision 12\n  lost:   3 revisions since the snapshot":  "{3-5}",
+		"Restore all of a to revision 13\n  lost:   all writes since the snapshot":   "{4-5}",
+		"  lost:   everything that is not in the snapshot":                           "{0-5}",
+		"  lost:   all present data: the snapshot is from another cluster":           "{0-5}",
+		"  lost:   the writes that the copy on controller-0 lacks":                   "{2-5}",
+		"controller-1: term 2\n  lost:   the writes that only the lost members had":  "{3-5}",
+		"  lost:   the writes on controller-1, which has another history":            "{0-2}",
 	} {
 		if got := m.announcedIn(text, func(name string) set { return hosts[name] }); got.String() != want {
 			t.Errorf("%q announces %v, want %s", text, got, want)

@@ -254,7 +254,7 @@ func confirmation(args []string) []string {
 }
 
 // lossWarning finds the line for the script of the episode.
-var lossWarning = regexp.MustCompile(`.*\bLOST\b.*`)
+var lossWarning = regexp.MustCompile(`.*(\bLOST\b|  lost: +[^n ]|has writes that this source lacks).*`)
 
 // command runs a command that changes something, and checks that it keeps the quorum and every last copy.
 func (e *episode) command(args ...string) result {

@@ -1,0 +1,145 @@
+package question
+
+import (
+	"strings"
+	"testing"
+
+	"muster/pki"
+	"muster/provision"
+	"muster/provision/adoption"
+	"muster/provision/archive"
+	"muster/provision/inventory"
+	"muster/provision/plan"
+	"muster/provision/recovery"
+	"muster/provision/restore"
+	"muster/provision/snapshot"
+)
+
+func clusterOf(names ...string) *inventory.Cluster {
+	c := &inventory.Cluster{Name: "prod"}
+	for _, name := range names {
+		c.Hosts = append(c.Hosts, inventory.Host{Name: name, Address: name})
+	}
+	return c
+}
+
+// TestScreens has the usual form of each command. These are the facts that depend on the state of the cluster.
+func TestFacts(t *testing.T) {
+	three, one := clusterOf("a", "b", "c"), clusterOf("a")
+	one.Server.Binary = "etcd"
+	restoring := func(origin string, now *restore.Current, l restore.Loss) Form {
+		l.Snapshot, l.Origin, l.Current = snapshot.Contents{Revision: 40, Keys: 2}, snapshot.Origin{ClusterID: origin}, now
+		return Restore(three, l, "", 1000)
+	}
+	at := func(id string, revision int64) *restore.Current {
+		return &restore.Current{ClusterID: id, Revision: revision, Keys: 3}
+	}
+	replacing := func(changes ...plan.Change) Form {
+		f, _ := Replace(three, []string{"c"}, &plan.Plan{Changes: changes})
+		return f
+	}
+	copies := []recovery.Copy{{Host: "a"}, {Host: "b", Differs: true}}
+	unit := []adoption.TakeoverHost{{Installer: "kubespray"}}
+	for _, test := range []struct {
+		form Form
+		want string
+	}{
+		{restoring("a1", nil, restore.Loss{}), "lost:   all writes since the snapshot; their number is unknown"},
+		{restoring("a1", at("a1", 43), restore.Loss{Further: []string{"x"}, OfCurrent: "x"}), "since the snapshot (3 keys -> 2)\n  pause:"},
+		{restoring("a1", at("a1", 43), restore.Loss{Further: []string{"x"}}), "3 revisions since the snapshot (3 keys -> 2)\n  lost:   x\n"},
+		{restoring("a1", at("a1", 40), restore.Loss{}), "lost:   no write"},
+		{restoring("a1", at("b2", 41), restore.Loss{}), "lost:   all present data: the snapshot is from another cluster"},
+		{restoring("", at("b2", 41), restore.Loss{}), "lost:   everything that is not in the snapshot"},
+		{restoring("a1", at("b2", 143), restore.Loss{Begins: 140}), "pass --bump-revision 1103,"},
+		{restoring("a1", nil, restore.Loss{Newer: &restore.Newer{Host: "b"}}), "NEWER DATA on b: muster recover keeps it"},
+		{restoring("a1", nil, restore.Loss{Newer: &restore.Newer{Host: "b", Outvoted: true}}), "muster recover --from b keeps it"},
+		{Recover(three, recovery.Find{Copies: copies}), "only the lost members had\n  lost:   the writes on b, which has another history"},
+		{Recover(three, recovery.Find{Copies: copies, Backup: &archive.Span{History: "a.1"}}), "muster restore --history a.1 keeps them"},
+		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 4}, false), "after:  4 members; 1 may fail"},
+		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 3}, false), "4 members, 3 known to work: ONE FAILURE"},
+		{Remove(three, "c", provision.Outlook{Others: 3, Working: 3}, true), "no member of prod\n  hosts:  c\n  lost:   the data on this host"},
+		{Reset(three, provision.Outlook{}, true), "undo:   only from a backup"},
+		{Reset(one, provision.Outlook{Copy: true, Serves: true}, true), "Erase this copy of prod\n"},
+		{Reset(one, provision.Outlook{Elsewhere: true, Voters: 2, Others: 1, Working: 1}, true), "TOO FEW FOR A QUORUM\n  note:   THEIR MEMBERS"},
+		{replacing(plan.Change{Action: plan.Create, Name: "hosts/c/peer.crt"}, plan.Change{Host: "c"}), "Replace 1 member of prod\n"},
+		{replacing(plan.Change{Action: plan.Restart, Host: "a"}), "and make the changes above"},
+		{replacing(plan.Change{Action: plan.Note, Kind: plan.Member, Name: "a"}), "3 members, 2 known to work"},
+		{Adopt(one, adoption.Takeover{InPlace: true}, false), "pause:  while a member restarts"},
+		{Adopt(three, adoption.Takeover{InPlace: true, Hosts: unit}, false), "undo:   none once the adoption has ended"},
+		{Rotate([]*inventory.Cluster{three, one}, pki.Issuing), "pause:  while a member restarts\n  after:  1 member;"},
+	} {
+		if got := test.form.Text(); !strings.Contains(got, test.want) {
+			t.Errorf("%q is not in\n%s", test.want, got)
+		}
+	}
+}
+
+func TestResetAsksForTheName(t *testing.T) {
+	for _, test := range []struct {
+		data, isCopy bool
+		want         string
+	}{{true, false, "prod"}, {true, true, ""}, {false, false, ""}} {
+		if got := Reset(clusterOf("a"), provision.Outlook{Copy: test.isCopy}, test.data).Name; got != test.want {
+			t.Errorf("%+v asks for %q", test, got)
+		}
+	}
+}
+
+func TestFiles(t *testing.T) {
+	got := Files(map[string][]string{"a": {"/x", "/y"}, "c": {"/x", "/y"}, "b": {"/x"}})
+	if want := "to remove from a, c:\n  /x\n  /y\nto remove from b:\n  /x\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestEffectOf(t *testing.T) {
+	for want, scripts := range map[Effect][]string{
+		Harmless: {
+			"uptime", "last reboot", "echo reboot", "grep 'a; reboot' log", "test -e /run/reboot-required", "shutdown -c", "reboot --help",
+			"systemctl status musterd", "systemctl restart musterd-backup.timer", "systemctl restart kubelet", "systemctl disable musterd",
+			"sudo last reboot", "needs-restarting -r", "pkill -0 musterd", "systemctl stop musterd-events", "'",
+		},
+		Restarts: {
+			"reboot", "/sbin/reboot -f", "apt-get upgrade && reboot", "if test -e /run/reboot-required; then reboot; fi", "shutdown -r +1",
+			"systemctl reboot", "init 6", "sudo -n reboot", "sudo -u root reboot", "nohup sh -c 'sleep 1; reboot' &", "A=b reboot",
+			"systemd-run --on-active=5 reboot", "timeout 5 systemctl restart musterd.service", "service musterd restart", "pkill -9 etcd",
+		},
+		Stops: {"poweroff", "shutdown now", "systemctl stop 'muster*'", "systemctl disable --now musterd", "bash -ec \"halt\""},
+	} {
+		for _, script := range scripts {
+			if got := EffectOf(clusterOf("a"), []string{script}); got != want {
+				t.Errorf("%q has effect %d, want %d", script, got, want)
+			}
+		}
+	}
+	events := &inventory.Cluster{Instance: "events"}
+	if EffectOf(events, []string{"systemctl", "stop", "musterd-events"}) != Stops ||
+		EffectOf(events, []string{"echo", "; reboot"}) != Harmless {
+		t.Error("a program with arguments is misread")
+	}
+}
+
+func TestCostsQuorum(t *testing.T) {
+	status := func(writes string, mayFail int) *provision.Status {
+		members := []provision.MemberStatus{{Name: "a", RaftTerm: 2}, {Name: "b", RaftTerm: 2}, {Name: "c"}}
+		return &provision.Status{Members: members, Verdict: &provision.Verdict{Writes: writes, MayFail: mayFail}}
+	}
+	for name, test := range map[string]struct {
+		hosts  string
+		status *provision.Status
+		want   bool
+	}{
+		"a minority":            {"a", status("yes", 1), false},
+		"a majority":            {"a b", status("yes", 1), true},
+		"the second failure":    {"a", status("yes", 0), true},
+		"a member that is down": {"c", status("yes", 0), false},
+		"no quorum to lose":     {"a b c", status("no", 0), false},
+		"an unknown state":      {"a b", status("unknown", 0), true},
+		"no status":             {"a b", nil, true},
+		"a kube-apiserver":      {"a api", nil, false},
+	} {
+		if got := CostsQuorum(clusterOf("a", "b", "c"), strings.Fields(test.hosts), test.status); got != test.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
