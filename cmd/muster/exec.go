@@ -177,6 +177,12 @@ func (a *app) guardQuorum(ctx context.Context, flags operationFlags, exec execFl
 		named = nil
 	}
 	form := question.Exec(cluster, hosts, effect, remainingCommand(flags, exec, named))
+	if status == nil || status.Verdict.Writes != "yes" {
+		if a.notInstalled(ctx, cluster) != nil {
+			return nil //nolint:nilerr // new machines have no quorum to lose
+		}
+		form.Lost = []string{"the quorum, if the cluster serves; that is unknown"}
+	}
 	if agreed, err := a.ask(ctx, form, flags.consent()); !agreed {
 		return cmp.Or(err, errDeclined)
 	}

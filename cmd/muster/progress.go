@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -266,12 +267,13 @@ func (r *liveReporter) Report(e engine.Event) {
 			t.MarkAsErrored()
 		}
 	case engine.Progress:
-		t := r.trackers[e.Host]
-		if t == nil { // the operation has no lines for hosts
-			r.hosts = append(r.hosts, e.Host)
-			t = r.track(e.Host, uint64(len(r.hosts)))
+		host := cmp.Or(e.Host, allHosts)
+		t := r.trackers[host]
+		if t == nil { // the operation has no line for it
+			r.hosts = append(r.hosts, host)
+			t = r.track(host, uint64(len(r.hosts)))
 		}
-		t.UpdateMessage(r.line(e.Host, e.Text))
+		t.UpdateMessage(r.line(host, e.Text))
 	case engine.Note, engine.Warning:
 		if line, ok := plainLine(e); ok {
 			r.writer.Log("%s", r.wrap(shown(strings.TrimPrefix(line, allHosts+": "))))

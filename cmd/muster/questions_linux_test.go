@@ -69,6 +69,9 @@ func (w *workstation) questionScreens(t *testing.T, dir string, screen func(name
 	asks("reset", "", "reset")
 	run("is verified", installing("apply")...)
 	asks("reset-data", "", "reset", "--data")
+	if output := run("", "exec", "--", "systemctl", "stop", "musterd"); strings.Contains(output, "Continue?") {
+		t.Errorf("exec asks about hosts without members:\n%s", output)
+	}
 	saved, _ := filepath.Glob(filepath.Join(dir, "practice-backups", "before-reset", "*.db"))
 	if len(saved) != 1 {
 		t.Fatalf("reset has saved %q", saved)

@@ -123,6 +123,8 @@ type Outlook struct {
 	Removal map[string][]string
 	// Serves says that a member on these hosts has a leader, and Copy that the cluster is a copy, as in a drill.
 	Serves, Copy bool
+	// Silent says that a member runs on these hosts and does not answer, so that it may serve.
+	Silent bool
 	// Elsewhere says that the cluster has members on other hosts.
 	Elsewhere bool
 	// Members counts those on these hosts, and Voters those of them that vote. Others counts the remaining

@@ -41,7 +41,7 @@ func Exec(c *inventory.Cluster, hosts []string, effect Effect, rolling string) F
 // CostsQuorum reports whether a cluster loses its quorum without the members of some hosts. Unless
 // the status tells which members serve, all count as serving. The status may be nil.
 func CostsQuorum(c *inventory.Cluster, hosts []string, s *provision.Status) bool {
-	if s == nil || s.Verdict == nil || s.Verdict.Writes == "unknown" {
+	if s == nil || s.Verdict.Writes == "unknown" {
 		return spare(len(c.Hosts), len(c.Hosts)-len(named(c, hosts...))) < 0
 	}
 	down := 0

@@ -51,6 +51,8 @@ func Reset(c *inventory.Cluster, o provision.Outlook, data bool) Form {
 	}
 	if o.Serves {
 		f.Pause = "it serves now; its clients, such as Kubernetes, lose their database"
+	} else if o.Silent {
+		f.Pause = "it may serve, but does not answer; any clients lose their database"
 	}
 	if o.Serves && data {
 		f.Undo = "muster saves a snapshot first, and prints the way back"

@@ -59,6 +59,7 @@ func TestFacts(t *testing.T) {
 		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 3}, false), "4 members, 3 known to work: ONE FAILURE"},
 		{Remove(three, "c", provision.Outlook{Others: 3, Working: 3}, true), "no member of prod\n  hosts:  c\n  lost:   the data on this host"},
 		{Reset(three, provision.Outlook{}, true), "undo:   only from a backup"},
+		{Reset(three, provision.Outlook{Silent: true}, true), "pause:  it may serve"},
 		{Reset(one, provision.Outlook{Copy: true, Serves: true}, true), "Erase this copy of prod\n"},
 		{Reset(one, provision.Outlook{Elsewhere: true, Voters: 2, Others: 1, Working: 1}, true), "TOO FEW FOR A QUORUM\n  note:   THEIR MEMBERS"},
 		{replacing(plan.Change{Action: plan.Create, Name: "hosts/c/peer.crt"}, plan.Change{Host: "c"}), "Replace 1 member of prod\n"},
