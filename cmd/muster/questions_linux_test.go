@@ -101,7 +101,10 @@ func (w *workstation) unknownKeyScreen(t *testing.T, dir string, screen func(nam
 	if after, _ := os.ReadFile(file); string(after) != unpinned {
 		t.Errorf("--yes has accepted a key:\n%s", after)
 	}
-	mustContain(t, screen("unknown-key", "controller-2 (", "apply", "--binary-dir", w.programs), "Add 1 host key", "is verified")
+	screen("unknown-key", "Compare them", "apply", "--binary-dir", w.programs)
+	if after, _ := os.ReadFile(file); !strings.Contains(string(after), strings.Trim(strings.Fields(pins[len(pins)-1])[1], `"`)) {
+		t.Errorf("the inventory lacks the key:\n%s", after)
+	}
 }
 
 // oldCluster returns an inventory of three hosts on which another installer runs etcd.
