@@ -132,11 +132,7 @@ func (k *keyOffer) afterRun(ctx context.Context, result error) (*inventory.Clust
 	if !k.added {
 		return nil, nil
 	}
-	clusters, _, err := k.app.readInventories(inventory.OptionalServer())
-	if err != nil {
-		return nil, err
-	}
-	return clusters[0], nil
+	return k.app.loadInventory()
 }
 
 // offer asks about the keys of some hosts, or of all.
