@@ -116,14 +116,3 @@ func (w *workstation) oldCluster(t *testing.T) string {
 	}
 	return c.Inventory
 }
-
-// withoutErased drops the lines that a live display has replaced.
-func withoutErased(output string) (kept string) {
-	for i, part := range strings.Split(output, "\x1b[A") {
-		if i > 0 {
-			kept = kept[:strings.LastIndex(kept[:max(0, strings.LastIndex(kept, "\n"))], "\n")+1]
-		}
-		kept += part
-	}
-	return kept
-}

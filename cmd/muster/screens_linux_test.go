@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/kvserver/report"
+	"muster/kvserver/test/support/manual"
 )
 
 const columns = 80
@@ -67,7 +68,6 @@ func TestScreens(t *testing.T) {
 }
 
 var (
-	escapeSequence = regexp.MustCompile(`\x1b7.*?\x1b8|\x1b\[[\d;?]*[A-Za-z]|\r`)
 	ofBusyMachine  = regexp.MustCompile(`(?m:^controller-\d: warning: .*slow.*\n)|\nwarning: .*\n(  .*\n)*|\n(since .*\n)+`)
 	printedCommand = regexp.MustCompile(`\bmuster (apply|ctl|logs|monitoring|replace|certs renew|status)\b.*?(?:$|[;,\n]| to | shows )`)
 	// differs matches what differs between two runs.
@@ -141,7 +141,7 @@ func (w *workstation) onTerminal(t *testing.T, dir string, args []string) string
 		n, err := terminal.Read(buffer)
 		if err != nil { // the program has closed the terminal
 			_ = cmd.Wait() // the screen shows a failure
-			return escapeSequence.ReplaceAllString(withoutErased(output), "")
+			return manual.OnScreen(output)
 		}
 		if output += string(buffer[:n]); strings.HasSuffix(output, "[y/N] ") {
 			fmt.Fprintln(terminal, "y")

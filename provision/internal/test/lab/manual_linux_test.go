@@ -20,14 +20,14 @@ var (
 	inPart = flag.Bool("lab.part", false, "set by TestManual for the process that runs one of its parts")
 )
 
-// question is answered with the name of the cluster if the page shows it.
-const question = "Type the name of the cluster to continue: "
+// question is answered with the name of the cluster if the page shows it, and yesOrNo with y.
+const question, yesOrNo = "Type the name of the cluster to continue: ", "Continue? [y/N] "
 
 var (
 	// waiting matches lines that depend on the moment at which muster has looked.
 	waiting = regexp.MustCompile(`(?m)^.* waiting: .*\n`)
 	// caution matches a warning and an open point.
-	caution = regexp.MustCompile(`(^|: )warning: |^  [a-z]+(-[a-z]+)+: `)
+	caution = regexp.MustCompile(`(^|: )warning: |^ *(\d+\.)? [a-z]+(-[a-z]+)+: `)
 	// ofBusyMachine matches the warnings that other tests on this machine can cause, with their fixes.
 	ofBusyMachine = regexp.MustCompile(`(?m)^.*warning: .*((is|are) slow|fsync on|leader has changed|behind the leader).*\n(  fix: .*\n)?`)
 	pointInTime   = regexp.MustCompile(`--at \S+`)
@@ -91,6 +91,7 @@ func (r *reader) follow(pages ...string) {
 	for _, name := range pages {
 		page, followed := manual.Read(r.t, filepath.Join("../../../..", name)), false
 		follows := r.from == ""
+		r.onTerminal = name == "docs/tutorial.md"
 		for i, b := range page.Blocks {
 			argument, marks := strings.CutPrefix(b.Text, "make test-manual")
 			if argument = strings.TrimPrefix(argument, ": "); argument != "" {
@@ -157,10 +158,13 @@ func (r *reader) editInventory(name, section string) {
 	r.Write(name, former.ReplaceAllString(r.Must("cat muster.yaml"), "")+section)
 }
 
-// shell returns the standard output of a command. One that asks reads from a terminal, and its standard error is included.
+// shell returns the standard output of a command. With a terminal or a question, its standard error is included.
 func (r *reader) shell(s manual.Step) (output string, code int) {
 	script := `bash -c "$1" 2>.errors`
-	if strings.Contains(s.Output, question) {
+	switch {
+	case r.onTerminal: // it is so wide that no line is wrapped, whatever the name of the directory is
+		script = `: >.errors; TERM=xterm script -qe -E never -c "stty cols 999 rows 99; $1" /dev/null <<<y`
+	case strings.Contains(s.Output, question):
 		script = `trap 'cat .output' EXIT; script -qec "exec >.output 2>&1; $1" /dev/null <<<prod >.errors`
 	}
 	output, err := r.Run(script, s.Command)
@@ -170,7 +174,7 @@ func (r *reader) shell(s manual.Step) (output string, code int) {
 	} else if err != nil {
 		r.t.Fatalf("%s: %v", s.Command, err)
 	}
-	output = strings.NewReplacer(r.Dir, "/srv/etcd", question, question+"prod\n").Replace(output)
+	output = manual.OnScreen(strings.NewReplacer(r.Dir, "/srv/etcd", question, question+"prod\n", yesOrNo, yesOrNo+"y\n").Replace(output))
 	if ofBusyMachine.MatchString(output) {
 		output = strings.ReplaceAll(ofBusyMachine.ReplaceAllString(output, ""), " degraded ", " ok       ")
 	}

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"muster/kvserver/test/support/manual"
 )
 
 func TestLabQuickStartSurvivesTheLossOfAllData(t *testing.T) {
@@ -14,9 +16,13 @@ func TestLabQuickStartSurvivesTheLossOfAllData(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Must(string(regexp.MustCompile(`muster init .*\n +muster apply`).Find(readme)) + " --yes")
-	out := w.Must(`muster ctl -- put greeting hello >/dev/null
+	w.Must(`muster ctl -- put greeting hello
 ssh root@10.240.0.11 'systemctl is-active musterd-backup.timer && systemctl start musterd-backup.service'
-for host in 10.240.0.1{0,1,2}; do ssh root@$host 'systemctl stop musterd; rm -r /var/lib/muster'; done
+ssh root@10.240.0.12 'systemctl stop musterd; rm -r /var/lib/muster'`)
+	w.follow("README.md")
+	w.Write("shown.yaml", manual.Read(t, "../../../../README.md").File("yaml", "cluster:"))
+	out := w.Must(`muster validate -f shown.yaml
+for host in 10.240.0.1{0,1}; do ssh root@$host 'systemctl stop musterd; rm -r /var/lib/muster'; done
 ! muster status -o json`)
 	next := regexp.MustCompile(`"next": *"(.*?)"`).FindStringSubmatch(out)
 	if next == nil {

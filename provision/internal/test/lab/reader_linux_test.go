@@ -21,6 +21,7 @@ type reader struct {
 	etcd          string                 // the server; empty for musterd
 	// from and until are the accidents with which the reader begins and ends a page; empty for the whole page.
 	from, until string
+	onTerminal  bool // the page shows what a terminal gets
 }
 
 func newReader(t *testing.T, machines ...int) *reader {
