@@ -44,7 +44,7 @@ REFERENCES := etcd:etcd-server prometheus:prometheus krb5kdc:krb5-kdc kadmin.loc
 REFERENCES += dropbearconvert:dropbear-bin
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
-CLUSTER_PACKAGES := muster/provision muster/provision/internal/test/drill muster/cmd/muster
+CLUSTER_PACKAGES := muster/provision/internal/test/clusters muster/provision/internal/test/drill muster/cmd/muster
 SERVER_PACKAGES = $(filter-out muster/kvserver/test/%,$(shell $(GO) list ./kvserver/...))
 LONG_TESTS := $(shell awk -F : '/^. Long tests/, /^. Measurements/ { if (/^[a-z0-9-]+:/) print $$1 }' Makefile)
 
@@ -244,7 +244,7 @@ list-test-all:
 test-repeated:
 	$(MAKE) drill EPISODES=0
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
-	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
+	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision/internal/test/clusters -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestModel $(TESTFLAGS) ./kvserver/internal/runaway -runaway.seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestSameAsSSH $(TESTFLAGS) ./provision/remote -configurations $(SEEDS)
 	$(GO) test -count=1 -v -timeout 60m -run TestOnSimulatedHosts $(TESTFLAGS) ./cmd/muster -kills 30
@@ -287,7 +287,7 @@ test-upgrade: $(RELEASED_PROGRAMS)
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-backup: .cache/s3-servers
-	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision -s3-servers $(abspath $<)/bin
+	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision/internal/test/clusters -s3-servers $(abspath $<)/bin
 	$(GO) test -count=1 -v -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
 	$(GO) test -count=1 -v -timeout 30m -run TestBill ./kvserver/archive -archive.hours $(BILL_HOURS)
 
@@ -304,7 +304,7 @@ test-clients:
 test-arm64:
 	examples/lab/require qemu-aarch64:qemu-user
 	GOOS=linux GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o .cache/linux-arm64/ $(PROGRAMS:%=./cmd/%)
-	$(GO) test -count=1 -v $(TESTFLAGS) -run TestARM64 ./provision -arm64 $(abspath .cache/linux-arm64)
+	$(GO) test -count=1 -v $(TESTFLAGS) -run TestARM64 ./provision/internal/test/clusters -arm64 $(abspath .cache/linux-arm64)
 
 test-packages: build
 	$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH)

@@ -76,15 +76,12 @@ func TestNamesOfTheSteps(t *testing.T) {
 // A change of the plan that no step takes would be reported as made.
 func TestApplyTakesEveryPlannedChange(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, 1)
+	h := startOneHost(t)
 	for _, extra := range []string{"", "quota: 3GiB\nbackup: {schedule: daily}\n", ""} {
-		l.load(extra)
-		o := l.opts.withDefaults()
-		s, err := begin("apply", l.cluster, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = s.Do(l.context(), applySteps(o, s)...)
+		o := h.opts
+		s, err := begin("apply", h.load(extra), o)
+		h.must(err)
+		err = s.Do(t.Context(), applySteps(o, s)...)
 		if finish(s, o); err != nil || s.Plan.Empty() {
 			t.Fatalf("with %q: error %v, or an empty plan", extra, err)
 		}

@@ -1,0 +1,2 @@
+// Package clusters has only tests. They run the operations of package provision on simulated hosts.
+package clusters
