@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
@@ -151,7 +151,7 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 		return err
 	}
 	names := hostNames(cluster)
-	which.Host = inventories.HostName(which.Host, cluster)
+	which.Host = hostname.Of(which.Host, cluster)
 	if which.Host != "" && !slices.Contains(names, which.Host) {
 		return usage.Error(fmt.Errorf("the inventory has no host %q", which.Host), "choose one of: "+strings.Join(names, ", "))
 	}
@@ -269,7 +269,7 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string, p
 		stops = []pki.Phase{pki.Trusting, pki.Issuing, ""}
 	}
 	options := c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
-	options.Prepared = inventories.HostNames(prepared, clusters...)
+	options.Prepared = hostname.OfEach(prepared, clusters...)
 	options.AskKubernetes = c.output == outputText
 	for _, stop := range stops {
 		phase, err := c.showRotation(ctx, options, clusters, stop)

@@ -13,7 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
@@ -97,7 +97,7 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	if err != nil {
 		return err
 	}
-	hosts = inventories.HostNames(hosts, cluster)
+	hosts = hostname.OfEach(hosts, cluster)
 	whole := cluster
 	if cluster, err = provision.Select(withAPIServers(cluster, hosts), hosts); err != nil {
 		return usage.Error(err, listHosts)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/hint"
@@ -37,7 +37,7 @@ func (a *app) rollingClusters(hosts []string) (clusters []*inventory.Cluster, na
 	if clusters, err = a.loadInventories(); err != nil {
 		return nil, nil, err
 	}
-	copy(hosts, inventories.HostNames(hosts, clusters...))
+	copy(hosts, hostname.OfEach(hosts, clusters...))
 	all := *withAPIServers(clusters[0], hosts)
 	for _, c := range clusters[1:] {
 		if !slices.Contains(clusters[0].Siblings(), c) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/procedure"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
@@ -122,7 +122,7 @@ func (a *app) procedureCommand(script scriptWriter, use, purpose, details string
 			if err != nil {
 				return err
 			}
-			text, err := script(cmd.Context(), cluster, plane, inventories.HostName(args[0], cluster))
+			text, err := script(cmd.Context(), cluster, plane, hostname.Of(args[0], cluster))
 			if err != nil {
 				return err
 			}

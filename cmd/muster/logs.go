@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -53,7 +53,7 @@ func (a *app) logs(ctx context.Context, logs provision.LogOptions, since string,
 	if err != nil {
 		return err
 	}
-	hosts = inventories.HostNames(hosts, cluster)
+	hosts = hostname.OfEach(hosts, cluster)
 	if cluster, err = provision.Select(cluster, hosts); err != nil {
 		return usage.Error(err, listHosts)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
@@ -69,7 +69,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 	if err != nil {
 		return err
 	}
-	how.From = inventories.HostName(how.From, cluster)
+	how.From = hostname.Of(how.From, cluster)
 	if lose != "" && lose != cluster.Name {
 		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/output"
 	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
@@ -54,7 +54,7 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	if err != nil {
 		return err
 	}
-	host = inventories.HostName(host, cluster)
+	host = hostname.Of(host, cluster)
 	if _, err := provision.Select(cluster, []string{host}); err != nil {
 		return usage.Error(err, listHosts)
 	}

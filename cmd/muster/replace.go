@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
@@ -47,7 +47,7 @@ You can run replace again at any time; it resumes where it stopped.`,
 			if err != nil {
 				return err
 			}
-			args = inventories.HostNames(args, cluster)
+			args = hostname.OfEach(args, cluster)
 			if _, err := provision.Select(cluster, args); err != nil {
 				return usage.Error(err, listHosts)
 			}

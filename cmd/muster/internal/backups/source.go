@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/usage"
 	"muster/kvserver/report"
 	"muster/provision"
@@ -59,7 +59,7 @@ func (s Source) local(ctx context.Context, cluster *inventory.Cluster, o provisi
 		return s.File, nil
 	}
 	host, file, _ := strings.Cut(s.File, ":")
-	return provision.FetchSnapshot(ctx, cluster, o, inventories.HostName(host, cluster), file)
+	return provision.FetchSnapshot(ctx, cluster, o, hostname.Of(host, cluster), file)
 }
 
 var errNoArchive = usage.Error(errors.New("the inventory has no continuous backup"),
