@@ -88,7 +88,7 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		}
 		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n%s", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
 		if saved != "" {
-			fmt.Fprintf(w, "to return to the state before:\n  muster %s\n", snapshot.RestoreCommand(saved))
+			fmt.Fprintf(w, "to bring the cluster back, without the writes after its snapshot:\n  muster %s\n", snapshot.RestoreCommand(saved))
 		}
 	})
 }

@@ -152,7 +152,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		return err
 	}
 	defer source.Discard(cluster, how.File)
-	if !a.brief(a.err) || state != nil && source.AfterNewest(state.Spans) { // else the form has the time
+	isOlderThanAsked := state != nil && (state.Periodic || source.AfterNewest(state.Spans))
+	if !a.brief(a.err) || isOlderThanAsked { // else the form has the time
 		printLastWrite(a.err, source, state)
 	}
 	first := "the history of the cluster starts" // a resumed restore does not ask, and clients may have written since

@@ -43,8 +43,9 @@ func (r *Replica) dropCoveredDamage(dir string, damage error) error {
 	if usable.Lost {
 		return damage
 	}
+	// The hint of the error would tell the operator to replace a member that has repaired itself.
 	r.logger.Warn("removing damaged entries from the raft log; the database has all of them",
-		"error", damage, "applied", covered, "hint", "check the disk")
+		"cause", damage.Error(), "applied", covered, "hint", "check the disk")
 	if err := r.snapshots.RecordCovered(); err != nil { // raft reads every entry behind the snapshot
 		return err
 	}

@@ -149,7 +149,7 @@ func (s *Stopped) openLog(logger *slog.Logger) error {
 	}
 	if s.LogLost = usable.Lost; s.LogLost && s.machine != nil {
 		logger.Warn("the raft log has lost entries: the writes after lastIndex are missing",
-			"lastIndex", max(covered, usable.Last), "appliedIndex", s.Lineage.Tip().Last, "error", problem)
+			"lastIndex", max(covered, usable.Last), "appliedIndex", s.Lineage.Tip().Last, "cause", problem.Error())
 	}
 	if err := errors.Join(s.snapshots.RecordCovered(), usable.Rebuild(logOfWAL)); err != nil {
 		return fmt.Errorf("copy the whole entries of the raft log: %w", err)

@@ -208,7 +208,11 @@ func (d *diagnosis) flaws(s Source) (doubts []string) {
 	if s.unproven {
 		doubts = append(doubts, fmt.Sprintf("%s may belong to another cluster of the same name, so check its contents first", s))
 	}
-	if s.Data.LogLost {
+	switch endIsKnown := s.Data.Replayed != "" && s.Holds.Revision < s.Data.Reached; {
+	case s.Data.LogLost && endIsKnown:
+		doubts = append(doubts, fmt.Sprintf("the raft log on %s has lost entries: the data ends at revision %d, and had reached %d",
+			s.Name, s.Holds.Revision, s.Data.Reached))
+	case s.Data.LogLost:
 		doubts = append(doubts, "the raft log on "+s.Name+" has lost entries, and the copy lacks the newest writes unless its database has them")
 	}
 	if s.Data.WrongData != "" {

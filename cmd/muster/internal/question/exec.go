@@ -35,6 +35,9 @@ func Exec(c *inventory.Cluster, hosts []string, effect Effect, rolling string) F
 		f.Notes[0] = "--rolling takes one host at a time, if the command also starts the member again"
 		f.Undo = "when the hosts are on, run muster apply"
 	}
+	if len(c.Hosts) < 3 { // then one host at a time costs the quorum, too
+		f.Notes = nil
+	}
 	return f
 }
 

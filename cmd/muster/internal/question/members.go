@@ -55,7 +55,7 @@ func Reset(c *inventory.Cluster, o provision.Outlook, data bool) Form {
 		f.Pause = "it may serve, but does not answer; any clients lose their database"
 	}
 	if o.Serves && data {
-		f.Undo = "muster saves a snapshot first, and prints the way back"
+		f.Undo = "from a snapshot that muster saves first; writes after it are lost"
 	}
 	if o.Elsewhere {
 		// A command in the text would get the flags of this run, and so the wrong inventory.

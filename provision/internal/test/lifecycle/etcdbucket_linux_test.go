@@ -84,7 +84,7 @@ func (c *cluster) restoreEtcdFromBucket() {
 	last := store.snapshots()
 	out := c.Must("muster restore --identity identity 2>&1")
 	c.t.Log(out)
-	c.contains(out, "is the snapshot of", " ago")
+	c.contains(out, "is the snapshot of", "it lacks all later writes")
 	c.hasWrites(plane)
 	plane.Must(kubectl + "create configmap after")
 	c.contains(c.Must("muster status"), "backup location: newest snapshot")
