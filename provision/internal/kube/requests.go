@@ -87,7 +87,8 @@ func judgeRequests(h *engine.Host, node evidence.Node, room etcdconfig.Amounts, 
 			text += fmt.Sprintf(", and its other static pods (%s) request %s", strings.Join(names, ", "), show(r.others))
 		}
 		problems.Add(h.Name, text+"; the kubelet would refuse a pod",
-			fmt.Sprintf("set server.resources.requests.%s well below %s, because the kubelet ends other pods that no longer fit", r.key, show(r.room-r.others)))
+			fmt.Sprintf("set server.resources.requests.%s well below %s, because the kubelet ends other pods that no longer fit", r.key,
+				show(r.room-r.others)))
 	}
 	left := room.MilliCPU - others.MilliCPU - want.MilliCPU
 	if node.Pod(diagnosis.SystemNamespace, evidence.APIServer) == nil && room.MilliCPU > 0 && left >= 0 && left < kubeadmsCPU {

@@ -67,7 +67,8 @@ func TestUndoWithWALDirectory(t *testing.T) {
 	a.sh(0, "echo >/var/lib/etcd/other")
 	a.mustAdopt()
 	a.sh(0, "mv -fT /etc/etcd/pki/server.crt /root/away")
-	if _, err := a.adopt(provision.AdoptOptions{Undo: true}); err == nil || !strings.Contains(err.Error(), "cannot start without /etc/etcd/pki/server.crt") {
+	if _, err := a.adopt(provision.AdoptOptions{Undo: true}); err == nil ||
+		!strings.Contains(err.Error(), "cannot start without /etc/etcd/pki/server.crt") {
 		t.Fatalf("an undo without the old files: %v", err)
 	}
 	a.sh(0, "mv -fT /root/away /etc/etcd/pki/server.crt")
@@ -86,7 +87,8 @@ func TestAdoptWithAuthentication(t *testing.T) {
 	}
 	for _, how := range []provision.AdoptOptions{{}, {RootPassword: "wrong"}} {
 		a.mustRefuse(how, "--root-password-file")
-		if _, err := provision.RehearseAdoptionWith(a.context(), a.cluster, a.opts, how); err == nil || !strings.Contains(err.Error(), "--root-password-file") {
+		if _, err := provision.RehearseAdoptionWith(a.context(), a.cluster, a.opts, how); err == nil ||
+			!strings.Contains(err.Error(), "--root-password-file") {
 			t.Errorf("the rehearsal: %v", err)
 		}
 	}

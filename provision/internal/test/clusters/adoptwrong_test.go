@@ -39,7 +39,8 @@ func TestAdoptRefusesWhatIsNoEtcd(t *testing.T) {
 	t.Parallel()
 	a := &adoptionLab{lab: newLab(t, 1)}
 	a.mustRefuse(provision.AdoptOptions{}, "controller-0: no etcd runs on this host")
-	if _, err := provision.FindEtcd(a.context(), a.cluster, a.opts, "", ""); err == nil || !strings.Contains(err.Error(), "name only hosts on which etcd is installed") {
+	if _, err := provision.FindEtcd(a.context(), a.cluster, a.opts, "", ""); err == nil ||
+		!strings.Contains(err.Error(), "name only hosts on which etcd is installed") {
 		t.Errorf("find: %v", err)
 	}
 }

@@ -339,7 +339,8 @@ func TestResetOfAClusterForEventsKeepsTheCertificates(t *testing.T) {
 	l, master := newKubernetesLab(t)
 	l.cluster.Kubernetes.Resources = []string{"events"}
 	l.mustApply()
-	if _, err := provision.Reset(l.context(), l.cluster, l.opts, provision.ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
+	if _, err := provision.Reset(l.context(), l.cluster, l.opts,
+		provision.ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
 		l.fatal(err)
 	}
 	l.delivered(master, l.hosts[0])
@@ -351,7 +352,8 @@ func TestRemoveBesideAnAPIServerMachine(t *testing.T) {
 	l := newLab(t, 2)
 	l.mustApply()
 	l.load(fmt.Sprintf("kubernetes:\n  apiservers: [{name: master, address: 127.0.0.1, ssh: {port: %d}}]\n", freePorts(t, 1)[0]))
-	if _, err := provision.Remove(l.context(), l.cluster, l.opts, l.hosts[1].Name(), provision.ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
+	if _, err := provision.Remove(l.context(), l.cluster, l.opts, l.hosts[1].Name(),
+		provision.ResetOptions{Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
 		l.fatal(err)
 	}
 	if exists(t, l.hosts[1].Path("/etc/systemd/system/musterd.service")) {

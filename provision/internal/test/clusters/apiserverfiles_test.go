@@ -50,7 +50,8 @@ func TestFilesOfAnAPIServer(t *testing.T) {
 			if err != nil || status.Healthy || !strings.Contains(fmt.Sprint(status.Findings), name+" is missing") {
 				t.Errorf("status: %+v, %v", status, err)
 			}
-			if results, err := a.execRolling("true", provision.RollingOptions{}); err == nil || !strings.Contains(err.Error(), name+" is missing") || len(results) > 0 {
+			if results, err := a.execRolling("true", provision.RollingOptions{}); err == nil ||
+				!strings.Contains(err.Error(), name+" is missing") || len(results) > 0 {
 				t.Errorf("exec --rolling: %+v, %v", results, err)
 			}
 		})
@@ -94,7 +95,8 @@ func TestFilesOfAnAPIServer(t *testing.T) {
 			}
 			a.events.reset()
 			elsewhere := false
-			if _, err := provision.Reset(a.context(), c.cluster, a.opts, provision.ResetOptions{Data: true, Elsewhere: func() { elsewhere = true }}); err != nil {
+			if _, err := provision.Reset(a.context(), c.cluster, a.opts,
+				provision.ResetOptions{Data: true, Elsewhere: func() { elsewhere = true }}); err != nil {
 				a.fatal(err)
 			}
 			warned := slices.ContainsFunc(a.events.texts(engine.Warning), func(text string) bool {

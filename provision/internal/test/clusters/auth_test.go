@@ -115,7 +115,8 @@ func TestSnapshotWithItsOwnUsersIsRestored(t *testing.T) {
 
 	for _, bump := range []int64{0, bumpRevision} {
 		l.events.reset()
-		report, err := provision.Restore(ctx, l.cluster, l.opts, provision.RestoreOptions{File: file, BumpRevision: bump, AboveKnown: bump > 0, Confirm: agree})
+		report, err := provision.Restore(ctx, l.cluster, l.opts,
+			provision.RestoreOptions{File: file, BumpRevision: bump, AboveKnown: bump > 0, Confirm: agree})
 		if err != nil {
 			l.fatal(err)
 		}

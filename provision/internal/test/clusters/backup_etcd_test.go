@@ -89,7 +89,8 @@ func sendsSnapshots(t *testing.T, topology string) {
 	}
 
 	l.put(0, "k2", "v")
-	state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), ForRestore: true})
+	state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts,
+		provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), ForRestore: true})
 	if err != nil {
 		l.fatal(err)
 	}
@@ -125,13 +126,15 @@ func TestChangeOfTheServerKeepsTheBackupLocation(t *testing.T) {
 		}
 	}
 	spans := l.spans()
-	newest, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster)})
+	newest, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts,
+		provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster)})
 	if err != nil || len(spans) != 3 || newest.Cluster != l.status().ClusterID {
 		t.Fatalf("the newest state of %+v is %+v (%v)", spans, newest, err)
 	}
 	var periodic []bool
 	for _, span := range spans {
-		state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), History: span.History})
+		state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts,
+			provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), History: span.History})
 		if err != nil {
 			t.Fatalf("history %s: %v", span.History, err)
 		}

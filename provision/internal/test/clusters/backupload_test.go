@@ -148,7 +148,8 @@ func (s *steadyLoad) run(t *testing.T, length time.Duration) {
 }
 
 func (s *steadyLoad) mustRestore(l *lab, at time.Time) {
-	state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), At: at})
+	state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts,
+		provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), At: at})
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -52,7 +52,8 @@ func TestRestoredByHand(t *testing.T) {
 			if advice := fmt.Sprint(l.doctor().Findings); strings.Contains(advice, "muster apply") {
 				t.Errorf("doctor: %s", advice)
 			}
-			if _, err := provision.Recover(l.context(), l.cluster, l.opts, provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) { return true, nil }}); err != nil {
+			if _, err := provision.Recover(l.context(), l.cluster, l.opts,
+				provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) { return true, nil }}); err != nil {
 				l.fatal(err)
 			}
 			if keys := l.keys(0); keys["k1"] != "saved" || keys["k2"] != "later" {

@@ -91,7 +91,8 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := provision.RotateCA(l.context(), l.cluster, l.opts, ""); err == nil || !strings.Contains(err.Error(), "restore that directory") {
+	if _, err := provision.RotateCA(l.context(), l.cluster, l.opts, ""); err == nil ||
+		!strings.Contains(err.Error(), "restore that directory") {
 		t.Errorf("without a directory: %v", err)
 	}
 	recovery, err := provision.RecoverCertificates(l.context(), l.cluster, l.opts)

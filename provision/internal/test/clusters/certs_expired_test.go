@@ -120,7 +120,8 @@ func TestExpiredCertificatesAreRenewed(t *testing.T) {
 	}
 	// Ten years have passed: the CA has expired too.
 	l.expire(true)
-	if _, err := provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{}); err == nil || !strings.Contains(err.Error(), "it expired on") {
+	if _, err := provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{}); err == nil ||
+		!strings.Contains(err.Error(), "it expired on") {
 		t.Errorf("renew: %v", err)
 	}
 	if report := l.rotate(""); report.Phase != pki.Settled || !report.Status.Healthy || report.Status.ClusterID != id {

@@ -151,7 +151,8 @@ func TestExternalCA(t *testing.T) {
 	if _, err := provision.RotateCA(l.context(), l.cluster, l.opts, ""); err == nil || !strings.Contains(err.Error(), "pki.external") {
 		t.Errorf("rotate-ca: %v", err)
 	}
-	if _, err := provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{All: true}); err == nil || !strings.Contains(err.Error(), "hosts/controller-0/peer.crt: to be renewed") {
+	if _, err := provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{All: true}); err == nil ||
+		!strings.Contains(err.Error(), "hosts/controller-0/peer.crt: to be renewed") {
 		t.Errorf("renew --all: %v", err)
 	}
 	before := l.served(l.cluster.Hosts[0].ClientURL()).SerialNumber

@@ -250,7 +250,11 @@ func TestRemoveHost(t *testing.T) {
 	leader := slices.IndexFunc(l.status().Members, func(m provision.MemberStatus) bool { return m.Leader })
 	l.events.reset()
 	shown := 0
-	yes := provision.ResetOptions{Data: true, Confirm: func(removal map[string][]string) (bool, error) { shown = len(removal); return true, nil }}
+	yes := provision.ResetOptions{Data: true, Confirm: func(removal map[string][]string) (bool,
+		error) {
+		shown = len(removal)
+		return true, nil
+	}}
 	if _, err := provision.Remove(l.context(), l.cluster, l.opts, l.hosts[leader].Name(), yes); err != nil {
 		l.fatal(err)
 	}

@@ -83,7 +83,8 @@ func TestMajorityThatWasSetBack(t *testing.T) {
 	if f := l.mustSuggest("muster recover --from controller-0").Findings[0]; f.Code != "history-differs" || f.Needs != "choice" {
 		t.Errorf("%+v", f)
 	}
-	if _, err := provision.Replace(l.context(), l.cluster, l.opts, "controller-0"); err == nil || !strings.Contains(err.Error(), "recover --from controller-0") {
+	if _, err := provision.Replace(l.context(), l.cluster, l.opts, "controller-0"); err == nil ||
+		!strings.Contains(err.Error(), "recover --from controller-0") {
 		t.Errorf("replace would drop writes without a word: %v", err)
 	}
 	l.mustRecover(provision.RecoverOptions{From: "controller-0", AboveKnown: true, BumpRevision: 1000})

@@ -98,7 +98,8 @@ func TestEmptiedMemberOfAnOlderReleaseDoesNotStart(t *testing.T) {
 	defer cancel()
 	opts := l.opts
 	opts.Reporter = cutAt(t, point{step: "put aside", count: 1}, cancel) // the cluster ID is removed
-	if _, err := provision.Restore(ctx, l.cluster, opts, provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, Confirm: agree}); err == nil {
+	if _, err := provision.Restore(ctx, l.cluster, opts,
+		provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, Confirm: agree}); err == nil {
 		t.Fatal("the restore was not interrupted")
 	}
 	l.awaitRefusal(0, "musterd", unitRefusal, l.hosts[0].Reboot)

@@ -17,7 +17,8 @@ import (
 
 func (l *lab) execRolling(command string, how provision.RollingOptions) (results []provision.ExecResult, err error) {
 	l.events.reset()
-	err = provision.ExecRolling(l.context(), l.cluster, l.opts, provision.ExecOptions{Command: []string{command}}, how, func(r provision.ExecResult) { results = append(results, r) })
+	err = provision.ExecRolling(l.context(), l.cluster, l.opts, provision.ExecOptions{Command: []string{command}}, how,
+		func(r provision.ExecResult) { results = append(results, r) })
 	return results, err
 }
 
@@ -56,7 +57,8 @@ func TestExecRolling(t *testing.T) {
 			l.fatal(err)
 		}
 		w.MustBeIn(l.client(0))
-		if len(results) != len(all) || slices.ContainsFunc(results, func(r provision.ExecResult) bool { return !r.Rebooted }) || !errors.Is(locked, engine.ErrLocked) {
+		if len(results) != len(all) || slices.ContainsFunc(results, func(r provision.ExecResult) bool { return !r.Rebooted }) ||
+			!errors.Is(locked, engine.ErrLocked) {
 			t.Errorf("got %+v, and apply meanwhile: %v", results, locked)
 		}
 		handovers := slices.DeleteFunc(l.events.texts(engine.Note), func(text string) bool { return !strings.Contains(text, "transferred the leadership") })
@@ -74,8 +76,10 @@ func TestExecRolling(t *testing.T) {
 	})
 	l.row("a reboot is scheduled", func(t *testing.T) {
 		defer os.RemoveAll(filepath.Dir(l.hosts[0].Path("/run/systemd/shutdown/scheduled")))
-		stops(t, "mkdir -p /run/systemd/shutdown; echo USEC=1 >/run/systemd/shutdown/scheduled", provision.RollingOptions{Hosts: all[:1], ReturnTimeout: time.Millisecond}, "reboot is scheduled", 1)
-		stops(t, "true", provision.RollingOptions{Hosts: all[1:]}, "controller-0 is not done with an earlier command: a shutdown or reboot is scheduled", 0, all[1:]...)
+		stops(t, "mkdir -p /run/systemd/shutdown; echo USEC=1 >/run/systemd/shutdown/scheduled",
+			provision.RollingOptions{Hosts: all[:1], ReturnTimeout: time.Millisecond}, "reboot is scheduled", 1)
+		stops(t, "true", provision.RollingOptions{Hosts: all[1:]},
+			"controller-0 is not done with an earlier command: a shutdown or reboot is scheduled", 0, all[1:]...)
 	})
 	l.row("its own reboot cuts the command off", func(t *testing.T) {
 		results, err := l.execRolling("true && reboot; sleep 600", provision.RollingOptions{Hosts: all[:1]})
@@ -110,7 +114,8 @@ func TestExecRolling(t *testing.T) {
 	})
 	l.opts.ReadyTimeout = 30 * time.Second
 	l.row("the host whose member is down comes first", func(t *testing.T) {
-		if results, err := l.execRolling("systemctl start musterd", provision.RollingOptions{Hosts: []string{all[1], all[0]}}); err != nil || results[0].Host != all[0] {
+		if results, err := l.execRolling("systemctl start musterd",
+			provision.RollingOptions{Hosts: []string{all[1], all[0]}}); err != nil || results[0].Host != all[0] {
 			t.Errorf("got %+v, %v", results, err)
 		}
 	})
@@ -121,7 +126,10 @@ func TestExecRollingAsksAboutAPause(t *testing.T) {
 	l := newLab(t, 1)
 	l.mustApply()
 	for _, agrees := range []bool{false, true} {
-		results, err := l.execRolling("reboot", provision.RollingOptions{ConfirmPause: func(_ string, voters int) (bool, error) { return agrees && voters == 1, nil }})
+		results, err := l.execRolling("reboot", provision.RollingOptions{ConfirmPause: func(_ string, voters int) (bool,
+			error) {
+			return agrees && voters == 1, nil
+		}})
 		if errors.Is(err, provision.ErrDeclined) == agrees || agrees && (err != nil || !results[0].Rebooted) || !agrees && len(results) > 0 {
 			t.Errorf("agreed %t: %+v, %v", agrees, results, err)
 		}

@@ -17,7 +17,8 @@ import (
 // As many clusters are worked on as there is room for their hosts, one that is
 // larger than that alone, and one that fails stops nobody.
 func TestFleetHasRoomForSoManyHosts(t *testing.T) {
-	f, err := provision.NewFleet(provision.Options{Concurrency: 7, SSH: remote.Options{SSHDir: t.TempDir(), ConfigFiles: []string{}, AgentSocket: "none"}})
+	f, err := provision.NewFleet(provision.Options{Concurrency: 7,
+		SSH: remote.Options{SSHDir: t.TempDir(), ConfigFiles: []string{}, AgentSocket: "none"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,10 +59,11 @@ func (l *lab) mustGiveAway(pattern string) (kept []provision.KeptData) {
 		l.t.Fatalf("the operation has left no %s, only %q", pattern, before)
 	}
 	var shown map[string][]string
-	l.mustReset(provision.ResetOptions{Data: true, Kept: func(k provision.KeptData) { kept = append(kept, k) }, Confirm: func(removal map[string][]string) (bool, error) {
-		shown = removal
-		return true, nil
-	}})
+	l.mustReset(provision.ResetOptions{Data: true, Kept: func(k provision.KeptData) { kept = append(kept, k) },
+		Confirm: func(removal map[string][]string) (bool, error) {
+			shown = removal
+			return true, nil
+		}})
 	for _, k := range kept {
 		if text := strings.Join(shown[k.Host], "\n"); !strings.Contains(text, k.Path) || !strings.Contains(text, k.Delete) {
 			l.t.Errorf("the confirmation does not name %+v:\n%s", k, text)

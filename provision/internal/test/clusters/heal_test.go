@@ -74,7 +74,8 @@ func TestHeal(t *testing.T) {
 	l.damage(l.hosts[2])
 	old := l.status()
 	l.load("heal: true\n" + hooks + "server: {flags: {heartbeat-interval: \"90\"}}\n")
-	if _, err := provision.Heal(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "the hosts also differ from the inventory: controller-0") {
+	if _, err := provision.Heal(l.context(), l.cluster, l.opts); err == nil ||
+		!strings.Contains(err.Error(), "the hosts also differ from the inventory: controller-0") {
 		t.Errorf("with other changes in the inventory: %v", err)
 	}
 	l.load("heal: true\n" + hooks)
@@ -100,11 +101,13 @@ func TestHeal(t *testing.T) {
 
 	// The disk is broken: the same host has damaged data again.
 	l.damage(l.hosts[2])
-	if _, err := provision.Heal(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "controller-2: the data is damaged again") {
+	if _, err := provision.Heal(l.context(), l.cluster, l.opts); err == nil ||
+		!strings.Contains(err.Error(), "controller-2: the data is damaged again") {
 		t.Errorf("damaged twice in a day: %v", err)
 	}
 	l.damage(l.hosts[1])
-	if _, err := provision.Heal(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "only 1 of 3 members have the data") || !strings.Contains(hint.Of(err), "muster recover") {
+	if _, err := provision.Heal(l.context(), l.cluster, l.opts); err == nil ||
+		!strings.Contains(err.Error(), "only 1 of 3 members have the data") || !strings.Contains(hint.Of(err), "muster recover") {
 		t.Errorf("without a quorum: %v", err)
 	}
 }

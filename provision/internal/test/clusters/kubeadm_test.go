@@ -131,7 +131,8 @@ func TestKubesprayRunsAgain(t *testing.T) {
 	a.mustApply()
 	a.mustKeepOld()
 	a.mustBeDone()
-	if _, err := provision.RehearseAdoption(a.context(), a.cluster, a.opts, nil); err == nil || !strings.Contains(err.Error(), "nothing to rehearse") {
+	if _, err := provision.RehearseAdoption(a.context(), a.cluster, a.opts, nil); err == nil ||
+		!strings.Contains(err.Error(), "nothing to rehearse") {
 		t.Errorf("a rehearsal after the adoption: %v", err)
 	}
 	a.undo()

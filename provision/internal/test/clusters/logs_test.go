@@ -70,7 +70,8 @@ func (l *lab) testLogs(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
-	if _, err := provision.Select(l.cluster, []string{"controller-9"}); err == nil || !strings.Contains(err.Error(), "its hosts are controller-0, controller-1, controller-2") {
+	if _, err := provision.Select(l.cluster, []string{"controller-9"}); err == nil ||
+		!strings.Contains(err.Error(), "its hosts are controller-0, controller-1, controller-2") {
 		t.Errorf("a host that is none: %v", err)
 	}
 

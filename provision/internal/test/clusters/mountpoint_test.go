@@ -51,7 +51,8 @@ func TestReplaceAtAMountPoint(t *testing.T) {
 
 	l.sh(2, "systemctl stop musterd")
 	l.unmount(2, "/var/lib/muster")
-	if _, err := provision.Replace(l.context(), l.cluster, l.opts, "controller-2"); err == nil || !strings.Contains(err.Error(), "is not mounted") {
+	if _, err := provision.Replace(l.context(), l.cluster, l.opts, "controller-2"); err == nil ||
+		!strings.Contains(err.Error(), "is not mounted") {
 		t.Fatalf("replace without the disk: %v", err)
 	}
 	l.mount(2, "/var/lib/muster")
@@ -84,7 +85,8 @@ func TestRestoreRecoverAndResetAtAMountPoint(t *testing.T) {
 	l.put(0, "k1", "new")
 	l.mustRestore(saved.Path, agree)
 	l.sh(0, "systemctl stop musterd")
-	_, err := provision.Recover(l.context(), l.cluster, l.opts, provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+	_, err := provision.Recover(l.context(), l.cluster, l.opts,
+		provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(recovery.Find) (bool, error) { return true, nil }})
 	if err != nil {
 		l.fatal(err)
 	}
@@ -102,7 +104,8 @@ func TestRestoreRecoverAndResetAtAMountPoint(t *testing.T) {
 	if left := slices.Concat(l.glob(0, "/var/lib/muster/*"), l.glob(0, "/etc/muster")); !slices.Equal(left, []string{"lost+found"}) {
 		t.Errorf("after the reset the host has %v", left)
 	}
-	l.mustReset(provision.ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return false, errors.New("there is nothing to remove") }})
+	l.mustReset(provision.ResetOptions{Data: true,
+		Confirm: func(map[string][]string) (bool, error) { return false, errors.New("there is nothing to remove") }})
 }
 
 func TestApplyWaitsForTheDiskInFstab(t *testing.T) {

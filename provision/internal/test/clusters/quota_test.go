@@ -29,7 +29,8 @@ func TestFullQuotaEndsByItself(t *testing.T) {
 			}
 			l.put(0, "k", strings.Repeat("v", 850_000))
 			l.put(0, "k", "small")
-			if s := l.status(); !s.Healthy || !slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return f.Code == "quota-almost-full" }) {
+			if s := l.status(); !s.Healthy || !slices.ContainsFunc(s.Findings,
+				func(f provision.Finding) bool { return f.Code == "quota-almost-full" }) {
 				t.Errorf("at 85%% of the quota: %+v", s)
 			}
 			for _, size := range []int{200_000, 1} {
@@ -58,7 +59,8 @@ func TestQuotaIsNotLoweredBelowTheData(t *testing.T) {
 		l.put(0, key, strings.Repeat("v", 850_000))
 	}
 	l.load("quota: 1MiB\n")
-	if _, err := provision.Apply(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "would refuse writes with a quota of 1.0 MiB") {
+	if _, err := provision.Apply(l.context(), l.cluster, l.opts); err == nil ||
+		!strings.Contains(err.Error(), "would refuse writes with a quota of 1.0 MiB") {
 		t.Fatalf("error %v", err)
 	}
 	l.put(0, "c", "still writable")

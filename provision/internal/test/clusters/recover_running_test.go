@@ -76,7 +76,8 @@ func TestRunningMembersAcceptWritesAfterAFailedSnapshot(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "recover"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.recover(provision.RecoverOptions{From: "controller-0"}); !strings.Contains(hint.Of(err), "muster recover --from controller-2") {
+	if _, err := l.recover(provision.RecoverOptions{From: "controller-0"}); !strings.Contains(hint.Of(err),
+		"muster recover --from controller-2") {
 		t.Errorf("%v; %s", err, hint.Of(err))
 	}
 	l.put(0, "k1", "v")

@@ -63,7 +63,11 @@ func TestRecoverFromTheLastMember(t *testing.T) {
 	}
 	l.load("")
 	var found recovery.Find
-	if _, err := l.recover(provision.RecoverOptions{Confirm: func(f recovery.Find) (bool, error) { found = f; return false, nil }}); !errors.Is(err, provision.ErrDeclined) {
+	if _, err := l.recover(provision.RecoverOptions{Confirm: func(f recovery.Find) (bool, error) {
+		found = f
+		return false,
+			nil
+	}}); !errors.Is(err, provision.ErrDeclined) {
 		t.Fatalf("declined: %v", err)
 	}
 	if len(found.Copies) != 1 || found.Copies[0].Host != "controller-0" || found.Copies[0].Cluster != id || found.Complete || len(found.Without) != 2 {
@@ -112,10 +116,11 @@ func TestRecoverGoesOn(t *testing.T) {
 		opts := l.opts
 		opts.Reporter = cutAt(t, end, cancel)
 		complete := false
-		_, err := provision.Recover(ctx, l.cluster, opts, provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(f recovery.Find) (bool, error) {
-			complete = f.Complete
-			return true, nil
-		}})
+		_, err := provision.Recover(ctx, l.cluster, opts,
+			provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(f recovery.Find) (bool, error) {
+				complete = f.Complete
+				return true, nil
+			}})
 		cancel()
 		if err == nil {
 			t.Fatalf("the run that was to end with %v succeeded", end)

@@ -82,7 +82,8 @@ func TestWorkstationReadsTheBucketOnlyInNeed(t *testing.T) {
 		if cutOff { // only the hosts use the proxy
 			l.load(backup + "  proxy: http://" + silent.Addr().String() + "\n")
 		}
-		state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), ForRestore: true})
+		state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts,
+			provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), ForRestore: true})
 		if err != nil || filepath.IsAbs(state.File) != cutOff {
 			t.Fatalf("cut off: %t, but the state is %+v (%v)", cutOff, state, err)
 		}

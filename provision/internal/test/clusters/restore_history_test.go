@@ -166,13 +166,15 @@ func TestInterruptedRestoreIsFoundAgain(t *testing.T) {
 	defer cancel()
 	opts := l.opts
 	opts.Reporter = cutAt(t, point{step: "verify", count: 1}, cancel) // the new IDs are recorded
-	how := provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, AboveKnown: true, Source: restore.Source{Request: "noon"}, Confirm: agree}
+	how := provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, AboveKnown: true,
+		Source: restore.Source{Request: "noon"}, Confirm: agree}
 	if _, err := provision.Restore(ctx, l.cluster, opts, how); err == nil {
 		t.Fatal("the restore was not interrupted")
 	}
 	l.put(0, "k2", "v")
 	for request, want := range map[string]bool{"": true, "noon": true, "midnight": false} {
-		if found, err := provision.InterruptedRestore(l.context(), l.cluster, l.opts, request); err != nil || (found != nil) != want || want && found.File != saved.Path {
+		if found, err := provision.InterruptedRestore(l.context(), l.cluster, l.opts, request); err != nil || (found != nil) != want ||
+			want && found.File != saved.Path {
 			t.Errorf("request %q: %+v, %v", request, found, err)
 		}
 	}
@@ -193,7 +195,8 @@ func TestInterruptedRestoreIsFoundAgain(t *testing.T) {
 func (l *lab) mustRefuseAnEmptyCluster(evidence string) {
 	l.t.Helper()
 	_, err := l.apply()
-	if fix := hint.Of(err); !errors.Is(err, provision.ErrExisted) || !strings.Contains(err.Error(), evidence) || !strings.Contains(fix, "muster restore") || !strings.Contains(fix, "--new-cluster") {
+	if fix := hint.Of(err); !errors.Is(err, provision.ErrExisted) || !strings.Contains(err.Error(), evidence) ||
+		!strings.Contains(fix, "muster restore") || !strings.Contains(fix, "--new-cluster") {
 		l.t.Fatalf("apply on a bare host: %v (%s)", err, fix)
 	}
 }
@@ -237,7 +240,8 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	spans := l.awaitArchived(1, 2)
 
 	var offered []provision.ArchivedState
-	want := provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster), Choose: func(states []provision.ArchivedState) (int, error) { offered = states; return 0, nil }}
+	want := provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster),
+		Choose: func(states []provision.ArchivedState) (int, error) { offered = states; return 0, nil }}
 	state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, want)
 	if err != nil || len(offered) != 2 || offered[0].Keys != 1 || offered[1].Keys != 0 || state.History != spans[0].History {
 		t.Fatalf("%+v of %+v: %v", state, offered, err)
@@ -262,7 +266,8 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 		t.Errorf("a recovery without a choice: %v (%s)", err, hint.Of(err))
 	}
 	var found recovery.Find
-	if _, err := l.recover(provision.RecoverOptions{From: "controller-0", Confirm: func(f recovery.Find) (bool, error) { found = f; return false, nil }}); !errors.Is(err, provision.ErrDeclined) {
+	if _, err := l.recover(provision.RecoverOptions{From: "controller-0",
+		Confirm: func(f recovery.Find) (bool, error) { found = f; return false, nil }}); !errors.Is(err, provision.ErrDeclined) {
 		t.Fatal(err)
 	}
 	if found.Complete || found.Backup == nil || found.Backup.History != state.History || len(found.Doubts) != 1 {

@@ -35,7 +35,8 @@ func (l *lab) cutRestore(file, step string, count int) {
 	defer cancel()
 	opts := l.opts
 	opts.Reporter = cutAt(l.t, point{step, count, "controller-0"}, cancel)
-	_, err := provision.Restore(ctx, l.cluster, opts, provision.RestoreOptions{File: file, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree})
+	_, err := provision.Restore(ctx, l.cluster, opts,
+		provision.RestoreOptions{File: file, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree})
 	if ctx.Err() == nil {
 		l.t.Fatalf("the restore has ended before change %d of %q: %v", count, step, err)
 	}

@@ -35,7 +35,8 @@ func (l *lab) restore(file string, confirm func(restore.Loss) (bool, error)) (*p
 	l.t.Helper()
 	l.events.reset()
 	begun := time.Now()
-	report, err := provision.Restore(l.context(), l.cluster, l.opts, provision.RestoreOptions{File: file, BumpRevision: bumpRevision, Confirm: confirm})
+	report, err := provision.Restore(l.context(), l.cluster, l.opts,
+		provision.RestoreOptions{File: file, BumpRevision: bumpRevision, Confirm: confirm})
 	l.t.Logf("restore took %v: %v", time.Since(begun).Round(time.Millisecond), err)
 	return report, err
 }
@@ -243,7 +244,8 @@ func (l *lab) interruptRestores() {
 				}
 			}
 		})
-		_, err := provision.Restore(ctx, l.cluster, l.opts, provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, Confirm: agree})
+		_, err := provision.Restore(ctx, l.cluster, l.opts,
+			provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, Confirm: agree})
 		cancel()
 		t.Logf("round %d: %v", round, err)
 		l.opts.Reporter = reporter

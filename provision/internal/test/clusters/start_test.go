@@ -64,7 +64,8 @@ func TestUpgradeOfARunningMember(t *testing.T) {
 	l.opts.BinaryDir = next
 	report := l.mustApply()
 	changed := l.events.texts(engine.Changed)
-	if report.Status.ClusterID != id || report.Changes != 2 || len(restarts(changed)) != 1 || !strings.Contains(changed[0], "installed /usr/local/bin/musterd ") {
+	if report.Status.ClusterID != id || report.Changes != 2 || len(restarts(changed)) != 1 ||
+		!strings.Contains(changed[0], "installed /usr/local/bin/musterd ") {
 		t.Errorf("cluster %s, was %s; changes %q", report.Status.ClusterID, id, changed)
 	}
 	if again := l.mustApply(); again.Changes != 0 {

@@ -47,7 +47,8 @@ func TestSwitchedRestoreLetsAMemberBeReplaced(t *testing.T) {
 	l.put(0, "k2", "v")
 	l.sh(0, "systemctl stop musterd && rm -rf /var/lib/muster")
 	l.put(1, "k3", "v")
-	_, err := provision.Restore(l.context(), l.cluster, l.opts, provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree})
+	_, err := provision.Restore(l.context(), l.cluster, l.opts,
+		provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, AboveKnown: true, Confirm: agree})
 	if !strings.Contains(hint.Of(err), "muster replace controller-0") {
 		t.Fatalf("the same restore with a lost member: %v (%s)", err, hint.Of(err))
 	}

@@ -55,7 +55,8 @@ func TestCopyOfAMemberIsCleared(t *testing.T) {
 	if fix := hint.Of(l.mustFail("this host is a copy of controller-0")); !strings.Contains(fix, "muster remove controller-1 --data") {
 		t.Fatalf("the hint is %q", fix)
 	}
-	if _, err := provision.Remove(l.context(), l.cluster, l.opts, "controller-1", provision.ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
+	if _, err := provision.Remove(l.context(), l.cluster, l.opts, "controller-1",
+		provision.ResetOptions{Data: true, Confirm: func(map[string][]string) (bool, error) { return true, nil }}); err != nil {
 		l.fatal(err)
 	}
 	l.mustApply()

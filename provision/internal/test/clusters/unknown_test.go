@@ -83,7 +83,8 @@ func TestWhatCannotBeReadIsNotDead(t *testing.T) {
 	}
 	l.load("")
 	l.opts.ReadyTimeout = 5 * time.Second
-	if _, err := provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{All: true}); err == nil || !strings.Contains(err.Error(), "could stop the cluster") {
+	if _, err := provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{All: true}); err == nil ||
+		!strings.Contains(err.Error(), "could stop the cluster") {
 		t.Errorf("certs renew: %v", err)
 	}
 	if after := l.processes(); !slices.Equal(before, after) {
@@ -158,10 +159,11 @@ func TestAFailedRecoveryAllowsWritesAgain(t *testing.T) {
 	l := newLab(t, 1)
 	l.mustApply()
 	l.emptyDataDirs(0)
-	_, err := provision.Recover(l.context(), l.cluster, l.opts, provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) {
-		l.injectAll(simulated.Faults{FailCommands: map[string]string{"systemctl": "Connection timed out"}})
-		return true, nil
-	}})
+	_, err := provision.Recover(l.context(), l.cluster, l.opts,
+		provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) {
+			l.injectAll(simulated.Faults{FailCommands: map[string]string{"systemctl": "Connection timed out"}})
+			return true, nil
+		}})
 	if err == nil || !slices.Contains(l.events.texts(engine.Changed), ": blocked writes on all members") {
 		t.Fatalf("recover has not failed after it blocked writes: %v", err)
 	}

@@ -41,7 +41,8 @@ func TestWatchStatus(t *testing.T) {
 		t.Errorf("seen %q, error %v", seen, err)
 	}
 	full := errors.New("the disk is full")
-	if err := provision.WatchStatus(l.context(), l.cluster, l.opts, time.Hour, func(*provision.Status) error { return full }); !errors.Is(err, full) {
+	if err := provision.WatchStatus(l.context(), l.cluster, l.opts, time.Hour,
+		func(*provision.Status) error { return full }); !errors.Is(err, full) {
 		t.Errorf("error %v", err)
 	}
 }
