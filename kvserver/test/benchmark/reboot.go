@@ -115,10 +115,11 @@ func (s *coldStore) afterReboot(ctx context.Context, row string, work func() err
 	return errors.Join(err, s.signal(syscall.SIGTERM))
 }
 
-// cost also measures the bytes that the member reads, and the puts of another client.
+// cost also measures what the member reads, and the puts of another client.
 func (s *coldStore) cost(ctx context.Context, row string, work func() error) error {
 	var puts []float64
 	var read float64
+	before := s.groups.Reads()
 	err := s.afterReboot(ctx, row, func() error {
 		other, err := connect(s.endpoints()...)
 		if err != nil {
@@ -138,6 +139,7 @@ func (s *coldStore) cost(ctx context.Context, row string, work func() error) err
 		return err
 	})
 	if err == nil {
+		s.results.add(row+", reads", "", lowerIsBetter, s.kind.name, float64(s.groups.Reads()-before))
 		s.results.add(row+", read from disk", "MB", lowerIsBetter, s.kind.name, read/1e6)
 		s.results.add(row+", put meanwhile, p99", "ms", lowerIsBetter, s.kind.name, quantile(puts, 99))
 	}

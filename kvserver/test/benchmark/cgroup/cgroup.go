@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -105,6 +106,23 @@ func (g Groups) Enter() (command []string) {
 		command = append(command, "sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir)
 	}
 	return command
+}
+
+// readCount finds the number of reads of a disk in blkio.throttle.io_serviced and in io.stat.
+var readCount = regexp.MustCompile(`(?: Read |rios=)(\d+)`)
+
+// Reads returns how many reads the groups have sent to the disks so far.
+func (g Groups) Reads() (reads int) {
+	for _, dir := range g {
+		for _, file := range []string{"blkio.throttle.io_serviced", "io.stat"} {
+			text, _ := os.ReadFile(filepath.Join(dir, file)) // a group has at most one of them
+			for _, match := range readCount.FindAllSubmatch(text, -1) {
+				n, _ := strconv.Atoi(string(match[1]))
+				reads += n
+			}
+		}
+	}
+	return reads
 }
 
 // Remove deletes groups whose processes have ended.
