@@ -81,6 +81,7 @@ func Reopen(dir string, files Files, had uint64, logger hclog.Logger, onFail fun
 		wal.WithSegmentFiler(segment.NewFiler(dir, lateFS{files, &l.late, l.fail})),
 		wal.WithMetaStore(segmentList{l.list, files, &l.late, l.fail, had, logger}))
 	if err != nil {
+		err = errors.Join(err, l.list.Close()) // raft-wal leaves it open, and a repair would wait for its lock
 		l.closeFiles()
 		return nil, fmt.Errorf("open the raft log in %s: %w", dir, err)
 	}

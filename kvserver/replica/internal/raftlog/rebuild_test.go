@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -88,6 +89,14 @@ func TestRebuildKeepsTheUsableEntries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newSmallLog(t)
 			l.change(c.index, c.edit)
+			if damaged, err := Open(l.dir, nil, hclog.NewNullLogger(), func(error) {}); err == nil {
+				err = damaged.CheckSealed(0, 30)
+				if l.must(damaged.Close()); !IsDamage(err) && c.edit != nil {
+					t.Fatalf("the damage is not found: %v", err)
+				}
+			} else if !IsDamage(err) && !errors.Is(err, ErrFileMissing) {
+				t.Fatalf("this is not taken for damage: %v", err)
+			}
 			l.must(os.WriteFile(filepath.Join(l.dir, fmt.Sprintf("%020d-%016x.wal", c.first, 5)), []byte("of an interrupted attempt"), 0o600))
 			usable, err := FindUsable(l.dir, nil, c.covered)
 			l.must(err)

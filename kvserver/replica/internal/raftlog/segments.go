@@ -72,17 +72,8 @@ func (l segmentList) checkFiles(dir string, state types.PersistentState) error {
 	return nil
 }
 
-// Load implements types.MetaStore. After an error raft-wal does not close the
-// list, and the next start would wait for its lock.
+// Load implements types.MetaStore.
 func (l segmentList) Load(dir string) (types.PersistentState, error) {
-	state, err := l.load(dir)
-	if err != nil {
-		err = errors.Join(err, l.Close())
-	}
-	return state, err
-}
-
-func (l segmentList) load(dir string) (types.PersistentState, error) {
 	state, err := l.MetaStore.Load(dir)
 	if err != nil {
 		return state, err
