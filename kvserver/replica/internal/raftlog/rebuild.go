@@ -77,7 +77,9 @@ func FindUsable(dir string, files Files, covered uint64) (*Usable, error) {
 		u.Lost = u.Lost || s.BaseIndex > max(u.Last, covered)+1 // its predecessor has lost its end
 	}
 	if u.Last < covered {
-		u.First, u.Last = 0, 0
+		// A last file that lacks entries of the database was deleted or emptied, and may have had more.
+		hadCovered := len(state.Segments) > 0 && state.Segments[len(state.Segments)-1].BaseIndex <= covered
+		u.First, u.Last, u.Lost = 0, 0, u.Lost || hadCovered
 	}
 	return u, err
 }
@@ -109,8 +111,7 @@ func (u *Usable) each(fn func(*raft.Log) error) (endIsKnown bool, _ error) {
 			return false, fmt.Errorf("read the raft log: %w", err)
 		}
 		entries, isLast := walrepair.WholeEntries(content, s)
-		isNew := err != nil && s.BaseIndex > u.covered // a segment is listed before its file is created
-		endIsKnown = isLast || isNew
+		endIsKnown = isLast || err != nil // a new segment is listed before its file is created
 		for _, encoded := range entries {
 			entry := &raft.Log{}
 			isWhole := new(wal.BinaryCodec).Decode(encoded, entry) == nil && hasItsChecksum(entry)
