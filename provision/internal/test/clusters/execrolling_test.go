@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,10 +48,12 @@ func TestExecRolling(t *testing.T) {
 		w := l.startLoad(0, 1, 2)
 		var locked error
 		how := provision.RollingOptions{Output: func(host string) (io.Writer, io.Writer) {
-			return onWrite(func(string) { // the command waits for this, so its output has come before its end
+			// The command waits for this. Its line can arrive in parts, and a second apply would meet the reboot.
+			tryApply := sync.OnceFunc(func() {
 				_, locked = provision.Apply(l.context(), l.cluster, l.opts)
 				_ = os.WriteFile(l.hosts[slices.Index(all, host)].Path("/run/go"), nil, 0o600)
-			}), nil
+			})
+			return onWrite(func(string) { tryApply() }), nil
 		}}
 		results, err := l.execRolling("echo begun; until [ -e /run/go ]; do sleep 0.1; done; reboot", how)
 		if err != nil {
