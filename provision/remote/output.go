@@ -33,7 +33,7 @@ func (o *output) Write(p []byte) (int, error) {
 		o.b.Reset()
 		o.begun = true
 	}
-	if o.live != nil {
+	if o.live != nil && len(p) > 0 {
 		_, _ = o.live.Write(p) // a closed terminal must not end the script
 	}
 	n, _ := o.b.Write(p[:min(len(p), max(0, OutputLimit-o.b.Len()))]) // never fails
