@@ -23,14 +23,13 @@ var ErrLocked = errors.New("another muster command is running on this host")
 // without a line, the client's machine is gone and TCP has not noticed it; a running
 // client would have closed the connection by then. The wait of three seconds lets the
 // host notice that a killed run has ended; flock of busybox cannot wait for a limited time.
-// Its timeout leaves a process for a second, which must not inherit the descriptor of the lock.
 //
 // The first line of the file describes the run, the second has its ID and its name for the host.
 const lockScript = `for pause in 0.1 0.4 0.5 1 1 0; do
 	flock -n "$1" sh -c '
 		printf "%s\n" "$2" "$3" >"$1"
 		echo locked
-		while [ -n "$(timeout 120 head -n 1 3>&-)" ]; do :; done
+		while [ -n "$(timeout 120 head -n 1)" ]; do :; done
 	' muster "$@" && exit 0
 	[ $? -le 128 ] || exit
 	sleep "$pause"
