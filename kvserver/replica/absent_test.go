@@ -65,7 +65,7 @@ func TestLogIsKeptForAnAbsentVoter(t *testing.T) {
 			at, away := c.leader(), c.follower()
 			leader := c.members[at]
 			c.fill(at, 20, strings.Repeat("v", 1<<20))
-			had := leader.committed()
+			var had uint64
 			write := func() {
 				before := leader.snapshots.Index()
 				wait.Eventually(t, "a snapshot", func() bool {
@@ -79,10 +79,16 @@ func TestLogIsKeptForAnAbsentVoter(t *testing.T) {
 				first, err := leader.log.FirstIndex()
 				return err == nil && first > had
 			}
+			// The leader must have marked the end of the large writes before the reports, and must see those before the stop.
+			// The first snapshot of each pair may come from a round of the upkeep that had begun earlier.
+			write()
+			write()
+			had = leader.committed()
 			wait.Eventually(t, "the voters to report their logs", func() bool {
 				peers := leader.survey.speeds().peers
 				return len(peers) > 0 && !slices.ContainsFunc(peers, func(p peerSpeed) bool { return p.GetLogged() < had })
 			})
+			write()
 			write()
 			c.stop(away)
 			for had = leader.committed(); leader.snapshots.Index() < had+2*minTrailing; {
