@@ -24,12 +24,14 @@ var ErrLocked = errors.New("another muster command is running on this host")
 // client would have closed the connection by then. The wait of three seconds lets the
 // host notice that a killed run has ended; flock of busybox cannot wait for a limited time.
 //
-// The first line of the file describes the run, the second has its ID and its name for the host.
+// The first line of the file describes the run, the second has its ID and its name for the host. The file
+// is emptied at the end: timeout of busybox leaves a process that holds the lock for another second.
 const lockScript = `for pause in 0.1 0.4 0.5 1 1 0; do
 	flock -n "$1" sh -c '
 		printf "%s\n" "$2" "$3" >"$1"
 		echo locked
 		while [ -n "$(timeout 120 head -n 1)" ]; do :; done
+		: >"$1"
 	' muster "$@" && exit 0
 	[ $? -le 128 ] || exit
 	sleep "$pause"
