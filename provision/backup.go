@@ -55,7 +55,7 @@ func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved
 	}
 	s.FindCopy()
 	s.Note(func(e *workstation.Ledger) {
-		if !e.SawOn(subject.Of(s.Run).Records(), saved.ClusterID, saved.Revision, saved.Time) {
+		if !e.SawOn(subject.Of(s.Run).Records(), saved.ClusterID, saved.Revision) {
 			s.Report(engine.Warning, "snapshot", "", "the members were rolled back: the snapshot is of cluster "+saved.ClusterID+", "+
 				"which a restore has replaced; run muster status")
 		}

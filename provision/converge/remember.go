@@ -2,7 +2,6 @@ package converge
 
 import (
 	"fmt"
-	"time"
 
 	"muster/provision/internal/subject"
 	"muster/provision/internal/workstation"
@@ -31,7 +30,7 @@ func (s roller) remember() {
 	}
 	hosts := subject.Of(s.Run).Records()
 	s.Note(func(e *workstation.Ledger) {
-		if e.SawOn(hosts, clusterID, revision, time.Now()) && !s.Members.KeepOthers {
+		if e.SawOn(hosts, clusterID, revision) && !s.Members.KeepOthers {
 			e.Verified(workstation.MembersOf(hosts, clusterID))
 		}
 	})

@@ -74,7 +74,7 @@ func remember(s *converge.State, clusterID string, told report.History) (current
 	hasLineage := len(told.Lineage.Terms) > 0
 	current = true // also if the ledger cannot be opened
 	s.Note(func(e *workstation.Ledger) {
-		if current = e.SawOn(subject.Of(s.Run).Records(), clusterID, told.Revision, time.Now()); !current {
+		if current = e.SawOn(subject.Of(s.Run).Records(), clusterID, told.Revision); !current {
 			return
 		}
 		if e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID

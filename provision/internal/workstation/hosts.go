@@ -14,16 +14,17 @@ type Host struct {
 	Record          observed.Record
 }
 
-// SawOn is Saw for a cluster on some hosts. It keeps the entry and returns false if the
-// hosts were set back to a cluster that a restore has replaced.
-func (e *Ledger) SawOn(hosts []Host, clusterID string, revision int64, at time.Time) (current bool) {
+// SawOn is Saw for a cluster that has just answered on some hosts. It keeps the entry and returns
+// false if the hosts were set back to a cluster that a restore has replaced.
+func (e *Ledger) SawOn(hosts []Host, clusterID string, revision int64) (current bool) {
 	e.FindNewCluster(hosts)
 	members := MembersOf(hosts, clusterID)
 	sameHosts := len(e.Members) == 0 || slices.ContainsFunc(members, func(m Member) bool { return e.Has(m.ClientURL) })
 	if e.ClusterID != "" && e.Ended(clusterID) && sameHosts {
 		return false
 	}
-	e.Saw(clusterID, revision, at)
+	// FindNewCluster compares this time with those of the records, so it must not be an earlier or a rounded one.
+	e.Saw(clusterID, revision, time.Now())
 	// Another workstation may have made the restore.
 	for _, h := range hosts {
 		if h.Record.ClusterID != clusterID || h.Record.Replaces == "" {

@@ -4,7 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/provision"
 	"muster/provision/engine"
@@ -51,9 +50,6 @@ func TestMachineIsSetBackToBeforeARestore(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, 1)
 			l.mustApply()
-			// Records and the ledger have times in seconds, which cannot order two clusters of the same second.
-			created := time.Now().Unix()
-			l.await("the next second", func() bool { return time.Now().Unix() > created })
 			l.systemctl("stop", 0)
 			setBack := l.copyData(0)
 			record := l.hosts[0].Path("/etc/muster/cluster.json")
