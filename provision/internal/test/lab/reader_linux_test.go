@@ -1,6 +1,8 @@
 package lab
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -8,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/provision"
 	"muster/provision/internal/test/testenv/realhost"
 )
 
@@ -54,10 +57,17 @@ func (r *reader) lose(machines ...int) {
 }
 
 // awaitVerdict waits until the remaining members have noticed a loss, which takes some seconds.
-func (r *reader) awaitVerdict(pattern string) {
-	eventually(r.t, 2*time.Minute, "the verdict "+pattern, func() error {
-		_, err := r.Run(`muster status >.status || cat .status; grep -q "$1" .status`, pattern)
-		return err
+func (r *reader) awaitVerdict(writes string) {
+	eventually(r.t, 2*time.Minute, "the verdict", func() error {
+		output := r.Must(`muster status -o json 2>/dev/null || true`)
+		var status provision.Status
+		if json.Unmarshal([]byte(output), &status) != nil || status.Verdict == nil {
+			return errors.New("no verdict in " + output)
+		}
+		if v := status.Verdict; v.Writes != writes || v.Serving == v.Voters {
+			return errors.New(v.Text)
+		}
+		return nil
 	})
 }
 
@@ -67,11 +77,11 @@ func (r *reader) cause(accident string) {
 	case "lost-member":
 		r.lose(12)
 		r.boot(13)
-		r.awaitVerdict("one more failure stops it$")
+		r.awaitVerdict("yes")
 	case "lost-majority":
 		r.lose(11, 13)
 		r.boot(14, 15)
-		r.awaitVerdict("^NO QUORUM")
+		r.awaitVerdict("no")
 	case "lost-cluster":
 		r.lose(slices.DeleteFunc(slices.Collect(maps.Keys(r.machines)), func(number int) bool { return number < 10 })...)
 		r.boot(20, 21, 22)
