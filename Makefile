@@ -45,7 +45,7 @@ REFERENCES += dropbearconvert:dropbear-bin
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
 CLUSTER_PACKAGES := muster/provision/internal/test/clusters muster/provision/internal/test/drill muster/cmd/muster
-SERVER_PACKAGES = $(filter-out muster/kvserver/test/%,$(shell $(GO) list ./kvserver/...))
+SERVER_PACKAGES = $(filter-out muster/kvserver/test/%,$(shell $(GO) list ./kvserver/...)) muster/kvserver/test/answers
 LONG_TESTS := $(shell awk -F : '/^. Long tests/, /^. Measurements/ { if (/^[a-z0-9-]+:/) print $$1 }' Makefile)
 
 BENCH ?= .
@@ -243,7 +243,7 @@ list-test-all:
 
 test-repeated:
 	$(MAKE) drill EPISODES=0
-	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) ./kvserver -kvserver.client-front grpc
+	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) ./kvserver ./kvserver/test/answers -kvserver.client-front grpc
 	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision/internal/test/clusters -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestModel $(TESTFLAGS) ./kvserver/internal/runaway -runaway.seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestSameAsSSH $(TESTFLAGS) ./provision/remote -configurations $(SEEDS)

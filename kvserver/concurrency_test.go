@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/internal/testclient"
+
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -12,7 +14,7 @@ import (
 
 // waiting makes a call in the background and returns once it waits for the lock, which
 // is when two keys exist. The channel gets its error.
-func waiting(t *testing.T, p person, lock string, call func() error) <-chan error {
+func waiting(t *testing.T, p testclient.Person, lock string, call func() error) <-chan error {
 	t.Helper()
 	returned := make(chan error, 1)
 	go func() { returned <- call() }()
@@ -20,8 +22,9 @@ func waiting(t *testing.T, p person, lock string, call func() error) <-chan erro
 	poll := time.NewTicker(5 * time.Millisecond)
 	defer poll.Stop()
 	for {
-		response, err := pb.NewKVClient(p.conn).Range(p.ctx(), &pb.RangeRequest{Key: []byte(lock + "/"), RangeEnd: []byte(lock + "0"), CountOnly: true})
-		p.must(response, err)
+		waiters := &pb.RangeRequest{Key: []byte(lock + "/"), RangeEnd: []byte(lock + "0"), CountOnly: true}
+		response, err := pb.NewKVClient(p.Conn).Range(p.Ctx(), waiters)
+		p.Must(response, err)
 		if response.GetCount() == 2 {
 			return returned
 		}
@@ -38,32 +41,33 @@ func waiting(t *testing.T, p person, lock string, call func() error) <-chan erro
 func TestLocksHaveTheRightsOfTheirCallers(t *testing.T) {
 	t.Parallel()
 	server := running(t, single(t))
-	nobody := person{t: t, conn: connect(t, server.clients[0].Addr().String()).conn}
-	nobody.enable()
-	root, u := nobody.login("root", "pass-root"), nobody.login("u", "pass-u")
-	auth := pb.NewAuthClient(root.conn)
-	root.must(auth.RoleGrantPermission(root.ctx(), &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: &authpb.Permission{PermType: authpb.READWRITE, Key: []byte("k/"), RangeEnd: []byte("k0")}}))
-	locks := v3lockpb.NewLockClient(nobody.conn)
-	lock := func(p person, name string) ([]byte, error) {
-		granted, err := pb.NewLeaseClient(p.conn).LeaseGrant(p.ctx(), &pb.LeaseGrantRequest{TTL: 600})
-		p.must(granted, err)
-		locked, err := locks.Lock(p.ctx(), &v3lockpb.LockRequest{Name: []byte(name), Lease: granted.GetID()})
+	nobody := testclient.Person{T: t, Conn: testclient.Connect(t, addressOf(server))}
+	nobody.Enable()
+	root, u := nobody.Login("root", "pass-root"), nobody.Login("u", "pass-u")
+	auth := pb.NewAuthClient(root.Conn)
+	belowK := &authpb.Permission{PermType: authpb.READWRITE, Key: []byte("k/"), RangeEnd: []byte("k0")}
+	root.Must(auth.RoleGrantPermission(root.Ctx(), &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: belowK}))
+	locks := v3lockpb.NewLockClient(nobody.Conn)
+	lock := func(p testclient.Person, name string) ([]byte, error) {
+		granted, err := pb.NewLeaseClient(p.Conn).LeaseGrant(p.Ctx(), &pb.LeaseGrantRequest{TTL: 600})
+		p.Must(granted, err)
+		locked, err := locks.Lock(p.Ctx(), &v3lockpb.LockRequest{Name: []byte(name), Lease: granted.GetID()})
 		return locked.GetKey(), err
 	}
 	_, err := lock(u, "secret")
-	u.expect(rpctypes.ErrGRPCPermissionDenied, err)
+	u.Expect(rpctypes.ErrGRPCPermissionDenied, err)
 	held := map[string][]byte{}
 	for _, name := range []string{"k", "secret"} {
 		held[name], err = lock(root, name)
-		root.must(nil, err)
+		root.Must(nil, err)
 	}
-	again := func(p person, name string) func() error {
+	again := func(p testclient.Person, name string) func() error {
 		return func() error { _, err := lock(p, name); return err }
 	}
 	first := waiting(t, u, "k", again(u, "k"))
 	second := waiting(t, root, "secret", again(root, "secret"))
 	for name, returned := range map[string]<-chan error{"k": first, "secret": second} {
-		root.must(locks.Unlock(root.ctx(), &v3lockpb.UnlockRequest{Key: held[name]}))
+		root.Must(locks.Unlock(root.Ctx(), &v3lockpb.UnlockRequest{Key: held[name]}))
 		select {
 		case err := <-returned:
 			if err != nil {
@@ -83,8 +87,8 @@ func TestWaitingForALockEndsWithTheMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-server.Ready()
-	nobody := person{t: t, conn: connect(t, server.clients[0].Addr().String()).conn}
-	locks := v3lockpb.NewLockClient(nobody.conn)
+	nobody := testclient.Person{T: t, Conn: testclient.Connect(t, addressOf(server))}
+	locks := v3lockpb.NewLockClient(nobody.Conn)
 	if _, err := locks.Lock(t.Context(), &v3lockpb.LockRequest{Name: []byte("k")}); err != nil {
 		t.Fatal(err)
 	}
@@ -109,18 +113,19 @@ func TestWaitingForALockEndsWithTheMember(t *testing.T) {
 func TestLocksKnowCertificates(t *testing.T) {
 	t.Parallel()
 	config := single(t)
-	files, clientTLS, name := certificates(t)
+	files, clientTLS, name := testclient.Certificates(t)
 	config.ListenClientURLs, config.ClientTLS = []string{"https://127.0.0.1:0"}, files
 	config.AdvertiseClientURLs = config.ListenClientURLs
-	client := connectTLS(t, running(t, config), clientTLS)
-	client.enable()
-	root := client.login("root", "pass-root")
-	auth, locks := pb.NewAuthClient(client.conn), v3lockpb.NewLockClient(client.conn)
-	root.must(auth.RoleGrantPermission(root.ctx(), &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: &authpb.Permission{PermType: authpb.READWRITE, Key: []byte("k/"), RangeEnd: []byte("k0")}}))
-	root.must(auth.UserAdd(root.ctx(), &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}}))
-	root.must(auth.UserGrantRole(root.ctx(), &pb.AuthUserGrantRoleRequest{User: name, Role: "r"}))
-	_, err := locks.Lock(client.ctx(), &v3lockpb.LockRequest{Name: []byte("secret")})
-	client.expect(rpctypes.ErrGRPCPermissionDenied, err)
-	client.must(locks.Lock(client.ctx(), &v3lockpb.LockRequest{Name: []byte("k")}))
-	root.must(locks.Lock(root.ctx(), &v3lockpb.LockRequest{Name: []byte("secret")}))
+	client := testclient.ConnectTLS(t, addressOf(running(t, config)), clientTLS)
+	client.Enable()
+	root := client.Login("root", "pass-root")
+	auth, locks := pb.NewAuthClient(client.Conn), v3lockpb.NewLockClient(client.Conn)
+	belowK := &authpb.Permission{PermType: authpb.READWRITE, Key: []byte("k/"), RangeEnd: []byte("k0")}
+	root.Must(auth.RoleGrantPermission(root.Ctx(), &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: belowK}))
+	root.Must(auth.UserAdd(root.Ctx(), &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}}))
+	root.Must(auth.UserGrantRole(root.Ctx(), &pb.AuthUserGrantRoleRequest{User: name, Role: "r"}))
+	_, err := locks.Lock(client.Ctx(), &v3lockpb.LockRequest{Name: []byte("secret")})
+	client.Expect(rpctypes.ErrGRPCPermissionDenied, err)
+	client.Must(locks.Lock(client.Ctx(), &v3lockpb.LockRequest{Name: []byte("k")}))
+	root.Must(locks.Lock(root.Ctx(), &v3lockpb.LockRequest{Name: []byte("secret")}))
 }

@@ -2,7 +2,6 @@ package kvserver
 
 import (
 	"errors"
-	"flag"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"muster/kvserver/membership"
 	"muster/kvserver/replica"
-	"muster/kvserver/test/support/tier"
 )
 
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -96,21 +94,6 @@ func TestMemberWithDataIgnoresTheState(t *testing.T) {
 	run()
 	config.InitialClusterState = "existing"
 	run()
-}
-
-var clientFront = flag.String("kvserver.client-front", frontOwn, "ClientFront of the members in the tests")
-
-// single returns the configuration of a cluster of one member on free ports.
-func single(t *testing.T) Config {
-	t.Helper()
-	tier.Slow(t)
-	config := Default()
-	config.ClientFront = *clientFront
-	config.DataDir, config.Logger = filepath.Join(t.TempDir(), "data"), discard()
-	config.ListenPeerURLs = []string{"http://127.0.0.1:0"}
-	config.ListenClientURLs = []string{"http://127.0.0.1:0"}
-	config.HeartbeatInterval, config.ElectionTimeout = 20*time.Millisecond, 200*time.Millisecond
-	return config
 }
 
 func TestJoiningNeedsSomebodyToJoin(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"muster/kvserver/corruption"
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/machine"
 	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/wait"
@@ -70,20 +71,20 @@ func TestCorruptMemberIsFound(t *testing.T) {
 			for _, server := range servers {
 				awaitReady(t, server)
 			}
-			ours := connect(t, servers[0].clients[0].Addr().String())
-			keys := pb.NewKVClient(ours.conn)
+			conn := testclient.Connect(t, addressOf(servers[0]))
+			keys := pb.NewKVClient(conn)
 			compactNow := func() {
-				now := must(t, ours, keys.Range, &pb.RangeRequest{Key: []byte("k")}).Header.Revision
-				must(t, ours, keys.Compact, &pb.CompactionRequest{Revision: now})
+				now := testclient.Must(t, keys.Range, &pb.RangeRequest{Key: []byte("k")}).Header.Revision
+				testclient.Must(t, keys.Compact, &pb.CompactionRequest{Revision: now})
 			}
 
 			// No alarm comes of load, nor of everything being deleted.
-			must(t, ours, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")})
+			testclient.Must(t, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")})
 			for i := range 300 {
-				must(t, ours, keys.Put, &pb.PutRequest{Key: fmt.Appendf(nil, "load%d", i%7), Value: fmt.Append(nil, i)})
+				testclient.Must(t, keys.Put, &pb.PutRequest{Key: fmt.Appendf(nil, "load%d", i%7), Value: fmt.Append(nil, i)})
 				if i%10 == 0 {
-					must(t, ours, keys.DeleteRange, &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
-					must(t, ours, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")})
+					testclient.Must(t, keys.DeleteRange, &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+					testclient.Must(t, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")})
 				}
 				if i%15 == 0 {
 					compactNow()

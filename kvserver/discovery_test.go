@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/dns/dnsmessage"
 
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/nameserver"
 	"muster/kvserver/test/support/wait"
@@ -32,9 +33,8 @@ func TestDiscoveryService(t *testing.T) {
 		t.Fatal(err)
 	}
 	endpoint := service.clients[0].Addr().String()
-	if _, err := pb.NewKVClient(connect(t, endpoint).conn).Put(t.Context(), &pb.PutRequest{Key: []byte("/_etcd/registry/new-one/_config/size"), Value: []byte("2")}); err != nil {
-		t.Fatal(err)
-	}
+	size := &pb.PutRequest{Key: []byte("/_etcd/registry/new-one/_config/size"), Value: []byte("2")}
+	testclient.Must(t, pb.NewKVClient(testclient.Connect(t, endpoint)).Put, size)
 	configs := make([]Config, 2)
 	servers := make([]*Server, 2)
 	started := make(chan error)

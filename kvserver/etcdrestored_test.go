@@ -16,6 +16,9 @@ import (
 
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/etcd37"
+	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -23,16 +26,16 @@ import (
 // every member, and the members start without --initial-cluster.
 func TestStartAfterEtcdutlRestore(t *testing.T) {
 	t.Parallel()
-	etcd, _ := bothSides(t)
+	etcd := etcd37.Start(t, nil)
 	path, hash := saved(t, etcd, 50)
 	var configs []Config
 	var cluster []string
 	for i := range 3 {
 		config := single(t)
 		config.Name = fmt.Sprint("m", i)
-		peer := freeURL(t)
-		config.ListenPeerURLs = []string{peer.String()}
-		cluster = append(cluster, config.Name+"="+peer.String())
+		peer := "http://" + loopback.Address(t)
+		config.ListenPeerURLs = []string{peer}
+		cluster = append(cluster, config.Name+"="+peer)
 		configs = append(configs, config)
 	}
 	var stops []func()
@@ -65,7 +68,11 @@ func TestStartAfterEtcdutlRestore(t *testing.T) {
 		}
 		for _, server := range servers {
 			awaitReady(t, server)
-			wait.Eventually(t, "the member answers", func() bool { return reach(t, "http://"+server.ClientAddrs()[0].String(), nil) == nil })
+			conn := testclient.Connect(t, addressOf(server))
+			wait.Eventually(t, "the member answers", func() bool {
+				_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k")})
+				return err == nil
+			})
 			sameKeys(t, server, hash)
 			if members := server.replica.Machine().Members(); len(members) != 3 {
 				t.Errorf("%d members", len(members))
@@ -78,8 +85,8 @@ func TestStartAfterEtcdutlRestore(t *testing.T) {
 func TestUsedEtcdData(t *testing.T) {
 	t.Parallel()
 	var dir string
-	etcd, _ := bothSidesWith(t, func(etcd *embed.Config, _ *Config) { dir = etcd.Dir })
-	if _, err := pb.NewKVClient(etcd.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k")}); err != nil {
+	etcd := etcd37.Start(t, func(etcd *embed.Config) { dir = etcd.Dir })
+	if _, err := pb.NewKVClient(testclient.Connect(t, etcd)).Put(t.Context(), &pb.PutRequest{Key: []byte("k")}); err != nil {
 		t.Fatal(err)
 	}
 	config := single(t)
@@ -96,12 +103,12 @@ func TestUsedEtcdData(t *testing.T) {
 // The restore is for two members. The second start is that of a copy under another name.
 func TestForceNewClusterAfterEtcdutlRestore(t *testing.T) {
 	t.Parallel()
-	etcd, _ := bothSides(t)
+	etcd := etcd37.Start(t, nil)
 	path, hash := saved(t, etcd, 50)
-	config, other := single(t), freeURL(t)
+	config, other := single(t), "http://"+loopback.Address(t)
 	if err := snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
 		SnapshotPath: path, Name: "a", OutputDataDir: config.DataDir, PeerURLs: config.InitialAdvertisePeerURLs,
-		InitialCluster: "a=" + config.InitialAdvertisePeerURLs[0] + ",b=" + other.String(),
+		InitialCluster: "a=" + config.InitialAdvertisePeerURLs[0] + ",b=" + other,
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +127,7 @@ func TestForceNewClusterAfterEtcdutlRestore(t *testing.T) {
 // Kubernetes' manual restores without a name. Other guides then replace only the directory member.
 func TestUsualEtcdutlRestores(t *testing.T) {
 	t.Parallel()
-	etcd, _ := bothSides(t)
+	etcd := etcd37.Start(t, nil)
 	path, hash := saved(t, etcd, 50)
 	config := single(t)
 	config.Name, config.InitialCluster = "node1", ""

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/internal/testclient"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/net/http2"
@@ -22,8 +24,8 @@ func TestLimitsOfRequests(t *testing.T) {
 	t.Parallel()
 	config := single(t)
 	config.MaxRequestBytes, config.MaxTxnOps = 1000, 2
-	client := connect(t, running(t, config).clients[0].Addr().String())
-	kv := pb.NewKVClient(client.conn)
+	address := addressOf(running(t, config))
+	kv := pb.NewKVClient(testclient.Connect(t, address))
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("k")}}}
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k")}}}
 	for name, test := range map[string]struct {
@@ -112,7 +114,7 @@ func TestLimitOfStreams(t *testing.T) {
 // A target without an order asks for sorted keys, which a stream cannot deliver.
 func TestStreamWithSortTarget(t *testing.T) {
 	t.Parallel()
-	kv := pb.NewKVClient(connect(t, running(t, single(t)).clients[0].Addr().String()).conn)
+	kv := pb.NewKVClient(testclient.Connect(t, addressOf(running(t, single(t)))))
 	for _, key := range []string{"b", "a"} {
 		if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte(key)}); err != nil {
 			t.Fatal(err)

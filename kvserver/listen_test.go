@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
 )
 
@@ -20,8 +21,8 @@ func TestHTTPOnPortsOfItsOwn(t *testing.T) {
 	config.ListenClientHTTPURLs = []string{"http://" + loopback.Address(t)}
 	server := running(t, config)
 	shared := server.clients[0].Addr().String()
-	client := connect(t, shared)
-	if _, err := pb.NewKVClient(client.conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("k")}); err != nil {
+	conn := testclient.Connect(t, shared)
+	if _, err := pb.NewKVClient(conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("k")}); err != nil {
 		t.Error(err)
 	}
 	plain := &http.Client{Timeout: 20 * time.Second}
@@ -29,7 +30,7 @@ func TestHTTPOnPortsOfItsOwn(t *testing.T) {
 		_ = response.Body.Close()
 		t.Error("the port of gRPC serves HTTP")
 	}
-	if body := string(fetch(t, config.ListenClientHTTPURLs[0]+"/version")); !strings.Contains(body, "etcdserver") {
+	if body := string(testclient.Fetch(t, config.ListenClientHTTPURLs[0]+"/version")); !strings.Contains(body, "etcdserver") {
 		t.Errorf("/version is %s", body)
 	}
 	response, err := plain.Post(config.ListenClientHTTPURLs[0]+"/v3/kv/range", "application/json", strings.NewReader(`{"key":"aw=="}`))
@@ -52,5 +53,5 @@ func TestSocketActivation(t *testing.T) {
 	config := single(t)
 	config.ListenClientURLs, config.Inherited = []string{"http://" + address}, []net.Listener{socket}
 	running(t, config)
-	fetch(t, "http://"+address+"/version")
+	testclient.Fetch(t, "http://"+address+"/version")
 }

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/peerport"
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/loopback"
@@ -71,8 +72,9 @@ func TestMonitoringCertificate(t *testing.T) {
 				checkMonitoredPaths(t, &http.Client{Transport: transport, Timeout: 20 * time.Second}, "https://"+server.clients[0].Addr().String())
 				transport.CloseIdleConnections()
 			}
-			client := connectTLS(t, server, prometheus)
-			if _, err := pb.NewKVClient(client.conn).Range(client.ctx(), &pb.RangeRequest{Key: []byte("k")}); status.Code(err) != codes.PermissionDenied {
+			client := testclient.ConnectTLS(t, addressOf(server), prometheus)
+			_, err := pb.NewKVClient(client.Conn).Range(client.Ctx(), &pb.RangeRequest{Key: []byte("k")})
+			if status.Code(err) != codes.PermissionDenied {
 				t.Errorf("a read by gRPC: %v", err)
 			}
 

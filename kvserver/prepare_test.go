@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"muster/kvserver/etcdsnap"
+	"muster/kvserver/test/support/etcd37"
 )
 
 func TestStartWithAPreparedStore(t *testing.T) {
 	t.Parallel()
-	etcd, _ := bothSides(t)
+	etcd := etcd37.Start(t, nil)
 	file, _ := saved(t, etcd, 50)
 	config := single(t)
 	dir := filepath.Join(config.DataDir, filepath.Dir(StagedSnapshot))

@@ -19,56 +19,27 @@ import (
 	"go.uber.org/zap"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/etcd37"
+	"muster/kvserver/test/support/loopback"
 )
 
 // saved writes keys to a server, saves a snapshot as etcdctl does, and returns the file
 // and the hash of the keys.
-func saved(t *testing.T, s side, keys int) (path string, hash *pb.HashKVResponse) {
+func saved(t *testing.T, address string, keys int) (path string, hash *pb.HashKVResponse) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	conn := testclient.Connect(t, address)
 	for i := range keys {
-		if _, err := pb.NewKVClient(s.conn).Put(ctx, &pb.PutRequest{Key: fmt.Appendf(nil, "k%d", i%7), Value: fmt.Append(nil, i)}); err != nil {
-			t.Fatal(err)
-		}
+		testclient.Must(t, pb.NewKVClient(conn).Put, &pb.PutRequest{Key: fmt.Appendf(nil, "k%d", i%7), Value: fmt.Append(nil, i)})
 	}
-	hash, err := pb.NewMaintenanceClient(s.conn).HashKV(ctx, &pb.HashKVRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	hash = testclient.Must(t, pb.NewMaintenanceClient(conn).HashKV, &pb.HashKVRequest{})
 	path = filepath.Join(t.TempDir(), "snapshot.db")
-	if _, err := snapshot.SaveWithVersion(ctx, zap.NewNop(), clientv3.Config{Endpoints: []string{s.url}}, path); err != nil {
+	if _, err := snapshot.SaveWithVersion(ctx, zap.NewNop(), clientv3.Config{Endpoints: []string{address}}, path); err != nil {
 		t.Fatal(err)
 	}
 	return path, hash
-}
-
-// start runs a member until the end of the test, or until the returned function is
-// called.
-func start(t *testing.T, config Config) (*Server, func()) {
-	t.Helper()
-	server, err := Start(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stop := sync.OnceFunc(func() {
-		if err := server.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	t.Cleanup(stop)
-	return server, stop
-}
-
-func awaitReady(t *testing.T, server *Server) {
-	t.Helper()
-	select {
-	case <-server.Ready():
-	case err := <-server.replica.Failed():
-		t.Fatal(err)
-	case <-time.After(30 * time.Second):
-		t.Fatal("the member is not ready")
-	}
 }
 
 func sameKeys(t *testing.T, server *Server, want *pb.HashKVResponse) {
@@ -81,7 +52,7 @@ func sameKeys(t *testing.T, server *Server, want *pb.HashKVResponse) {
 
 func TestRestoreFromEtcd(t *testing.T) {
 	t.Parallel()
-	etcd, ours := bothSides(t)
+	etcd, ours := etcd37.Start(t, nil), addressOf(running(t, single(t)))
 	theirs, hash := saved(t, etcd, 50)
 	another, _ := saved(t, ours, 3)
 
@@ -91,7 +62,7 @@ func TestRestoreFromEtcd(t *testing.T) {
 	awaitReady(t, server)
 	sameKeys(t, server, hash)
 	cluster := server.replica.Cluster()
-	conn := connect(t, server.clients[0].Addr().String()).conn
+	conn := testclient.Connect(t, addressOf(server))
 	response, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k1")})
 	if err != nil || response.Header.Revision != hash.HashRevision+1 {
 		t.Errorf("the first put answered %v, %v, the snapshot is of revision %d", response, err, hash.HashRevision)
@@ -127,7 +98,7 @@ func TestRestoreFromEtcd(t *testing.T) {
 // members whose flags cannot be changed.
 func TestRestoreFromADataDirectory(t *testing.T) {
 	t.Parallel()
-	etcd, _ := bothSides(t)
+	etcd := etcd37.Start(t, nil)
 	theirs, hash := saved(t, etcd, 5)
 	content, err := os.ReadFile(theirs)
 	if err != nil {
@@ -179,7 +150,7 @@ func TestRestoreFromADataDirectory(t *testing.T) {
 
 func TestRestoreRefuses(t *testing.T) {
 	t.Parallel()
-	_, ours := bothSides(t)
+	ours := addressOf(running(t, single(t)))
 	path, _ := saved(t, ours, 3)
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -276,10 +247,10 @@ func founders(t *testing.T) []Config {
 	var configs []Config
 	var initial []string
 	for i := range 3 {
-		config, peer := single(t), freeURL(t)
+		config, peer := single(t), "http://"+loopback.Address(t)
 		config.Name = fmt.Sprintf("m%d", i)
-		config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer.String()}, []string{peer.String()}
-		initial = append(initial, config.Name+"="+peer.String())
+		config.ListenPeerURLs, config.InitialAdvertisePeerURLs = []string{peer}, []string{peer}
+		initial = append(initial, config.Name+"="+peer)
 		configs = append(configs, config)
 	}
 	for i := range configs {
@@ -292,7 +263,7 @@ func founders(t *testing.T) []Config {
 // cluster, and cannot change the data of the first one.
 func TestRestoreOnEveryMember(t *testing.T) {
 	t.Parallel()
-	_, ours := bothSides(t)
+	ours := addressOf(running(t, single(t)))
 	path, hash := saved(t, ours, 100)
 	for name, third := range map[string]string{"all alike": path, "one without": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -330,9 +301,7 @@ func TestRestoreOnEveryMember(t *testing.T) {
 				t.Error("the third member is ready without the others")
 			default:
 			}
-			if _, err := pb.NewKVClient(connect(t, servers[0].clients[0].Addr().String()).conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k")}); err != nil {
-				t.Error(err)
-			}
+			testclient.Must(t, pb.NewKVClient(testclient.Connect(t, addressOf(servers[0]))).Put, &pb.PutRequest{Key: []byte("k")})
 			if got := servers[2].replica.Machine().Revision(); got != 1 {
 				t.Errorf("the third member is at revision %d and has data of a snapshot that it did not get", got)
 			}

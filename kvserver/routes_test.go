@@ -29,6 +29,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/peerport"
 	"muster/kvserver/test/support/loopback"
 )
@@ -71,7 +72,7 @@ func (m *securedMember) check(err error) {
 
 // routeCaller is one of the kinds of callers in testdata/routes.txt.
 type routeCaller struct {
-	person
+	testclient.Person
 	name string
 	tls  *tls.Config
 }
@@ -83,9 +84,9 @@ func (m *securedMember) call(c routeCaller, method, body string) string {
 	described := found.(protoreflect.MethodDescriptor)
 	request, response := dynamicpb.NewMessage(described.Input()), dynamicpb.NewMessage(described.Output())
 	m.check(protojson.Unmarshal([]byte(cmp.Or(body, "{}")), request))
-	ctx, cancel := context.WithTimeout(c.ctx(), time.Minute)
+	ctx, cancel := context.WithTimeout(c.Ctx(), time.Minute)
 	defer cancel()
-	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: described.IsStreamingClient()}, method)
+	stream, err := c.Conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: described.IsStreamingClient()}, method)
 	m.check(err)
 	_ = stream.SendMsg(request) // RecvMsg has the error
 	if err := stream.RecvMsg(response); err != nil {
@@ -98,8 +99,8 @@ func (m *securedMember) call(c routeCaller, method, body string) string {
 func (m *securedMember) request(c routeCaller, method, address, path, body string) string {
 	request, err := http.NewRequestWithContext(m.t.Context(), method, "https://"+address+path, strings.NewReader(body))
 	m.check(err)
-	if c.token != "" {
-		request.Header.Set("Authorization", c.token)
+	if c.Token != "" {
+		request.Header.Set("Authorization", c.Token)
 		if strings.HasPrefix(path, "/v2/") {
 			request.SetBasicAuth(c.name, "secret")
 		}
@@ -116,7 +117,7 @@ func (m *securedMember) request(c routeCaller, method, address, path, body strin
 
 // enableAuth returns the callers, each with more rights than the one before.
 func (m *securedMember) enableAuth() []routeCaller {
-	anybody := routeCaller{connectTLS(m.t, m.Server, m.ordinary), "client", m.ordinary}
+	anybody := routeCaller{testclient.ConnectTLS(m.t, addressOf(m.Server), m.ordinary), "client", m.ordinary}
 	v3 := func(method, body string) { m.call(anybody, "/etcdserverpb."+method, body) }
 	v2 := func(path, body string) { m.request(anybody, http.MethodPut, m.client, "/v2/auth/"+path, body) }
 	v3("Lease/LeaseGrant", `{"ID":7,"TTL":3600}`)
@@ -134,9 +135,9 @@ func (m *securedMember) enableAuth() []routeCaller {
 	v3("Auth/RoleGrantPermission", `{"name":"keys","perm":{"permType":"READWRITE","key":"AA==","range_end":"AA=="}}`)
 	v2("enable", "")
 	v3("Auth/AuthEnable", "")
-	callers := []routeCaller{{connectTLS(m.t, m.Server, m.monitor), "monitor", m.monitor}, anybody}
+	callers := []routeCaller{{testclient.ConnectTLS(m.t, addressOf(m.Server), m.monitor), "monitor", m.monitor}, anybody}
 	for _, name := range users {
-		callers = append(callers, routeCaller{anybody.login(name, "secret"), name, m.ordinary})
+		callers = append(callers, routeCaller{anybody.Login(name, "secret"), name, m.ordinary})
 	}
 	return callers
 }
@@ -274,7 +275,7 @@ func TestConnectionsEndWithTheirCA(t *testing.T) {
 	open := map[string]net.Conn{"client": web(m.client, m.ordinary), "monitoring": web(m.client, m.monitor), "metrics": web(m.metrics, m.ordinary), "peer": peer}
 
 	bundle := m.config.ClientTLS.CA
-	next, nextClient, _ := certificates(t)
+	next, nextClient, _ := testclient.Certificates(t)
 	oldCA, _ := os.ReadFile(bundle)
 	nextCA, _ := os.ReadFile(next.CA)
 	m.check(os.WriteFile(bundle, slices.Concat(oldCA, nextCA), 0o600))

@@ -16,6 +16,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
 )
 
@@ -43,14 +44,14 @@ func TestMadeCertificates(t *testing.T) {
 		case <-time.After(60 * time.Second):
 			t.Fatal("the members do not find each other")
 		}
-		client := connectTLS(t, server, &tls.Config{
+		client := testclient.ConnectTLS(t, addressOf(server), &tls.Config{
 			MinVersion: tls.VersionTLS12, InsecureSkipVerify: true,
 			VerifyConnection: func(state tls.ConnectionState) error {
 				certs = append(certs, state.PeerCertificates[0])
 				return nil
 			},
 		})
-		if _, err := pb.NewKVClient(client.conn).Put(client.ctx(), &pb.PutRequest{Key: []byte("k")}); err != nil {
+		if _, err := pb.NewKVClient(client.Conn).Put(client.Ctx(), &pb.PutRequest{Key: []byte("k")}); err != nil {
 			t.Error(err)
 		}
 		checkPeerMetrics(t, server)
@@ -64,7 +65,7 @@ func TestMadeCertificates(t *testing.T) {
 func TestSecuredMetrics(t *testing.T) {
 	t.Parallel()
 	config := single(t)
-	files, clientTLS, _ := certificates(t)
+	files, clientTLS, _ := testclient.Certificates(t)
 	config.ClientTLS = files
 	config.ListenClientURLs = []string{"https://127.0.0.1:0"}
 	address := loopback.Address(t)
@@ -95,7 +96,7 @@ func TestSecuredMetrics(t *testing.T) {
 func TestRotationUnderLiveConnections(t *testing.T) {
 	t.Parallel()
 	config := single(t)
-	files, clientTLS, _ := certificates(t)
+	files, clientTLS, _ := testclient.Certificates(t)
 	dir := t.TempDir()
 	files.CRL = filepath.Join(dir, "crl")
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -120,14 +121,14 @@ func TestRotationUnderLiveConnections(t *testing.T) {
 	config.ClientTLS = files
 	config.ListenClientURLs = []string{"https://127.0.0.1:0"}
 	server := running(t, config)
-	get := func(client person) error {
+	get := func(client testclient.Person) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		_, err := pb.NewKVClient(client.conn).Range(ctx, &pb.RangeRequest{Key: []byte("k")})
+		_, err := pb.NewKVClient(client.Conn).Range(ctx, &pb.RangeRequest{Key: []byte("k")})
 		return err
 	}
 	seen := make(chan *big.Int, 1)
-	connectAnew := func() person {
+	connectAnew := func() testclient.Person {
 		fresh := clientTLS.Clone()
 		fresh.VerifyConnection = func(state tls.ConnectionState) error {
 			select {
@@ -136,7 +137,7 @@ func TestRotationUnderLiveConnections(t *testing.T) {
 			}
 			return nil
 		}
-		return connectTLS(t, server, fresh)
+		return testclient.ConnectTLS(t, addressOf(server), fresh)
 	}
 	live := connectAnew()
 	if err := get(live); err != nil {
@@ -144,7 +145,7 @@ func TestRotationUnderLiveConnections(t *testing.T) {
 	}
 	before := <-seen
 
-	renewed, _, _ := certificates(t)
+	renewed, _, _ := testclient.Certificates(t)
 	for to, from := range map[string]string{files.Cert: renewed.Cert, files.Key: renewed.Key} {
 		content, err := os.ReadFile(from)
 		if err != nil {

@@ -1,7 +1,6 @@
 package kvserver
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -12,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/kvserver/internal/testclient"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -152,60 +153,6 @@ func TestWatchOutlivesRestart(t *testing.T) {
 	}
 }
 
-// A response above the size limit is split like in etcd if the client allows it.
-func TestFragmentsAreEtcds(t *testing.T) {
-	t.Parallel()
-	etcd, ours := bothSides(t)
-	parts := func(s side) (lines []string) {
-		kv := pb.NewKVClient(s.conn)
-		for n := range 9 {
-			size := 700 * 1024
-			if n%3 == 0 {
-				size = 100 * 1024
-			}
-			if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: fmt.Appendf(nil, "k%d", n), Value: bytes.Repeat([]byte{'x'}, size)}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		defer cancel()
-		stream, err := pb.NewWatchClient(s.conn).Watch(ctx, grpc.MaxCallRecvMsgSize(64<<20))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, fragment := range []bool{true, false} {
-			if err := stream.Send(createRequest(&pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true, Fragment: fragment})); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := stream.Recv(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if _, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}); err != nil {
-			t.Fatal(err)
-		}
-		for whole := 0; whole < 2; {
-			response, err := stream.Recv()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !response.Fragment {
-				whole++
-			}
-			lines = append(lines, fmt.Sprintf("%d: %d events from %s @%d fragment=%t", response.WatchId, len(response.Events), response.Events[0].Kv.Key, response.Header.Revision, response.Fragment))
-		}
-		slices.Sort(lines)
-		return lines
-	}
-	want, got := parts(etcd), parts(ours)
-	if !slices.Equal(got, want) {
-		t.Errorf("etcd's parts\n%s\nours\n%s", strings.Join(want, "\n"), strings.Join(got, "\n"))
-	}
-	if len(got) < 4 {
-		t.Errorf("hardly any parts: %q", got)
-	}
-}
-
 // Without a leader, new streams that require one are refused, and existing ones end
 // after a while. Other streams continue.
 func TestWatchRequiresLeader(t *testing.T) {
@@ -233,7 +180,7 @@ func TestWatchRequiresLeader(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(t.Context()), 20*time.Second)
 	defer cancel()
-	stream, err := pb.NewWatchClient(connect(t, survivor.clients[0].Addr().String()).conn).Watch(ctx)
+	stream, err := pb.NewWatchClient(testclient.Connect(t, addressOf(survivor))).Watch(ctx)
 	if err == nil {
 		_, err = stream.Recv()
 	}
@@ -287,7 +234,8 @@ func openCrowd(t *testing.T, conn *grpc.ClientConn, watchers int) *crowd {
 	}
 	c := &crowd{stream: stream, seen: make([]int64, watchers)}
 	for range watchers {
-		if err := stream.Send(createRequest(&pb.WatchCreateRequest{Key: []byte("key"), RangeEnd: []byte("kez")})); err != nil {
+		create := &pb.WatchCreateRequest{Key: []byte("key"), RangeEnd: []byte("kez")}
+		if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -339,7 +287,7 @@ func TestManyWatchers(t *testing.T) {
 		streams = 20
 		writes  = 200
 	)
-	conn := func() *grpc.ClientConn { return connect(t, server.clients[0].Addr().String()).conn }
+	conn := func() *grpc.ClientConn { return testclient.Connect(t, addressOf(server)) }
 	var crowds []*crowd
 	for range streams {
 		crowds = append(crowds, openCrowd(t, conn(), *manyWatchers/streams))

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/report"
 	"muster/kvserver/salvage"
 	"muster/kvserver/test/support/tier"
@@ -29,11 +30,11 @@ func withWrongValue(t *testing.T, furtherPuts int, set func(*Config)) (servers [
 		servers, stops = append(servers, server), append(stops, stop)
 	}
 	awaitReady(t, servers[0])
-	ours := connect(t, servers[0].clients[0].Addr().String())
-	keys := pb.NewKVClient(ours.conn)
-	rev := must(t, ours, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")}).Header.Revision
+	conn := testclient.Connect(t, addressOf(servers[0]))
+	keys := pb.NewKVClient(conn)
+	rev := testclient.Must(t, keys.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("healthy")}).Header.Revision
 	for i := range furtherPuts {
-		rev = must(t, ours, keys.Put, &pb.PutRequest{Key: fmt.Append(nil, "other", i)}).Header.Revision
+		rev = testclient.Must(t, keys.Put, &pb.PutRequest{Key: fmt.Append(nil, "other", i)}).Header.Revision
 	}
 	flushed(t, servers[2], rev)
 	stops[2]()
@@ -76,8 +77,8 @@ func TestMemberWithAWrongValueStops(t *testing.T) {
 			}
 			_, err := Start(wrong)
 			check(err)
-			ours := connect(t, servers[0].clients[0].Addr().String())
-			must(t, ours, pb.NewKVClient(ours.conn).Put, &pb.PutRequest{Key: []byte("k")})
+			conn := testclient.Connect(t, addressOf(servers[0]))
+			testclient.Must(t, pb.NewKVClient(conn).Put, &pb.PutRequest{Key: []byte("k")})
 			stops[0]()
 			stops[1]()
 			for _, config := range []Config{forced, wrong} {

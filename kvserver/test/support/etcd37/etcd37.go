@@ -1,4 +1,5 @@
-// Package etcd37 gives responses a bug of etcd 3.7, so that tests can compare the rest of them.
+// Package etcd37 runs etcd 3.7 in the process of a test. It also gives responses a bug of that
+// release, so that tests can compare the rest of them.
 package etcd37
 
 import (

@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"bufio"
@@ -24,15 +24,17 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
+	"muster/kvserver"
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
 )
 
 // bothSidesWithTLS starts servers that also accept TLS, at https instead of http.
 func bothSidesWithTLS(t *testing.T) (etcd, ours side, client *tls.Config) {
 	t.Helper()
-	files, client, _ := certificates(t)
+	files, client, _ := testclient.Certificates(t)
 	client.ServerName = "127.0.0.1"
-	etcd, ours = bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	etcd, ours = bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		secure := etcd.ListenClientUrls[0]
 		secure.Scheme = "https"
 		etcd.ListenClientUrls = append(etcd.ListenClientUrls, secure)

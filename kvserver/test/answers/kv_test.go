@@ -1,12 +1,10 @@
-package kvserver
+package answers
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,104 +13,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"muster/kvserver/etcdsnap"
-	"muster/kvserver/test/support/loopback"
-	"muster/kvserver/test/support/tier"
 )
-
-// side is one of the two servers whose answers are compared.
-type side struct {
-	conn   *grpc.ClientConn
-	url    string
-	server *Server // nil for etcd
-}
-
-// bothSides starts etcd and musterd as empty clusters of one member.
-func bothSides(t *testing.T) (etcd, ours side) {
-	t.Helper()
-	return bothSidesWith(t, func(*embed.Config, *Config) {})
-}
-
-// bothSidesWith starts both servers with changed configurations. The returned
-// connections do not use TLS.
-func bothSidesWith(t *testing.T, set func(etcd *embed.Config, ours *Config)) (etcd, ours side) {
-	t.Helper()
-	tier.Slow(t)
-	config := embed.NewConfig()
-	config.Dir = filepath.Join(t.TempDir(), "etcd")
-	config.LogLevel, config.LogOutputs = "fatal", []string{filepath.Join(t.TempDir(), "etcd.log")}
-	config.UnsafeNoFsync = true
-	client, peer := freeURL(t), freeURL(t)
-	config.ListenClientUrls, config.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
-	config.ListenPeerUrls, config.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
-	config.InitialCluster = config.InitialClusterFromName(config.Name)
-	alike := single(t)
-	alike.ElectionTimeout, alike.HeartbeatInterval = Default().ElectionTimeout, Default().HeartbeatInterval
-	set(config, &alike)
-	judge, err := embed.StartEtcd(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(judge.Close)
-	select {
-	case <-judge.Server.ReadyNotify():
-	case <-time.After(30 * time.Second):
-		t.Fatal("etcd is not ready")
-	}
-	// It agrees with itself on a version, and migrates its storage, a little later.
-	for deadline := time.After(30 * time.Second); ; {
-		if version := judge.Server.StorageVersion(); version != nil && version.String() == etcdsnap.Version {
-			break
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-deadline:
-			t.Fatal("etcd has not migrated its storage")
-		}
-	}
-
-	server, err := Start(alike)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := server.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	select {
-	case <-server.Ready():
-	case <-time.After(30 * time.Second):
-		t.Fatal("musterd is not ready")
-	}
-	ours = connect(t, server.clients[0].Addr().String())
-	ours.server = server
-	return connect(t, client.Host), ours
-}
-
-func connect(t *testing.T, address string) side {
-	t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(16<<20)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	return side{conn: conn, url: "http://" + address}
-}
-
-func freeURL(t testing.TB) url.URL {
-	t.Helper()
-	return url.URL{Scheme: "http", Host: loopback.Address(t)}
-}
 
 type call struct {
 	name string

@@ -2,8 +2,6 @@ package kvserver
 
 import (
 	"bytes"
-	"io"
-	"net/http"
 	"os"
 	"path"
 	"regexp"
@@ -12,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/etcd37"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -44,24 +45,21 @@ const (
 // here, or the documentation says why it is missing.
 func TestMetricsAreEtcds(t *testing.T) {
 	t.Parallel()
-	etcd, ours := bothSides(t)
-	for _, s := range []side{etcd, ours} {
-		for _, each := range []call{
-			kv("put", pb.KVClient.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("v")}),
-			kv("range", pb.KVClient.Range, &pb.RangeRequest{Key: []byte("k")}),
-			kv("delete", pb.KVClient.DeleteRange, &pb.DeleteRangeRequest{Key: []byte("k")}),
-		} {
-			if _, err := each.run(t.Context(), s.conn); err != nil {
-				t.Fatal(err)
-			}
-		}
+	server := running(t, single(t))
+	etcd, ours := etcd37.Start(t, nil), addressOf(server)
+	for _, address := range []string{etcd, ours} {
+		conn := testclient.Connect(t, address)
+		kv := pb.NewKVClient(conn)
+		testclient.Must(t, kv.Put, &pb.PutRequest{Key: []byte("k"), Value: []byte("v")})
+		testclient.Must(t, kv.Range, &pb.RangeRequest{Key: []byte("k")})
+		testclient.Must(t, kv.DeleteRange, &pb.DeleteRangeRequest{Key: []byte("k")})
 		for _, path := range []string{"/health", "/livez", "/readyz"} {
-			fetch(t, s.url+path)
+			testclient.Fetch(t, "http://"+address+path)
 		}
-		must(t, s, pb.NewMaintenanceClient(s.conn).Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
+		testclient.Must(t, pb.NewMaintenanceClient(conn).Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
 	}
-	text := fetch(t, ours.url+"/metrics")
-	theirs, found := families(t, fetch(t, etcd.url+"/metrics")), families(t, text)
+	text, theirText := testclient.Fetch(t, "http://"+ours+"/metrics"), testclient.Fetch(t, "http://"+etcd+"/metrics")
+	theirs, found := families(t, theirText), families(t, text)
 	list, err := os.ReadFile(listOfFamilies)
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +116,7 @@ func TestMetricsAreEtcds(t *testing.T) {
 	explained := regexp.MustCompile("(?m)(?:^\\||,) `([a-z_*]+)`").FindAllStringSubmatch(string(page), -1)
 	// Some are there only once something was counted.
 	registered, all := make(chan *prometheus.Desc, 1000), ""
-	ours.server.metrics.registry.Describe(registered)
+	server.metrics.registry.Describe(registered)
 	close(registered)
 	for each := range registered {
 		all += each.String()
@@ -131,7 +129,7 @@ func TestMetricsAreEtcds(t *testing.T) {
 			t.Errorf("%s is missing, and %s does not say why", name, compatibility)
 		}
 	}
-	lint(t, text, fetch(t, etcd.url+"/metrics"))
+	lint(t, text, theirText)
 }
 
 // With --metrics=extensive all metrics of etcd's mixin exist.
@@ -140,9 +138,9 @@ func TestMixinFindsItsSeries(t *testing.T) {
 	config := single(t)
 	config.ExtensiveMetrics = true
 	server := running(t, config)
-	client := person{t: t, conn: connect(t, server.clients[0].Addr().String()).conn}
-	client.get("k", nil)
-	found := families(t, fetch(t, "http://"+server.clients[0].Addr().String()+"/metrics"))
+	client := testclient.Person{T: t, Conn: testclient.Connect(t, addressOf(server))}
+	client.Get("k", nil)
+	found := families(t, testclient.Fetch(t, "http://"+server.clients[0].Addr().String()+"/metrics"))
 	for _, name := range mixin {
 		if found[name] == nil || len(found[name].GetMetric()) == 0 {
 			t.Errorf("%s is missing", name)
@@ -161,20 +159,6 @@ func TestMixinFindsItsSeries(t *testing.T) {
 			t.Errorf("no calls of %s are counted", want)
 		}
 	}
-}
-
-func fetch(t *testing.T, url string) []byte {
-	t.Helper()
-	response, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s %v", url, response.Status, err)
-	}
-	return body
 }
 
 func families(t *testing.T, text []byte) map[string]*dto.MetricFamily {

@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"context"
@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/kvserver"
+	"muster/kvserver/internal/testclient"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -20,7 +23,7 @@ import (
 func TestQuotaIsEtcds(t *testing.T) {
 	t.Parallel()
 	const quota = 1 << 20
-	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		etcd.QuotaBackendBytes, ours.QuotaBackendBytes = quota, quota
 	})
 	made := map[side]int{etcd: fill(t, etcd), ours: fill(t, ours)}
@@ -61,13 +64,14 @@ func TestQuotaIsEtcds(t *testing.T) {
 
 	// Neither deletes nor compaction are refused, and then there is room.
 	for _, s := range []side{etcd, ours} {
-		deleted := must(t, s, pb.NewKVClient(s.conn).DeleteRange, &pb.DeleteRangeRequest{Key: k("fill"), RangeEnd: k("film")})
+		deleted := testclient.Must(t, pb.NewKVClient(s.conn).DeleteRange, &pb.DeleteRangeRequest{Key: k("fill"), RangeEnd: k("film")})
 		if deleted.Deleted != int64(full[s]) {
 			t.Errorf("%s: %d keys were deleted of %d", s.url, deleted.Deleted, full[s])
 		}
-		must(t, s, pb.NewKVClient(s.conn).Compact, &pb.CompactionRequest{Revision: deleted.Header.Revision, Physical: true})
-		must(t, s, pb.NewMaintenanceClient(s.conn).Defragment, &pb.DefragmentRequest{})
-		if left := must(t, s, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{}); left.DbSize > quota/4 || left.DbSizeInUse > left.DbSize {
+		testclient.Must(t, pb.NewKVClient(s.conn).Compact, &pb.CompactionRequest{Revision: deleted.Header.Revision, Physical: true})
+		testclient.Must(t, pb.NewMaintenanceClient(s.conn).Defragment, &pb.DefragmentRequest{})
+		left := testclient.Must(t, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{})
+		if left.DbSize > quota/4 || left.DbSizeInUse > left.DbSize {
 			t.Errorf("%s: everything was deleted, compacted and defragmented; the size is %d with %d in use", s.url, left.DbSize, left.DbSizeInUse)
 		}
 	}
@@ -76,9 +80,10 @@ func TestQuotaIsEtcds(t *testing.T) {
 		if got := unnumbered(t, s, refused, full); !strings.Contains(got, "database space exceeded") {
 			t.Errorf("%s: while the alarm is raised: %s", s.url, got)
 		}
-		alarms := must(t, s, pb.NewMaintenanceClient(s.conn).Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_GET}).Alarms
+		alarms := testclient.Must(t, pb.NewMaintenanceClient(s.conn).Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_GET}).Alarms
 		for _, alarm := range alarms {
-			must(t, s, pb.NewMaintenanceClient(s.conn).Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, Alarm: alarm.Alarm, MemberID: alarm.MemberID})
+			disarm := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, Alarm: alarm.Alarm, MemberID: alarm.MemberID}
+			testclient.Must(t, pb.NewMaintenanceClient(s.conn).Alarm, disarm)
 		}
 		if errs := statusErrors(t, s); len(alarms) != 1 || len(errs) != 0 {
 			t.Errorf("%s: the alarms were %v, status has the errors %q", s.url, alarms, errs)
@@ -96,12 +101,12 @@ func TestQuotaIsEtcds(t *testing.T) {
 // Without a quota no write is refused, and the status contains the configured value.
 func TestQuotaOff(t *testing.T) {
 	t.Parallel()
-	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		etcd.QuotaBackendBytes, ours.QuotaBackendBytes = -5, -5
 	})
 	for _, s := range []side{etcd, ours} {
-		must(t, s, pb.NewKVClient(s.conn).Put, &pb.PutRequest{Key: []byte("a")})
-		if got := must(t, s, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{}).DbSizeQuota; got != -5 {
+		testclient.Must(t, pb.NewKVClient(s.conn).Put, &pb.PutRequest{Key: []byte("a")})
+		if got := testclient.Must(t, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{}).DbSizeQuota; got != -5 {
 			t.Errorf("%s: the quota is %d", s.url, got)
 		}
 	}
@@ -135,7 +140,8 @@ func fill(t *testing.T, s side) int {
 // it detects the lack of space only meanwhile.
 func keysOf(t *testing.T, s side) int {
 	t.Helper()
-	return int(must(t, s, pb.NewKVClient(s.conn).Range, &pb.RangeRequest{Key: []byte("fill"), RangeEnd: []byte("film"), CountOnly: true}).Count)
+	request := &pb.RangeRequest{Key: []byte("fill"), RangeEnd: []byte("film"), CountOnly: true}
+	return int(testclient.Must(t, pb.NewKVClient(s.conn).Range, request).Count)
 }
 
 // unnumbered returns an answer without the values that depend on the number of earlier
@@ -150,17 +156,5 @@ func unnumbered(t *testing.T, s side, c call, full map[side]int) string {
 
 func statusErrors(t *testing.T, s side) []string {
 	t.Helper()
-	return must(t, s, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{}).Errors
-}
-
-// must makes a call that must succeed.
-func must[Q, R any](t *testing.T, s side, method func(context.Context, Q, ...grpc.CallOption) (R, error), request Q) R {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	response, err := method(ctx, request)
-	if err != nil {
-		t.Fatalf("%s: %v: %v", s.url, request, err)
-	}
-	return response
+	return testclient.Must(t, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{}).Errors
 }

@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"path/filepath"
@@ -10,6 +10,7 @@ import (
 	utl "go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -27,7 +28,7 @@ func TestDowngradeIsEtcds(t *testing.T) {
 	}
 	same(put("put", &pb.PutRequest{Key: []byte("a")}), downgrade("too far", enable, "3.5"), downgrade("enable", enable, "3.6.2"))
 	status := func(s side) *pb.StatusResponse {
-		return must(t, s, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{})
+		return testclient.Must(t, pb.NewMaintenanceClient(s.conn).Status, &pb.StatusRequest{})
 	}
 	wait.Eventually(t, "etcd is of version 3.6", func() bool { return status(etcd).StorageVersion == "3.6.0" })
 	same(

@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/kvserver"
 
 	"github.com/google/go-cmp/cmp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -66,17 +68,16 @@ var neverAlike = []protoreflect.FullName{
 func TestEveryMethodAnswers(t *testing.T) {
 	t.Parallel()
 	etcd, ours := bothSides(t)
-	infos := ours.server.grpc.GetServiceInfo()
-	var registered, todo []string
-	for service, info := range infos {
-		registered = append(registered, service)
-		for _, method := range info.Methods {
-			todo = append(todo, "/"+service+"/"+method.Name)
+	var todo []string
+	for _, service := range services {
+		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	slices.Sort(registered)
-	if diff := cmp.Diff(services, registered); diff != "" {
-		t.Errorf("the services differ (-etcd +ours):\n%s", diff)
+		methods := found.(protoreflect.ServiceDescriptor).Methods()
+		for i := range methods.Len() {
+			todo = append(todo, "/"+service+"/"+string(methods.Get(i).Name()))
+		}
 	}
 	slices.Sort(todo)
 	compare := func(method string, request proto.Message) string {
@@ -108,7 +109,7 @@ func TestEarlyRefusalIsReported(t *testing.T) {
 		}
 		return stream, err
 	}
-	conn, err := grpc.NewClient(running(t, single(t)).clients[0].Addr().String(),
+	conn, err := grpc.NewClient(addressOf(running(t, single(t))),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStreamInterceptor(afterRefusal))
 	if err != nil {
 		t.Fatal(err)
@@ -181,12 +182,12 @@ func TestHealthWaitsForTheMember(t *testing.T) {
 	config := single(t)
 	config.InitialCluster = config.Name + "=http://127.0.0.1:1,absent=http://127.0.0.1:2"
 	config.InitialAdvertisePeerURLs = []string{"http://127.0.0.1:1"}
-	server, err := Start(config)
+	server, err := kvserver.Start(config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	conn := connect(t, server.clients[0].Addr().String()).conn
+	conn := connect(t, addressOf(server)).conn
 	response, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{})
 	if err != nil || response.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
 		t.Errorf("%v, %v", response, err)

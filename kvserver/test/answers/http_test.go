@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"net/http"
@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"muster/kvserver"
+	"muster/kvserver/test/support/loopback"
 
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -16,12 +19,12 @@ import (
 func TestHTTPAnswersAreEtcds(t *testing.T) {
 	t.Parallel()
 	metrics := map[string]string{}
-	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		for name, listen := range map[string]func(url.URL){
 			"etcd": func(u url.URL) { etcd.ListenMetricsUrls = []url.URL{u} },
 			"ours": func(u url.URL) { ours.ListenMetricsURLs = []string{u.String()} },
 		} {
-			u := freeURL(t)
+			u := url.URL{Scheme: "http", Host: loopback.Address(t)}
 			listen(u)
 			metrics[name] = u.String()
 		}

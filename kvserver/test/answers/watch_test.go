@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -556,5 +557,61 @@ func TestWatchPermissionsAreEtcds(t *testing.T) {
 	)
 	for _, c := range list {
 		t.Run(c.name, func(t *testing.T) { compareAnswers(t, etcd, ours, c) })
+	}
+}
+
+// A response above the size limit is split like in etcd if the client allows it.
+func TestFragmentsAreEtcds(t *testing.T) {
+	t.Parallel()
+	etcd, ours := bothSides(t)
+	parts := func(s side) (lines []string) {
+		kv := pb.NewKVClient(s.conn)
+		for n := range 9 {
+			size := 700 * 1024
+			if n%3 == 0 {
+				size = 100 * 1024
+			}
+			if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: fmt.Appendf(nil, "k%d", n), Value: bytes.Repeat([]byte{'x'}, size)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		stream, err := pb.NewWatchClient(s.conn).Watch(ctx, grpc.MaxCallRecvMsgSize(64<<20))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, fragment := range []bool{true, false} {
+			request := &pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true, Fragment: fragment}
+			if err := stream.Send(createRequest(request)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := stream.Recv(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}); err != nil {
+			t.Fatal(err)
+		}
+		for whole := 0; whole < 2; {
+			response, err := stream.Recv()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !response.Fragment {
+				whole++
+			}
+			lines = append(lines, fmt.Sprintf("%d: %d events from %s @%d fragment=%t",
+				response.WatchId, len(response.Events), response.Events[0].Kv.Key, response.Header.Revision, response.Fragment))
+		}
+		slices.Sort(lines)
+		return lines
+	}
+	want, got := parts(etcd), parts(ours)
+	if !slices.Equal(got, want) {
+		t.Errorf("etcd's parts\n%s\nours\n%s", strings.Join(want, "\n"), strings.Join(got, "\n"))
+	}
+	if len(got) < 4 {
+		t.Errorf("hardly any parts: %q", got)
 	}
 }

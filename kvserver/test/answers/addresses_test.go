@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"context"
@@ -20,6 +20,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"muster/kvserver"
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/sockets"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/wait"
@@ -63,9 +65,9 @@ func reach(t *testing.T, raw string, clientTLS *tls.Config) error {
 // Clients can use Unix sockets, and http and https at the same address, as in etcd.
 func TestClientAddresses(t *testing.T) {
 	t.Parallel()
-	files, clientTLS, _ := certificates(t)
+	files, clientTLS, _ := testclient.Certificates(t)
 	var urls [2][]string
-	bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		for i := range urls {
 			dir, shared := t.TempDir(), loopback.Address(t)
 			urls[i] = []string{"http://" + shared, "https://" + shared, "unix://" + dir + "/plain", "unixs://" + dir + "/secure"}
@@ -95,7 +97,7 @@ func TestClientAddresses(t *testing.T) {
 func TestPeersOnUnixSockets(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	var configs []Config
+	var configs []kvserver.Config
 	var cluster []string
 	for i := range 3 {
 		config := single(t)
@@ -113,10 +115,10 @@ func TestPeersOnUnixSockets(t *testing.T) {
 	if err := left.Close(); err != nil {
 		t.Fatal(err)
 	}
-	var servers []*Server
+	var servers []*kvserver.Server
 	for _, config := range configs {
 		config.InitialCluster = strings.Join(cluster, ",")
-		server, err := Start(config)
+		server, err := kvserver.Start(config)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"testing"
@@ -8,6 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"muster/kvserver"
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -15,20 +17,20 @@ import (
 // Current keys remain.
 func TestAutomaticCompaction(t *testing.T) {
 	t.Parallel()
-	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		etcd.AutoCompactionMode, etcd.AutoCompactionRetention = "periodic", "1s"
 		ours.AutoCompactionMode, ours.AutoCompactionRetention = "periodic", "1s"
 	})
 	for _, s := range []side{etcd, ours} {
 		keys := pb.NewKVClient(s.conn)
 		for range 3 {
-			must(t, s, keys.Put, &pb.PutRequest{Key: []byte("a"), Value: []byte("1")})
+			testclient.Must(t, keys.Put, &pb.PutRequest{Key: []byte("a"), Value: []byte("1")})
 		}
 		wait.Eventually(t, s.url+" compacts revision 3", func() bool {
 			_, err := keys.Range(t.Context(), &pb.RangeRequest{Key: []byte("a"), Revision: 3})
 			return status.Code(err) == codes.OutOfRange
 		})
-		if got := must(t, s, keys.Range, &pb.RangeRequest{Key: []byte("a"), Revision: 4}); len(got.Kvs) != 1 || got.Header.Revision != 4 {
+		if got := testclient.Must(t, keys.Range, &pb.RangeRequest{Key: []byte("a"), Revision: 4}); len(got.Kvs) != 1 || got.Header.Revision != 4 {
 			t.Errorf("%s: at the last revision %v", s.url, got)
 		}
 	}

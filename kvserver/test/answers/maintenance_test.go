@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver"
 	"muster/kvserver/etcdsnap"
 	"muster/kvserver/machine"
 )
@@ -62,7 +63,7 @@ func maintenanceCalls() []call {
 // A snapshot over gRPC, as etcdctl saves it, contains the current data of the member.
 func TestSnapshotOverTheWire(t *testing.T) {
 	t.Parallel()
-	server, err := Start(single(t))
+	server, err := kvserver.Start(single(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +73,7 @@ func TestSnapshotOverTheWire(t *testing.T) {
 		}
 	}()
 	<-server.Ready()
-	conn := connect(t, server.clients[0].Addr().String()).conn
+	conn := connect(t, addressOf(server)).conn
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	maintenance, keys := pb.NewMaintenanceClient(conn), pb.NewKVClient(conn)
@@ -101,7 +102,7 @@ func TestSnapshotOverTheWire(t *testing.T) {
 	}
 
 	path := filepath.Join(t.TempDir(), "snapshot.db")
-	version, err := snapshot.SaveWithVersion(ctx, zap.NewNop(), clientv3.Config{Endpoints: []string{server.clients[0].Addr().String()}}, path)
+	version, err := snapshot.SaveWithVersion(ctx, zap.NewNop(), clientv3.Config{Endpoints: []string{addressOf(server)}}, path)
 	if err != nil || version != etcdsnap.Version {
 		t.Fatalf("saved a snapshot of version %q: %v", version, err)
 	}

@@ -1,4 +1,4 @@
-package kvserver
+package answers
 
 import (
 	"bufio"
@@ -24,6 +24,8 @@ import (
 	"golang.org/x/net/websocket"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"muster/kvserver"
+	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
 )
 
@@ -205,7 +207,7 @@ func TestGatewayAnswersAreEtcds(t *testing.T) {
 func TestGatewayHasEveryPath(t *testing.T) {
 	t.Parallel()
 	server := running(t, single(t))
-	base := "http://" + server.clients[0].Addr().String()
+	base := "http://" + addressOf(server)
 	for _, path := range gatewayPaths(t) {
 		e := exchange{method: http.MethodGet, path: path} // all are POST
 		if got := e.answerTo(t, http.DefaultClient, base); !strings.HasPrefix(got, "501 Not Implemented\n") || !strings.Contains(got, "Method Not Allowed") {
@@ -378,7 +380,7 @@ var theToken = regexp.MustCompile(`"token":\s?"([^"]*)"`)
 // switched on and off.
 func TestHTTPAdmissionIsEtcds(t *testing.T) {
 	t.Parallel()
-	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *Config) {
+	etcd, ours := bothSidesWith(t, func(etcd *embed.Config, ours *kvserver.Config) {
 		etcd.CORS = map[string]struct{}{"http://good:1": {}}
 		etcd.HostWhitelist = map[string]struct{}{loopback.Host(): {}, "good": {}}
 		etcd.EnableGRPCGateway, etcd.EnablePprof = false, true
@@ -425,11 +427,11 @@ func TestHTTPAdmissionIsEtcds(t *testing.T) {
 func TestGatewayKnowsNoCertificates(t *testing.T) {
 	t.Parallel()
 	config := single(t)
-	files, clientTLS, _ := certificates(t)
+	files, clientTLS, _ := testclient.Certificates(t)
 	config.ListenClientURLs, config.ClientTLS = []string{"https://127.0.0.1:0"}, files
 	config.AdvertiseClientURLs = config.ListenClientURLs
 	server := running(t, config)
-	base := "https://" + server.clients[0].Addr().String()
+	base := "https://" + addressOf(server)
 	// Each version of HTTP has a client.
 	var clients []*http.Client
 	for _, http2 := range []bool{false, true} {
@@ -443,7 +445,7 @@ func TestGatewayKnowsNoCertificates(t *testing.T) {
 			t.Fatalf("HTTP/%d, before auth is enabled: %s", version+1, got)
 		}
 	}
-	connectTLS(t, server, clientTLS).enable()
+	testclient.ConnectTLS(t, addressOf(server), clientTLS).Enable()
 	for version, client := range clients {
 		got := ask.answerTo(t, client, base)
 		if !strings.HasPrefix(got, "400 Bad Request") || !strings.Contains(got, "CommonName of client sending a request against gateway will be ignored and not used as expected") {
@@ -459,12 +461,12 @@ func TestGatewayKnowsNoCertificates(t *testing.T) {
 // A member stops although the gateway has open streams, over HTTP or a websocket.
 func TestGatewayStreamsEndWithTheMember(t *testing.T) {
 	t.Parallel()
-	server, err := Start(single(t))
+	server, err := kvserver.Start(single(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-server.Ready()
-	base := server.clients[0].Addr().String()
+	base := addressOf(server)
 	const create = `{"create_request":{"key":"aw=="}}`
 	response, err := http.Post("http://"+base+"/v3/watch", "application/json", strings.NewReader(create))
 	if err != nil {
