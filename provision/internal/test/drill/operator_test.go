@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"mvdan.cc/sh/v3/shell"
+
+	"muster/provision/engine"
 )
 
 // finding is a problem that muster status reports.
@@ -295,7 +297,7 @@ func (e *episode) answer(args []string) result {
 		first := e.run(e.killAfter, e.programs.muster, args...)
 		asks := first.code > 0 && strings.Contains(hints(first.text), "--yes")
 		// A restore on bare hosts only warns, and can fail after it has replaced the data.
-		replaces := first.code <= 0 || strings.Contains(first.text, "stopping members")
+		replaces := first.code <= 0 || strings.Contains(first.text, engine.Event{Step: "stop"}.Display().Activity)
 		if warning := lossWarning.FindString(first.text); warning != "" && (asks || replaces) {
 			e.note("  %s", warning)
 			announced = e.model.announcedIn(first.text, e.writesOn)

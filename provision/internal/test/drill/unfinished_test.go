@@ -19,6 +19,7 @@ import (
 
 	"muster/kvserver/test/support/randomtest"
 	"muster/provision/internal/test/testenv"
+	"muster/provision/restore"
 )
 
 var everyKillFlag = flag.Bool("drill.every-kill", false, "let TestUnfinished take all cases instead of a sample")
@@ -122,7 +123,7 @@ func (c change) String() string {
 }
 
 // killPoints returns the last change of each step. It adds those after which the hosts or the members differ in what decides
-// the next run: each change of the member list, and the end of the first host in the steps of a switch.
+// the next run: each change of the step members, and the end of the first host in the steps of a switch.
 func killPoints(changes []change) (points []change) {
 	switching := []string{"put aside", "start", "finish", "give back", "forget", "take over"}
 	for i, c := range changes {
@@ -133,8 +134,8 @@ func killPoints(changes []change) (points []change) {
 		repeats := slices.ContainsFunc(later, func(next change) bool { return next.Step == c.Step && next.Host > c.Host })
 		isFirst := !slices.ContainsFunc(changes[:i], func(before change) bool { return before.Step == c.Step && before.Host != c.Host })
 		switch {
-		case c.Step == "members" && !strings.HasPrefix(c.Text, "wrote"):
-		case c.Step == "put aside" && c.Host == "controller-1" && strings.HasPrefix(c.Text, "moved the data"): // it has no data now
+		case c.Step == "members":
+		case c.Step == "put aside" && c.Host == "controller-1" && strings.Contains(c.Text, restore.AsideMark): // it has no data now
 		case slices.Contains(switching, c.Step) && endsHost && isFirst:
 		case endsRun && !repeats:
 		default:
@@ -224,9 +225,12 @@ func TestUnfinished(t *testing.T) {
 			play(t, o, func(e *episode) {
 				args := o.prepare(e)
 				changes := e.runUpTo(c.after, args)
-				byPresent := e.programs == present
+				reached := progress{
+					putAside:   hasStep(changes, "put aside"),
+					reversible: e.programs == present && !hasStep(changes, "start"),
+				}
 				e.programs = present
-				e.afterKill(args, c.ending, byPresent && !slices.ContainsFunc(changes, startsMember))
+				e.afterKill(args, c.ending, reached)
 				t.Logf("repaired after %v", time.Since(e.began).Round(time.Second))
 			})
 		})
@@ -248,7 +252,9 @@ type killCase struct {
 	ending ending
 }
 
-func startsMember(c change) bool { return c.Step == "start" }
+func hasStep(changes []change, step string) bool {
+	return slices.ContainsFunc(changes, func(c change) bool { return c.Step == step })
+}
 
 func killCases(o resumable, points []change) (cases []killCase) {
 	part := 0
@@ -281,7 +287,7 @@ func (e *episode) finishMove() {
 		if needsMachine && e.provide("machine") == provided {
 			continue
 		}
-		if !strings.Contains(f.Remedy, "muster apply takes them") {
+		if f.Code != "members-differ" || f.Needs != "inventory" || !strings.Contains(f.Remedy, "muster apply") {
 			return
 		}
 		e.note("muster status: %s", describe(f))

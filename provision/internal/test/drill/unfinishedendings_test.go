@@ -26,8 +26,16 @@ const (
 
 var endingNames = []string{"none", "one", "majority", "returns", "gives-up", "gives-up-without", "reboot"}
 
-// afterKill plays an ending. reversible says that the operation is certainly before its point of no return.
-func (e *episode) afterKill(args []string, how ending, reversible bool) {
+// progress is how far a killed operation has come.
+type progress struct {
+	// putAside says that it has begun to replace the data.
+	putAside bool
+	// reversible says that it is certainly before its point of no return.
+	reversible bool
+}
+
+// afterKill plays an ending.
+func (e *episode) afterKill(args []string, how ending, reached progress) {
 	if how == allReboot {
 		e.rebootAll()
 	}
@@ -40,7 +48,7 @@ func (e *episode) afterKill(args []string, how ending, reversible bool) {
 	case allReboot:
 		e.insist(args)
 	case givesUpWithout:
-		e.giveUpWithout(e.machines[0], reversible)
+		e.giveUpWithout(e.machines[0], reached.reversible)
 	case oneLost:
 		e.loseAfterKill(1)
 	case majorityLost:
@@ -48,7 +56,7 @@ func (e *episode) afterKill(args []string, how ending, reversible bool) {
 	case hostReturns:
 		e.goOnWithout(1)
 	case givesUp:
-		e.giveUp(args[0], reversible)
+		e.giveUp(args[0], reached)
 	}
 	if args[0] == "remove" && how != givesUp {
 		e.finishRemoval(how == noLoss)
@@ -139,7 +147,7 @@ func (e *episode) goOnWithout(victim int) {
 }
 
 // giveUp takes the way back that status names, if there is one. No write may be lost then.
-func (e *episode) giveUp(command string, reversible bool) {
+func (e *episode) giveUp(command string, reached progress) {
 	e.note("the operator gives up")
 	back := "muster adopt --undo"
 	if command != "adopt" {
@@ -148,7 +156,7 @@ func (e *episode) giveUp(command string, reversible bool) {
 	findings := e.status().Findings
 	says := func(f finding) bool { return strings.Contains(f.Remedy, back) }
 	interrupted := slices.ContainsFunc(findings, func(f finding) bool { return f.Code == "interrupted" })
-	switched := slices.ContainsFunc(findings, func(f finding) bool { return strings.Contains(f.What, "has started the new cluster") })
+	switched := reached.putAside && slices.ContainsFunc(findings, func(f finding) bool { return f.Code == "unfinished" })
 	switch offered := slices.ContainsFunc(findings, says); {
 	case command == "remove":
 		if back = "muster replace " + e.machines[2].name; slices.ContainsFunc(findings, says) {
@@ -158,7 +166,7 @@ func (e *episode) giveUp(command string, reversible bool) {
 	case command == "adopt" && !offered:
 		return
 	case !offered && (interrupted || switched):
-		if reversible {
+		if reached.reversible {
 			e.fail(noWayOut, "no new member has started, but status names no way back: %s", describe(findings...))
 		}
 		return
