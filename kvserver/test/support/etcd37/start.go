@@ -7,7 +7,6 @@ import (
 
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
@@ -41,7 +40,7 @@ func Start(t *testing.T, change func(*embed.Config)) (address string) {
 			return false
 		}
 		version := etcd.Server.StorageVersion()
-		return version != nil && version.String() == etcdsnap.Version
+		return version != nil && version.String() == "3.7.0"
 	})
 	return client.Host
 }
