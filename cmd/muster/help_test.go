@@ -19,6 +19,13 @@ func TestHelpFitsATerminal(t *testing.T) {
 				t.Errorf("%s: %q", cmd.CommandPath(), line)
 			}
 		}
+		for line := range strings.Lines(cmd.Example + "\n" + cmd.Long) {
+			text := strings.TrimSpace(line)
+			isCommand, isTableRow := strings.HasPrefix(line, " ") && strings.HasPrefix(text, "muster "), strings.Contains(text, "  ")
+			if isCommand && !isTableRow && !strings.Contains(out.String(), line) {
+				t.Errorf("%s: a line break splits the example %q", cmd.CommandPath(), line)
+			}
+		}
 		lists, refers := strings.Contains(out.String(), "--log-level string"), strings.HasSuffix(out.String(), "--file and --output.\n")
 		if lists == cmd.HasParent() || refers != cmd.HasParent() {
 			t.Errorf("%s lists the global flags: %v, and refers to them: %v", cmd.CommandPath(), lists, refers)

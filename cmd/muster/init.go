@@ -25,7 +25,7 @@ With --server-binary the hosts run that etcd. It writes no continuous backup, so
 --backup-to the hosts save a snapshot every hour, and send it there.`,
 		Example: `  muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster init --topology stacked --backup-to s3://backups/prod root@10.240.0.10
-  muster init --server-binary ./etcd --backup-to s3://backups/prod root@10.240.0.10
+  muster init --server-binary ./etcd --backup-to s3://etcd/prod root@10.240.0.10
   muster init -f lab.yaml --cluster lab admin@[2001:db8::10]:2222`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
