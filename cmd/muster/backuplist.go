@@ -73,6 +73,9 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 		if list.Continuous, err = provision.ListArchive(ctx, cluster, a.options(ctx, operationFlags{}, nil), place); err != nil {
 			return err
 		}
+		if len(list.Continuous) == 0 { // a mistyped or unmounted directory is empty, too
+			fmt.Fprintf(a.err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)
+		}
 	}
 	if list.Scheduled, err = provision.ScheduledSnapshots(ctx, cluster, a.options(ctx, operationFlags{}, nil)); err != nil {
 		list.Unread = strings.ReplaceAll(err.Error(), "\n", "; ")
