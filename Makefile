@@ -230,7 +230,7 @@ test-readme: $(ROOTFS)/minimal
 ##@ Before a release (docs/development/testing.md lists the long tests and the measurements)
 
 # The seed stays the same until the release, so a part that is repeated after a fix tries the same cases.
-test-release: setup ## run a sample of each long test (root); PARTS="A B" selects
+test-release: setup ## run a sample of each long test (root, starts Docker); PARTS="A B" selects
 	@MUSTER_TEST_SEED=$${MUSTER_TEST_SEED:-$(VERSION)} .ci/release .cache/release $(PARTS)
 
 test-all: test $(LONG_TESTS) ## run make test and the whole long tests (root; many hours)
