@@ -151,7 +151,9 @@ func (s *site) awaitPanel(title string, least, most float64) {
 }
 
 // absentWhileHealthy are the panels and metrics that have data only after a fault.
-var absentWhileHealthy = []string{"Failed requests", "etcd_debugging_server_alarms", "muster_wrong_data", "muster_growth_limited"}
+var absentWhileHealthy = []string{
+	"Failed requests", "etcd_debugging_server_alarms", "muster:alarm", "muster_wrong_data", "muster_growth_limited",
+}
 
 // ofOtherServer are the metrics that a rule has beside one of this server.
 var ofOtherServer = map[string][]string{
