@@ -22,6 +22,10 @@ func (c *cluster) joinWithOwnConfiguration() {
 		c.contains(c.await(last.Run, resources), `{"limits":{"memory":"1Gi"},"requests":{"cpu":"250m","memory":"100Mi"}}`)
 	}
 	join()
-	last.Must("kubeadm reset --force")
+	// kubeadm removes the member and empties its directory. The member notes its removal there, before or after that.
+	last.Must("kubeadm reset --force; rm -f /var/lib/etcd/member.json")
+	join()
+	last.Must(`sed 's/"founded"/"removed": true, &/' /var/lib/etcd/member.json >member.json
+kubeadm reset --force; cp member.json /var/lib/etcd`)
 	join()
 }
