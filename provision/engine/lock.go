@@ -36,7 +36,8 @@ const lockScript = `for pause in 0.1 0.4 0.5 1 1 0; do
 	[ $? -le 128 ] || exit
 	sleep "$pause"
 done
-echo "held by $(cat "$1")"
+holder=$(cat "$1")
+echo "held by ${holder:-a command that is ending}"
 `
 
 const lockBeat = 10 * time.Second

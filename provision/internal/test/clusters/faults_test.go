@@ -220,6 +220,10 @@ func TestTwoRuns(t *testing.T) {
 	if !errors.Is(err, engine.ErrLocked) {
 		t.Errorf("%v is not ErrLocked", err)
 	}
+	l.sh(0, ": >/run/muster.lock") // as in the last moment of a run
+	if err := l.mustFail("controller-0"); !errors.Is(err, engine.ErrLocked) {
+		t.Errorf("with an empty lock file: %v is not ErrLocked", err)
+	}
 	close(g.open)
 	if err := <-ended; err != nil {
 		l.fatal(err)
