@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -26,19 +27,9 @@ var ErrLocked = errors.New("another muster command is running on this host")
 //
 // The first line of the file describes the run, the second has its ID and its name for the host. The file
 // is emptied at the end: timeout of busybox leaves a process that holds the lock for another second.
-const lockScript = `for pause in 0.1 0.4 0.5 1 1 0; do
-	flock -n "$1" sh -c '
-		printf "%s\n" "$2" "$3" >"$1"
-		echo locked
-		while [ -n "$(timeout 120 head -n 1)" ]; do :; done
-		: >"$1"
-	' muster "$@" && exit 0
-	[ $? -le 128 ] || exit
-	sleep "$pause"
-done
-holder=$(cat "$1")
-echo "held by ${holder:-a command that is ending}"
-`
+//
+//go:embed scripts/lock.sh
+var lockScript string
 
 const lockBeat = 10 * time.Second
 
