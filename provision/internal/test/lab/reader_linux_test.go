@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/provision"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/test/testenv/realhost"
 )
 
@@ -56,16 +57,13 @@ func (r *reader) lose(machines ...int) {
 	}
 }
 
-// awaitVerdict waits until the remaining members have noticed a loss, which takes some seconds.
-func (r *reader) awaitVerdict(writes string) {
-	eventually(r.t, 2*time.Minute, "the verdict", func() error {
+// awaitStatus waits until the remaining members have noticed a loss, which takes some seconds.
+func (r *reader) awaitStatus(noticed func(provision.Status) bool) {
+	eventually(r.t, 2*time.Minute, "a status that shows the loss", func() error {
 		output := r.Must(`muster status -o json 2>/dev/null || true`)
 		var status provision.Status
-		if json.Unmarshal([]byte(output), &status) != nil || status.Verdict == nil {
-			return errors.New("no verdict in " + output)
-		}
-		if v := status.Verdict; v.Writes != writes || v.Serving == v.Voters {
-			return errors.New(v.Text)
+		if json.Unmarshal([]byte(output), &status) != nil || status.Verdict == nil || !noticed(status) {
+			return errors.New(output)
 		}
 		return nil
 	})
@@ -77,11 +75,13 @@ func (r *reader) cause(accident string) {
 	case "lost-member":
 		r.lose(12)
 		r.boot(13)
-		r.awaitVerdict("yes")
+		r.awaitStatus(func(s provision.Status) bool { return s.Verdict.Writes == "yes" && s.Verdict.Serving < s.Verdict.Voters })
 	case "lost-majority":
 		r.lose(11, 13)
 		r.boot(14, 15)
-		r.awaitVerdict("no")
+		r.awaitStatus(func(s provision.Status) bool {
+			return slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return f.Code == string(diagnosis.MajorityLost) })
+		})
 	case "lost-cluster":
 		r.lose(slices.DeleteFunc(slices.Collect(maps.Keys(r.machines)), func(number int) bool { return number < 10 })...)
 		r.boot(20, 21, 22)
