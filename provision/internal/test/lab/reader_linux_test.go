@@ -75,7 +75,9 @@ func (r *reader) cause(accident string) {
 	case "lost-member":
 		r.lose(12)
 		r.boot(13)
-		r.awaitStatus(func(s provision.Status) bool { return s.Verdict.Writes == "yes" && s.Verdict.Serving < s.Verdict.Voters })
+		r.awaitStatus(func(s provision.Status) bool {
+			return s.Verdict.Writes == "yes" && s.Verdict.Serving < s.Verdict.Voters
+		})
 	case "lost-majority":
 		r.lose(11, 13)
 		r.boot(14, 15)
