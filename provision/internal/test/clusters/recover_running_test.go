@@ -38,23 +38,29 @@ func TestRecoverOfRunningMembersKeepsEveryWrite(t *testing.T) {
 			l := newLab(t, 3)
 			l.mustApply()
 			l.emptyDataDirs(emptied...)
-			others, late := l.client(0), ""
+			others, late, tries := l.client(0), "", 0
 			l.opts.Reporter = reporterFunc(func(e engine.Event) {
-				if e.Step != "stop" || !strings.Contains(e.Text, "/running-") {
+				// The block of writes is a change, and the snapshot is a note. Both come before the first member stops.
+				blocked, saved := e.Kind == engine.Changed, e.Kind == engine.Note
+				if e.Step != "stop" || e.Host != "" || (!blocked && !saved) {
 					return
 				}
-				if !strings.HasSuffix(e.Text, "from controller-2") {
+				if saved && !strings.HasSuffix(e.Text, "controller-2") {
 					t.Errorf("not from the chosen host: %s", e.Text)
 				}
-				if _, err := others.Put(l.context(), "k-late", "v"); err == nil {
-					late = "v"
+				tries++
+				if _, err := others.Put(l.context(), "k-late", strconv.Itoa(tries)); err == nil {
+					late = strconv.Itoa(tries)
 				}
 			})
 			load := l.startLoad(0, 1)
 			load.Await(1)
 			l.mustRecover(provision.RecoverOptions{From: "controller-2", AboveKnown: true})
+			if tries == 0 {
+				t.Error("no write was tried before the members stopped")
+			}
 			if l.keys(0)["k-late"] != late {
-				t.Error("a write that was acknowledged after the snapshot is lost")
+				t.Error("a write that was acknowledged just before the stop is lost")
 			}
 			load.MustBeIn(l.client(0))
 			if s := l.status(); !s.Healthy {
