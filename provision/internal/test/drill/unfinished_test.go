@@ -229,6 +229,10 @@ func TestUnfinished(t *testing.T) {
 					putAside:   hasStep(changes, "put aside"),
 					reversible: e.programs == present && !hasStep(changes, "start"),
 				}
+				if e.programs != present && !reached.putAside {
+					// The release offers a way back before it stops etcd. The old cluster can still return and take writes.
+					e.wayBack = ""
+				}
 				e.programs = present
 				e.afterKill(args, c.ending, reached)
 				t.Logf("repaired after %v", time.Since(e.began).Round(time.Second))
