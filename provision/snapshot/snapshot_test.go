@@ -21,6 +21,8 @@ import (
 	etcdutl "go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+
+	"muster/kvserver/test/support/wait"
 )
 
 // startEtcd runs an etcd, whose snapshots are the judge of what Check says.
@@ -46,6 +48,11 @@ func startEtcdIn(t *testing.T, dir string) *clientv3.Client {
 	case <-time.After(time.Minute):
 		t.Fatal("etcd is not ready")
 	}
+	// A new etcd serves before it has written that version, which a snapshot would then lack.
+	wait.Eventually(t, "etcd has written its storage version", func() bool {
+		version := etcd.Server.StorageVersion()
+		return version != nil && version.String() == "3.7.0"
+	})
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + etcd.Clients[0].Addr().String()}, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
