@@ -10,7 +10,7 @@ import (
 
 // testedDistance is from how many minor versions before this release TestRollingUpgrade upgrades a
 // cluster, and goes back.
-const testedDistance = 9
+const testedDistance = 10
 
 // releaseChange is the replacement of the musterd of a member.
 type releaseChange struct {

@@ -32,6 +32,7 @@ var releases = []struct {
 	version, commit string
 	backup          bool // it has the continuous backup
 }{
+	{"0.10.0", "f15413627603787258cda4d561bc1070ee83d53a", true},
 	{"0.9.0", "573354a75fc7f3af15438c363203d3007e3104b8", true},
 	{"0.8.0", "8cd00dc441628fd8096245c8c9ef644fa14363e4", true},
 	{"0.7.0", "a92ea7adcfd919d4ded676515c5f238d61f7d4c1", true},
