@@ -5,15 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/agext/levenshtein"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/shellword"
 	"muster/provision/snapshot"
 )
 
@@ -32,19 +37,64 @@ describes the content.
   - DIR: the file is named after the cluster, the time and the revision. Without
     an argument, the directory is CLUSTER-backups beside the inventory. --keep
     deletes older snapshots of this cluster, but only unchanged files that backup
-    has created.
+    has created. To create a directory, write it as a path, such as ./snapshots:
+    a single word is taken for a mistyped subcommand.
   - FILE: a name with an extension that is not a directory. The file must not
     exist.
 
 The format is that of "etcdctl snapshot save". The file contains all secrets of
 the cluster. With backup.recipient in the inventory it is encrypted and ends in
 .age, unless FILE has another ending. Otherwise keep it where only you can read it.`,
-		Args: cobra.MaximumNArgs(1),
+		Args: cobra.MatchAll(refuseUnknownWord, cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep) },
 	}
 	cmd.Flags().IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
 	cmd.AddCommand(newBackupListCommand(a), newBackupHistoryCommand(a), newBackupDiffCommand(a), newBackupVerifyCommand(a))
 	return cmd
+}
+
+// refuseUnknownWord keeps a guessed subcommand from becoming a new directory with all secrets of the cluster.
+func refuseUnknownWord(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 || strings.ContainsRune(args[0], filepath.Separator) || filepath.Ext(args[0]) != "" {
+		return nil
+	}
+	word := args[0]
+	if word == "" {
+		return usage.Error(errors.New("the directory or file of the snapshot is empty"), "pass a path such as ./snapshots, or no argument")
+	}
+	if info, err := os.Stat(word); err == nil && info.IsDir() {
+		return nil
+	}
+	return usage.Error(fmt.Errorf("%q is neither a subcommand of backup nor a directory", word),
+		fmt.Sprintf("did you mean muster %s? To save a snapshot in a new directory, run muster backup %s",
+			nearestCommand(cmd, word), shellword.Join("./"+word)))
+}
+
+// nearestCommand returns what a word after backup stands for, or else the subcommand with the most similar name.
+func nearestCommand(backup *cobra.Command, word string) string {
+	switch word = strings.ToLower(word); word {
+	case "check", "test", "validate":
+		return "backup verify"
+	case "ls", "show", "status", "info":
+		return "backup list"
+	case "log":
+		return "backup history"
+	case "compare":
+		return "backup diff"
+	case "create", "save", "now", "run", "snapshot":
+		return "backup"
+	case "help":
+		return "backup --help"
+	case "restore", "recover":
+		return word
+	}
+	distance := func(c *cobra.Command) int {
+		if strings.HasPrefix(c.Name(), word) {
+			return 0
+		}
+		return levenshtein.Distance(word, c.Name(), nil)
+	}
+	return "backup " + slices.MinFunc(backup.Commands(), func(a, b *cobra.Command) int { return distance(a) - distance(b) }).Name()
 }
 
 func (a *app) backup(ctx context.Context, args []string, keep int) error {
