@@ -6,8 +6,10 @@ import (
 	"debug/buildinfo"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/url"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -24,6 +26,7 @@ import (
 	"muster/pki"
 	"muster/provision/calendar"
 	"muster/provision/desired"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -49,7 +52,11 @@ func newMonitoringCommand(a *app) *cobra.Command {
 Copy all but prometheus.yml to /etc/prometheus/muster on the Prometheus server, and
 import dashboard.json into Grafana. Run the command and copy the files again after you
 have changed the members or the times of backups, and when status or certs renew says
-that its certificate is due. It never replaces a prometheus.yml that you have changed.
+that its certificate is due.
+
+It replaces only files that are as muster has written them. It keeps those that you
+have changed, and your own prometheus.yml. If another file of yours has one of these
+names, it writes nothing.
 
 The key of Prometheus gives access to metrics and health only. Members of older releases
 refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
@@ -77,6 +84,14 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 	if err != nil {
 		return err
 	}
+	if err := promfiles.Check(dir); err != nil {
+		return err
+	}
+	for _, cluster := range clusters {
+		if err := checkPrometheusPair(a.certificates(ctx, cluster), filepath.Join(dir, cluster.Name)); err != nil {
+			return err
+		}
+	}
 	var watched templates.Monitoring
 	for _, cluster := range clusters {
 		m, err := a.exportToPrometheus(ctx, cluster, dir, a.monitoringArgs(dir, runbook, clusters))
@@ -93,11 +108,45 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 	return nil
 }
 
+// checkPrometheusPair refuses a directory with certificates or a key from elsewhere. A key goes with its certificate.
+func checkPrometheusPair(store *pki.Store, dir string) error {
+	cert, key := filepath.Join(dir, monitoringClient+".crt"), filepath.Join(dir, monitoringClient+".key")
+	for _, file := range []string{filepath.Join(dir, "ca.crt"), cert} {
+		text, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Lstat(key); err == nil && file == cert {
+				return promfiles.Taken(key)
+			}
+			continue
+		}
+		ours := false
+		if err == nil {
+			ours, err = store.Ours(text)
+		}
+		if err != nil {
+			return hint.Add(fmt.Errorf("no file was written: %w", err), "correct that, or pass another directory")
+		}
+		if !ours {
+			return hint.Add(fmt.Errorf("no file was written, because %s is not from this cluster's CA", file),
+				"pass another directory, or move "+dir+" away")
+		}
+	}
+	return nil
+}
+
 func (a *app) printMonitoring(dir string, clusters int, result promfiles.Result) {
 	config, jobs := filepath.Join(dir, promfiles.Config), filepath.Join(dir, promfiles.Jobs)
-	fmt.Fprintf(a.out, "wrote the files for Prometheus and Grafana to %s, for %s\n", dir, count(clusters, "cluster"))
+	except := ""
+	if len(result.Changed) > 0 {
+		except = ", except " + strings.Join(result.Changed, ", ")
+	}
+	fmt.Fprintf(a.out, "wrote the files for Prometheus and Grafana to %s, for %s%s\n", dir, count(clusters, "cluster"), except)
 	if result.Kept {
-		fmt.Fprintf(a.out, "kept %s, which has your changes\n", config)
+		fmt.Fprintf(a.out, "kept %s, which is yours or has your changes\n", config)
+	}
+	for _, name := range result.Changed {
+		fmt.Fprintf(a.err, "warning: kept %s, which has your changes; it no longer follows the inventory and this release\n"+
+			"hint: rename it, run this command again, and carry your changes over\n", filepath.Join(dir, name))
 	}
 	if len(result.Unscraped) > 0 {
 		fmt.Fprintf(a.err, "warning: %s does not scrape %s\nhint: give it the entries of %s, which follow the members\n",

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"muster/provision/hint"
 	"muster/templates"
 )
 
@@ -25,9 +27,11 @@ const (
 
 // Result says what the user may not expect.
 type Result struct {
-	// Kept reports a Config that somebody has changed. Unscraped are the targets that it lacks.
+	// Kept reports a Config that is not as muster has written it. Unscraped are the targets that it lacks.
 	Kept      bool
 	Unscraped []string
+	// Changed are the other files of muster that somebody has changed. They are kept, too.
+	Changed []string
 	// Dropped are the clusters that the files had before, and have no longer.
 	Dropped []string
 }
@@ -38,27 +42,66 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
+// Check refuses a directory in which another file has a name that Prometheus or Grafana needs for one of muster.
+func Check(dir string) error {
+	_, err := inspect(dir)
+	return err
+}
+
+// inspect returns the content of the files that must be kept.
+func inspect(dir string) (map[string][]byte, error) {
+	kept := map[string][]byte{}
+	for _, name := range []string{Alerts, Targets, Jobs, Dashboard, Config} {
+		path := filepath.Join(dir, name)
+		content, err := os.ReadFile(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, hint.Add(fmt.Errorf("no file was written: %w", err), "pass a directory that you can read and write")
+		}
+		switch from := originOf(name, content); {
+		case from == foreign && name != Config:
+			return nil, Taken(path)
+		case from != ours:
+			kept[name] = content
+		}
+	}
+	return kept, nil
+}
+
+// Taken is the error for a file of the user where one of muster belongs.
+func Taken(path string) error {
+	return hint.Add(fmt.Errorf("no file was written, because %s is not as muster writes it, and would be replaced", path),
+		"pass a directory that only muster uses, or rename that file")
+}
+
 // Write replaces muster's files in a directory. The runbook is a URL, or empty.
 func Write(dir string, watched templates.Monitoring, runbook string) (Result, error) {
 	files, err := render(watched, runbook)
 	if err != nil {
 		return Result{}, err
 	}
-	result := Result{Dropped: dropped(dir, watched)}
-	switch config, err := os.ReadFile(filepath.Join(dir, Config)); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
-		return Result{}, fmt.Errorf("write the monitoring files: %w", err)
-	case !isUnchanged(config):
-		delete(files, Config)
-		result.Kept, result.Unscraped = true, unscraped(config, watched)
+	kept, err := inspect(dir)
+	if err != nil {
+		return Result{}, err
 	}
-	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
-			return Result{}, fmt.Errorf("write the monitoring files: %w", err)
+	result := Result{Dropped: dropped(dir, watched)}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		switch content, keep := kept[name]; {
+		case keep && name == Config:
+			result.Kept, result.Unscraped = true, unscraped(content, watched)
+		case keep:
+			result.Changed = append(result.Changed, name)
+		default:
+			if err := os.WriteFile(filepath.Join(dir, name), files[name], 0o644); err != nil {
+				return Result{}, fmt.Errorf("write the monitoring files: %w", err)
+			}
 		}
 	}
 	return result, nil
+}
+
+func renderTargets(groups []targetGroup) ([]byte, error) {
+	text, err := json.MarshalIndent(groups, "", "  ")
+	return append(text, '\n'), err
 }
 
 func render(watched templates.Monitoring, runbook string) (map[string][]byte, error) {
@@ -68,7 +111,7 @@ func render(watched templates.Monitoring, runbook string) (map[string][]byte, er
 			groups = append(groups, targetGroup{[]string{target}, map[string]string{"cluster": c.Name, "host": c.Hosts[target]}})
 		}
 	}
-	targets, targetsErr := json.MarshalIndent(groups, "", "  ")
+	targets, targetsErr := renderTargets(groups)
 	config, configErr := watched.ScrapeConfig()
 	jobs, jobsErr := watched.Jobs()
 	dashboard, dashboardErr := watched.Dashboard()
@@ -76,7 +119,9 @@ func render(watched templates.Monitoring, runbook string) (map[string][]byte, er
 	if runbook != "" {
 		rules = templates.LinkRunbook(rules, runbook)
 	}
-	files := map[string][]byte{Alerts: rules, Targets: append(targets, '\n'), Jobs: jobs, Dashboard: dashboard, Config: stamped(config)}
+	files := map[string][]byte{
+		Alerts: stamped(rules), Targets: targets, Jobs: stamped(jobs), Dashboard: stamped(dashboard), Config: stamped(config),
+	}
 	return files, errors.Join(targetsErr, configErr, jobsErr, dashboardErr)
 }
 

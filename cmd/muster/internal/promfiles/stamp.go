@@ -3,16 +3,119 @@ package promfiles
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
 )
 
-// stamped puts a line with its checksum before a file.
-func stamped(content []byte) []byte {
+// origin says who has written a file.
+type origin int
+
+const (
+	ours    origin = iota // muster, or nobody
+	changed               // muster, and then somebody else
+	foreign
+)
+
+const stampText = "muster monitoring replaces this file until you change it"
+
+func checksum(content []byte) string {
 	sum := sha256.Sum256(content)
-	return slices.Concat(fmt.Appendf(nil, "# muster monitoring replaces this file until you change it (checksum %x).\n", sum[:8]), content)
+	return fmt.Sprintf("%x", sum[:8])
 }
+
+// stamped adds a line with its checksum to a file. JSON has no comments, so an object gets a field, which Grafana ignores.
+func stamped(content []byte) []byte {
+	stamp := fmt.Sprintf("%s (checksum %s).", stampText, checksum(content))
+	if fields, ok := bytes.CutPrefix(content, []byte("{\n")); ok {
+		return fmt.Appendf(nil, "{\n  \"__comment\": %q,\n%s", stamp, fields)
+	}
+	return fmt.Appendf(nil, "# %s\n%s", stamp, content)
+}
+
+var (
+	stampLine = regexp.MustCompile(`.*` + stampText + `.*\n`)
+	// ourWords are in the rules, the jobs and the dashboard of each release, and outlast an edit.
+	ourWords = regexp.MustCompile(stampText + `|(?m)^ +- alert: Muster[A-Z]|muster/muster-targets\.json|"uid": *"muster"`)
+)
+
+// originOf judges the content of a file. An empty one is left by a run on a full disk.
+func originOf(name string, content []byte) origin {
+	switch {
+	case len(content) == 0, bytes.Equal(content, stamped(stampLine.ReplaceAll(content, nil))), isOursWithoutStamp(name, content):
+		return ours
+	case name != Targets && ourWords.Match(content):
+		return changed
+	}
+	return foreign
+}
+
+// isOursWithoutStamp knows the targets, whose format has no place for a stamp, and the files of releases that wrote none.
+func isOursWithoutStamp(name string, content []byte) bool {
+	switch name {
+	case Targets:
+		return areOurTargets(content)
+	case Config:
+		return earlierConfig.Match(content)
+	case Jobs:
+		return earlierJobs.Match(content)
+	case Alerts:
+		content = ofClusters.ReplaceAll(content, nil)
+	}
+	return slices.Contains(earlierChecksums, checksum(content))
+}
+
+func areOurTargets(content []byte) bool {
+	var groups []targetGroup
+	if json.Unmarshal(content, &groups) != nil {
+		return false
+	}
+	again, err := renderTargets(groups)
+	return err == nil && bytes.Equal(again, content) && !slices.ContainsFunc(groups, func(g targetGroup) bool {
+		_, hasHost := g.Labels["host"]
+		return len(g.Targets) != 1 || len(g.Labels) != 2 || g.Labels["cluster"] == "" || !hasHost
+	})
+}
+
+// earlierChecksums are those of the rules, without ofClusters, and of the dashboard.
+var earlierChecksums = []string{
+	"ad9ade0e296b327e", "da5d8caa419f3ce6", // 0.10.0
+	"17f02c4073251f52", "d78472d901942a47", // 0.10.0 for etcd
+	"541743d624d8bdeb", "dd818aab0abef0a9", // 0.9.0
+	"10c2784799cb57a8", "91db50024f430b18", // 0.9.0 for etcd
+	"4a86a8d7663f9dc4", "82b28a76a95eea00", // 0.8.0
+	"a937e1a7fa783043", "82b28a76a95eea00", // 0.7.0
+	"a937e1a7fa783043", "82b28a76a95eea00", // 0.6.0
+	"031f328676a731b0", "82b28a76a95eea00", // 0.5.0
+	"031f328676a731b0", "82b28a76a95eea00", // 0.4.0
+	"cb44273cef7486e2", "82b28a76a95eea00", // 0.3.0
+	"efea9693dfe4ec73", "5fbd100813cb6e83", // 0.2.0
+}
+
+// ofClusters matches what the inventory and --runbook-url have added to the rules of these releases.
+var ofClusters = regexp.MustCompile(`, cluster!="[^"]+"|\n {10}or .*, cluster="[^"]+"\}.* [<>] \d+|\n +runbook_url: ".*#.*"|` +
+	`  - name: "muster-[^"]+"\n    rules:\n {6}- record: muster:known_certificate_expiry:timestamp_seconds\n( {8}.*\n){3}` +
+	` {6}- alert: MusterCertificateExpires\n {8}expr: .*\n {8}labels: \{severity: warning\}\n {8}annotations:\n( {10}.*\n){3,4}`)
+
+// earlierJobs matches the file of 0.10.0.
+var earlierJobs = regexp.MustCompile(`^# Add these entries to the two lists in the prometheus\.yml of your server, once\.
+# They expect this directory beside that file, under the name muster\.
+rule_files:
+  - muster/alerts\.yml
+
+scrape_configs:
+(  - job_name: "muster-[^"]+"
+    scheme: https
+    tls_config:
+      ca_file: "muster/[^"/]+/ca\.crt"
+      cert_file: "muster/[^"/]+/prometheus\.crt"
+      key_file: "muster/[^"/]+/prometheus\.key"
+    file_sd_configs:
+      - files: \[muster/muster-targets\.json\]
+    relabel_configs:
+      - \{action: keep, source_labels: \[cluster\], regex: "[^"]+"\}
+)+$`)
 
 // earlierConfig matches the files of releases before 0.10.0, which have no checksum.
 var earlierConfig = regexp.MustCompile(`^# Scrapes the members of the clusters\. Copy this directory to the Prometheus server and
@@ -33,9 +136,3 @@ scrape_configs:
         targets:
 (          - "[^"]+"
 )+))+$`)
-
-// isUnchanged reports whether a prometheus.yml is as muster has written it. An empty one is left by a run on a full disk.
-func isUnchanged(config []byte) bool {
-	_, content, _ := bytes.Cut(config, []byte("\n"))
-	return len(config) == 0 || bytes.Equal(config, stamped(content)) || earlierConfig.Match(config)
-}
