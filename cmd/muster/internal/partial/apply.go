@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/hint"
 	"muster/provision/keyname"
 )
@@ -42,7 +43,7 @@ func (p *Plan) Apply(ctx context.Context, store *Store, journal *Journal, settle
 		if err != nil {
 			err = fmt.Errorf("write %s: %w", keyname.Printable(rest[len(revisions)].Key), err)
 		}
-		err = cmp.Or(err, journal.append(0, r.count(rest, revisions)))
+		err = cmp.Or(err, journal.append(0, r.count(rest, revisions, p.wanted)))
 		wave := rest[0].wave
 		if rest = rest[len(revisions):]; err == nil && len(rest) > 0 && rest[0].wave != wave {
 			err = pause(ctx, settle)
@@ -85,7 +86,7 @@ func (p *Plan) recheck(ctx context.Context, store *Store) error {
 }
 
 // count adds the first writes to the result, and returns their entries for the journal.
-func (r *Result) count(writes []Write, revisions []int64) (entries []any) {
+func (r *Result) count(writes []Write, revisions []int64, wanted versions) (entries []any) {
 	for i, revision := range revisions {
 		w := writes[i]
 		switch {
@@ -99,7 +100,11 @@ func (r *Result) count(writes []Write, revisions []int64) (entries []any) {
 		default:
 			r.Deleted++
 		}
-		r.written, entries = append(r.written, w.Key), append(entries, entry{[]byte(w.Key), w.Action, revision})
+		e := entry{Key: []byte(w.Key), Action: w.Action, Revision: revision}
+		if v := wanted[w.Key]; v != nil && v.isObject() {
+			e.Declared = kubeobject.Digest(v.value)
+		}
+		r.written, entries = append(r.written, w.Key), append(entries, e)
 	}
 	return entries
 }

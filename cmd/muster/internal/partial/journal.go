@@ -63,6 +63,8 @@ type entry struct {
 	Key      []byte `json:"key"` // a JSON string cannot hold every key
 	Action   string `json:"action"`
 	Revision int64  `json:"revision"`
+	// Declared is the kubeobject.Digest of the written object. Other values have none, because it would help to guess them.
+	Declared string `json:"declared,omitempty"`
 }
 
 // NewJournal creates the journal of a plan in a directory, and removes the oldest ones. before is

@@ -1,11 +1,13 @@
 package partial
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/keyname"
+	"muster/provision/shellword"
 )
 
 func (p *Plan) note(text string) {
@@ -27,6 +29,13 @@ func (p *Plan) addNotes() {
 	}
 	if slices.ContainsFunc(p.LeftOut, func(left LeftOut) bool { return strings.HasPrefix(left.Reason, createdAgain) }) {
 		p.note("to replace an object that was created again, delete it with kubectl and restore again; the deletion of a claim or a namespace can delete volumes")
+	}
+	if slices.ContainsFunc(p.LeftOut, func(left LeftOut) bool { return left.Reason == writtenSince || left.Reason == deletedSince }) {
+		p.note("the undo keeps what other clients have written since the restore; delete such a key yourself if the restore has created it")
+		if j := p.source.undone; j.Snapshot != "" {
+			before := shellword.Join(filepath.Join(filepath.Dir(j.Path), j.Snapshot))
+			p.note("to give such a key its value from before the restore: muster restore " + before + " --overwrite --key KEY")
+		}
 	}
 	switch {
 	case len(p.Writes) > 0 && len(p.source.Namespaces) > 0:

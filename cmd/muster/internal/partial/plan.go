@@ -69,6 +69,7 @@ func NewPlan(ctx context.Context, source *Source, store *Store) (p *Plan, err er
 			return nil, err
 		}
 		p.compare(key)
+		p.spareLaterWrite(key)
 	}
 	for _, check := range []func(context.Context, *Store) error{p.checkHelm, p.checkObjects, p.checkEncryption, p.checkAddresses} {
 		if err := check(ctx, store); err != nil {
@@ -77,7 +78,8 @@ func NewPlan(ctx context.Context, source *Source, store *Store) (p *Plan, err er
 		p.leaveOutDependents()
 	}
 	for _, left := range p.LeftOut {
-		if k := source.selected[left.Key].key; k.Resource == kubeobject.Namespaces && p.present[left.Key] == nil {
+		k := source.selected[left.Key].key
+		if k.Resource == kubeobject.Namespaces && p.present[left.Key] == nil && left.Reason != deletedSince {
 			return nil, hint.Add(fmt.Errorf("namespace %s cannot be restored: %s", keyname.Printable(k.Name), left.Reason), "add a missing owner with --key, or create the namespace with kubectl")
 		}
 	}

@@ -36,6 +36,8 @@ type Source struct {
 	maybeOwned []string
 	// undone is nil unless an earlier restore is undone.
 	undone *Journal
+	// written has its entries by key.
+	written map[string]entry
 }
 
 // ReadSource reads the selected keys of a snapshot. It is an error if a namespace or a key is

@@ -26,7 +26,10 @@ func (j *Journal) Source(ctx context.Context, file, unverified string) (s *Sourc
 			return nil, err
 		}
 	}
-	s.undone = j
+	s.undone, s.written = j, map[string]entry{}
+	for _, e := range j.entries {
+		s.written[string(e.Key)] = e
+	}
 	return s, nil
 }
 
@@ -46,9 +49,11 @@ func (p *Plan) addDeletions(ctx context.Context, store *Store) error {
 		return err
 	}
 	linkOwners(r.live, r.live)
+	r.spareLaterWrites()
 	r.spareVolumes()
 	r.addCollected()
 	r.spareContainers()
+	r.explainLaterWrites()
 	for _, key := range r.deleted.keys() {
 		v := r.deleted[key]
 		// Without the namespace and the owners, no controller creates an object again.
@@ -87,11 +92,7 @@ func (r *removal) read(ctx context.Context, store *Store) error {
 	r.live = newVersions(j.Layout, found)
 	roots := map[string]bool{}
 	for _, e := range j.entries {
-		switch key, now := string(e.Key), r.live[string(e.Key)]; {
-		case e.Action != Create || now == nil:
-		case now.created != e.Revision, !now.isObject() && now.revision != e.Revision:
-			r.leaveOut(key, "another client has written it since the restore")
-		default:
+		if key, now := string(e.Key), r.live[string(e.Key)]; e.Action == Create && now != nil {
 			if r.deleted[key] = now; now.key.Root != "" {
 				roots[now.key.Root] = true
 			}
@@ -198,6 +199,9 @@ func (r *removal) isManaged(key string) bool {
 	stays := func(key string) bool { return r.live[key] != nil && r.deleted[key] == nil }
 	if key == v.defaultAccountKey() || key == v.key.Sibling("configmaps", "kube-root-ca.crt") {
 		return stays(v.key.NamespaceKey())
+	}
+	if service := r.selectingService(v); service != "" {
+		return stays(service)
 	}
 	return slices.ContainsFunc(v.owners, func(owner string) bool {
 		return stays(owner) && slices.Contains(creators(v.key.Resource), r.live[owner].key.Resource)

@@ -38,7 +38,7 @@ func (p *Plan) request(w Write) *pb.TxnRequest {
 		return r
 	}
 	r.Success = []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}}
-	if now := p.present[w.Key]; now.isObject() { // controllers react to the earlier deletions
+	if now := p.present[w.Key]; now.isObject() && !now.lacksStatus() { // controllers react to the earlier deletions
 		r.Compare[0].Target, r.Compare[0].TargetUnion = pb.Compare_CREATE, &pb.Compare_CreateRevision{CreateRevision: now.created}
 	}
 	return r
