@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
-	"encoding/json"
 	"path"
 	"regexp"
 	"slices"
@@ -113,13 +112,7 @@ func (n *Node) addManifest(record string) {
 	changed, text, _ := strings.Cut(record, "\n")
 	var manifest struct {
 		Metadata struct{ Name, Namespace string }
-		Spec     struct {
-			RestartPolicy string `yaml:"restartPolicy"`
-			Containers    []struct {
-				Name      string
-				Resources etcdconfig.Resources
-			}
-		}
+		Spec     podSpec
 	}
 	if yaml.Unmarshal([]byte(text), &manifest) != nil || manifest.Metadata.Name == "" || len(manifest.Spec.Containers) == 0 {
 		return
@@ -127,8 +120,9 @@ func (n *Node) addManifest(record string) {
 	pod := StaticPod{changed: unixTime(changed), MayEnd: cmp.Or(manifest.Spec.RestartPolicy, "Always") != "Always"}
 	pod.Namespace, pod.Name, pod.Manifest = cmp.Or(manifest.Metadata.Namespace, "default"), manifest.Metadata.Name, file
 	for _, c := range manifest.Spec.Containers {
-		pod.containers, pod.Requests = append(pod.containers, c.Name), pod.Requests.Plus(c.Resources.Requested())
+		pod.containers = append(pod.containers, c.Name)
 	}
+	pod.Requests = manifest.Spec.requests()
 	switch same := n.Pod(pod.Namespace, pod.Name); {
 	case same == nil:
 		n.Pods = append(n.Pods, pod)
@@ -199,32 +193,4 @@ func (c Caller) readStaticPods(ctx context.Context) (noted []diagnosis.StaticPod
 		}
 	}
 	return noted, err
-}
-
-// roomScript prints what the kubelet of the node $1 has told Kubernetes, and the size of the machine.
-const roomScript = `part allocatable
-[ -z "$1" ] || kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 5s \
-	get node -o 'jsonpath={.status.allocatable}' -- "$1" 2>/dev/null
-part cpus && grep -cs '^cpu[0-9]' /proc/stat
-part memory && grep -s ^MemTotal: /proc/meminfo
-true`
-
-// ReadRoom returns what the pods of a node may request together; zero where that is unknown. If Kubernetes does not
-// answer, it is the whole machine, of which the kubelet may reserve a part.
-func ReadRoom(ctx context.Context, host *remote.Host, node Node) (etcdconfig.Amounts, error) {
-	ctx, cancel := within(ctx, host.Limit(scriptTimeout))
-	defer cancel()
-	parts, err := readParts(ctx, host, remote.Command{Label: "read the size of the node", Script: roomScript, Args: []string{node.Name}})
-	var told, machine etcdconfig.Quantities
-	for _, p := range parts {
-		switch words := strings.Fields(p.text); {
-		case p.name == "allocatable" && len(words) > 0:
-			err = json.Unmarshal([]byte(p.text), &told)
-		case p.name == "cpus" && len(words) == 1:
-			machine.CPU = words[0]
-		case p.name == "memory" && len(words) == 3:
-			machine.Memory = words[1] + "Ki"
-		}
-	}
-	return etcdconfig.Quantities{CPU: cmp.Or(told.CPU, machine.CPU), Memory: cmp.Or(told.Memory, machine.Memory)}.Amounts(), err
 }

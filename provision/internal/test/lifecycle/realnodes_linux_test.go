@@ -116,6 +116,17 @@ func (c *cluster) fails(script string) string {
 	return out
 }
 
+// tenantPod is an ordinary pod, which the kubelet ends to make room for a static one.
+const tenantPod = `apiVersion: v1
+kind: Pod
+metadata: {name: tenant}
+spec:
+  nodeName: cp1
+  hostNetwork: true
+  automountServiceAccountToken: false
+  containers: [{name: tenant, image: "localhost:1/pause:sandbox", resources: {requests: {cpu: 300m}}}]
+`
+
 // crowd gives the member of a single node requests that leave no room for Kubernetes.
 func (c *cluster) crowd() {
 	n, inventory := c.nodes[0], c.block(guide, "Stacked", "yaml")
@@ -132,6 +143,17 @@ func (c *cluster) crowd() {
 	c.keeps(memberProcess, func() {
 		c.contains(c.fails("muster apply --yes"), "server.resources.requests.cpu", "kube-scheduler", "request 550m")
 	})
+
+	n.Write("/root/tenant.yaml", tenantPod)
+	c.await(n.Run, kubectl+"apply -f /root/tenant.yaml; "+kubectl+"wait --for condition=Ready pod/tenant")
+	request(cpus*1000 - 600)
+	c.keeps(memberProcess+"; "+kubectl+"get pod tenant -o jsonpath={.status.phase}", func() {
+		c.contains(c.fails("muster apply --yes"), "ordinary pods (default/tenant) request 300m", "would end an ordinary pod")
+		n.Must("mv /etc/kubernetes/kubelet.conf /root")
+		c.contains(c.fails("muster apply --yes"), "cannot tell whether", "kubelet.conf")
+		n.Must("mv /root/kubelet.conf /etc/kubernetes")
+	})
+	c.await(n.Run, kubectl+"delete pod tenant --ignore-not-found")
 
 	// These fit until the kubelet restarts, and reads that it must reserve a part of the node.
 	n.Must("echo 'systemReserved: {cpu: 300m}' >>/var/lib/kubelet/config.yaml")
