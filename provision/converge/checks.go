@@ -9,6 +9,7 @@ import (
 	"muster/provision/apiserver"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
 	"muster/provision/internal/kube"
 	"muster/provision/inventory"
@@ -99,6 +100,11 @@ func (s surveyor) unlessHookOpens(err error) error {
 func (s *State) Refuse(found *preflight.Error) error {
 	for _, h := range s.Hosts {
 		preflight.Warnings(h)
+		for _, f := range evidence.InMemory(s.Cluster, h.Want, h.Facts) {
+			if h.Facts.Data == observed.DataFilled { // preflight.Machine refuses a new member
+				h.Warn(f.What + "; " + f.Remedy)
+			}
+		}
 	}
 	return found.OrNil()
 }

@@ -109,7 +109,8 @@ type Cluster struct {
 	Heal bool `yaml:"heal,omitempty" json:"heal,omitempty"`
 	// IgnoreWarnings turns off reminders that do not apply to this cluster:
 	// no-remote-backup, ca-key-copy, ca-key-missing, no-renewal, no-alerts,
-	// no-kubernetes-keys.
+	// no-kubernetes-keys. With in-memory, muster also creates members whose data
+	// or certificates a reboot deletes.
 	IgnoreWarnings []string `yaml:"ignoreWarnings,omitempty" json:"ignoreWarnings,omitempty"`
 	// Practice says that all hosts are simulated hosts on this machine, as in
 	// the inventory of muster demo. Only they may share loopback addresses.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-var ignorable = []string{"no-remote-backup", "ca-key-copy", "ca-key-missing", "no-renewal", "no-alerts", "no-kubernetes-keys"}
+var ignorable = []string{"no-remote-backup", "ca-key-copy", "ca-key-missing", "no-renewal", "no-alerts", "no-kubernetes-keys", "in-memory"}
 
 // Ignores reports whether the inventory turns off the warning with a code.
 func (c *Cluster) Ignores(code string) bool { return slices.Contains(c.IgnoreWarnings, code) }

@@ -28,6 +28,7 @@ var script = strings.NewReplacer(
 	"@rivalsScript@\n", rivalsScript,
 	"@filesScript@\n", filesScript,
 	"@systemScript@\n", systemScript,
+	"@memoryScript@\n", memoryScript,
 	"@networkScript@\n", networkScript,
 	"@dataScript@\n", dataScript,
 ).Replace(gatherSource)
@@ -62,6 +63,7 @@ func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe boo
 	tools, images, functions := requiredTools, "", runner.Functions(want)
 	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s' guard='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL), want.Paths.Guard)
 	functions += programVariables(want.Programs) + "ports='" + strings.Join(portsOf(want.Member), " ") + "'\n"
+	functions += "certificates='" + certificateDir(want) + "'\n"
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
 		functions += runner.ImageFunctions

@@ -13,6 +13,8 @@ import (
 type Restrictions struct {
 	// Programs, Data and Config are those of the directories of the programs, the data and the units.
 	Programs, Data, Config DirRestrictions
+	// CertificatesInMemory and RecordInMemory report that a reboot empties the directories of these files.
+	CertificatesInMemory, RecordInMemory bool `json:",omitzero"`
 	// TempDir replaces /var/tmp for a temporary program, if that cannot run there.
 	TempDir string
 	// NoForwarding says that muster cannot connect to a member through this host.
@@ -82,6 +84,12 @@ func (f *Facts) addSystem(kind, value string) {
 		r.Data = parseDirRestrictions(value)
 	case "config allows":
 		r.Config = parseDirRestrictions(value)
+	case "data is on":
+		r.Data.InMemory = inMemory(value)
+	case "certificates are on":
+		r.CertificatesInMemory = inMemory(value)
+	case "record is on":
+		r.RecordInMemory = inMemory(value)
 	case "temporary directory":
 		r.TempDir = value
 	case "fapolicyd":
@@ -95,6 +103,5 @@ func (f *Facts) addSystem(kind, value string) {
 
 func parseDirRestrictions(value string) DirRestrictions {
 	options, closed, _ := strings.Cut(value, "|")
-	inMemory := strings.Contains(options, ",type=tmpfs,") || strings.Contains(options, ",type=ramfs,")
-	return DirRestrictions{InMemory: inMemory, ReadOnly: strings.Contains(options, ",ro,"), NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
+	return DirRestrictions{ReadOnly: strings.Contains(options, ",ro,"), NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
 }

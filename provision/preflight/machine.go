@@ -26,9 +26,6 @@ func Warnings(h *engine.Host) {
 	if h.Facts.Sync > diagnosis.SyncTarget {
 		h.Warn(fmt.Sprintf("fsync on the disk of %s takes %v; more than %v slows down the cluster", h.Want.Member.DataDir, h.Facts.Sync.Round(100*time.Microsecond), diagnosis.SyncTarget))
 	}
-	if h.Facts.Restrictions.Data.InMemory {
-		h.Warn(h.Want.Member.DataDir + " is in memory, so a reboot deletes the data of this member; set server.dataDir to a directory on a disk")
-	}
 	if h.Facts.SocketsUnknown {
 		h.Warn("the command ss is missing (package iproute2), so muster cannot check that the ports are free")
 	}
@@ -66,6 +63,7 @@ func Machine(e *Exam) error {
 	listedOnce(e)
 	forwarding(e)
 	directories(e)
+	outlastsReboot(e)
 	movedPrograms(e)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/evidence"
 	"muster/provision/observed"
 	"muster/provision/remote"
 	"muster/templates"
@@ -46,6 +47,23 @@ func directories(e *Exam) {
 		if dir != "" && !e.Unit().IsPod() {
 			e.Problem(fmt.Sprintf("the user %s, who runs the server, may not enter %s", e.Want.Account.User, dir), "allow it: chmod o+x "+dir)
 		}
+	}
+}
+
+// outlastsReboot refuses to create a member in memory, or to move its data there. A member that has data only gets a
+// warning: the refused run may be its repair, or its move to a disk.
+func outlastsReboot(e *Exam) {
+	var found []diagnosis.Finding
+	switch {
+	case e.Move != nil:
+		want, target := e.Want, observed.Facts{DataUnmounted: e.Move.Facts.DataUnmounted}
+		want.Member.DataDir, target.Restrictions.Data = e.Move.To, e.Move.Facts.Restrictions.Data
+		found = evidence.InMemory(e.run.Cluster, want, target)
+	case e.Facts.Data != observed.DataFilled:
+		found = evidence.InMemory(e.run.Cluster, e.Want, e.Facts)
+	}
+	for _, f := range found {
+		e.Found(f)
 	}
 }
 

@@ -169,8 +169,9 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
 			{Code: HostUnfit,
-				Cause: "`apply` would refuse the host, as for a missing command or a login without sudo. This is a warning unless a repair needs the host.",
-				Fix:   "as the finding says"},
+				Cause: "`apply` would refuse the host, as for a missing command, a login without sudo, or a new member " +
+					"[in memory](install.md#hosts). This is a warning unless a repair needs the host.",
+				Fix: "as the finding says"},
 		}},
 		{find: (*diagnosis).leftBehind, kinds: []Kind{
 			{Code: LeftRunning,

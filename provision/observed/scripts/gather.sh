@@ -39,6 +39,7 @@ command -v ss >/dev/null 2>&1 || say sockets unknown
 unit_facts 2>/dev/null | while read -r line; do say unit "$line"; done # once more: the sockets may be of a process that started since
 @filesScript@
 @systemScript@
+@memoryScript@
 @networkScript@
 free data "$datadir"
 free programs "$programs"

@@ -103,11 +103,3 @@ func TestClosedPortIsRefusedUnlessAHookMayOpenIt(t *testing.T) {
 	l.mustBeUntouched(before)
 	l.mustBeTidy()
 }
-
-func TestPlanWarnsOfDataInMemory(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.sh(0, "mkdir -p /proc/self; echo 'none /var/lib tmpfs rw 0 0' >/proc/self/mounts")
-	l.mustPlan()
-	l.mustHaveWarned("/var/lib/muster is in memory")
-}

@@ -44,13 +44,13 @@ sudoers umask=0077; sudoers secure_path=/usr/bin; echo 'session optional pam_uma
 			check: `grep ^ExecStart=/opt/new/bin/musterd $unit`,
 		},
 		{
-			name: "uutils-sudo-rs",
+			name: "uutils-sudo-rs", inventory: "ignoreWarnings: [in-memory]",
 			setup: `sshd 'DisableForwarding yes'; data_disk
 prefer /usr/bin/coreutils $(ls /usr/lib/cargo/bin/coreutils); prefer /usr/lib/cargo/bin/sudo sudo
 sudo --version 2>&1 | grep sudo-rs`,
 		},
 		{
-			name:  "busybox",
+			name: "busybox", inventory: "ignoreWarnings: [in-memory]",
 			setup: `sshd 'DisableForwarding yes'; data_disk; without_bash; prefer /usr/bin/busybox $(busybox --list)`,
 		},
 		{name: "read-only-usr", setup: `remount ro /usr`, check: `grep ^ExecStart=/opt/bin/musterd $unit`},

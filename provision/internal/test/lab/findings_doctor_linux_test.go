@@ -110,7 +110,7 @@ func (s *scene) holdLock() (release func()) {
 }
 
 func (s *scene) forgetRenewals() {
-	s.edit("ignoreWarnings: .*\n", "")
+	s.edit(", no-renewal", "")
 	s.sh(`{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`) // an earlier row may have renewed
 }
 

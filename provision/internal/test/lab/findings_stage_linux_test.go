@@ -20,7 +20,7 @@ const (
 const baseSettings = `server: {dataDir: ` + dataDir + `}
 quota: 16MiB
 limitGrowth: true
-ignoreWarnings: [no-renewal]
+ignoreWarnings: [in-memory, no-renewal]
 backup: {to: s3://backups/lab, endpoint: "%s", credentials: s3-keys, every: 1s}
 `
 
