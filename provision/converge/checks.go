@@ -11,7 +11,6 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/firewall"
-	"muster/provision/internal/kube"
 	"muster/provision/inventory"
 	"muster/provision/observed"
 	"muster/provision/preflight"
@@ -38,13 +37,13 @@ func (s *State) Preflight(ctx context.Context) error {
 	if _, err := s.Roster.Members.Moves(s.Members.Wanted()); err != nil {
 		return err
 	}
-	if err := kube.CheckRequests(ctx, s.Run); err != nil {
-		return err
-	}
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
 	if err := s.surveyor().checkUpgrades(ctx); err != nil {
+		return err
+	}
+	if err := s.CheckOutcome(ctx); err != nil {
 		return err
 	}
 	if err := s.surveyor().warnOfSnapshotRoom(ctx); err != nil {

@@ -39,6 +39,9 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
+	if err := s.CheckOutcome(ctx); err != nil {
+		return err
+	}
 	return firewall.Paths{Run: s.Run, Programs: s.Programs, Members: s.Hosts, IsNew: func(*engine.Host) bool { return true }}.Check(ctx)
 }
 

@@ -1,0 +1,13 @@
+package converge
+
+import (
+	"context"
+
+	"muster/provision/internal/kube"
+)
+
+// CheckOutcome judges the cluster that apply, a move or a restore will produce, and refuses before the first change.
+// It comes after FindPrograms, because it depends on the server that each host gets.
+func (s *State) CheckOutcome(ctx context.Context) error {
+	return kube.CheckRequests(ctx, s.Run)
+}
