@@ -55,7 +55,35 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) (map[strin
 			s.Report(engine.Warning, "preflight", h.Name, fmt.Sprintf("this is a downgrade from musterd %s to %s", from, to))
 		}
 	}
-	return installed, nil
+	return installed, checkJoiningReleases(ctx, s, o)
+}
+
+// checkJoiningReleases refuses a musterd for a new host that could not replace that of a running member either.
+func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) error {
+	joining := s.Only(func(h *engine.Host) bool { return h.Role.New() })
+	running := sync.OnceValue(func() []evidence.Server { return s.RunningServers(ctx) })
+	for _, h := range joining {
+		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		if err != nil {
+			return engine.Local(err)
+		}
+		to, _ := semver.NewVersion(report.ReleaseOfProgram(program.Content()))
+		if to == nil {
+			continue
+		}
+		for _, r := range running() {
+			from, _ := semver.NewVersion(r.Release)
+			if from == nil {
+				continue
+			}
+			change := releaseChange{From: *from, To: *to, Muster: *semver.New(report.Release()), AllowDowngrade: o.AllowDowngrade}
+			if err := change.Check(); err != nil {
+				return hint.Add(fmt.Errorf("%s cannot join %s: %w", h.Name, r.Name, err),
+					"keep the present server for the new hosts, or change it on the present hosts first: "+hint.Of(err))
+			}
+		}
+	}
+	return nil
 }
 
 // installedRelease asks the member, or else its program. For a stopped pod and for data without a
