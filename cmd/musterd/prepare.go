@@ -21,6 +21,7 @@ const prepareCommand = "prepare"
 const prepareHelp = `usage: musterd prepare [--revision N] [--disarm] [--admit USER] [--await-sequel] SNAPSHOT DIR
        musterd prepare --sequel-after N SNAPSHOT FILE
        musterd prepare --excerpt SNAPSHOT FILE
+       musterd prepare --in-use [--revision N] SNAPSHOT
 
 muster runs this command during a restore. It builds the database of a new member in DIR, and
 prints its revision, number of keys and hash.
@@ -31,6 +32,7 @@ prints its revision, number of keys and hash.
   --await-sequel    print a line when the keys are loaded, then read a sequel from the input
   --sequel-after N  only write a sequel: the snapshot without the changes up to this revision
   --excerpt         only describe the snapshot, and write its users and encrypted values
+  --in-use          only print the bytes that the database would count for its quota
 `
 
 func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.Writer) error {
@@ -41,10 +43,17 @@ func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.W
 	flags.BoolVar(&changes.Disarm, "disarm", false, "")
 	flags.StringVar(&changes.Admit, "admit", "", "")
 	awaits, after, excerpt := flags.Bool("await-sequel", false, ""), flags.Int64("sequel-after", 0, ""), flags.Bool("excerpt", false, "")
+	measures := flags.Bool("in-use", false, "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, prepareHelp)
 		return err
+	}
+	if err == nil && *measures && flags.NArg() == 1 {
+		return printInUse(ctx, flags.Arg(0), changes.Revision, stdout)
+	}
+	if err == nil && *measures {
+		err = errors.New("prepare --in-use needs one snapshot")
 	}
 	if err == nil && flags.NArg() != 2 {
 		err = errors.New("prepare needs a snapshot and a target")
@@ -75,6 +84,18 @@ func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.W
 		return err
 	}
 	return json.NewEncoder(stdout).Encode(result)
+}
+
+func printInUse(ctx context.Context, snapshot string, revision int64, stdout io.Writer) error {
+	file, err := etcdsnap.OpenUnverified(ctx, snapshot)
+	if err != nil {
+		return err
+	}
+	size, err := file.InUse(ctx, revision)
+	if err == nil {
+		_, err = fmt.Fprintln(stdout, size)
+	}
+	return errors.Join(err, file.Close())
 }
 
 // derive writes a file from a snapshot.

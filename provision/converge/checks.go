@@ -43,7 +43,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := s.surveyor().checkUpgrades(ctx); err != nil {
 		return err
 	}
-	if err := s.CheckOutcome(ctx); err != nil {
+	if err := s.CheckOutcome(ctx, NewData{}); err != nil {
 		return err
 	}
 	if err := s.surveyor().warnOfSnapshotRoom(ctx); err != nil {

@@ -57,6 +57,7 @@ func (s surveyor) checkJoining(ctx context.Context, found *preflight.Error) {
 		if cause := whyNotJoin(s.etcds[h.Name], others); cause != "" {
 			found.Add(h.Name, cause, changeServerFirst)
 		}
+		s.checkJoiningQuota(found, h, running)
 	}
 }
 

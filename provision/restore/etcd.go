@@ -14,7 +14,9 @@ import (
 	"muster/provision/engine"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/sources"
+	"muster/provision/internal/space"
 	"muster/provision/remote"
+	"muster/provision/serverflag"
 )
 
 // unpackScript makes a data directory of etcd's from a snapshot, with etcd's own
@@ -28,6 +30,13 @@ rm -rf "$new"
 [ -z "$older" ] || "$tool" storage "$new" "$older" 2>&1
 chown -R "$owner" "$new"
 sync "$new"
+`
+
+// defragScript removes the free pages of the snapshot from it, which etcd counts for its quota.
+const defragScript = `set -eu
+"$1" utl defrag --data-dir "$2" 2>&1
+chown -R "$3" "$2"
+sync "$2/member/snap"
 `
 
 // fillScript puts it in place. What a start in between has created is no
@@ -89,6 +98,12 @@ func (s *etcd) build(ctx context.Context, h *engine.Host) error {
 		return fmt.Errorf("%s: read the version of the server: %w", h.Name, err)
 	}
 	err = s.Unpack(ctx, h, sources.BuiltDir(h), ownerOf(h), h.Name, desired.Founding(s.Cluster).InitialCluster, older)
+	if err == nil && !space.FitsQuota(s.Contents.Size, serverflag.Quota(h.Server.Flags)) {
+		err = h.ChangeByScript(ctx, "defragmented "+sources.BuiltDir(h), remote.Command{
+			Label: "defragment the new database", Script: defragScript,
+			Args: []string{converge.ProgramPath(h, converge.ClientProgram), sources.BuiltDir(h), ownerOf(h)},
+		})
+	}
 	s.unpacked = err == nil
 	return err
 }

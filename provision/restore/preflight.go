@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 
+	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/firewall"
 	"muster/provision/internal/observe"
@@ -39,7 +40,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
-	if err := s.CheckOutcome(ctx); err != nil {
+	if err := s.CheckOutcome(ctx, converge.NewData{Hosts: s.due(), Size: s.Contents.Size, InUse: s.inUse}); err != nil {
 		return err
 	}
 	return firewall.Paths{Run: s.Run, Programs: s.Programs, Members: s.Hosts, IsNew: func(*engine.Host) bool { return true }}.Check(ctx)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -50,6 +51,23 @@ func isAtLeast(program []byte, firstMinor int64) bool {
 		return v.Major > 0 || v.Minor >= firstMinor
 	}
 	return !bytes.Contains(program, []byte("etcd Version"))
+}
+
+// InUse has the host of a snapshot compute what a musterd counts for its quota after a restore that begins at a
+// revision; 0 for that of the snapshot.
+func (r *Reader) InUse(ctx context.Context, s *converge.State, f Held, revision int64) (int64, error) {
+	program, err := r.Program(ctx, s, f.Host)
+	if err != nil {
+		return 0, err
+	}
+	result, err := f.Host.Remote.Run(ctx, remote.Command{
+		Label: "measure the snapshot", Script: `exec "$@"`,
+		Args: []string{program, "prepare", "--in-use", fmt.Sprint("--revision=", revision), f.Path},
+	})
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(strings.TrimSpace(result.Stdout), 10, 64)
 }
 
 // SwitchTime is the part of a pause that does not depend on the data: stopping, starting and an election.

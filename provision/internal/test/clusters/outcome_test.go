@@ -1,9 +1,15 @@
 package clusters
 
 import (
+	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision"
+	"muster/provision/engine"
 	"muster/provision/snapshot"
 )
 
@@ -26,4 +32,75 @@ func TestRestoreRefusesRequestsThatDoNotFit(t *testing.T) {
 	l.sh(0, `mkdir -p /proc; echo 'MemTotal: 4194304 kB' >/proc/meminfo`)
 	l.load(stacked + "server: {resources: {requests: {memory: 900Gi}}}\n")
 	l.mustRefuseRestore(saved.Path, "server.resources.requests.memory")
+}
+
+// servers runs a test for musterd and for etcd, with the line of the inventory.
+func servers(t *testing.T, test func(t *testing.T, server string)) {
+	t.Parallel()
+	for name, server := range map[string]string{"musterd": "", "etcd": "server: {binary: " + buildEtcd(t) + "}\n"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, server)
+		})
+	}
+}
+
+// putMegabytes writes 3 MB to ten keys.
+func (l *lab) putMegabytes() {
+	for i := range 10 {
+		l.put(0, fmt.Sprint("large", i), strings.Repeat("v", 300_000))
+	}
+}
+
+func TestRestoreNeedsAQuotaForTheSizeInUse(t *testing.T) {
+	servers(t, func(t *testing.T, server string) {
+		l := newLab(t, 1)
+		l.load(server)
+		l.mustApply()
+		l.putMegabytes()
+		full := l.mustBackup(snapshot.Place{Dir: l.dir, File: "full.db"})
+		deleted, err := l.client(0).Delete(l.context(), "large", clientv3.WithPrefix())
+		l.must(err)
+		if server != "" { // etcd keeps free pages, and musterd has history that the restore compacts
+			_, err = l.client(0).Compact(l.context(), deleted.Header.Revision, clientv3.WithCompactPhysical())
+			l.must(err)
+		}
+		l.put(0, "k1", "v")
+		emptied := l.mustBackup(snapshot.Place{Dir: l.dir, File: "emptied.db"})
+		if emptied.Size < 3_000_000 {
+			t.Fatalf("the snapshot has only %d bytes", emptied.Size)
+		}
+		l.load(server + "quota: 2MiB\n")
+		l.mustRefuseRestore(full.Path, "would refuse writes with a quota of 2.0 MiB", "set quota: 4MiB")
+		l.mustRestore(emptied.Path, agree)
+		l.put(0, "k2", strings.Repeat("v", 500_000))
+	})
+}
+
+func TestRecoverNamesTheQuotaThatItNeeds(t *testing.T) {
+	servers(t, func(t *testing.T, server string) {
+		l := newLab(t, 1)
+		l.load(server)
+		l.mustApply()
+		l.putMegabytes()
+		l.console(l.hosts[0], "systemctl stop musterd")
+		l.load(server + "quota: 2MiB\n")
+		_, err := l.recover(provision.RecoverOptions{})
+		l.mustSay(err, "set quota: 4MiB")
+		if warnings := fmt.Sprint(l.events.texts(engine.Warning)); strings.Contains(warnings, "size in use is unknown") {
+			t.Error(warnings)
+		}
+		l.load(server + "quota: 4MiB\n")
+		l.mustRecover(provision.RecoverOptions{})
+		l.put(0, "k1", "v")
+	})
+}
+
+func TestMoveNeedsAQuotaForTheData(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.loadHosts("", l.hosts[0])
+	l.mustApply()
+	l.putMegabytes()
+	l.mustNotJoin("quota: 2MiB\n", "the database of controller-0 has", "set quota: 4MiB")
 }
