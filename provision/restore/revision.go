@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -10,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/dustin/go-humanize"
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"muster/provision/archive"
 	"muster/provision/engine"
@@ -21,7 +24,7 @@ import (
 )
 
 // Raise settles what is restored: the snapshot with a revision that is higher by so
-// many, and without alarms, which are about members of the old cluster. If it has authentication,
+// many, and without alarms and a downgrade, which are about members of the old cluster. If it has authentication,
 // muster's user gets the role root: without it no step could verify the new cluster.
 func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 	s.Margin = nil
@@ -32,17 +35,34 @@ func (s *Restore) Raise(ctx context.Context, by int64) (err error) {
 	if err != nil {
 		return err
 	}
+	downgrades, err := hasDowngrade(s.File)
+	if err != nil {
+		return err
+	}
 	lockedOut, err := lockoutsIn(s.File)
 	if err != nil {
 		return err
 	}
-	if s.admitted = lockedOut.muster; by != 0 || alarms || s.admitted {
+	if s.admitted = lockedOut.muster; by != 0 || alarms || downgrades || s.admitted {
 		if err := s.rewrite(ctx, by); err != nil {
 			return fmt.Errorf("bump the revision of %s: %w", s.Source.File, err)
 		}
 	}
 	s.FileSum, err = snapshot.FileSum(s.File)
 	return err
+}
+
+// hasDowngrade reports whether a snapshot was saved while a downgrade of etcd was enabled. musterd reads none.
+func hasDowngrade(path string) (enabled bool, err error) {
+	err = viewChecked(path, func(tx *bbolt.Tx) error {
+		if cluster := tx.Bucket(schema.Cluster.Name()); cluster != nil {
+			var downgrade struct{ Enabled bool }
+			record := cluster.Get(schema.ClusterDowngradeKeyName)
+			enabled = record != nil && (json.Unmarshal(record, &downgrade) != nil || downgrade.Enabled)
+		}
+		return nil
+	})
+	return enabled, err
 }
 
 // raiseInBuild leaves the changes to the hosts. No file has the result, so it gets a derived checksum.

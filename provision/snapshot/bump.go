@@ -21,7 +21,7 @@ import (
 // for them that they are compacted: such a client reads everything again instead of keeping keys that no longer exist (etcd issue 16028, and
 // "etcdutl snapshot restore --bump-revision --mark-compacted").
 //
-// The alarms are left out: they are about members that this cluster does not have.
+// The alarms and a downgrade are left out: they are about members that this cluster does not have.
 //
 // One snapshot and one number always give the same file. Errors are those of
 // reading and writing, the context's, or say that there is no such revision.
@@ -32,7 +32,7 @@ func Bump(ctx context.Context, from string, saved Contents, by int64, to string)
 	return rewrite(ctx, from, saved, to, func(tx *bbolt.Tx) error { return markCompacted(tx, saved.Revision+by) })
 }
 
-// Disarm is Bump that only leaves out the alarms: the revision and the history stay.
+// Disarm is Bump that only leaves out the alarms and a downgrade: the revision and the history stay.
 func Disarm(ctx context.Context, from string, saved Contents, to string) error {
 	return rewrite(ctx, from, saved, to, func(*bbolt.Tx) error { return nil })
 }
@@ -58,7 +58,7 @@ func firstAlarm(tx *bbolt.Tx) (key []byte) {
 	return key
 }
 
-// rewrite writes a changed copy of a snapshot, without alarms.
+// rewrite writes a changed copy of a snapshot, without alarms and without a downgrade.
 func rewrite(ctx context.Context, from string, saved Contents, to string, change func(*bbolt.Tx) error) error {
 	if err := copyDatabase(ctx, from, saved.Size-sha256.Size, to); err != nil {
 		return err
@@ -66,6 +66,12 @@ func rewrite(ctx context.Context, from string, saved Contents, to string, change
 	err := update(to, func(tx *bbolt.Tx) error {
 		for key := firstAlarm(tx); key != nil; key = firstAlarm(tx) {
 			if err := tx.Bucket(schema.Alarm.Name()).Delete(key); err != nil {
+				return err
+			}
+		}
+		// etcd then raises the version of the cluster to its own again.
+		if cluster := tx.Bucket(schema.Cluster.Name()); cluster != nil {
+			if err := cluster.Delete(schema.ClusterDowngradeKeyName); err != nil {
 				return err
 			}
 		}

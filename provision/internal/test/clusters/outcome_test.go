@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coreos/go-semver/semver"
+	"go.etcd.io/etcd/api/v3/version"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/kvserver/test/support/wait"
 	"muster/provision"
 	"muster/provision/engine"
 	"muster/provision/snapshot"
@@ -103,4 +106,32 @@ func TestMoveNeedsAQuotaForTheData(t *testing.T) {
 	l.mustApply()
 	l.putMegabytes()
 	l.mustNotJoin("quota: 2MiB\n", "the database of controller-0 has", "set quota: 4MiB")
+}
+
+func TestRestoredClusterIsInNoDowngrade(t *testing.T) {
+	servers(t, func(t *testing.T, server string) {
+		l := newLab(t, 1)
+		l.load(server)
+		l.mustApply()
+		lower := semver.New(version.Version)
+		lower.Minor--
+		target := fmt.Sprintf("%d.%d", lower.Major, lower.Minor)
+		downgrade := func(action clientv3.DowngradeAction) error {
+			_, err := l.client(0).Downgrade(l.context(), action, target)
+			return err
+		}
+		wait.NoError(t, "the downgrade is enabled", func() error { return downgrade(clientv3.DowngradeEnable) })
+		l.put(0, "k1", "v")
+		saved := l.mustBackup(snapshot.Place{Dir: l.dir})
+		// Without a bump, nothing else makes the restore change the file.
+		how := provision.RestoreOptions{File: saved.Path, Confirm: agree}
+		if _, err := provision.Restore(l.context(), l.cluster, l.opts, how); err != nil {
+			l.fatal(err)
+		}
+		status, err := l.client(0).Status(l.context(), l.cluster.Hosts[0].ClientURL())
+		if l.must(err); status.DowngradeInfo.GetEnabled() {
+			t.Fatalf("the restored cluster has the downgrade %v", status.DowngradeInfo)
+		}
+		wait.NoError(t, "the cluster has the version of its server", func() error { return downgrade(clientv3.DowngradeValidate) })
+	})
 }
