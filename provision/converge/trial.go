@@ -65,7 +65,7 @@ func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Versio
 			}
 		}
 	}
-	program, err = etcdprogram.Upload(ctx, h.Remote, h.Want.Programs.Dir, content)
+	program, err = etcdprogram.Upload(ctx, h.Remote, cmp.Or(h.Facts.Restrictions.ToolDir, h.Want.Programs.Dir), content)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,9 @@ type Restrictions struct {
 	CertificatesInMemory, RecordInMemory bool `json:",omitzero"`
 	// TempDir replaces /var/tmp for a temporary program, if that cannot run there.
 	TempDir string
+	// ToolDir replaces the directory of the programs for a temporary server, if that cannot be written or run there. Unlike
+	// in /var/tmp, only root can create files in it.
+	ToolDir string `json:",omitzero"`
 	// NoForwarding says that muster cannot connect to a member through this host.
 	NoForwarding bool
 	Fapolicyd    Fapolicyd
@@ -92,6 +95,8 @@ func (f *Facts) addSystem(kind, value string) {
 		r.RecordInMemory = inMemory(value)
 	case "temporary directory":
 		r.TempDir = value
+	case "tool directory":
+		r.ToolDir = value
 	case "fapolicyd":
 		r.Fapolicyd.Enforces = r.Fapolicyd.Enforces || value == "enforces"
 		r.Fapolicyd.Integrity = r.Fapolicyd.Integrity || value == "integrity"

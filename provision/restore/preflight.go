@@ -40,7 +40,8 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := s.FindPrograms(ctx); err != nil {
 		return err
 	}
-	if err := s.CheckOutcome(ctx, converge.NewData{Hosts: s.due(), Size: s.Contents.Size, InUse: s.inUse}); err != nil {
+	data := converge.NewData{Hosts: s.due(), Builds: s.plan().Builds, Size: s.Contents.Size, InUse: s.inUse}
+	if err := s.CheckOutcome(ctx, data); err != nil {
 		return err
 	}
 	return firewall.Paths{Run: s.Run, Programs: s.Programs, Members: s.Hosts, IsNew: func(*engine.Host) bool { return true }}.Check(ctx)

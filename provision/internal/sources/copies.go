@@ -4,6 +4,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +17,9 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/converge"
 	"muster/provision/engine"
+	"muster/provision/hint"
 	"muster/provision/internal/hostdata"
+	"muster/provision/internal/standby"
 	"muster/provision/observed"
 	"muster/provision/remote"
 )
@@ -34,7 +37,8 @@ type Reader struct {
 // Temporary returns the files that a Reader creates on a host. The program is in a directory from
 // which programs can run.
 func Temporary(h *engine.Host) (program, snapshot string) {
-	return path.Join(path.Dir(converge.ProgramPath(h, converge.ClientProgram)), ".muster-salvage"), h.DataDir().Sibling(hostdata.SalvagedSuffix)
+	dir := cmp.Or(h.Facts.Restrictions.ToolDir, path.Dir(converge.ProgramPath(h, converge.ClientProgram)))
+	return path.Join(dir, ".muster-salvage"), h.DataDir().Sibling(hostdata.SalvagedSuffix)
 }
 
 // Program returns the path of this release's musterd on a host, and uploads it if necessary.
@@ -52,10 +56,7 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 	}
 	if name == "" {
 		name = r.temporary(h)[0]
-		if _, err := h.Remote.Run(ctx, remote.Command{Label: "create " + path.Dir(name), Script: `umask 022; mkdir -p "$1"`, Args: []string{path.Dir(name)}}); err != nil {
-			return "", err
-		}
-		if err := h.Remote.Upload(ctx, remote.File{Path: name, Mode: 0o700, Owner: "root", Group: "root"}, program, h.Progress("program")); err != nil {
+		if err := uploadTool(ctx, h, name, program); err != nil {
 			return "", err
 		}
 	}
@@ -66,6 +67,18 @@ func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host)
 	}
 	r.programs[h.Name] = name
 	return name, nil
+}
+
+// uploadTool places a temporary program.
+func uploadTool(ctx context.Context, h *engine.Host, name string, program *remote.Payload) error {
+	if err := standby.CheckToolDir(h); err != nil {
+		return hint.Add(fmt.Errorf("%s: %w", h.Name, err), hint.Of(err))
+	}
+	create := remote.Command{Label: "create " + path.Dir(name), Script: `umask 022; mkdir -p "$1"`, Args: []string{path.Dir(name)}}
+	if _, err := h.Remote.Run(ctx, create); err != nil {
+		return err
+	}
+	return h.Remote.Upload(ctx, remote.File{Path: name, Mode: 0o700, Owner: "root", Group: "root"}, program, h.Progress("program"))
 }
 
 // findProgram returns the first path that has a program; "" for none.

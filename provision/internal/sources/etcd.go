@@ -46,8 +46,7 @@ func uploadEtcd(ctx context.Context, s *converge.State, h *engine.Host) (string,
 	if err != nil {
 		return "", engine.Local(err)
 	}
-	file := remote.File{Path: etcdCopy(h), Mode: 0o700, Owner: "root", Group: "root"}
-	return file.Path, h.Remote.Upload(ctx, file, program, h.Progress("program"))
+	return etcdCopy(h), uploadTool(ctx, h, etcdCopy(h), program)
 }
 
 // CanSaveLater reports whether SaveReplaced will be able to read the present data of a host. dataBytes is its size, and

@@ -52,6 +52,11 @@ done
 say 'programs allow' "$(mount_options "$programs")|$(closed_on "$programs")"
 say 'data allows' "$(mount_options "$datadir")|$(closed_on "${datadir%/*}")"
 say 'config allows' "$(mount_options /etc/systemd/system)|"
+if [ -d "$programs" ] && ! takes_programs "$programs"; then
+	for dir in /var/lib /opt /etc /run; do
+		if takes_programs "$dir"; then say 'tool directory' "$dir"; break; fi
+	done
+fi
 if ! takes_programs /var/tmp; then
 	for dir in /var/lib "$programs" /opt /run; do
 		if takes_programs "$dir"; then say 'temporary directory' "$dir"; break; fi
