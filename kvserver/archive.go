@@ -60,7 +60,7 @@ func (s *Server) archive(ctx context.Context) error {
 	config := archive.Config{
 		Place: c.Place, Source: s.replica, Linearize: s.replica.Linearize, Every: c.Every, Keep: c.Keep, Recipient: recipient,
 		Dir: filepath.Join(s.config.DataDir, "verify"), DiskRecord: filepath.Join(s.config.DataDir, "backup-disk"), Archived: s.replica.Archived,
-		Export: etcdsnap.Write, Token: s.config.InitialClusterToken,
+		Export: etcdsnap.Write, Token: s.config.InitialClusterToken, Name: c.ClusterName,
 		Metrics: archive.NewMetrics(s.metrics.registry), Clock: clockwork.NewRealClock(), Logger: s.config.Logger, Platform: s.config.Platform,
 	}
 	writer, err := archive.NewWriter(config)

@@ -181,6 +181,8 @@ type Archive struct {
 	Keep  time.Duration
 	// Recipient is the age public key that encrypts it; empty for no encryption.
 	Recipient string
+	// ClusterName is recorded in the backup. Unless it is empty, no backup begins in a location with that of another cluster.
+	ClusterName string
 	// BacklogBytes is how large the raft log may grow to keep changes that are not in the backup.
 	BacklogBytes uint64
 }

@@ -32,8 +32,10 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			if err := s.Preflight(ctx); err != nil {
 				return withFindingFix(s, err)
 			}
-			installed, err = checkReleases(ctx, s, o)
-			return err
+			if installed, err = checkReleases(ctx, s, o); err != nil {
+				return err
+			}
+			return checkBackupOwner(ctx, s, seen)
 		}),
 		engine.Together("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
 		engine.Together("plan", func(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			return err
 		}),
 		engine.Together("examine", s.FindPresent),
-		engine.Together("preflight", s.CheckCAKey),
+		engine.Together("preflight", func(ctx context.Context) error { return cmp.Or(s.CheckLocation(ctx), s.CheckCAKey(ctx)) }),
 		engine.Together("encryption keys", func(ctx context.Context) error {
 			if s.Readable() == "" {
 				return nil

@@ -20,6 +20,8 @@ type EtcdPod struct {
 	DataDir             string // absolute path on the host, and in the container
 	CertificatesDir     string // likewise
 	Args                []Argument
+	// Variables are as in MusterdUnit.
+	Variables map[string]string
 	// Guard is as in MusterdUnit. It is a volume, which kubeadm's manifest does not have.
 	Guard string
 	// HostRoots mounts the root certificates of the host.
@@ -62,8 +64,8 @@ func podArgument(a Argument) (string, error) {
 // escapeVariables keeps the kubelet from replacing $(NAME) and $$ in a command.
 func escapeVariables(s string) string { return strings.ReplaceAll(s, "$", "$$") }
 
-// containerVariables undoes escapeVariables, as the kubelet does. The container has no
-// variables.
+// containerVariables undoes escapeVariables, as the kubelet does. No command refers to
+// a variable.
 func containerVariables(s string) string { return strings.ReplaceAll(s, "$$", "$") }
 
 // yamlScalar writes a string in one line so that YAML reads the same string.

@@ -18,6 +18,8 @@ type MusterdUnit struct {
 	// Environment is the path of a file that need not be there.
 	Environment string
 	Args        []Argument
+	// Variables are further ones of the environment. Their values need no quotes.
+	Variables map[string]string
 	// Writes are further directories that the server writes to. They need not exist.
 	Writes []string
 	// Guard is the path of a symbolic link. The server does not start while that exists and leads

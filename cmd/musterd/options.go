@@ -12,6 +12,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 )
 
 // options is the command line, the environment and the configuration file,
@@ -40,6 +41,11 @@ func parse(args, environment []string) (*options, error) {
 	o.config.HandOverWhenSlow = slices.Contains(environment, handOverDefault)
 	o.config.RedirectWhenSlow = slices.Contains(environment, redirectDefault)
 	o.config.CompareMembers = slices.Contains(environment, compareDefault)
+	for _, pair := range environment {
+		if name, found := strings.CutPrefix(pair, report.ClusterVariable+"="); found {
+			o.config.Archive.ClusterName = name
+		}
+	}
 	flags := o.flags()
 	if err := flags.Parse(args); err != nil {
 		return nil, o.explain(err, flags)

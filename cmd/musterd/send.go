@@ -49,8 +49,8 @@ The flags for a bucket are those of musterd archive.
 
 type sendOptions struct {
 	archive.Sender
-	dir, cluster, record, member, ownerOf string
-	tls                                   transport.TLSInfo
+	dir, record, member, ownerOf string
+	tls                          transport.TLSInfo
 }
 
 func runSend(ctx context.Context, args []string, stdout io.Writer) error {
@@ -59,7 +59,7 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.SetOutput(io.Discard)
 	addPlaceFlags(flags, &o.Place)
 	for name, value := range map[string]*string{
-		"cluster": &o.cluster, "token": &o.Token, "record": &o.record, "member": &o.member, "as-owner-of": &o.ownerOf,
+		"cluster": &o.Name, "token": &o.Token, "record": &o.record, "member": &o.member, "as-owner-of": &o.ownerOf,
 		"cacert": &o.tls.TrustedCAFile, "cert": &o.tls.CertFile, "key": &o.tls.KeyFile,
 	} {
 		flags.StringVar(value, name, "", "")
@@ -72,14 +72,14 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 		_, err := io.WriteString(stdout, sendHelp)
 		return err
 	}
-	if err == nil && (flags.NArg() != 2 || o.cluster == "" || o.member == "" || o.Keep <= 0) {
+	if err == nil && (flags.NArg() != 2 || o.Name == "" || o.member == "" || o.Keep <= 0) {
 		err = errors.New("send needs --cluster, --member, --keep, a directory and a URL")
 	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd send --help")}
 	}
 	o.dir, o.Place.URL = flags.Arg(0), flags.Arg(1)
-	file := filepath.Join(o.dir, report.SentFile(o.cluster))
+	file := filepath.Join(o.dir, report.SentFile(o.Name))
 	var last report.Sent
 	if readJSON(file, &last) != nil || last.To != o.Place.URL || last.Endpoint != o.Place.Endpoint {
 		last = report.Sent{}
@@ -158,9 +158,9 @@ func (o sendOptions) send(ctx context.Context, last report.Sent) (result report.
 
 // newest opens the snapshot that musterctl backup has saved last.
 func (o sendOptions) newest() (snapshot archive.Scheduled, content *os.File, err error) {
-	manifests, _ := filepath.Glob(filepath.Join(o.dir, o.cluster+"-????????T??????Z-r*.json")) // the pattern is valid
+	manifests, _ := filepath.Glob(filepath.Join(o.dir, o.Name+"-????????T??????Z-r*.json")) // the pattern is valid
 	if len(manifests) == 0 {
-		return snapshot, nil, fmt.Errorf("%s has no snapshot of cluster %s", o.dir, o.cluster)
+		return snapshot, nil, fmt.Errorf("%s has no snapshot of cluster %s", o.dir, o.Name)
 	}
 	// A clock that was wrong has left files of the future.
 	var manifest string

@@ -30,6 +30,8 @@ type head struct {
 	Endpoints string `json:"endpoints,omitempty"`
 	// Token is the --initial-cluster-token of the leader.
 	Token string `json:"token,omitempty"`
+	// Name is that of the cluster in muster's inventory; empty if the writer does not know it.
+	Name string `json:"name,omitempty"`
 	// Keys is their number at Revision; nil if it is unknown.
 	Keys *int64 `json:"keys,omitempty"`
 	// Checksums are those of the objects since the last page.

@@ -35,10 +35,11 @@ type Span struct {
 	Broken bool `json:"broken,omitempty"`
 	// Term is that of the entry Index.
 	Term uint64 `json:"term,omitempty"`
-	// Lineage, Endpoints and Token are those of the head. The JSON form of a span is report.Span.
-	Lineage   report.Lineage `json:"lineage,omitzero"`
-	Endpoints string         `json:"endpoints,omitempty"`
-	Token     string         `json:"token,omitempty"`
+	// Lineage, Endpoints, Token and ClusterName are those of the head. The JSON form of a span is report.Span.
+	Lineage     report.Lineage `json:"lineage,omitzero"`
+	Endpoints   string         `json:"endpoints,omitempty"`
+	Token       string         `json:"token,omitempty"`
+	ClusterName string         `json:"clusterName,omitempty"`
 	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have sent.
 	Periodic bool `json:"periodic,omitempty"`
 
@@ -160,7 +161,7 @@ func (s *series) spans() []Span {
 		all[i].From, all[i].To = extent(all[i].objects, time.Now())
 		all[i].Broken = all[i].Index < s.tip().last
 		if h := s.head; h != nil {
-			all[i].Lineage, all[i].Endpoints, all[i].Token = h.Lineage, h.Endpoints, h.Token
+			all[i].Lineage, all[i].Endpoints, all[i].Token, all[i].ClusterName = h.Lineage, h.Endpoints, h.Token, h.Name
 			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
 			if !all[i].Broken {
 				all[i].Keys = h.Keys

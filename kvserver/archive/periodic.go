@@ -91,7 +91,7 @@ func (s *series) periodicSpan() Span {
 	}
 	span.From, span.To = extent(s.objects, time.Now())
 	if h := s.head; h != nil {
-		if span.Endpoints, span.Token = h.Endpoints, h.Token; h.Revision == span.Revision {
+		if span.Endpoints, span.Token, span.ClusterName = h.Endpoints, h.Token, h.Name; h.Revision == span.Revision {
 			span.Keys = h.Keys
 		}
 	}

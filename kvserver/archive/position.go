@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/report"
 )
 
 // position is how far the archive goes.
@@ -73,6 +74,9 @@ func (u *uploader) resume(ctx context.Context, names []string, all []*series) (*
 		return nil, err
 	}
 	if own == nil {
+		if err := checkLocation(ctx, u.store, report.Writer{Name: u.Name, Token: u.Token}); err != nil {
+			return nil, err
+		}
 		own = &series{name: newSeries(all, clusterName(u.Source), u.Clock.Now())}
 	}
 	p := &position{series: own.name, tried: own.tip().last}

@@ -27,8 +27,8 @@ type Sender struct {
 	Place Place
 	// Keep is the retention. Hosts whose snapshots are less than Window apart send only one of them.
 	Keep, Window time.Duration
-	// Token, Replaces and Endpoints are as in the head of a series.
-	Token               string
+	// Name, Token, Replaces and Endpoints are as in the head of a series.
+	Name, Token         string
 	Replaces, Endpoints []string
 	// Revision returns that of the cluster, with a linearizable read.
 	Revision func(context.Context) (int64, error)
@@ -98,6 +98,9 @@ type sending struct {
 func (r *sending) send(ctx context.Context) error {
 	for {
 		own, err := r.findSeries(ctx)
+		if err == nil {
+			err = watched(ctx, func(ctx context.Context) error { return r.checkOwner(ctx, own.name) })
+		}
 		if err != nil || r.isSent(own) {
 			return err
 		}
@@ -198,7 +201,7 @@ func (r *sending) describe(ctx context.Context, series string) error {
 		return err
 	}
 	h := head{Format: headFormat, Revision: r.snapshot.Revision, Keys: &r.snapshot.Keys, Token: r.Token, Replaces: r.Replaces}
-	h.Endpoints = strings.Join(r.Endpoints, ",")
+	h.Name, h.Endpoints = r.Name, strings.Join(r.Endpoints, ",")
 	if earlier != nil && len(h.Replaces) == 0 {
 		h.Replaces = earlier.Replaces
 	}

@@ -178,7 +178,7 @@ func (u *uploader) putLog(ctx context.Context, logs []*raft.Log) (checksum, erro
 }
 
 func (u *uploader) headOf(ctx context.Context, image *machine.Image) head {
-	h := head{Format: headFormat, Lineage: image.Lineage(), Revision: image.Head().Current, Token: u.Token}
+	h := head{Format: headFormat, Lineage: image.Lineage(), Revision: image.Head().Current, Token: u.Token, Name: u.Name}
 	for _, id := range u.Source.Machine().Replaces() {
 		h.Replaces = append(h.Replaces, strconv.FormatUint(id, 16))
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	Source Source
 	// Token is the --initial-cluster-token of the member. It shows a restore whose backup this is.
 	Token string
+	// Name is that of the cluster; empty if it is unknown. With it, the writer stays out of the backup of another cluster.
+	Name string
 	// Linearize proves that the member has every acknowledged write; nil to trust Source.Leading.
 	Linearize func(context.Context) error
 	// Export writes the state of an image as an etcd snapshot.

@@ -68,6 +68,8 @@ type Span struct {
 	Endpoints string `json:"endpoints,omitempty"`
 	// Token is the --initial-cluster-token of the member that has written it last. Releases before 0.10.0 record none.
 	Token string `json:"token,omitempty"`
+	// ClusterName is that of the inventory. Releases before 0.11.0 record none.
+	ClusterName string `json:"clusterName,omitempty"`
 	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have sent.
 	Periodic bool `json:"periodic,omitempty"`
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 
+	"muster/kvserver/report"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -49,6 +50,14 @@ func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Arg
 		args = append(args, templates.Argument{Flag: "backup-ca", Value: path.Join(pkiDir, archiveCA)})
 	}
 	return args
+}
+
+// archiveVariables tell the server whose backup it writes.
+func archiveVariables(cluster *inventory.Cluster) map[string]string {
+	if !isContinuous(cluster) {
+		return nil
+	}
+	return map[string]string{report.ClusterVariable: cluster.Name}
 }
 
 // shownFlags are the flags of the inventory, which the plan of a first installation shows.

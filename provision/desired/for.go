@@ -186,6 +186,7 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 		DataDir:     h.Server.DataDir,
 		Guard:       guard,
 		Args:        arguments(cluster, h, bootstrap, at.pki),
+		Variables:   archiveVariables(cluster),
 		Writes:      archiveDirectories(cluster),
 		Resources:   resourcesOf(h),
 	}.Render()

@@ -116,8 +116,11 @@ func (h *Host) removePod(ctx context.Context, unit string) error {
 func (k *kubelet) run(ctx context.Context, unit, manifest string) error {
 	var pod struct {
 		Spec struct {
-			Containers []struct{ Name, Image string }
-			Volumes    []struct {
+			Containers []struct {
+				Name, Image string
+				Env         []struct{ Name, Value string }
+			}
+			Volumes []struct {
 				HostPath struct{ Path string } `yaml:"hostPath"`
 			}
 		}
@@ -147,6 +150,9 @@ func (k *kubelet) run(ctx context.Context, unit, manifest string) error {
 	}
 	text := fmt.Sprintf("[Unit]\nDescription=pod %s\nStartLimitIntervalSec=0\n[Service]\nType=simple\nRestart=always\nRestartSec=100ms\nX-PodLogs=%s\nExecStart=%s\n", unit, logs, templates.JoinCommand(words))
 	text += "EnvironmentFile=-" + imageEnvironment(container.Image) + "\n"
+	for _, v := range container.Env {
+		text += "Environment=" + v.Name + "=" + v.Value + "\n"
+	}
 	for _, volume := range pod.Spec.Volumes {
 		if volume.HostPath.Path != "" {
 			text += "X-Volume=" + volume.HostPath.Path + "\n"

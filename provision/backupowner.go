@@ -1,0 +1,48 @@
+package provision
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"muster/provision/converge"
+	"muster/provision/engine"
+	"muster/provision/internal/evidence"
+	"muster/provision/internal/sources"
+)
+
+// checkBackupOwner keeps apply from directing a cluster to the backup of another one. A list of a bucket takes time, so it
+// is read only if a unit that names the location changes. The replacement of a member never waits for that.
+func checkBackupOwner(ctx context.Context, s *converge.State, seen *evidence.Result) error {
+	to := sources.BackupPlace(s.Cluster).URL
+	if to == "" || s.SparesPlace() || len(s.Replaces) > 0 || !slices.ContainsFunc(s.Hosts, changesBackupWriter) {
+		return nil
+	}
+	spans := seen.Spans()
+	if seen.Evidence.Store.State == evidence.NotAsked {
+		tools := &sources.Reader{Unlocked: true}
+		defer tools.TidyAll(ctx, s.Run)
+		var err error
+		if spans, err = sources.Spans(ctx, s, tools); err != nil { // the members check the location, too
+			s.Log.Debug("cannot read whose backup the location has", "to", to, "error", err)
+			return ctx.Err()
+		}
+	}
+	return sources.CheckOwner(s, spans, "")
+}
+
+func changesBackupWriter(h *engine.Host) bool {
+	files := h.Want.Files
+	if h.Want.Backup != nil {
+		files = slices.Concat(files, h.Want.Backup.Files)
+	}
+	for _, f := range files {
+		writes := bytes.Contains(f.Content, []byte("--backup-to")) || bytes.Contains(f.Content, []byte(h.Want.Paths.Sender))
+		if writes && h.Facts.Files[f.Path].SHA256 != fmt.Sprintf("%x", sha256.Sum256(f.Content)) {
+			return true
+		}
+	}
+	return false
+}
