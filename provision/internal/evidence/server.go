@@ -39,9 +39,12 @@ func ServerOn(ctx context.Context, h Host, view member.View, metrics Reading[Met
 
 // ServerAt describes a member that is on no host of the inventory. Only its metrics tell musterd from etcd.
 func ServerAt(ctx context.Context, from Host, config *tls.Config, name, clientURL string) Server {
-	view, _ := ask(ctx, through(&from), config, clientURL, func(ctx context.Context, client *memberconn.Client) (member.View, error) {
-		return member.Look(ctx, client.Client) // after a failure the version is unknown
+	view, err := ask(ctx, through(&from), config, clientURL, func(ctx context.Context, client *memberconn.Client) (member.View, error) {
+		return member.Look(ctx, client.Client)
 	})
+	if err != nil {
+		return Server{Name: name, Unknown: err.Error()}
+	}
 	return serverOf(name, view, metricsOf(through(&from).get(ctx, config, clientURL+"/metrics")))
 }
 
@@ -53,8 +56,8 @@ func serverOf(name string, view member.View, metrics Reading[Metrics]) Server {
 	if metrics.State != Present {
 		server.Unknown = cmp.Or(metrics.Error, "it has no metrics")
 	}
-	if server.Version, _ = semver.NewVersion(view.Version); server.Version != nil {
-		server.AgreedMinor = server.Version.Minor
+	if version, err := semver.NewVersion(view.Version); err == nil {
+		server.Version, server.AgreedMinor = version, version.Minor
 	}
 	if agreed, err := semver.NewVersion(metrics.Value.ClusterVersion + ".0"); err == nil {
 		server.AgreedMinor = agreed.Minor
