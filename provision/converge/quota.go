@@ -69,7 +69,7 @@ func (s surveyor) checkRestoredQuota(ctx context.Context, found *preflight.Error
 
 func refuseQuota(found *preflight.Error, h *engine.Host, subject string, size int64) {
 	quota := serverflag.Quota(h.Server.Flags)
-	larger := uint64(1) << max(20, bits.Len64(uint64(size+size/4)))
+	larger := uint64(1) << max(20, bits.Len64(uint64(size+size/2))) // with room for the pages that the first writes copy
 	found.Add(h.Name,
 		fmt.Sprintf("%s %s, so the cluster would refuse writes with a quota of %s",
 			subject, humanize.IBytes(uint64(size)), humanize.IBytes(uint64(quota))),

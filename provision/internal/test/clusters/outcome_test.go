@@ -74,7 +74,7 @@ func TestRestoreNeedsAQuotaForTheSizeInUse(t *testing.T) {
 			t.Fatalf("the snapshot has only %d bytes", emptied.Size)
 		}
 		l.load(server + "quota: 2MiB\n")
-		l.mustRefuseRestore(full.Path, "would refuse writes with a quota of 2.0 MiB", "set quota: 4MiB")
+		l.mustRefuseRestore(full.Path, "would refuse writes with a quota of 2.0 MiB", "set quota: 8MiB")
 		l.mustRestore(emptied.Path, agree)
 		l.put(0, "k2", strings.Repeat("v", 500_000))
 	})
@@ -89,11 +89,11 @@ func TestRecoverNamesTheQuotaThatItNeeds(t *testing.T) {
 		l.console(l.hosts[0], "systemctl stop musterd")
 		l.load(server + "quota: 2MiB\n")
 		_, err := l.recover(provision.RecoverOptions{})
-		l.mustSay(err, "set quota: 4MiB")
+		l.mustSay(err, "set quota: 8MiB")
 		if warnings := fmt.Sprint(l.events.texts(engine.Warning)); strings.Contains(warnings, "size in use is unknown") {
 			t.Error(warnings)
 		}
-		l.load(server + "quota: 4MiB\n")
+		l.load(server + "quota: 8MiB\n")
 		l.mustRecover(provision.RecoverOptions{})
 		l.put(0, "k1", "v")
 	})
@@ -105,7 +105,7 @@ func TestMoveNeedsAQuotaForTheData(t *testing.T) {
 	l.loadHosts("", l.hosts[0])
 	l.mustApply()
 	l.putMegabytes()
-	l.mustNotJoin("quota: 2MiB\n", "the database of controller-0 has", "set quota: 4MiB")
+	l.mustNotJoin("quota: 2MiB\n", "the database of controller-0 has", "set quota: 8MiB")
 }
 
 func TestRestoredClusterIsInNoDowngrade(t *testing.T) {
