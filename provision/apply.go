@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"muster/provision/engine"
 	"muster/provision/install"
 	"muster/provision/internal/account"
+	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/doctor"
 	"muster/provision/internal/evidence"
@@ -24,33 +26,38 @@ import (
 	"muster/provision/plan"
 )
 
-// applySteps returns what Apply does, in order. Hosts pass through neighbouring
-// EachHost steps independently of each other; a Together step waits for all.
+// applySteps returns what Apply does, in order: it reads the hosts, decides, and changes them. Hosts pass through
+// neighbouring EachHost steps independently of each other; a Together step waits for all.
 //
 // The lock comes before the facts so that they cannot change any more, and
 // the checks come before everything that outlives the run. While the operator
 // reviews the plan nothing is locked: afterwards the hosts are read again.
-func applySteps(o Options, s *converge.State) []engine.Step {
-	_, deliver := apiServerSteps(s)
-	steps := []engine.Step{connectStep(s)}
-	if o.Confirm != nil {
-		steps = append(steps, readSteps(s, "look", converge.Look)...)
-		steps = append(steps, engine.Together("clear unformed", clearUnformed(o, s)))
-		steps = append(steps, planSteps(o, s)...)
-		steps = append(steps, engine.Together("confirm", s.Approve(o.Confirm)))
-	}
-	steps = append(steps, engine.Together("lock", func(ctx context.Context) error {
+func applySteps(o Options, s *converge.State) (read, decide, change []engine.Step) {
+	lock := engine.Together("lock", func(ctx context.Context) error {
 		s.ConnectMembers(ctx)
 		return s.Lock(ctx)
-	}))
-	steps = append(steps, readSteps(s, "facts", converge.GatherFacts)...)
+	})
+	locked := append([]engine.Step{lock}, readSteps(s, "facts", converge.GatherFacts)...)
+	read, decide = []engine.Step{connectStep(s)}, []engine.Step{engine.Together("clear unformed", clearUnformed(o, s))}
 	if o.Confirm == nil {
-		steps = append(steps, engine.Together("clear unformed", clearUnformed(o, s)))
+		read = append(read, locked...)
+	} else {
+		read = append(read, readSteps(s, "look", converge.Look)...)
+		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Together("confirm", s.Approve(o.Confirm))}, locked)
 	}
-	steps = append(steps, planSteps(o, s)...)
-	steps = append(steps,
+	decide = append(decide, planSteps(o, s)...)
+	decide = append(decide,
 		engine.Together("compare/plan", s.CheckApproved(o.Approved)),
+		engine.Together("permit", s.PermitPlan),
 		engine.Together("show", s.Show(o.Show)),
+	)
+	return read, decide, changeSteps(s)
+}
+
+// changeSteps carry out a plan, unless that changes the server.
+func changeSteps(s *converge.State) []engine.Step {
+	_, deliver := apiServerSteps(s)
+	steps := []engine.Step{
 		engine.Together("remember", forgetEnded(s)),
 		engine.Together("certificates", func(ctx context.Context) error {
 			if err := s.Share(ctx); err != nil {
@@ -58,7 +65,7 @@ func applySteps(o Options, s *converge.State) []engine.Step {
 			}
 			return s.MakeCertificates(ctx)
 		}),
-	)
+	}
 	if kubekeys.Wanted(s.Cluster) {
 		steps = append(steps, engine.Together(kube.KeysStep, func(ctx context.Context) error { return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes) }))
 	}
@@ -194,7 +201,8 @@ type Report struct {
 // form: members are added and removed too. It may be run again at any time, and
 // after a run that failed or was killed it goes on from what is there. It does
 // what its plan says and nothing else, never deletes data and never creates a
-// cluster over data that exists. The error of a run that began is a *Failure,
+// cluster over data that exists. A server that cannot use the data is an Outage for Options.Accept.
+// The error of a run that began is a *Failure,
 // which wraps a *converge.IncompleteError if a minority of the hosts was left out;
 // when Options.Confirm declines it is ErrDeclined.
 func Apply(ctx context.Context, cluster *inventory.Cluster, o Options) (*Report, error) {
@@ -226,6 +234,11 @@ func apply(ctx context.Context, cluster *inventory.Cluster, o Options, replaces 
 	for {
 		report, made, err := applyPlan(ctx, cluster, o, replaces)
 		changes += made
+		if errors.Is(err, errServerChanged) {
+			o.Approved = "" // the approved plan is done, apart from what a restore does not do
+			report, made, err = applyPlan(ctx, cluster, o, replaces)
+			changes += made
+		}
 		var unplanned *converge.UnplannedError
 		canAsk := o.Approved == "" && (o.Confirm != nil || errors.As(err, &unplanned) && unplanned.Move.Action != plan.Remove)
 		if !canAsk || !errors.As(err, &unplanned) {
@@ -236,6 +249,29 @@ func apply(ctx context.Context, cluster *inventory.Cluster, o Options, replaces 
 		}
 		o.Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Note, Step: "plan", Text: "the members answer now and need further changes; making a new plan"})
 	}
+}
+
+// errServerChanged ends a run that has created the cluster again. The next one makes the remaining changes.
+var errServerChanged = errors.New("the server has changed")
+
+// carryOut takes the steps of Apply.
+func carryOut(ctx context.Context, o Options, s *converge.State) error {
+	read, decide, change := applySteps(o, s)
+	err := s.Do(ctx, read...)
+	resumes := err == nil && changeIsInterrupted(s)
+	switch {
+	case resumes && o.Confirm != nil:
+		err = s.Do(ctx, engine.Together("lock", s.Lock))
+	case err == nil && !resumes:
+		err = s.Do(ctx, decide...)
+	}
+	if err != nil {
+		return withJournals(ctx, s.Run, err)
+	}
+	if resumes || s.ServerChange != nil {
+		return cmp.Or(changeServer(ctx, o, s), errServerChanged)
+	}
+	return withJournals(ctx, s.Run, s.Do(ctx, change...))
 }
 
 // applyPlan makes a plan, has it approved and carries it out.
@@ -260,14 +296,14 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 	}
 	defer finish(s, o)
-	if err := s.Do(ctx, applySteps(o, s)...); err != nil {
+	if err := carryOut(ctx, o, s); err != nil {
 		if errors.Is(err, engine.ErrDeclined) {
 			return nil, s.Changes(), ErrDeclined
 		}
 		if creates {
 			warnOfOpenPoints(s)
 		}
-		return nil, s.Changes(), withJournals(ctx, s.Run, err)
+		return nil, s.Changes(), err
 	}
 	if observe.RememberVerified(ctx, s) {
 		if err := s.Do(ctx, engine.Together("history/verified", failOnLostWrites(s))); err != nil {
@@ -295,11 +331,29 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 			report.Endpoints = append(report.Endpoints, h.ClientURL())
 		}
 	}
-	if o.AskKubernetes && !creates {
-		report.askStatus(ctx, s)
+	if o.AskKubernetes {
+		report.awaitHealth(ctx, s, o)
 	}
 	return report, s.Changes(), nil
 }
+
+// settleTime covers the next attempt of a kube-apiserver to reach a member that was away, and its next lease.
+const settleTime = 30 * time.Second
+
+// awaitHealth is askStatus. After changes it looks again while a kube-apiserver fails, which may be about to end.
+func (r *Report) awaitHealth(ctx context.Context, s *converge.State, o Options) {
+	deadline := time.Now().Add(min(settleTime, s.Members.Ready.Timeout))
+	for {
+		r.askStatus(ctx, s)
+		mayEnd := slices.ContainsFunc(r.Problems(), func(f Finding) bool { return f.Code == string(diagnosis.APIServerNotReady) })
+		if !mayEnd || !o.AwaitHealth || s.Changes() == 0 || time.Now().After(deadline) || clock.Pause(ctx, 2*time.Second) != nil {
+			return
+		}
+	}
+}
+
+// Problems returns what status still reports as problems, with Options.AskKubernetes.
+func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r.Remaining) }
 
 // askStatus keeps the word "verified", which is about the members, from standing for the whole cluster.
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
@@ -308,9 +362,9 @@ func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 	if writes == diagnosis.WritesFail {
-		r.KubernetesDown = problems
+		r.KubernetesDown, r.Remaining = problems, nil
 	} else {
-		r.Remaining = problems
+		r.KubernetesDown, r.Remaining = nil, problems
 	}
 }
 

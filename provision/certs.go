@@ -156,7 +156,7 @@ type CertificateReport struct {
 	// none is under way.
 	Phase  pki.Phase
 	Status Status
-	// Remaining are the problems that status still reports after a rotation has ended, with Options.AskKubernetes.
+	// Remaining are the problems that status still reports: after a renewal, and with Options.AskKubernetes after a rotation has ended.
 	Remaining []Finding
 }
 

@@ -34,8 +34,6 @@ type RollingOptions struct {
 	ReturnTimeout time.Duration
 	// ConfirmPause is asked about a cluster that accepts no writes while one of its members is away. Nil to go on.
 	ConfirmPause func(cluster string, voters int) (bool, error)
-	// ConfirmOutage is asked before a host is taken without which no kube-apiserver is known to work. Nil to go on with a warning.
-	ConfirmOutage func(cause string) (bool, error)
 	// Output, unless it is nil, returns where the output of a host is written as it comes.
 	Output func(host string) (stdout, stderr io.Writer)
 }
@@ -290,8 +288,10 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 		if err := refuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}
-		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Seen.Observation); err != nil {
-			return kube.Working{}, engine.Local(err)
+		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Seen.Observation)
+		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Seen.Observation)
+		if err := one.Permit(ctx, reboot, disconnect); err != nil {
+			return kube.Working{}, err
 		}
 	}
 	working, err := r.beforeOutage(ctx, machine, seats)
@@ -317,16 +317,7 @@ func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats 
 			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Seen.Voters)}
 		}
 	}
-	outage.Accept = func(pause *diagnosis.Refusal) error {
-		if r.how.ConfirmOutage == nil {
-			machine.Warn(pause.Cause)
-			return nil
-		}
-		if accepted, err := r.how.ConfirmOutage(pause.Cause); err != nil || !accepted {
-			return engine.Local(cmp.Or(err, hint.Add(pause, pause.Fix+", or add --yes to accept the outage")))
-		}
-		return nil
-	}
+	outage.Accept = func(refusal *diagnosis.Refusal) error { return state.Permit(ctx, refusal) }
 	return state.ControlPlane().BeforeOutage(ctx, outage)
 }
 

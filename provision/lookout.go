@@ -102,11 +102,11 @@ func (l *lookout) lacksMember() bool {
 	return (unhealthy || unread) && len(l.lasting()) > 0
 }
 
-func (l *lookout) warn(step, where, text string) {
+func (l *lookout) warn(step, where, text string, isProblem bool) {
 	if where == diagnosis.Cluster {
 		where = ""
 	}
-	l.o.Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: step, Host: where, Text: text})
+	l.o.Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: step, Host: where, Text: text, Problem: isProblem})
 }
 
 func (l *lookout) report(found diagnosis.Findings) {
@@ -115,17 +115,23 @@ func (l *lookout) report(found diagnosis.Findings) {
 		if f.Code.Has(diagnosis.FailsJob) {
 			step = "certificates"
 		}
-		l.warn(step, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "))
+		l.warn(step, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "), !f.Warning)
 	}
+}
+
+// problems returns the lasting findings that are no warnings.
+func (l *lookout) problems() diagnosis.Findings {
+	return slices.DeleteFunc(l.lasting(), func(f diagnosis.Finding) bool { return f.Warning })
 }
 
 // reportFindings begins with the first line of status if there is a problem.
 func (l *lookout) reportFindings() {
-	found := l.lasting()
-	if _, problem := found.First(); problem {
-		l.warn(StatusStep, diagnosis.Cluster, l.status.Verdict.Text)
+	problems := l.problems()
+	if len(problems) > 0 {
+		l.warn(StatusStep, diagnosis.Cluster, l.status.Verdict.Text, true)
 	}
-	l.report(found)
+	l.report(problems)
+	l.report(slices.DeleteFunc(l.lasting(), func(f diagnosis.Finding) bool { return !f.Warning }))
 }
 
 // reportDirectory names a CA that ends before the next leaves would, and the exports that are due. It
@@ -138,7 +144,7 @@ func (l *lookout) reportDirectory() error {
 	}
 	for _, c := range in.Certificates {
 		if c.Role == pki.CA && len(c.Problems) > 0 {
-			l.warn("certificates", diagnosis.Cluster, c.Path+": "+strings.Join(c.Problems, "; "))
+			l.warn("certificates", diagnosis.Cluster, c.Path+": "+strings.Join(c.Problems, "; "), false)
 		}
 	}
 	copies, err := store.Copies(l.begun) // one that has become due since then is left to the next run

@@ -33,17 +33,13 @@ func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
 	if o.NewCluster || !bare(s) {
 		return nil
 	}
-	const unknown = ", so it is unknown whether this cluster existed before; if it did, run muster restore"
-	if err := seen.Evidence.Ledger.Err(); err != nil {
-		s.Report(engine.Warning, "history", "", err.Error()+unknown)
-	}
-	if b := seen.Backup; b != nil && b.ReadError != "" {
-		s.Report(engine.Warning, "history", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s)%s", s.Cluster.Backup.To, b.ReadError, unknown))
-	}
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
 		if len(seen.Spans()) > 0 {
 			s.Report(engine.Warning, "history", "", fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back", s.Cluster.Backup.To))
+		}
+		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
+			return engine.Local(err)
 		}
 		return nil
 	}

@@ -46,6 +46,9 @@ type Options struct {
 	// Confirm is shown the plan of an Apply that has something to do and says
 	// whether to go on. Meanwhile nothing is locked. Nil to go on.
 	Confirm func(context.Context, *plan.Plan) (bool, error)
+	// Accept is asked about each harm that an operation foresees or cannot rule out, before the step that would do it.
+	// If it is nil or returns false, the operation fails with an error that names the safe way.
+	Accept func(context.Context, Harm) (bool, error)
 	// Approved is the fingerprint of the one plan that Apply may carry out;
 	// empty for any.
 	Approved string
@@ -54,7 +57,8 @@ type Options struct {
 	NewCluster bool
 	// AllowDowngrade lets Apply replace a musterd that is newer than this release by an older one.
 	AllowDowngrade bool
-	// Prepared lets RotateCA go on although it cannot verify the kube-apiservers on the machines with these names.
+	// Prepared lets RotateCA go on although it cannot verify the kube-apiservers on the machines with these names, and
+	// although the exported files of the clients with these names are outdated.
 	Prepared []string
 	// Quick lets GetStatus omit the comparison of the members' keys, for which etcd and releases before 0.6.0 read all data.
 	Quick bool
@@ -62,6 +66,8 @@ type Options struct {
 	Unattended bool
 	// AskKubernetes lets Apply fill Report.KubernetesDown, Report.KubernetesUnknown and Report.Remaining.
 	AskKubernetes bool
+	// AwaitHealth lets an Apply that has made changes wait up to half a minute for the kube-apiservers to work again.
+	AwaitHealth bool
 	// NewKubernetes lets GetStatus accept the Kubernetes that the cluster holds now in the place of a lost one.
 	NewKubernetes bool
 	// EtcdPrefix is as in UsageOptions, for the findings about the quota.
@@ -145,7 +151,7 @@ func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o
 	r := &engine.Run{Operation: operation, Cluster: cluster, Reporter: o.Reporter, Log: o.Log, Concurrency: o.Concurrency}
 	if o.Fleet != nil {
 		r.Dialer = o.Fleet.dialer
-		return converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster))
+		return o.accepting(converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster)))
 	}
 	if cluster.Practice { // each backup verify has a new host, whose entry would stay
 		o.SSH.CacheDir = ""
@@ -155,5 +161,5 @@ func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o
 		return nil, err
 	}
 	r.Dialer = dialer
-	return converge.New(r, store, newPrograms(o), o.readyTimeout(cluster))
+	return o.accepting(converge.New(r, store, newPrograms(o), o.readyTimeout(cluster)))
 }

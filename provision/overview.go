@@ -49,6 +49,10 @@ func overview(ctx context.Context, s *converge.State, installed map[string]strin
 	}
 	slices.Sort(servers)
 	o.Server, o.Restarts = strings.Join(slices.Compact(servers), ", "), append(o.Restarts, leader...)
+	if change := s.ServerChange; change != nil {
+		o.Server, o.Restarts = change.From+" -> "+change.To, []string{"all members at once"}
+	}
+	o.Harmful = s.Harmful()
 	return o
 }
 

@@ -73,6 +73,11 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	if err := s.Do(ctx, planSteps(o, s)...); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
+	if s.ServerChange != nil { // an old checkout must not pass for an ordinary change
+		if err := s.Do(ctx, engine.Together("permit", s.PermitServerChange)); err != nil {
+			return nil, withJournals(ctx, s.Run, err)
+		}
+	}
 	if f, sick := s.Findings.Having(diagnosis.Unexplained).First(); sick {
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
 	}

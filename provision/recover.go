@@ -26,6 +26,8 @@ type RecoverOptions struct {
 	BumpRevision int64
 	AboveKnown   bool
 	NewCA        bool
+	// Copy is as in RestoreOptions, for hosts that are clones.
+	Copy bool
 	// Confirm is shown what was found and says whether to go on.
 	Confirm func(recovery.Find) (bool, error)
 }
@@ -43,25 +45,31 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 	}
 	defer finish(s, o)
 	useClient(s)
-	r := &recovery.Recovery{State: s, From: how.From}
+	return rebuild(ctx, begun, o, how, &recovery.Recovery{State: s, From: how.From})
+}
+
+// rebuild stops the members, and restores the most complete data that they have.
+func rebuild(ctx context.Context, begun time.Time, o Options, how RecoverOptions, r *recovery.Recovery) (_ *RestoreReport, err error) {
+	s, cluster, operation := r.State, r.Cluster, r.Operation
 	var stopped stoppedMembers
 	if err := saveCopy(ctx, o, how, r, &stopped); errors.Is(err, ErrDeclined) {
 		return nil, ErrDeclined
 	} else if err != nil {
 		failure := withJournals(ctx, s.Run, err)
 		if f := new(Failure); errors.As(failure, &f) {
-			f.Operation = "recover"
+			f.Operation = operation
 		}
 		stopped.startAgain(ctx, s)
 		return nil, failure
 	}
 	agreed := func(restore.Loss) (bool, error) { return true, nil }
 	next := RestoreOptions{File: r.File, BumpRevision: how.BumpRevision, AboveKnown: how.AboveKnown, NewCA: how.NewCA, Confirm: agreed}
+	next.Copy = how.Copy
 	if r.Resumed {
 		next.BumpRevision, next.AboveKnown = r.Bump, false
 	}
 	s.Operation, s.Seen, s.Findings = "restore", nil, nil // the members have stopped since
-	restoring := &restore.Restore{State: s, Recovers: true, Before: r.Other}
+	restoring := &restore.Restore{State: s, Recovers: true, ChangesServer: r.ChangesServer, Before: r.Other}
 	restoring.SetPast(r.Past)
 	defer restoring.RemoveScratch()
 	var report *RestoreReport
@@ -77,7 +85,11 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 
 // saveCopy stops the members, and makes a snapshot of the most complete data.
 func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Recovery, stopped *stoppedMembers) (err error) {
-	err = r.Do(ctx, append(lockSteps(r.State),
+	lock, examine := lockSteps(r.State), engine.Together("quorum", r.RefuseQuorum)
+	if r.ChangesServer { // apply has locked the hosts
+		lock, examine = nil, engine.Together("preflight", r.PrepareChange)
+	}
+	err = r.Do(ctx, append(lock,
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("resume", func(ctx context.Context) error {
 			if err := preflight.Outdated(r.Run, r.PKI); err != nil {
@@ -94,8 +106,17 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	}
 	defer tidy(ctx, r.State, r.Tidy) // also when the operator declines or is interrupted
 	err = r.Do(ctx,
-		engine.Together("quorum", r.RefuseQuorum),
+		examine,
 		engine.Together("preflight", (&restore.Restore{State: r.State, CAKeyLost: how.NewCA}).CheckCAKey),
+		engine.Together("permit", func(ctx context.Context) error {
+			if r.ChangesServer {
+				return nil
+			}
+			if err := r.FindPrograms(ctx); err != nil {
+				return err
+			}
+			return permitOtherServer(ctx, r.State)
+		}),
 		engine.EachHost("inspect", r.Inspect),
 		engine.Together("confirm", r.Choose(how.Confirm)),
 	)
@@ -106,7 +127,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
 	stopped.served = slices.ContainsFunc(r.Seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	err = r.Do(ctx, engine.Together("stop", r.Stop))
-	if r.File != "" { // Stop has saved data that was only in memory, and those members cannot start again
+	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
 		stopped.hosts = nil
 	}
 	if err != nil {

@@ -48,12 +48,12 @@ func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 	if err := cmp.Or(err, unread, watch.reportDirectory()); err != nil {
 		return nil, err
 	}
-	report.Status = *watch.status
+	report.Status, report.Remaining = *watch.status, findingsOf(watch.problems())
 	return report, nil
 }
 
 var errNotHealthy = hint.Add(errors.New("no certificate is due, but a member is not healthy, or a machine cannot be read"),
-	"do what the first warning says; muster status shows the present state")
+	"do what the first problem says; muster status shows the present state")
 
 // runRenewal is the part between the hooks. It takes the first look with its own connections, because a login may need a person.
 func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal, watch *lookout) (*CertificateReport, error) {

@@ -3,13 +3,11 @@ package provision
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"muster/provision/apiserver"
 	"muster/provision/converge"
 	"muster/provision/engine"
-	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/hostdata"
@@ -18,7 +16,6 @@ import (
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/removal"
-	"muster/provision/snapshot"
 )
 
 // ErrDeclined is returned when the operator does not confirm a Reset.
@@ -26,17 +23,16 @@ var ErrDeclined = engine.ErrDeclined
 
 // ResetOptions say what Reset removes.
 type ResetOptions struct {
-	// Data removes the members' data too. It cannot be brought back.
+	// Data removes the members' data too.
 	Data bool
 	// Confirm is shown what will be removed, by host, and says whether to go
 	// on. It is not called when there is nothing to remove. Nil to go on.
 	Confirm func(removal map[string][]string) (bool, error)
 	// Review, unless it is nil, is called in place of Confirm, and also learns what the removal means for the cluster.
 	Review func(Outlook) (bool, error)
-	// Saved, unless it is nil, makes a Reset with Data save a snapshot first if the cluster serves, and gets its path.
-	// If that fails, nothing is changed, unless MayLackSnapshot is set.
-	Saved           func(file string)
-	MayLackSnapshot bool
+	// Saved, unless it is nil, gets the path of the snapshot that a Reset with Data saves first. That has every acknowledged
+	// write. If it cannot be saved, the deletion is a harm for Options.Accept.
+	Saved func(file string)
 	// Kept, unless it is nil, is called at the end for each copy of the data that stays although Data is set.
 	Kept func(KeptData)
 	// Elsewhere, unless it is nil, is called at the end of a Reset if the cluster has members that the inventory lacks.
@@ -57,23 +53,6 @@ func (o ResetOptions) removal(s *converge.State, host string) *removal.Removal {
 	return r
 }
 
-// save deletes no earlier snapshot of a reset: each may be the last one of its cluster.
-func (o ResetOptions) save(ctx context.Context, r *removal.Removal) error {
-	if !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return r.Roster.Views[h.Name].Leader != 0 }) {
-		return nil
-	}
-	saved, err := r.Members.Save(ctx, snapshot.Place{Dir: r.Members.BackupDir("before-reset")})
-	switch {
-	case err == nil:
-		o.Saved(saved.Path)
-	case o.MayLackSnapshot && ctx.Err() == nil:
-		r.Report(engine.Warning, "save", "", fmt.Sprintf("no snapshot was saved before the data is deleted: %v", err))
-	default:
-		return engine.Local(hint.Add(err, "nothing was removed; correct the cause, or pass --yes to delete the data without a snapshot"))
-	}
-	return nil
-}
-
 func (o ResetOptions) tellKept(r *removal.Removal) {
 	for _, kept := range r.Kept() {
 		if o.Kept != nil {
@@ -83,7 +62,8 @@ func (o ResetOptions) tellKept(r *removal.Removal) {
 }
 
 // resetSteps returns what Reset does, in order.
-func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
+func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
+	r := last.Removal
 	look, _ := apiServerSteps(r.State)
 	steps := append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
@@ -96,10 +76,11 @@ func resetSteps(o ResetOptions, r *removal.Removal) []engine.Step {
 		engine.Together("survey", func(ctx context.Context) error {
 			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
 		}),
+		engine.Together("permit", r.PermitReset),
 		engine.Together("confirm", r.Confirm(o.Confirm)),
 	)
-	if o.Data && o.Saved != nil {
-		steps = append(steps, engine.Together("save", func(ctx context.Context) error { return o.save(ctx, r) }))
+	if o.Data {
+		steps = append(steps, engine.Together("save", last.run))
 	}
 	steps = append(steps,
 		engine.EachHost("backups/remove", removal.RemoveBackup),
@@ -147,13 +128,17 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		s.APIServers = nil // they need their certificates for the main store
 	}
 	r := reset.removal(s, "")
-	if err := r.Do(ctx, resetSteps(reset, r)...); err != nil {
+	last := &lastSave{Removal: r}
+	if err := r.Do(ctx, resetSteps(reset, last)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return 0, ErrDeclined
 		}
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	reset.tellKept(r)
+	if last.file != "" && reset.Saved != nil {
+		reset.Saved(last.file)
+	}
 	// A reset with an inventory of some hosts does not end the cluster.
 	elsewhere := r.Outlived() || evidence.Remembered(cluster).Value.Unlisted > 0
 	if elsewhere && reset.Elsewhere != nil {
@@ -204,6 +189,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		engine.Together("look", r.Look),
 		engine.Together("survey", r.AskMembers),
 		engine.Together("check", r.CheckLeaving(host)),
+		engine.Together("permit", r.PermitRemove),
 		engine.Together("confirm", r.Confirm(reset.Confirm)),
 		engine.Together("leave", noting(s, &kubernetes, r.Leave(host))),
 		engine.EachHost("backups/remove", removal.RemoveBackup),

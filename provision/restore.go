@@ -40,6 +40,12 @@ type RestoreOptions struct {
 	AboveKnown bool
 	// NewCA creates a new CA if certificates are needed and the key of the present one is missing.
 	NewCA bool
+	// Copy makes a copy, which never writes to the backup location, the ledger or the kube-apiservers of the original.
+	// Without it, Restore makes one if it sees the original serve.
+	Copy bool
+	// AskCopy is asked on other hosts, if Restore cannot see the original. It returns false for a replacement. If it is
+	// nil, the replacement is a harm for Options.Accept.
+	AskCopy func(cause string) (isCopy bool, err error)
 	// Source says where the file comes from; empty for a file that the operator has named.
 	Source restore.Source
 	// Confirm is shown what will be lost and says whether to go on. It is not
@@ -91,6 +97,12 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			}
 			return ctx.Err()
 		}),
+		engine.Together("permit", func(ctx context.Context) error {
+			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
+				return nil
+			}
+			return permitOtherServer(ctx, s.State)
+		}),
 		engine.Together("confirm", s.Confirm(how.Confirm)),
 		engine.Together("certificates", noting(s.State, &kubernetes, s.MakeCertificates)),
 	}
@@ -122,6 +134,14 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.Together("save/replaced", s.SaveReplaced),
 	)
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
+}
+
+// permitOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
+func permitOtherServer(ctx context.Context, s *converge.State) error {
+	if err := s.FindServerChange(ctx); err != nil {
+		return err
+	}
+	return s.PermitServerChange(ctx)
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
@@ -220,7 +240,7 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 
 // readSource checks a snapshot that is on the workstation.
 func readSource(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) error {
-	s.Source, s.CAKeyLost = how.Source, how.NewCA
+	s.Source, s.CAKeyLost, s.MakesCopy, s.AskCopy = how.Source, how.NewCA, how.Copy, how.AskCopy
 	s.Source.File = how.File
 	if how.File == "" || isOnHost(cluster, how.File) {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,9 +58,9 @@ func TestNamesOfTheSteps(t *testing.T) {
 	}
 	var got strings.Builder
 	for _, operation := range [][]engine.Step{
-		applySteps(o, s),
+		slices.Concat(applySteps(o, s)),
 		append(lockSteps(s), restoreSteps(&restore.Restore{State: s}, o, RestoreOptions{}, nil)...),
-		resetSteps(ResetOptions{Data: true}, &removal.Removal{State: s}),
+		resetSteps(ResetOptions{Data: true}, &lastSave{Removal: &removal.Removal{State: s}}),
 		adoptSteps(&adoption.Adoption{State: s}),
 	} {
 		for _, step := range operation {
@@ -81,7 +82,7 @@ func TestApplyTakesEveryPlannedChange(t *testing.T) {
 		o := h.opts
 		s, err := begin("apply", h.load(extra), o)
 		h.must(err)
-		err = s.Do(t.Context(), applySteps(o, s)...)
+		err = s.Do(t.Context(), slices.Concat(applySteps(o, s))...)
 		if finish(s, o); err != nil || s.Plan.Empty() {
 			t.Fatalf("with %q: error %v, or an empty plan", extra, err)
 		}

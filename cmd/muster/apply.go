@@ -52,10 +52,14 @@ inventory, and resumes a run that failed or was killed.
     leader last. If the first one does not start with the new files, it is
     rolled back.
   - Data is never deleted.
+  - A server that cannot use the present data, such as etcd after musterd, needs
+    --yes-outage CLUSTER. All members then stop, and start again with all writes.
   - A minority of hosts that cannot be reached, or fail a check, is left out. apply
     makes the changes that cannot cost the quorum, and exits with 1.
   - If no host has data, but this workstation or the continuous backup shows that
-    the cluster existed, apply stops. Run muster restore, or pass --new-cluster.
+    the cluster existed, apply stops. So it does if one of them cannot be read.
+    Run muster restore, or pass --new-cluster.
+  - The exit code is 1 if status would report a problem afterwards.
 
 An inventory can have several clusters, one per YAML document, and --file can be
 a directory or be repeated. apply works on all clusters in parallel; a cluster
@@ -74,11 +78,17 @@ that fails does not stop the others.`,
 	flags.forApply(cmd)
 	cmd.Flags().BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
 	cmd.Flags().BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
+	flags.addAllowProblems(cmd)
+	flags.addLose(cmd.Flags(), dropV2Usage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan and change nothing, as muster plan does; the exit code is 0 also if there are changes")
 	return cmd
 }
 
-const newClusterUsage = "create an empty cluster on hosts without data, although this cluster existed before"
+const newClusterUsage = "create an empty cluster on hosts without data, although this cluster existed before, or may have"
+
+const planOutageUsage = "an outage that can be avoided: a change of the server, or a restart that stops Kubernetes or locks out a client"
+
+const dropV2Usage = "that a change of the server leaves the keys of the v2 API behind"
 
 const downgradeUsage = "go back from a release that is newer than this muster"
 
@@ -89,6 +99,7 @@ func (f *operationFlags) forApply(cmd *cobra.Command) {
 	set.IntVar(&f.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	f.timeout.addTo(set)
 	set.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation")
+	f.addOutage(set, planOutageUsage)
 	set.StringVar(&f.approved, "plan", "", "apply only the plan with this fingerprint, which muster plan prints, and skip the confirmation")
 }
 
@@ -98,6 +109,9 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 		return err
 	}
 	clusters, err := a.loadInventories()
+	if err == nil {
+		err = flags.checkNames(clusters...)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -118,7 +132,8 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	d := a.newDialog(hostNames(cluster))
 	d.plans = true
 	o := a.options(ctx, flags, d)
-	o.AskKubernetes = a.output == outputText
+	strict := len(replaced) == 0 && !flags.problemsOK // a replacement is one step of a repair
+	o.AskKubernetes, o.AwaitHealth = true, strict
 	isNew := false
 	o.Approved, o.Show = flags.approved, func(p *plan.Plan) {
 		isNew = isNew || createsCluster(cluster, p)
@@ -150,7 +165,11 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	if err := d.end(err); err != nil {
 		return err
 	}
-	return a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew) })
+	err = a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew) })
+	if err != nil || !strict {
+		return err
+	}
+	return remainingError(len(report.Problems()) + len(report.OutdatedLists))
 }
 
 // appliedResult is the last line of the JSON output of apply and replace.
@@ -160,11 +179,15 @@ type appliedResult struct {
 	// Endpoints are the client URLs of the members, if the run has changed them.
 	Endpoints     []string `json:"endpoints,omitempty"`
 	OutdatedLists []string `json:"outdatedLists,omitempty"`
+	// Problems are those that status still reports.
+	Problems []provision.Finding `json:"problems,omitempty"`
 }
 
 func newAppliedResult(advice paste.Completer, r *provision.Report) appliedResult {
 	completeFindings(advice, r.Open)
-	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints, r.OutdatedLists}
+	problems := r.Problems()
+	completeFindings(advice, problems)
+	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints, r.OutdatedLists, problems}
 }
 
 // errDeclined is returned when the operator does not confirm.
@@ -190,6 +213,12 @@ func newPlanEvent(p *plan.Plan) planEvent {
 
 // confirmPlan shows the plan and asks for confirmation.
 func (a *app) confirmPlan(ctx context.Context, cluster *inventory.Cluster, p *plan.Plan, replaced []string) (bool, error) {
+	if p.Overview.Harmful { // the question about that harm follows, and stands for this one
+		if a.canPrompt() {
+			a.writePlan(a.err, a.err, cluster, p)
+		}
+		return true, nil
+	}
 	if !a.canPrompt() {
 		return false, errApplyUnconfirmed
 	}

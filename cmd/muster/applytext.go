@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
@@ -14,8 +15,7 @@ import (
 
 // printApplied prints the end of apply and replace. isNew says that the run has created the cluster.
 func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *provision.Report, isNew bool) {
-	verified := fmt.Sprintf("cluster %s is verified: %s in %v\n%s",
-		cluster.Name, count(report.Changes, "change"), a.worked(report.Elapsed), outdatedText(report))
+	verified := verifiedText(a.advice, cluster, report, a.worked(report.Elapsed)) + "\n"
 	followers := ""
 	if len(report.Endpoints) > 0 {
 		followers = "\n" + a.advice.Complete(followersText(report.Endpoints))
@@ -29,7 +29,7 @@ func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *prov
 			fmt.Fprintln(w, "to run etcdctl: muster ctl -- member list")
 		}
 		printProblems(w, report.Status)
-		fmt.Fprint(w, followers, a.numberedPoints(report.Open), verified, kubernetesText(a.advice, report))
+		fmt.Fprint(w, followers, a.numberedPoints(report.Open), verified)
 		return
 	}
 	fmt.Fprintln(w, verified)
@@ -40,20 +40,25 @@ func (a *app) printApplied(w io.Writer, cluster *inventory.Cluster, report *prov
 	if len(report.Open) > 0 {
 		fmt.Fprint(w, "\n"+openText(report.Open))
 	}
-	fmt.Fprint(w, kubernetesText(a.advice, report))
 }
 
-// kubernetesText follows the word "verified", which is only about the members.
-func kubernetesText(advice paste.Completer, report *provision.Report) string {
+// verifiedText is the result of an apply, without its last line break. Problems come first, and keep the word "verified"
+// from standing for the whole cluster.
+func verifiedText(advice paste.Completer, cluster *inventory.Cluster, report *provision.Report, took time.Duration) string {
 	var b strings.Builder
-	if report.KubernetesUnknown {
-		b.WriteString("\nUNKNOWN whether Kubernetes works; to see what could not be read, run muster status\n")
-	}
 	if len(report.KubernetesDown) > 0 {
-		b.WriteString("\nKUBERNETES IS DOWN, although the members work\n")
+		b.WriteString("KUBERNETES IS DOWN, although the members work\n")
 		printProblems(&b, provision.Status{Findings: report.KubernetesDown})
 	}
-	return advice.Complete(b.String() + remainingText(report.Remaining))
+	b.WriteString(strings.TrimPrefix(remainingText(report.Remaining), "\n"))
+	problems, subject := advice.Complete(b.String())+outdatedText(report), "cluster "+cluster.Name+" is"
+	if problems != "" {
+		problems, subject = problems+"\n", "the members of cluster "+cluster.Name+" are"
+	}
+	if report.KubernetesUnknown {
+		problems += advice.Complete("UNKNOWN whether Kubernetes works; to see what could not be read, run muster status\n")
+	}
+	return fmt.Sprintf("%s%s verified: %s in %v", problems, subject, count(report.Changes, "change"), took)
 }
 
 // remainingText has the problems that status still reports after an operation.
@@ -114,7 +119,7 @@ func outdatedText(r *provision.Report) string {
 	if len(r.OutdatedLists) == 0 {
 		return ""
 	}
-	return "NOT DONE: a kube-apiserver has other members than the cluster; on one machine at a time:\n  " +
+	return "problem: NOT DONE: a kube-apiserver has other members than the cluster; on one machine at a time:\n  " +
 		strings.Join(r.OutdatedLists, "\n  ") + "\n"
 }
 

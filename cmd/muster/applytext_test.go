@@ -10,7 +10,7 @@ import (
 	"muster/provision/inventory"
 )
 
-func TestApplyDoesNotEndWithVerifiedAlone(t *testing.T) {
+func TestApplyBeginsWithItsProblems(t *testing.T) {
 	down := provision.Finding{Where: "cp1", What: "the kube-apiserver lacks its certificate", Remedy: "run muster certs renew"}
 	cluster, _, err := inventory.Load("muster.yaml", strings.NewReader("cluster: a\ncontrollers: [192.0.2.1]\n"), inventory.WithoutSSH())
 	if err != nil {
@@ -27,8 +27,8 @@ func TestApplyDoesNotEndWithVerifiedAlone(t *testing.T) {
 		a.advice = paste.Completer{Root: newRootCommand(a), Flags: []paste.Flag{{Long: "--file", Short: "-f", Values: []string{"other.yaml"}}}}
 		var out strings.Builder
 		a.printApplied(&out, cluster, report, false)
-		if _, after, _ := strings.Cut(out.String(), "is verified"); !strings.Contains(after, want) {
-			t.Errorf("%q does not follow the result:\n%s", want, &out)
+		if before, _, _ := strings.Cut(out.String(), " verified"); !strings.Contains(before, want) {
+			t.Errorf("%q does not precede the result:\n%s", want, &out)
 		}
 	}
 }

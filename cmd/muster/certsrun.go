@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,6 @@ import (
 
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/hostname"
-	"muster/cmd/muster/internal/output"
-	"muster/cmd/muster/internal/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/pki/userkey"
@@ -124,9 +123,8 @@ apply, or --all, gives them those of the inventory.
 
 renew then prints each problem and warning of muster status, with its fix. With
 --quiet it prints only those that are still there after --timeout. The exit code is 1
-if the renewal fails, a member is not healthy, or a machine cannot be read. With
---quiet it is also 1 if the CA or the certificate of a client needs a person, a hook
-fails, or Kubernetes has lost its objects.
+if the renewal fails, or if there is a problem. With --quiet it is also 1 if the CA or
+the certificate of a client needs a person, or a hook fails.
 
 renew does not reach the files that certs export and monitoring have written. It
 warns when one is due, with the command that writes it again.`,
@@ -135,6 +133,7 @@ warns when one is due, with the command that writes it again.`,
 	}
 	certsFlags(cmd, &flags)
 	quietFlag(cmd, &flags)
+	flags.addAllowProblems(cmd)
 	cmd.Flags().BoolVar(&which.All, "all", false, "renew every certificate")
 	cmd.Flags().StringVar(&which.Host, "host", "", "renew only the certificates of this host")
 	lifetimeVar(cmd.Flags(), &which.Within, "within", "renew certificates that expire within this time, for example 60d")
@@ -166,20 +165,25 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	})
 	report, err := provision.RenewCertificates(ctx, cluster, c.options(ctx, flags, shown), which)
 	r.stop(err == nil)
-	if job, quiet := r.(*jobReporter); quiet && err == nil {
-		return job.result()
-	}
-	if err == nil && report.Changes == 0 && c.brief(c.out) {
-		fmt.Fprintln(c.out, c.advice.Complete("no certificate was renewed; muster certs check shows when they end"))
-	}
-	return c.done(cluster, report, err)
-}
-
-// done prints the result of an operation on certificates.
-func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateReport, err error) error {
 	if err != nil {
 		return c.explain(err)
 	}
+	var remaining error
+	if !flags.problemsOK {
+		remaining = remainingError(len(report.Remaining))
+	}
+	if job, quiet := r.(*jobReporter); quiet {
+		return cmp.Or(remaining, job.result())
+	}
+	report.Remaining = nil // the renewal has reported them
+	if report.Changes == 0 && c.brief(c.out) {
+		fmt.Fprintln(c.out, c.advice.Complete("no certificate was renewed; muster certs check shows when they end"))
+	}
+	return cmp.Or(c.done(cluster, report), remaining)
+}
+
+// done prints the result of an operation on certificates.
+func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateReport) error {
 	return c.print.Line(map[string]any{
 		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
 	}, func(w io.Writer) {
@@ -194,164 +198,6 @@ func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateRep
 		}
 		fmt.Fprint(w, remainingText(report.Remaining))
 	})
-}
-
-// phaseNames are the values of --until.
-func phaseNames() map[string]pki.Phase {
-	return map[string]pki.Phase{"trust": pki.Trusting, "issue": pki.Issuing, "drop": pki.Dropping}
-}
-
-func newCertsRotateCommand(c certs) *cobra.Command {
-	var flags operationFlags
-	var until string
-	var prepared []string
-	cmd := &cobra.Command{
-		Use:     "rotate-ca",
-		Short:   "replace the CA without downtime",
-		Example: "  muster certs rotate-ca",
-		Long: `rotate-ca replaces the CA in three phases, while the cluster keeps serving:
-
-    trust   every member trusts the new CA in addition to the old one
-    issue   the new CA issues all certificates again, host by host
-    drop    no member trusts the old CA any more; its certificate is archived
-
-Each phase is verified with TLS handshakes on every port of every member, and the
-cluster is verified before and after. If a run stops or is killed, run the same
-command again to resume it.
-
-Other clients, such as a kube-apiserver, need new files between the phases:
-
-    after trust   the ca.crt of this workstation, which contains both CAs
-    after issue   certificates of the new CA (muster certs export)
-
-rotate-ca asks for confirmation at both points. Use --yes to skip this, or --until
-to end after a phase. Hosts that the inventory lists under kubernetes.apiservers,
-and the controllers of a stacked cluster, get the files from muster. A kube-apiserver
-reads ca.crt only when it starts, so muster restarts those after "trust" and after
-"drop", one at a time. Restart all others yourself after "trust". rotate-ca stops
-before a phase that would lock out a kube-apiserver on any machine of the inventory.
-It also stops for a listed machine on which it finds no kube-apiserver, as under k0s.
-Prepare that one yourself, and name its machine with --prepared.
-
-Clusters in one file that share a pki.dir go through each phase together.
-
-The old CA key is not needed: use rotate-ca also if it is lost.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.rotate(cmd.Context(), flags, until, prepared) },
-	}
-	certsFlags(cmd, &flags)
-	cmd.Flags().StringVar(&until, "until", "", "end after this phase: trust, issue or drop")
-	cmd.Flags().StringSliceVar(&prepared, "prepared", nil, "`machines` whose kube-apiserver muster cannot verify, and that you have prepared for the next phase")
-	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmations between the phases")
-	return cmd
-}
-
-func (c certs) rotate(ctx context.Context, flags operationFlags, until string, prepared []string) error {
-	if err := flags.check(); err != nil {
-		return err
-	}
-	last, known := phaseNames()[until]
-	if until != "" && !known {
-		return usage.Error(fmt.Errorf("invalid --until %q", until), "use trust, issue or drop")
-	}
-	if until == "" && !flags.yes && !c.canPrompt() {
-		return usage.Error(errNoTerminal, "run it on a terminal, or pass --yes, or --until trust to end before other clients are affected")
-	}
-	clusters, err := c.loadInventories()
-	if err != nil {
-		return err
-	}
-	if err := certificates.CheckSharedCA(clusters); err != nil {
-		return err
-	}
-	stops := []pki.Phase{last}
-	if until == "" && !flags.yes {
-		stops = []pki.Phase{pki.Trusting, pki.Issuing, ""}
-	}
-	options := c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
-	options.Prepared = hostname.OfEach(prepared, clusters...)
-	options.AskKubernetes = c.output == outputText
-	for _, stop := range stops {
-		phase, err := c.showRotation(ctx, options, clusters, stop)
-		if err != nil {
-			return err
-		}
-		advice := afterPhase(clusters, phase)
-		if len(prepared) > 0 && phase == pki.Issuing {
-			advice = strings.ReplaceAll(advice, "muster certs rotate-ca", "muster certs rotate-ca --yes --prepared "+strings.Join(prepared, ","))
-		}
-		if advice == "" || c.output == outputJSON || stop != "" && phase != stop { // an earlier run has printed it
-			continue
-		}
-		asks := until == "" && !flags.yes && phase != pki.Settled
-		if asks {
-			fmt.Fprintln(c.err)
-			if confirmed, err := c.ask(ctx, question.Rotate(clusters, phase), flags.consent()); err != nil {
-				return err
-			} else if confirmed {
-				continue
-			}
-		}
-		if fmt.Fprintf(c.out, "\n%s\n", advice); asks {
-			return nil
-		}
-	}
-	return nil
-}
-
-// showRotation shows the progress and the results of a rotation up to the end of a phase.
-func (c certs) showRotation(ctx context.Context, o provision.Options, clusters []*inventory.Cluster, stop pki.Phase) (pki.Phase, error) {
-	r := c.lineReporter(c.err)
-	if len(clusters) == 1 {
-		r = c.newReporter(hostNames(clusters[0]))
-	}
-	reports, err := certificates.RotateUntil(ctx, clusters, stop, func(cluster *inventory.Cluster) provision.Options {
-		o.Reporter = c.reporter(r)
-		if len(clusters) > 1 {
-			o.Reporter = inCluster{cluster.Name, o.Reporter}
-		}
-		return o
-	})
-	r.stop(err == nil)
-	if err != nil {
-		return "", c.explain(err)
-	}
-	for i, cluster := range clusters {
-		if i > 0 {
-			_ = c.print.Line(nil, output.Textf("\n"))
-		}
-		if err := c.done(cluster, reports[i], nil); err != nil {
-			return "", err
-		}
-	}
-	return reports[len(reports)-1].Phase, nil
-}
-
-// afterPhase describes the manual steps after a phase.
-func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
-	const whichExports = " (for each export and its command, run muster certs check)"
-	cluster, delivered := clusters[0], question.ControlPlane(clusters[0])
-	switch {
-	case phase == pki.Trusting && delivered != "":
-		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
-	case phase == pki.Trusting:
-		return fmt.Sprintf("every member trusts both CAs.\n"+
-			"next: copy %s/ca.crt, which contains both, to all other clients"+whichExports+
-			";\nrestart every kube-apiserver, which reads it only when it starts;\nthen run muster certs rotate-ca to continue",
-			cluster.PKI.Dir)
-	case phase == pki.Issuing && delivered != "":
-		return fmt.Sprintf("every member serves certificates of the new CA. The new client certificate is on %s; "+
-			"a kube-apiserver\nloads it without a restart.\nnext: copy new certificates to all other clients"+whichExports+
-			";\nthen run muster certs rotate-ca to drop the old CA",
-			delivered)
-	case phase == pki.Issuing:
-		return "every member serves certificates of the new CA.\nnext: copy new certificates to all other clients" +
-			whichExports + ";\nthen run muster certs rotate-ca to drop the old CA"
-	case phase == pki.Settled:
-		return fmt.Sprintf("next: replace your safe copy of %s, which has the old CA;\n"+
-			"clients that still have files of the old CA are locked out"+whichExports, cluster.PKI.Dir)
-	}
-	return ""
 }
 
 // kubeAPIServer is the only value of --for.

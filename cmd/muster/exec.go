@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +45,7 @@ the shell:
     muster exec -- systemctl is-active musterd
     muster exec controller-0 -- 'df -h /var/lib | tail -n 1'
 
-exec asks before it reboots or stops a majority; scripts get a warning.
+exec refuses to reboot or stop a majority, or all kube-apiservers, at once.
 --rolling is for a command that reboots the host or restarts its member:
 
     muster exec --rolling -- 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
@@ -58,7 +57,7 @@ start again. It goes on when that member has caught up and the kube-apiservers
 are ready. It also waits for a scheduled reboot, and for the processes and the
 units of systemd-run that the command has left behind. It stops at the first
 failure, and prints the command for the remaining hosts. It drains no node.
-It asks before it takes the last kube-apiserver that works, or its last member.
+It refuses to take the last kube-apiserver that works, or its last member.
 Clusters of one file with the same pki.dir are taken together.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
@@ -78,7 +77,8 @@ Clusters of one file with the same pki.dir are taken together.`,
 	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
 	f.BoolVar(&exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
 	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
-	f.BoolVarP(&flags.yes, "yes", "y", false, "accept a pause of writes or of the Kubernetes API")
+	f.BoolVarP(&flags.yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
+	flags.addOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -151,42 +151,27 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 	return copied.problem()
 }
 
-// guardQuorum asks before a command takes the quorum from a serving cluster. A script only gets a warning,
-// which rests on the inventory alone, so that it neither waits for the cluster nor depends on it.
+// guardQuorum refuses a command that takes the quorum from a serving cluster, or the last kube-apiserver from Kubernetes.
 func (a *app) guardQuorum(ctx context.Context, flags operationFlags, exec execFlags, cluster *inventory.Cluster, hosts []string) error {
+	if err := flags.checkNames(cluster); err != nil {
+		return err
+	}
 	effect := question.EffectOf(cluster, exec.Command)
-	if effect == question.Harmless {
-		return nil
-	}
-	asks := !flags.yes && a.canPrompt() && isTerminal(a.err)
-	var status *provision.Status
-	if asks {
-		o := a.options(ctx, flags, nil)
-		o.Quick, o.SSH.AwaitBoot = true, false
-		status, _ = provision.GetStatus(ctx, cluster, o) // without it the cluster may serve
-	}
-	if !question.CostsQuorum(cluster, hosts, status) {
-		return nil
-	}
-	if !asks {
-		fmt.Fprintf(a.err, "warning: cluster %s has no quorum while these members are down; --rolling takes one host at a time\n", cluster.Name)
+	if !effect.Member {
 		return nil
 	}
 	named := hosts
 	if slices.Equal(hosts, hostNames(cluster)) {
 		named = nil
 	}
-	form := question.Exec(cluster, hosts, effect, remainingCommand(flags, exec, named))
-	if status == nil || status.Verdict.Writes != "yes" {
-		if a.notInstalled(ctx, cluster) != nil {
-			return nil //nolint:nilerr // new machines have no quorum to lose
-		}
-		form.Lost = []string{"the quorum, if the cluster serves; that is unknown"}
+	down := provision.TakeDown{Hosts: hosts, Reboots: effect.Machine}
+	down.Instead = "to take one host at a time, run " + remainingCommand(flags, exec, named)
+	if effect.Lasts { // --rolling would wait for the first member in vain
+		down.Instead = "--rolling takes one host at a time, if the command also starts the member again"
 	}
-	if agreed, err := a.ask(ctx, form, flags.consent()); !agreed {
-		return cmp.Or(err, errDeclined)
-	}
-	return nil
+	o := a.options(ctx, flags, nil)
+	o.Accept, o.SSH.AwaitBoot = a.accept(flags, a.ask), false
+	return provision.CheckTakeDown(ctx, cluster, o, down)
 }
 
 func (e *execFlags) readStdin(in io.Reader) (err error) {

@@ -57,6 +57,9 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	if err != nil {
 		return err
 	}
+	if err := flags.checkNames(clusters...); err != nil {
+		return err
+	}
 	if err := exec.readStdin(a.in); err != nil {
 		return err
 	}
@@ -83,7 +86,7 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	how.ConfirmPause = func(name string, voters int) (bool, error) {
 		text := fmt.Sprintf("cluster %s has %s, so writes pause while a host is away", name, count(voters, "member"))
 		switch {
-		case flags.yes:
+		case flags.agreed():
 			fmt.Fprintln(a.err, "warning: "+text)
 			return true, nil
 		case !a.canPrompt():
@@ -91,18 +94,10 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 		}
 		return a.askYes(ctx, text+". Continue? [y/N] ")
 	}
-	how.ConfirmOutage = func(cause string) (bool, error) {
-		switch {
-		case flags.yes:
-			fmt.Fprintln(a.err, "warning: "+cause)
-			return true, nil
-		case !a.canPrompt():
-			return false, nil
-		}
-		return a.askYes(ctx, cause+". Continue? [y/N] ")
-	}
 	results := []provision.ExecResult{}
-	err = provision.ExecRolling(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, how, func(r provision.ExecResult) {
+	o := a.options(ctx, flags, &plainReporter{out: a.err})
+	o.Accept = a.accept(flags, a.ask)
+	err = provision.ExecRolling(ctx, cluster, o, exec.ExecOptions, how, func(r provision.ExecResult) {
 		stdout.flush()
 		stderr.flush()
 		results = append(results, r)
@@ -161,6 +156,9 @@ func remainingCommand(flags operationFlags, exec execFlags, hosts []string) stri
 		if flag.set {
 			words = append(words, flag.name)
 		}
+	}
+	for _, cluster := range flags.outage {
+		words = append(words, "--"+outageFlag, cluster)
 	}
 	return shellword.Join(append(append(append(words, hosts...), "--"), exec.Command...)...)
 }

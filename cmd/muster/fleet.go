@@ -125,15 +125,17 @@ func (a *app) applyFleet(ctx context.Context, flags operationFlags, clusters []*
 		} else {
 			o.Show = func(p *plan.Plan) { f.showPlan(c, p) }
 		}
-		o.AskKubernetes = a.output == outputText
+		o.AskKubernetes, o.AwaitHealth, o.Accept = true, !flags.problemsOK, a.accept(flags, a.ask)
 		o.Reporter = changeCounter{&changes, o.Reporter}
 		report, err := provision.Apply(ctx, c, o)
 		if err != nil {
 			f.printFailure(c, err)
 			return err
 		}
-		f.printVerified(c, report)
-		return nil
+		if f.printVerified(c, report); flags.problemsOK {
+			return nil
+		}
+		return remainingError(len(report.Problems()) + len(report.OutdatedLists))
 	}) {
 		failed[i] = errors.Join(failed[i], err)
 	}
@@ -301,9 +303,9 @@ func (f *fleet) printVerified(c *inventory.Cluster, report *provision.Report) {
 	}
 	result := newAppliedResult(f.completer(true, c), report)
 	advice := f.completer(true, c)
-	remarks := outdatedText(report) + advice.Complete(followersText(result.Endpoints)) + openText(result.Open) + kubernetesText(advice, report)
-	_ = f.print.Line(result, output.Textf("cluster %s is verified: %s in %v (%d of %d)\n%s",
-		c.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond), f.ended, len(f.clusters), remarks))
+	verified := verifiedText(advice, c, report, report.Elapsed.Round(10*time.Millisecond))
+	remarks := advice.Complete(followersText(result.Endpoints)) + openText(result.Open)
+	_ = f.print.Line(result, output.Textf("%s (%d of %d)\n%s", verified, f.ended, len(f.clusters), remarks))
 }
 
 // kubernetesSummary ends the output, because the remarks about a cluster scroll away while the others run.

@@ -87,7 +87,7 @@ var layoutRows = []layoutRow{
 	{line: "certs decrypt-key --ca-identity identity $ONE"},
 	{line: "certs recover $ONE"},
 	{line: "certs renew --all $ONE"},
-	{line: "certs rotate-ca --yes"},
+	{line: "certs rotate-ca --yes --prepared prometheus,kube-apiserver"},
 	{line: "backup $CLUSTER.db $ONE"},
 	{line: "backup list $ONE"},
 	{line: "backup verify $CLUSTER.db $ONE"},

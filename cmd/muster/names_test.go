@@ -118,7 +118,8 @@ func TestHostsKeepTheirNames(t *testing.T) {
 			s.list(1, 2)
 			s.expect(exitFailed) // the lost member is still one
 			s.run(exitUsage, "exec", "controller-0", "--", "true")
-			s.run(exitOK, "certs renew")
+			s.run(exitFailed, "certs renew")
+			s.run(exitOK, "certs renew --allow-problems")
 			s.apply()
 			s.expect(exitOK)
 			s.run(exitOK, "certs renew --quiet")

@@ -29,6 +29,7 @@ import (
 
 // operationFlags are the flags of the commands that work on hosts.
 type operationFlags struct {
+	harmFlags
 	binaryDir   string
 	concurrency int
 	timeout     readyTimeout
@@ -39,12 +40,13 @@ type operationFlags struct {
 	quick       bool
 	quiet       bool
 	newKube     bool
+	problemsOK  bool
 	approved    string // the fingerprint of a plan
 	kept        *remote.Kept
 }
 
 // asks reports whether to ask for confirmation.
-func (f operationFlags) asks() bool { return !f.yes && f.approved == "" }
+func (f operationFlags) asks() bool { return !f.agreed() && f.approved == "" }
 
 // planFlags returns the flags of plan that apply needs to make the same plan.
 func (f operationFlags) planFlags() (text string) {
@@ -56,6 +58,12 @@ func (f operationFlags) planFlags() (text string) {
 	}
 	if f.downgrade {
 		text += " --allow-downgrade"
+	}
+	if len(f.outage) > 0 {
+		text += " " + shellword.Join("--"+outageFlag, strings.Join(f.outage, ","))
+	}
+	if len(f.lose) > 0 {
+		text += " " + shellword.Join("--"+loseFlag, strings.Join(f.lose, ","))
 	}
 	return text
 }
@@ -102,6 +110,7 @@ func (p *readyTimeout) String() string {
 // options returns the options of an operation from the command line. Prompts end
 // with the context.
 func (a *app) options(ctx context.Context, f operationFlags, r reporter) provision.Options {
+	d, isDialog := r.(*dialog)
 	o := provision.Options{
 		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx), Kept: f.kept, Masters: &a.masters},
 		CAKeys:         a.caKeys(ctx),
@@ -118,6 +127,9 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		Log:            a.log,
 	}
 	o.SSH.AwaitBoot = a.awaitsBoot
+	if o.Accept = a.accept(f, nil); isDialog {
+		o.Accept = a.accept(f, d.ask)
+	}
 	if dir, err := os.UserCacheDir(); err == nil {
 		o.SSH.CacheDir = filepath.Join(dir, "muster")
 	}

@@ -50,6 +50,8 @@ exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out 
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
 	f.BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
+	flags.addOutage(f, "a change of the server, which plan refuses otherwise")
+	flags.addLose(f, dropV2Usage)
 	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
 	return cmd
 }
@@ -59,6 +61,9 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 		return err
 	}
 	clusters, err := a.loadInventories()
+	if err == nil {
+		err = flags.checkNames(clusters...)
+	}
 	switch {
 	case err != nil:
 		return err

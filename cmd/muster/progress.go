@@ -58,10 +58,12 @@ type jsonEvent struct {
 	Step    string      `json:"step"`
 	Host    string      `json:"host,omitempty"`
 	Text    string      `json:"text,omitempty"`
+	// Problem marks a warning that repeats a problem of status.
+	Problem bool `json:"problem,omitempty"`
 }
 
 func jsonEventOf(e engine.Event) jsonEvent {
-	return jsonEvent{Time: e.Time, Kind: e.Kind, Cluster: e.Cluster, Step: e.Step, Host: e.Host, Text: e.Text}
+	return jsonEvent{Time: e.Time, Kind: e.Kind, Cluster: e.Cluster, Step: e.Step, Host: e.Host, Text: e.Text, Problem: e.Problem}
 }
 
 // plainReporter writes a line for every change, note, warning and failure, and now and then
@@ -168,6 +170,9 @@ func plainLine(e engine.Event) (string, bool) {
 	case engine.Changed, engine.Note, engine.Progress:
 		return host + ": " + e.Text, true
 	case engine.Warning:
+		if e.Problem {
+			return host + ": problem: " + e.Text, true
+		}
 		return host + ": warning: " + e.Text, true
 	case engine.Started:
 		return host + ": " + e.Display().Activity, e.Host == ""

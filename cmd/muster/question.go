@@ -16,9 +16,11 @@ import (
 type consent struct {
 	given bool
 	flag  string
+	// instead is a command that does less harm, if there is one.
+	instead string
 }
 
-func (f operationFlags) consent() consent { return consent{f.yes, "--yes"} }
+func (f operationFlags) consent() consent { return consent{given: f.agreed(), flag: "--yes"} }
 
 var errNameNotTyped = errors.New("the name of the cluster was not typed; nothing was changed")
 
@@ -34,6 +36,8 @@ func (a *app) ask(ctx context.Context, form question.Form, answer consent) (bool
 	switch {
 	case answer.given:
 		return true, nil
+	case !a.canPrompt() && answer.instead != "":
+		return false, usage.Error(errNoTerminal, "run "+answer.instead+", which loses less; to go on, run it on a terminal, or pass "+answer.flag)
 	case !a.canPrompt():
 		return false, usage.Error(errNoTerminal, "run it on a terminal, or pass "+answer.flag)
 	case form.Name == "":
@@ -112,11 +116,11 @@ func (d *dialog) stop(ok bool) {
 func (d *dialog) ask(ctx context.Context, form question.Form, answer consent) (bool, error) {
 	wasLive := d.isLive()
 	d.stop(false)
-	if form.Name != "" {
+	if d.declined = errDeclined; form.Name != "" {
 		d.declined = errNameNotTyped
 	}
 	agreed, err := d.app.ask(ctx, form, answer)
-	if agreed && wasLive && !d.plans {
+	if agreed && wasLive {
 		d.resume()
 	}
 	return agreed, err

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -18,10 +20,13 @@ func quietFlag(cmd *cobra.Command, flags *operationFlags) {
 // errMustAct gives a timer, which shows no output, a failure to report.
 var errMustAct = hint.Add(errors.New("the command has ended with warnings"), "do what each warning says")
 
-// jobReporter is the reporter of --quiet.
+// jobReporter is the reporter of --quiet. It holds its lines back, so that the mail of a job begins with the problems.
 type jobReporter struct {
 	reporter
 	warned atomic.Bool
+
+	mu             sync.Mutex
+	problems, rest []engine.Event
 }
 
 // newJobReporter is newReporter for a command that has --quiet.
@@ -33,12 +38,29 @@ func (a *app) newJobReporter(flags operationFlags, hosts []string) reporter {
 }
 
 func (r *jobReporter) Report(e engine.Event) {
-	if isTrouble(e) {
-		if e.Step != provision.StatusStep { // the exit code is that of the renewal
-			r.warned.Store(true)
-		}
+	if !isTrouble(e) {
+		return
+	}
+	if e.Step != provision.StatusStep { // a warning of status alone fails no job
+		r.warned.Store(true)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e.Problem {
+		r.problems = append(r.problems, e)
+	} else {
+		r.rest = append(r.rest, e)
+	}
+}
+
+func (r *jobReporter) stop(ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range slices.Concat(r.problems, r.rest) {
 		r.reporter.Report(e)
 	}
+	r.problems, r.rest = nil, nil
+	r.reporter.stop(ok)
 }
 
 // result is that of a job whose operation has succeeded.

@@ -11,16 +11,15 @@ import (
 
 	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/question"
-	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/recovery"
 )
 
 func newRecoverCommand(a *app) *cobra.Command {
 	var flags operationFlags
-	var lose, from string
+	var from string
 	var bump int64
-	var newCA bool
+	var newCA, makesCopy bool
 	cmd := &cobra.Command{
 		Use:     "recover",
 		Short:   "rebuild a cluster that has lost its quorum for good, from the data of a member",
@@ -46,12 +45,16 @@ recover restarts the Kubernetes control plane as restore does.
 The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.recover(cmd.Context(), flags, lose, provision.RecoverOptions{From: from, BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA})
+			how := provision.RecoverOptions{From: from, BumpRevision: bump, NewCA: newCA, Copy: makesCopy}
+			how.AboveKnown = !cmd.Flags().Changed("bump-revision")
+			return a.recover(cmd.Context(), flags, how)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&from, "from", "", "host whose data is used (default the most complete)")
-	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose newest writes may be lost")
+	flags.addLose(f, "that its newest writes may be lost")
+	flags.addOutage(f, otherServerUsage)
+	f.BoolVar(&makesCopy, "copy", false, "on cloned machines, "+copyUsage)
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
@@ -61,7 +64,7 @@ The lost machines must stay off afterwards: recover lists them, and the new endp
 	return cmd
 }
 
-func (a *app) recover(ctx context.Context, flags operationFlags, lose string, how provision.RecoverOptions) error {
+func (a *app) recover(ctx context.Context, flags operationFlags, how provision.RecoverOptions) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
@@ -70,15 +73,15 @@ func (a *app) recover(ctx context.Context, flags operationFlags, lose string, ho
 		return err
 	}
 	how.From = hostname.Of(how.From, cluster)
-	if lose != "" && lose != cluster.Name {
-		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
+	if err := flags.checkNames(cluster); err != nil {
+		return err
 	}
 	d := a.newDialog(hostNames(cluster))
 	how.Confirm = func(find recovery.Find) (bool, error) {
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, nil); err != nil {
 			return false, err
 		}
-		return d.ask(ctx, question.Recover(cluster, find), consentToLose(lose))
+		return d.ask(ctx, question.Recover(cluster, find), flags.consentToLose(cluster, ""))
 	}
 	o := a.options(ctx, flags, d)
 	o.AskKubernetes = a.output == outputText

@@ -42,6 +42,7 @@ host again as a new member.`,
 	f := cmd.Flags()
 	f.BoolVar(&data, "data", false, "also delete the data of the member")
 	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
+	flags.addLose(f, "that --data deletes writes which only this member has")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -52,6 +53,9 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
+		return err
+	}
+	if err := flags.checkNames(cluster); err != nil {
 		return err
 	}
 	host = hostname.Of(host, cluster)

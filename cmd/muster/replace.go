@@ -47,6 +47,9 @@ You can run replace again at any time; it resumes where it stopped.`,
 			if err != nil {
 				return err
 			}
+			if err := flags.checkNames(cluster); err != nil {
+				return err
+			}
 			args = hostname.OfEach(args, cluster)
 			if _, err := provision.Select(cluster, args); err != nil {
 				return usage.Error(err, listHosts)

@@ -27,8 +27,13 @@ func newResetCommand(a *app) *cobra.Command {
 every host of the inventory. It asks for confirmation; -o wide lists the files.
 
 The data of the members stays on the hosts, and apply can start the cluster from
-it again. With --data, reset saves a snapshot if the cluster serves, and deletes the
-data, with the copies that operations have left. With --yes a failed snapshot is a warning.
+it again. With --data, reset stops the members, saves a snapshot with all their writes,
+and deletes the data, with the copies that operations have left. If it cannot save the
+snapshot, it deletes nothing. A copy from a drill needs no snapshot.
+
+reset refuses to take the quorum from a cluster that has members on other hosts.
+Take single hosts out with muster remove.
+
 Scheduled snapshots stay: reset names them, and the command that deletes them.
 The CA and the certificates on this workstation are always kept.`,
 		Args: noArguments,
@@ -37,6 +42,8 @@ The CA and the certificates on this workstation are always kept.`,
 	f := cmd.Flags()
 	f.BoolVar(&data, "data", false, "also delete the data of the members")
 	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
+	flags.addLose(f, "that its data is deleted although no snapshot can be saved")
+	flags.addOutage(f, "that its members on other hosts lose their quorum")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -47,6 +54,9 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	}
 	cluster, err := a.loadInventory()
 	if err != nil {
+		return err
+	}
+	if err := flags.checkNames(cluster); err != nil {
 		return err
 	}
 	hosts := hostNames(cluster)
@@ -60,13 +70,16 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		Review: func(o provision.Outlook) (bool, error) {
 			return d.ask(ctx, a.withFiles(question.Reset(cluster, o, data), o), flags.consent())
 		},
-		Saved:           func(file string) { saved = file },
-		MayLackSnapshot: flags.yes,
+		Saved: func(file string) { saved = file },
 	})
 	if err := d.end(err); err != nil {
 		return err
 	}
-	return a.print.Line(stays.result(changes), func(w io.Writer) {
+	result := stays.result(changes)
+	if saved != "" {
+		result["snapshot"] = saved
+	}
+	return a.print.Line(result, func(w io.Writer) {
 		if changes == 0 {
 			fmt.Fprintf(w, "cluster %s: nothing to remove\n%s", cluster.Name, stays.text())
 			return
@@ -88,7 +101,7 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		}
 		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n%s", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
 		if saved != "" {
-			fmt.Fprintf(w, "to bring the cluster back, without the writes after its snapshot:\n  muster %s\n", snapshot.RestoreCommand(saved))
+			fmt.Fprintf(w, "to bring the cluster back, with all its writes:\n  muster %s\n", snapshot.RestoreCommand(saved))
 		}
 	})
 }

@@ -28,11 +28,15 @@ const defaultBump = 1_000_000_000
 
 const newCAUsage = "create a new CA if certificates are needed and the CA key is lost; every client then needs new files"
 
+const (
+	copyUsage        = "make a separate cluster, which leaves the backups, the ledger and the kube-apiservers of the original alone"
+	otherServerUsage = "that its hosts get another server"
+)
+
 func newRestoreCommand(a *app) *cobra.Command {
 	var flags operationFlags
-	var lose string
 	var bump int64
-	var newCA, abort bool
+	var newCA, abort, makesCopy bool
 	var source backups.Source
 	var part partFlags
 	cmd := &cobra.Command{
@@ -69,8 +73,10 @@ If a run failed or was killed, muster status names the next command. The same co
 without an argument, resumes with the same state. Until the new members have had a quorum,
 restore --abort gives it up instead: the old cluster comes back with all its writes.
 
-To change the cluster from etcd to musterd or back, change server.binary in the
-inventory before the restore.
+On other hosts than those of the cluster, restore makes a copy if it sees the original
+serve. Otherwise it asks "copy, or replacement?"; scripts pass --copy, or
+--yes-lose-writes CLUSTER for a replacement. It also asks before it passes over a
+newer backup, and before it gives hosts with data another server (--yes-outage CLUSTER).
 
 Kubernetes: restore restarts the kube-apiservers, controller managers and schedulers
 on the controllers of a stacked cluster, and on the machines in kubernetes.apiservers.
@@ -111,14 +117,17 @@ deleted key.`,
 			if wanted {
 				return a.restorePart(cmd.Context(), flags, source, part)
 			}
-			return a.restore(cmd.Context(), flags, source, lose, provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA})
+			how := provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA, Copy: makesCopy}
+			return a.restore(cmd.Context(), flags, source, how)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&source.At, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\" (default the newest)")
 	f.StringVar(&source.History, "history", "", historyUsage)
 	f.StringVar(&source.Identity, "identity", "", identityUsage)
-	f.StringVar(&lose, "yes-lose-writes", "", "skip the confirmation: name of the cluster whose writes since the snapshot may be lost")
+	flags.addLose(f, "that the writes since the snapshot are lost, and that new hosts replace it")
+	flags.addOutage(f, otherServerUsage)
+	f.BoolVar(&makesCopy, "copy", false, copyUsage)
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
 	f.BoolVar(&abort, "abort", false, "give up an interrupted restore or recovery, and bring the old cluster back")
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
@@ -130,7 +139,7 @@ deleted key.`,
 	return cmd
 }
 
-func (a *app) restore(ctx context.Context, flags operationFlags, source backups.Source, lose string, how provision.RestoreOptions) error {
+func (a *app) restore(ctx context.Context, flags operationFlags, source backups.Source, how provision.RestoreOptions) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
@@ -141,8 +150,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 	if err != nil {
 		return err
 	}
-	if lose != "" && lose != cluster.Name {
-		return usage.Error(fmt.Errorf("--yes-lose-writes names cluster %q, but the inventory has cluster %q", lose, cluster.Name), "correct the flag, or pass the inventory of that cluster with --file")
+	if err := flags.checkNames(cluster); err != nil {
+		return err
 	}
 	d := a.newDialog(hostNames(cluster))
 	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, d), &how, func(states []provision.ArchivedState) (int, error) {
@@ -162,7 +171,11 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, nil); err != nil {
 			return false, err
 		}
-		return d.ask(ctx, question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump), consentToLose(lose))
+		return d.ask(ctx, question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump),
+			flags.consentToLose(cluster, loss.Instead))
+	}
+	if a.canPrompt() && len(flags.lose) == 0 {
+		how.AskCopy = func(cause string) (bool, error) { return d.askCopy(ctx, cluster, cause) }
 	}
 	o := a.options(ctx, flags, d)
 	o.AskKubernetes = a.output == outputText
@@ -241,6 +254,22 @@ func movesText(m restore.Moves) string {
 	return b.String()
 }
 
-func consentToLose(cluster string) consent {
-	return consent{cluster != "", "--yes-lose-writes CLUSTER"}
+// consentToLose answers the question of a restore or a recovery. Neither --yes nor --yes-outage does.
+func (f operationFlags) consentToLose(cluster *inventory.Cluster, instead string) consent {
+	return consent{given: len(f.lose) > 0, flag: "--" + loseFlag + " " + cluster.Name, instead: instead}
+}
+
+// askCopy asks what a restore on other hosts is. Any other answer ends the command.
+func (d *dialog) askCopy(ctx context.Context, cluster *inventory.Cluster, cause string) (isCopy bool, _ error) {
+	fmt.Fprint(d.app.err, question.CopyOrReplacement(cluster, cause).Text())
+	typed, err := d.app.readLine(ctx, "Copy, or replacement? For a copy, type copy. Type the name of the cluster to replace it: ")
+	switch {
+	case err != nil:
+		return false, err
+	case strings.EqualFold(typed, "copy"):
+		return true, nil
+	case typed == cluster.Name, strings.EqualFold(typed, "replacement"):
+		return false, nil
+	}
+	return false, provision.ErrDeclined
 }

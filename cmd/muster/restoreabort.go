@@ -26,7 +26,7 @@ type abortResult struct {
 
 // abortRestore does not ask, because no write is lost.
 func (a *app) abortRestore(ctx context.Context, given *pflag.FlagSet, flags operationFlags) error {
-	selecting := []string{"at", "history", "bump-revision", "new-ca", "namespace", "prefix", "key", "undo"}
+	selecting := []string{"at", "history", "bump-revision", "new-ca", "copy", "namespace", "prefix", "key", "undo"}
 	if given.NArg() > 0 || slices.ContainsFunc(selecting, given.Changed) {
 		return usage.Error(errors.New("--abort takes no backup and no selection"), "run muster restore --abort alone")
 	}

@@ -60,7 +60,7 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		}
 		return false, nil
 	}
-	if flag := given("yes-lose-writes", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
+	if flag := given(loseFlag, outageFlag, "copy", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
 		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a partial one", flag, selects),
 			"omit "+flag+"; a partial restore is confirmed with --yes")
 	}

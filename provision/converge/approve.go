@@ -53,7 +53,7 @@ func (s *State) Approve(ask func(context.Context, *plan.Plan) (bool, error)) fun
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return nil
+		return s.PermitPlan(ctx)
 	}
 }
 

@@ -82,10 +82,13 @@ func (s roller) readStoreUse(ctx context.Context, query evidence.LeaseQuery) evi
 	})
 }
 
-// restartOf describes the restart of a member. The plan has warned of a pause, so its confirmation accepts that.
-func (s roller) restartOf(h *engine.Host) kube.Outage {
-	o := kube.Outage{Member: h.Name, Voters: len(s.Roster.Members), Accept: func(pause *diagnosis.Refusal) error {
-		h.Warn(pause.Cause)
+// restartOf describes the restart of a member. The plan has stated an unavoidable pause, so its confirmation accepts that.
+func (s roller) restartOf(ctx context.Context, h *engine.Host) kube.Outage {
+	o := kube.Outage{Member: h.Name, Voters: len(s.Roster.Members), Accept: func(refusal *diagnosis.Refusal) error {
+		if refusal.Harm != diagnosis.Pause {
+			return s.Permit(ctx, refusal)
+		}
+		h.Warn(refusal.Cause)
 		return nil
 	}}
 	files := []string{desired.KubernetesCA, desired.KubernetesCert, desired.KubernetesKey}
@@ -95,10 +98,18 @@ func (s roller) restartOf(h *engine.Host) kube.Outage {
 	return o
 }
 
-// warnOfPause names the first planned restart that would pause Kubernetes.
-func (s planner) warnOfPause(ctx context.Context) {
-	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls || s.moves(h) }) {
-		if h.Serving.ClientURL == h.Want.Member.ClientURL && s.ControlPlane().WarnOfPause(ctx, s.roller().restartOf(h)) {
+// judgeRestarts foresees the clients that the planned restarts lock out, and the first restart that would pause Kubernetes.
+func (s planner) judgeRestarts(ctx context.Context) {
+	restarted := s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls || s.moves(h) })
+	if len(restarted) > 0 {
+		s.foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, s.observation()))
+	}
+	for _, h := range restarted {
+		if h.Serving.ClientURL != h.Want.Member.ClientURL {
+			continue
+		}
+		if refusal := s.ControlPlane().WarnOfPause(ctx, s.roller().restartOf(ctx, h)); refusal != nil {
+			s.foresee(refusal)
 			return
 		}
 	}
@@ -112,7 +123,7 @@ func (s roller) beforeRestart(ctx context.Context, h *engine.Host) error {
 	case h.Serving.ClientURL != h.Want.Member.ClientURL:
 		return s.ControlPlane().BeforeNewAddress(ctx, evidence.HostAt(h.Name, h.Serving.ClientURL), s.Plan.Changes)
 	}
-	_, err := s.ControlPlane().BeforeOutage(ctx, s.restartOf(h))
+	_, err := s.ControlPlane().BeforeOutage(ctx, s.restartOf(ctx, h))
 	return err
 }
 

@@ -19,7 +19,7 @@ import (
 // decides what changes.
 func (s *State) MakePlan(ctx context.Context) error {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Changes: []plan.Change{}}
-	s.postponed, s.interims = nil, map[string]interim{}
+	s.postponed, s.foreseen, s.interims = nil, nil, map[string]interim{}
 	if err := s.planner().planSharing(p); err != nil {
 		return err
 	}
@@ -79,7 +79,12 @@ func (s *State) MakePlan(ctx context.Context) error {
 		return s.unfit // no other host needs a change
 	}
 	s.Plan = p
-	s.planner().warnOfPause(ctx)
+	if s.ServerChange != nil {
+		s.planner().planServerChange(p)
+		s.planner().foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, s.observation()))
+		return nil
+	}
+	s.planner().judgeRestarts(ctx)
 	return s.planner().checkEvidence(moves)
 }
 
@@ -209,7 +214,7 @@ func (s planner) record(h *engine.Host, ca string) observed.Record {
 		want.DataMount = ""
 	}
 	want.Copy, want.Spares = s.Copy.Is, s.Copy.Spares
-	want.Leaving = false // the operation keeps the host
+	want.Leaving, want.Saved = false, "" // the operation keeps the host
 	want.Cluster, want.Token = s.Cluster.Name, s.Cluster.Token
 	want.Member, want.DataDir, want.CA = h.Name, h.Want.Member.DataDir, ca
 	return want

@@ -5,6 +5,7 @@
 package converge
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -48,7 +49,13 @@ type State struct {
 	OutdatedLists []string
 	// Copy says whether the cluster is a copy of another one.
 	Copy Copy
+	// ServerChange is set if the server of the inventory cannot use the data of the hosts.
+	ServerChange *diagnosis.ServerChange
+	// Accept asks the operator about a harm; nil accepts none. See Permit.
+	Accept func(context.Context, *diagnosis.Refusal) (bool, error)
 
+	accepted   map[acceptance]bool
+	foreseen   []error // the harms of the plan
 	approved   *plan.Plan
 	succession evidence.Succession // the members that the plan takes away
 	wrongData  map[string]uint64   // IDs of the members to replace whose data is wrong, by host

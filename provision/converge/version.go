@@ -29,7 +29,11 @@ func ProgramPath(h *engine.Host, program string) string {
 // EtcdVersion asks the server that is installed for its version. It is empty for
 // musterd, which creates a cluster from a snapshot by itself.
 func EtcdVersion(ctx context.Context, h *engine.Host) (string, error) {
-	result, err := h.Remote.Run(ctx, AskVersion(h))
+	return etcdVersionBy(ctx, h, AskVersion(h))
+}
+
+func etcdVersionBy(ctx context.Context, h *engine.Host, ask remote.Command) (string, error) {
+	result, err := h.Remote.Run(ctx, ask)
 	if err != nil || strings.Contains(result.Stdout, "musterd Version:") {
 		return "", err
 	}

@@ -27,6 +27,8 @@ type Event struct {
 	Text    string
 	// Detail marks a note that a short display leaves out.
 	Detail bool
+	// Problem marks a warning that repeats a problem of status.
+	Problem bool
 
 	key string // of the step, if it differs from Step
 }

@@ -24,6 +24,9 @@ func (h *Host) MarkStarted() {
 // MarkStopped notes that the member was stopped.
 func (h *Host) MarkStopped() { h.Facts.Unit.Active = "inactive" }
 
+// MarkUnloaded notes that the member is stopped and disabled, and is about to lose its unit.
+func (h *Host) MarkUnloaded() { h.Facts.Unit.Active, h.Facts.Unit.Loaded = "inactive", false }
+
 // MarkRestarts notes how often systemd or the kubelet has restarted the member so far.
 func (h *Host) MarkRestarts(count int) { h.Facts.Unit.Restarts = count }
 

@@ -143,7 +143,8 @@ func (c *Conversation) leaderClient(ctx context.Context, now Roster) (*clientv3.
 	var from *engine.Host
 	for _, h := range c.Hosts {
 		v, ok := now.Views[h.Name]
-		if ok && v.Leader != 0 && !v.Learner && (from == nil || v.MemberID == v.Leader) {
+		isOfCluster := v.ClusterID == now.ClusterID // a member that was restored by hand leads another one
+		if ok && isOfCluster && v.Leader != 0 && !v.Learner && (from == nil || v.MemberID == v.Leader) {
 			from = h
 		}
 	}

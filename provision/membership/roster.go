@@ -91,8 +91,8 @@ func (c *Conversation) AskOthers(ctx context.Context, hosts []*engine.Host, know
 	answer := Roster{Views: views}
 	var from *engine.Host
 	var v member.View
-	if at := slices.IndexFunc(hosts, func(h *engine.Host) bool { return hasList(views[h.Name]) }); at >= 0 {
-		from, v = hosts[at], views[hosts[at].Name]
+	if from = ofLargestCluster(hosts, views); from != nil {
+		v = views[from.Name]
 	} else if len(c.Former) > 0 {
 		from = c.Hosts[0]
 		_, v = c.askFormer(ctx)
@@ -115,6 +115,20 @@ func (c *Conversation) AskOthers(ctx context.Context, hosts []*engine.Host, know
 	}
 	wg.Wait()
 	return answer
+}
+
+// ofLargestCluster returns the first host with a member list, or nil. If one serves another cluster, the majority counts.
+func ofLargestCluster(hosts []*engine.Host, views map[string]member.View) (first *engine.Host) {
+	count := map[uint64]int{}
+	for _, v := range views {
+		count[v.ClusterID]++
+	}
+	for _, h := range hosts {
+		if v := views[h.Name]; hasList(v) && (first == nil || count[v.ClusterID] > count[views[first.Name].ClusterID]) {
+			first = h
+		}
+	}
+	return first
 }
 
 func hasList(v member.View) bool { return v.Leader != 0 && len(v.Members) > 0 }

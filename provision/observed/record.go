@@ -48,6 +48,8 @@ type Record struct {
 	Aborted string `json:"aborted,omitempty"`
 	// Leaving says that muster remove has begun to take the member out.
 	Leaving bool `json:"leaving,omitempty"`
+	// Saved is the snapshot on the workstation with all writes, once muster reset has disabled the members to delete their data.
+	Saved string `json:"saved,omitempty"`
 }
 
 // Reclaimed reports a record that was derived from the data, and is not on the host yet.

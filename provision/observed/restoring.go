@@ -24,6 +24,8 @@ type Restoring struct {
 	Adopts bool `json:"adopts,omitempty"`
 	// Recovers says that it is of the data that is replaced.
 	Recovers bool `json:"recovers,omitempty"`
+	// ChangesServer says that apply has begun such a restore, and resumes it.
+	ChangesServer bool `json:"changesServer,omitempty"`
 	// File is the snapshot on the workstation, and Request identifies what was asked for.
 	File    string `json:"file,omitempty"`
 	Request string `json:"request,omitempty"`

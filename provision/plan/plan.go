@@ -91,6 +91,8 @@ type Overview struct {
 	NewHosts []string
 	// Restarts are the members that restart, in their order.
 	Restarts []string
+	// Harmful says that apply also asks about an outage or a loss, which the confirmation of the plan does not accept.
+	Harmful bool
 }
 
 // Listener has the URLs on which the member of a host will listen.

@@ -38,7 +38,7 @@ func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) er
 		} else {
 			r.Report(engine.Note, "confirm", "", r.seen.Original.Notice())
 		}
-		r.chosen, r.ask, r.inMemory = find, ask, inMemory
+		r.chosen, r.ask, r.inMemory = find, ask, inMemory || r.fromMember
 		ok, err := ask(*find)
 		if err != nil {
 			return engine.Local(err)

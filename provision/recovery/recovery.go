@@ -50,6 +50,8 @@ type Recovery struct {
 	*converge.State
 	// From is the host whose copy is used; empty for the most complete one.
 	From string
+	// ChangesServer says that the cluster may have its quorum, and only gets another server. No write may be lost then.
+	ChangesServer bool
 	// File is the snapshot on the workstation or as HOST:PATH, Bump by how much a run that was interrupted has
 	// raised its revision. Resumed reports that there was such a run.
 	File    string
@@ -67,7 +69,9 @@ type Recovery struct {
 	seen   *evidence.Result
 	// inMemory reports that the chosen copy exists only in its running member.
 	inMemory bool
-	blocked  bool // Stop may have blocked writes
+	// fromMember reports that the data on the disks cannot be read after the stop, so a running member must send it.
+	fromMember bool
+	blocked    bool // Stop may have blocked writes
 }
 
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a

@@ -37,6 +37,8 @@ func (r *Recovery) Stop(ctx context.Context) (err error) {
 	if m := r.observed(chosen[0].Name).Member; r.inMemory || m.Serves || m.Unknown {
 		switch err := r.keepWrites(ctx, chosen[0]); {
 		case err == nil:
+		case r.ChangesServer:
+			return hint.Add(err, "the members still run with the present server; run muster status, and then the same command again")
 		case r.inMemory:
 			return hint.Add(err, "the members still run, and lose their data when they stop; if no snapshot can be saved, "+r.withoutRunning())
 		case ctx.Err() != nil:
@@ -73,7 +75,9 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	// A clone can pass the seal on to the original cluster, and may share its ledger.
 	clone := r.observed(h.Name).CloneOf != ""
 	if !clone {
-		r.blockWrites(ctx, c, h)
+		if err := r.blockWrites(ctx, c, h); err != nil {
+			return err
+		}
 	}
 	if !r.inMemory {
 		return ctx.Err()
@@ -102,16 +106,20 @@ func (r *Recovery) converse(ctx context.Context, h *engine.Host) (*membership.Co
 	return r.Members.Converse()
 }
 
-// blockWrites only warns of a failure, because recover may be the last way to keep the data.
-func (r *Recovery) blockWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) {
+// blockWrites lets recover go on after a failure, because that may be the last way to keep the data.
+func (r *Recovery) blockWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
 	r.blocked = true // also if the answer is lost
-	if err := seal.Raise(ctx, c, h); err != nil {
+	switch err := seal.Raise(ctx, c, h); {
+	case err == nil:
+		r.Changed("stop", "blocked writes on all members")
+	case r.ChangesServer:
+		return fmt.Errorf("block writes: %w", err)
+	default:
 		r.warnNotBlocked(h, err)
-		return
 	}
-	r.Changed("stop", "blocked writes on all members")
+	return nil
 }
 
 func (r *Recovery) warnNotBlocked(h *engine.Host, cause error) {

@@ -16,6 +16,7 @@ import (
 	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/install"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
 	"muster/provision/internal/hostdata"
 	"muster/provision/internal/picture"
@@ -73,15 +74,15 @@ func (r *Removal) Look(ctx context.Context) error {
 
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
 func (r *Removal) AskMembers(ctx context.Context) error {
-	running := r.Only(func(h *engine.Host) bool { return h.Facts.Unit.Running() })
+	running := r.Only(func(h *engine.Host) bool {
+		_, apart := r.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
+		return h.Facts.Unit.Running() && !apart
+	})
 	if len(running) == 0 {
 		return nil
 	}
 	if err := r.Ask(ctx, running); err != nil {
 		r.Log.Debug("cannot ask the members", "error", err)
-	}
-	if len(r.Roster.Members) == 0 {
-		r.Report(engine.Warning, "survey", "", "the member list cannot be read, so it is not known whether members on other hosts need these for their quorum")
 	}
 	r.voters = map[string]int{}
 	others := 0
@@ -298,10 +299,14 @@ func StopMember(ctx context.Context, h *engine.Host) error {
 	if !h.Facts.Unit.Loaded {
 		return nil
 	}
-	return h.ChangeByScript(ctx, "stopped and disabled "+unit, remote.Command{
+	err := h.ChangeByScript(ctx, "stopped and disabled "+unit, remote.Command{
 		Label:     "stop " + unit,
 		Functions: runner.Functions(h.Want), Script: `unit_stop && unit_disable`,
 	})
+	if err == nil {
+		h.MarkUnloaded()
+	}
+	return err
 }
 
 // RemoveBackup stops and removes the timer that saves snapshots on the host.

@@ -37,6 +37,8 @@ type Loss struct {
 	Further []string `json:"further,omitempty"`
 	// OfCurrent is the entry of Further that only repeats Extent; empty for none.
 	OfCurrent string `json:"-"`
+	// Instead is a command that loses less; empty for none.
+	Instead string `json:"instead,omitempty"`
 	// PauseSeconds is roughly how long the members will be stopped.
 	PauseSeconds float64 `json:"pauseSeconds,omitempty"`
 }
@@ -61,7 +63,7 @@ type Aside struct {
 }
 
 // Confirm shows what will be lost, and goes on only if that is accepted. Where
-// there is no data, it warns and nobody is asked.
+// there is no data, only a source with more writes needs that.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced().now}
@@ -76,13 +78,7 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 			}
 		}
 		if len(loss.Aside) == 0 {
-			if s.plan().LosesWrites && !s.Copy.Is {
-				for _, text := range loss.Further {
-					s.Report(engine.Warning, "confirm", "", text)
-				}
-				s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
-			}
-			return nil
+			return s.permitLoss(ctx)
 		}
 		loss.PauseSeconds = s.pause().Seconds()
 		s.checkWayBack(ctx)
@@ -96,6 +92,25 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 		return nil
 	}
 }
+
+// permitLoss is Confirm for hosts without data.
+func (s *Restore) permitLoss(ctx context.Context) error {
+	if !s.plan().LosesWrites || s.Copy.Is {
+		return nil
+	}
+	seen := s.evidence(ctx)
+	back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: s.position(seen)}}
+	if err := s.Permit(ctx, diagnosis.Allow(back, seen.Observation)); err != nil {
+		return err
+	}
+	if seen.Workstation.Deleted.IsZero() || seen.Ledger.Revision > s.Saved.Revision { // else it is the way back of a reset
+		s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
+	}
+	return nil
+}
+
+// Begins reports whether this run creates a cluster, and does not go on with that of an interrupted one.
+func (s *Restore) Begins() bool { return !s.plan().Inherits }
 
 func (s *Restore) pause() time.Duration {
 	const loadedPerSecond = 50 << 20

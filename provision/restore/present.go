@@ -1,14 +1,13 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/archive"
-	"muster/provision/converge"
 	"muster/provision/engine"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/evidence"
@@ -94,7 +93,9 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	}
 	seen := s.evidence(ctx)
 	known := seen.Ledger
-	s.decideCopy(seen)
+	if err := s.decideCopy(ctx, seen); err != nil {
+		return err
+	}
 	s.replaced().now = mostAdvanced(seen)
 	s.replaced().live = s.replaced().now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	if s.plan().Inherits {
@@ -111,6 +112,10 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	s.recall(ctx, known)
 	if seen.Original != nil {
 		s.replaced().past.spare(seen.Original.ClusterID)
+		return ctx.Err()
+	}
+	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // clones have the record of the original, which goes on
+		s.replaced().past.Members, s.replaced().past.Clusters = nil, s.ownClusters(seen)
 		return ctx.Err()
 	}
 	s.replaced().moves = s.replaced().past.Moves(s.Hosts)
@@ -130,26 +135,6 @@ func (s *Restore) evidence(ctx context.Context) *evidence.Result {
 	return s.replaced().evidence
 }
 
-// decideCopy determines whether the restored cluster is a copy. An inventory that has made one always
-// does: the original may only be out of reach.
-func (s *Restore) decideCopy(seen *evidence.Result) {
-	switch original := seen.Original; {
-	case original != nil:
-		s.Report(engine.Note, "examine", "", original.Notice())
-		s.Copy.Is = true
-		shared := slices.ContainsFunc(seen.Spans(), func(span archive.Span) bool { return span.Cluster == original.ClusterID })
-		if shared || seen.Backup != nil && seen.Backup.ReadError != "" {
-			s.Copy.Spares = s.Cluster.Backup.To
-		}
-	case s.plan().LosesWrites && !workstation.IsSeparate(s.Cluster):
-		s.Copy = converge.Copy{}
-	}
-	s.Copy.Decided = true
-	if s.SparesPlace() {
-		s.Report(engine.Note, "examine", "", "the copy has no continuous backup, because "+s.Copy.Spares+" belongs to the original")
-	}
-}
-
 // Newer is a member that no cluster serves the data of, and whose data goes further than the
 // snapshot.
 type Newer struct {
@@ -160,12 +145,8 @@ type Newer struct {
 	Outvoted bool `json:"outvoted,omitempty"`
 }
 
-// compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
-func (s *Restore) compare(ctx context.Context, loss *Loss) {
-	if !s.plan().LosesWrites {
-		return
-	}
-	seen := s.evidence(ctx)
+// position returns that of the snapshot in the history of its cluster.
+func (s *Restore) position(seen *evidence.Result) report.Position {
 	at := report.Position{Cluster: s.Source.ClusterID, Index: s.Source.Index}
 	for _, span := range seen.Spans() {
 		if span.Name() == s.Source.History {
@@ -173,6 +154,16 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 		}
 	}
 	at.Revision, at.Estimated = s.Saved.Revision, false
+	return at
+}
+
+// compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
+func (s *Restore) compare(ctx context.Context, loss *Loss) {
+	if !s.plan().LosesWrites {
+		return
+	}
+	seen := s.evidence(ctx)
+	at := s.position(seen)
 	decision := diagnosis.Rebuild(seen.Observation, diagnosis.Request{Snapshot: &at})
 	for _, gap := range decision.Gaps {
 		s.Report(engine.Warning, "confirm", "", gap)
@@ -186,8 +177,10 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 				loss.OfCurrent = other.Loss()
 			}
 		case other.Kind == diagnosis.Copy && loss.Newer == nil:
+			loss.Instead = decision.Command(other).String()
 			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced().live || len(decision.Best) > 1}
 		default:
+			loss.Instead = cmp.Or(loss.Instead, decision.Command(other).String())
 			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other).String()+" keeps them")
 		}
 	}

@@ -59,6 +59,11 @@ type Restore struct {
 	Margin *int64
 	// Recovers says that the snapshot is the present state, salvaged from a member.
 	Recovers bool
+	// ChangesServer says that apply makes such a restore.
+	ChangesServer bool
+	// MakesCopy says that the original goes on. AskCopy, unless it is nil, is asked if that is unknown.
+	MakesCopy bool
+	AskCopy   func(cause string) (isCopy bool, err error)
 	// CAKeyLost allows a new CA if certificates are needed and the key of the present one is missing.
 	CAKeyLost bool
 
@@ -74,7 +79,7 @@ type Restore struct {
 	admitted  bool           // Raise has given muster's user the role root
 	stopped   time.Time      // when this run began to stop the members
 	supplying *supply
-	replacing *replaced // see seen; a pointer, so that the released type stays comparable
+	replacing *replaced // see seen
 }
 
 // Identify makes an ID for the restore, unless an earlier run has: the restored

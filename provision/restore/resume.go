@@ -160,6 +160,7 @@ func (s *Restore) restoring() observed.Restoring {
 	state.Begun, state.Members = time.Now().UTC().Truncate(time.Millisecond), desired.Founding(s.Cluster).InitialCluster
 	state.File, state.Request, state.Replaces = s.Source.File, s.Source.Request, s.replaces
 	state.Served = s.replaced().live || (s.earlier.IsUnserved() && s.earlier.Record.Served)
+	state.ChangesServer = s.ChangesServer
 	state.Before, state.NewCA, state.Unsaved = s.Before, s.NewCA, s.unsaved()
 	return state
 }

@@ -33,7 +33,7 @@ type Rotation struct {
 	CA pki.Rotation
 	// Follows says that another cluster with the same CA has gone through the phase in this run.
 	Follows bool
-	// Prepared are the machines whose kube-apiserver the operator has prepared for the next phase.
+	// Prepared are the clients, and the machines with a kube-apiserver, that the operator has prepared for the next phase.
 	Prepared []string
 	// KeepNames lets a renewal give each host the names that its certificate has, and not those of the inventory.
 	KeepNames bool
@@ -285,6 +285,9 @@ func (r *Rotation) SwitchCA(ctx context.Context) error {
 		if err := r.ControlPlane().BeforeCAChange(ctx, diagnosis.SwitchCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
+		if err := r.permitDistrust(ctx, nil); err != nil {
+			return err
+		}
 	}
 	if err := r.PKI.SwitchCA(ctx); err != nil {
 		return engine.Local(err)
@@ -324,6 +327,9 @@ const reconnectTime = time.Second
 func (r *Rotation) DropOldCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Issuing {
 		if err := r.ControlPlane().BeforeCAChange(ctx, diagnosis.DropCA, r.CA.NewCA, r.Prepared); err != nil {
+			return err
+		}
+		if err := r.permitDistrust(ctx, r.otherCAs()); err != nil {
 			return err
 		}
 	}

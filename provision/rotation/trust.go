@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"muster/pki"
 	"muster/provision/desired"
 	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
 )
 
 // reviewed reports whether the hosts tell which CAs were approved. Everybody who can commit can
@@ -38,8 +40,22 @@ func (r *Rotation) discardUnseenCA(ctx context.Context) error {
 	return r.PKI.CancelRotation(ctx)
 }
 
+// permitDistrust stops before a phase that would lock out the clients whose files muster has exported.
+func (r *Rotation) permitDistrust(ctx context.Context, otherCAs []string) error {
+	seen := diagnosis.Observation{Now: time.Now()}
+	if !r.CA.Expired { // else they are locked out already
+		var err error
+		if seen.Workstation.Copies, err = r.PKI.Copies(seen.Now); err != nil {
+			seen.Gaps = []diagnosis.Gap{{Where: diagnosis.Cluster, Topic: diagnosis.Copies, Error: err.Error()}}
+		}
+	}
+	return r.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Distrust, Vouched: r.Prepared, OtherCAs: otherCAs}, seen))
+}
+
+func (r *Rotation) otherCAs() []string { return pki.NameCAs(r.PKI.Trusted(), r.CA.NewCA, r.CA.OldCA) }
+
 func (r *Rotation) warnOfOtherCAs() {
-	for _, ca := range pki.NameCAs(r.PKI.Trusted(), r.CA.NewCA, r.CA.OldCA) {
+	for _, ca := range r.otherCAs() {
 		r.Report(engine.Warning, "certificates", "", "the last phase also drops the CA "+ca+"; if clients need it, add it to ca.crt afterwards and run muster apply")
 	}
 }

@@ -36,15 +36,15 @@ func (d *diagnosis) hasWrongData(h host) bool {
 
 func isSeal(memberID string) bool { return memberID == strconv.FormatUint(SealID, 16) }
 
-// sealed reports the block of writes that recover has left. An interrupted adoption ends its own.
+// sealed reports the block of writes that a command has left. An interrupted adoption ends its own.
 func (d *diagnosis) sealed() {
 	if !d.isSealed() {
 		return
 	}
 	d.add(Finding{
 		Where: Cluster, Code: WritesBlocked, Needs: Inspection, Next: disarm,
-		What:   "writes are blocked: a recovery has raised the alarm CORRUPT for that purpose, and has not ended",
-		Remedy: "unless the recovery still runs, repeat it; to allow writes without it, " + disarm.run(),
+		What:   "writes are blocked: recover, reset or a change of the server has raised the alarm CORRUPT for that, and has not ended",
+		Remedy: "unless that command still runs, repeat it; to allow writes without it, " + disarm.run(),
 	})
 }
 

@@ -26,6 +26,24 @@ const (
 	Reboot
 	// Clear moves the data of members aside that have never had a leader.
 	Clear
+	// TakeDown stops members, and perhaps their machines, all at once.
+	TakeDown
+	// Disconnect ends the connections of clients, and Distrust the use of their exported certificates.
+	Disconnect
+	Distrust
+	// Uninstall takes members away without removing them from their cluster.
+	Uninstall
+	// Erase deletes data.
+	Erase
+	// Create starts an empty cluster.
+	Create
+	// TakeOver restores a cluster on other hosts, in the place of the original.
+	TakeOver
+	// GoBack restores a snapshot on hosts without data.
+	GoBack
+	// ChangeServer stops all members to give their data to another server. DropV2 leaves the keys of the v2 API behind.
+	ChangeServer
+	DropV2
 
 	// The following actions are judged by Observation.Dependents.
 
@@ -53,12 +71,24 @@ type Operation struct {
 	Machine string
 	// StorePauses reports an Interrupt in a cluster of one or two members.
 	StorePauses bool
-	// Vouched are the machines whose kube-apiserver the operator has prepared for SwitchCA or DropCA.
+	// Vouched are the clients, and the machines with a kube-apiserver, that the operator has prepared for a change of the CA.
 	Vouched []string
+	// OtherCAs are those that a Distrust drops beside the old one.
+	OtherCAs []string
+	// Reboots reports a TakeDown of whole machines.
+	Reboots bool
+	// Unsaved says why the data of an Erase may be the only copy.
+	Unsaved string
+	// Instead is the safe way in the place of a TakeDown or an Erase.
+	Instead  string
+	Leavers  Leavers      // of an Uninstall
+	Snapshot Restored     // of a TakeOver or a GoBack
+	Server   ServerChange // of a ChangeServer or a DropV2
 }
 
 // Allow returns a *Refusal unless the evidence shows that an operation is safe. Only Salvage goes on
 // with what is unknown: it is the last resort, and Rebuild names each gap before its confirmation.
+// converge.State.Permit lets the operator accept a refusal that has a Harm.
 func Allow(op Operation, o Observation) error {
 	d := newDiagnosis(o)
 	o.Dependents = o.Dependents.settled()
@@ -85,6 +115,26 @@ func Allow(op Operation, o Observation) error {
 		return d.mayReboot(op.Names[0])
 	case Clear:
 		return d.mayClear(op.Names)
+	case TakeDown:
+		return d.mayTakeDown(op)
+	case Disconnect:
+		return d.mayDisconnect()
+	case Distrust:
+		return d.mayDistrust(op)
+	case Uninstall:
+		return op.Leavers.mayUninstall()
+	case Erase:
+		return mayErase(op)
+	case Create:
+		return d.mayCreate()
+	case TakeOver:
+		return d.mayTakeOver(op.Snapshot)
+	case GoBack:
+		return d.mayGoBack(op.Snapshot)
+	case ChangeServer:
+		return op.Server.mayChange()
+	case DropV2:
+		return op.Server.mayDropV2()
 	case Interrupt:
 		return o.Dependents.mayInterrupt(op)
 	case Remove:

@@ -78,12 +78,25 @@ func (k Dependents) mayInterrupt(op Operation) error {
 	if k.Store.Value.silent() && k.Store.Value.HasIdentities { // Kubernetes is down already, and the step may be its repair
 		atStake = false
 	}
-	isOnlyMachine := len(k.Machines) == 1 && k.Machines[0].Name == op.Machine
-	if survives || !atStake || isOnlyMachine || op.StorePauses {
+	if survives || !atStake || op.StorePauses {
 		return nil
 	}
-	away := cmp.Or(op.Machine, "the member "+strings.Join(op.Names, ", "))
-	return &Refusal{Reason: LastAPIServer, Pause: true, Fix: fix, Cause: "Kubernetes may be down while " + away + " is away: " + k.fates(op)}
+	cause := "Kubernetes may be down while " + cmp.Or(op.Machine, "the member "+strings.Join(op.Names, ", ")) + " is away: " + k.fates(op)
+	if k.hasNoOther(op) {
+		return foresee(Pause, LastAPIServer, cause, "add a second kube-apiserver")
+	}
+	return foresee(Outage, LastAPIServer, cause, fix)
+}
+
+// hasNoOther reports whether the only kube-apiserver goes away with its machine, or with the member beside it.
+func (k Dependents) hasNoOther(op Operation) bool {
+	for _, m := range k.Machines {
+		goes := m.Name == op.Machine || (k.Stacked && slices.Contains(op.Names, m.Name))
+		if !goes && (m.Listed || !m.Servers.known() || len(m.Servers.Value) > 0) {
+			return false
+		}
+	}
+	return true
 }
 
 // mayMove reports whether all members may be leaving that the cluster had before. Only the ledger can rule that out.

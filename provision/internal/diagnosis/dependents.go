@@ -160,8 +160,6 @@ func (k Dependents) Cautions(op Operation) (all Findings) {
 			warn(m.Name, "the kube-apiserver could not connect to a member again: "+s.Obstacle)
 		case s.Health.State != Present:
 			warn(m.Name, "the kube-apiserver is not ready: "+s.Health.Error)
-		case m.Name == op.Machine && !k.oneSurvives(op):
-			warn(m.Name, "no other kube-apiserver is known to work, so the Kubernetes API is away while this host is")
 		}
 	}
 	return all

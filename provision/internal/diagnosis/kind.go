@@ -73,7 +73,7 @@ const (
 	Ignorable
 	// PassesDoctor is a warning that does not fail doctor, and that cannot be turned off.
 	PassesDoctor
-	// FailsJob makes a renewal with --quiet exit with 1. It only prints other findings, because scripts rely on its exit code.
+	// FailsJob is a warning that makes a renewal with --quiet exit with 1, as every problem does.
 	FailsJob
 )
 

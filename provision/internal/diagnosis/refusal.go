@@ -17,20 +17,55 @@ const (
 	APIServerLockOut  Reason = "apiserver-lock-out"
 	APIServerUnknown  Reason = "apiserver-unknown"
 	FilesInUse        Reason = "files-in-use"
+	ClientLockOut     Reason = "client-lock-out"
+	OnlyCopy          Reason = "only-copy"
+	NewerData         Reason = "newer-data"
+	OriginalUnknown   Reason = "original-unknown"
+	ServerChanges     Reason = "server-changes"
+)
+
+// Harm is the price of a refused step, if the operator may decide to pay it.
+type Harm string
+
+const (
+	// Pause is an interruption that the layout makes unavoidable.
+	Pause Harm = "pause"
+	// Outage is one that can be avoided, or a client that is locked out.
+	Outage Harm = "outage"
+	// Loss is that of acknowledged writes.
+	Loss Harm = "lost-writes"
 )
 
 // Refusal is the error of an operation that must not run.
 type Refusal struct {
 	Reason     Reason
 	Cause, Fix string
-	// Pause reports that Kubernetes would come back by itself after the step, so the operator may accept it.
-	Pause bool
+	// Harm is empty if no flag lets the step run.
+	Harm Harm
 	// Err is the error of the reading that caused the refusal, or nil.
 	Err error
 }
 
 func refuse(reason Reason, cause, fix string) *Refusal {
 	return &Refusal{Reason: reason, Cause: cause, Fix: fix}
+}
+
+func foresee(harm Harm, reason Reason, cause, fix string) *Refusal {
+	return &Refusal{Harm: harm, Reason: reason, Cause: cause, Fix: fix}
+}
+
+// WithFlag returns the refusal with the flag that accepts its harm, after the safe way.
+func (r *Refusal) WithFlag(cluster string) *Refusal {
+	complete := *r
+	switch r.Harm {
+	case Pause:
+		complete.Fix += "; to accept the pause, pass --yes"
+	case Outage:
+		complete.Fix += "; to accept the outage, pass --yes-outage " + cluster
+	case Loss:
+		complete.Fix += "; to accept the loss, pass --yes-lose-writes " + cluster
+	}
+	return &complete
 }
 
 func (r *Refusal) Error() string { return r.Cause }

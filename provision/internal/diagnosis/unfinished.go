@@ -188,10 +188,10 @@ func (d *diagnosis) unfinished() {
 	d.add(f)
 }
 
-// afterServerChange completes a finding that names apply, which would refuse the server of the inventory.
+// afterServerChange completes a finding that names apply, which would also change the server.
 func (d *diagnosis) afterServerChange(f Finding) Finding {
 	if f.Next == apply && slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unfinished.OtherServer }) {
-		f.Needs, f.Remedy = Inventory, "the hosts still have the old server, so first set server.binary back; "+f.Remedy
+		f.Needs, f.Remedy = Inventory, "the hosts still have the old server: to keep it, first set server.binary back; "+f.Remedy
 	}
 	return f
 }

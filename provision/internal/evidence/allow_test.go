@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
 	"muster/kvserver/report"
+	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
@@ -126,7 +128,7 @@ func interruptions() []decision {
 		{"beside a private one without its lease", reboot, given(own, other, answers(ErrPrivate), leased("192.0.2.8")), diagnosis.LastAPIServer},
 		{"beside a silent one that renews its lease", reboot, given(own, other, silent, leased("192.0.2.7")), ""},
 		{"none renews a lease", reboot, given(own, silent, other, silent, noRenewals), ""},
-		{"the only kube-apiserver", reboot, given(own), ""},
+		{"the only kube-apiserver", reboot, given(own), diagnosis.LastAPIServer},
 		{"the only member", single, given(uses("b", going)), ""},
 		{"the stopped one", reboot, given(bare("a"), other), ""},
 		{"the silent one", reboot, given(own, silent, other), ""},
@@ -205,7 +207,51 @@ func withdrawals() []decision {
 	}
 }
 
-func decisions() []decision { return slices.Concat(interruptions(), removals(), withdrawals()) }
+func harms() []decision {
+	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
+	exported := func(c pki.Copy) Evidence {
+		c.Path = "clients/calico.crt"
+		return Evidence{Now: now, Copies: readingOf([]pki.Copy{c}, nil)}
+	}
+	connected := func(c report.ClientCertificate) Evidence {
+		c.Name, c.Address = "calico", "192.0.2.9"
+		host := OfHost{Name: "a", Condition: readingOf(report.Condition{Clients: []report.ClientCertificate{c}}, nil)}
+		return Evidence{Now: now, Hosts: []OfHost{host}}
+	}
+	leave := func(l diagnosis.Leavers) diagnosis.Operation {
+		return diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: l}
+	}
+	tomorrow, yesterday := now.AddDate(0, 0, 1), now.AddDate(0, 0, -1)
+	distrust, prepared, disconnect := onA(diagnosis.Distrust), onA(diagnosis.Distrust), onA(diagnosis.Disconnect)
+	prepared.Vouched = []string{"calico"}
+	unsaved, withV2 := onA(diagnosis.Erase), onA(diagnosis.DropV2)
+	unsaved.Unsaved, withV2.Server.DropsV2 = "the disk is full", true
+	return []decision{
+		{"an outdated export", distrust, exported(pki.Copy{OldCA: true, End: tomorrow}), diagnosis.ClientLockOut},
+		{"a prepared client", prepared, exported(pki.Copy{OldCA: true, End: tomorrow}), ""},
+		{"a new export", distrust, exported(pki.Copy{End: tomorrow}), ""},
+		{"an export that has expired", distrust, exported(pki.Copy{OldCA: true, End: yesterday}), ""},
+
+		{"a valid client", disconnect, connected(report.ClientCertificate{End: tomorrow}), ""},
+		{"an expired client that is connected", disconnect, connected(report.ClientCertificate{End: yesterday}), diagnosis.ClientLockOut},
+		{"an expired client that is locked out", disconnect, connected(report.ClientCertificate{End: yesterday, Refused: true}), ""},
+
+		{"all voters", leave(diagnosis.Leavers{Voters: []string{"a", "b", "c"}}), given(), ""},
+		{"one voter of three", leave(diagnosis.Leavers{Voters: []string{"a"}, Others: 2, Working: 2}), given(), ""},
+		{"one voter beside a dead one", leave(diagnosis.Leavers{Voters: []string{"a"}, Others: 2, Working: 1}), given(), diagnosis.QuorumAtRisk},
+		{"two voters of three", leave(diagnosis.Leavers{Voters: []string{"a", "b"}, Others: 1, Working: 1}), given(), diagnosis.QuorumAtRisk},
+		{"no member list", leave(diagnosis.Leavers{Unknown: "no member answers"}), given(), diagnosis.EvidenceMissing},
+
+		{"saved data", onA(diagnosis.Erase), given(), ""},
+		{"data without a copy", unsaved, given(), diagnosis.OnlyCopy},
+		{"another server, without the v2 API", onA(diagnosis.DropV2), given(), ""},
+		{"another server, with the v2 API", withV2, given(), diagnosis.DataInUse},
+	}
+}
+
+func decisions() []decision {
+	return slices.Concat(interruptions(), removals(), withdrawals(), harms())
+}
 
 func reasonOf(op diagnosis.Operation, o diagnosis.Observation) diagnosis.Reason {
 	var refusal *diagnosis.Refusal

@@ -76,6 +76,8 @@ var exceptions = []struct {
 }{
 	// It is the last resort, and its confirmation names each gap.
 	{actions: []diagnosis.Action{diagnosis.Salvage}},
+	// A member that does not name its clients must still be restarted, and the others name those that use all members.
+	{actions: []diagnosis.Action{diagnosis.Disconnect}, reading: ".Condition"},
 	// One machine that is away must not stop all work while another kube-apiserver is known to keep Kubernetes up.
 	{[]diagnosis.Action{diagnosis.Interrupt, diagnosis.Remove, diagnosis.Readdress}, ".Servers", func(after diagnosis.Observation) bool {
 		return slices.ContainsFunc(after.Dependents.Machines, func(m diagnosis.KubeMachine) bool {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"muster/provision/archive"
-	"muster/provision/internal/clock"
 	"muster/provision/internal/diagnosis"
 )
 
@@ -88,20 +87,4 @@ func (c *reader) hasQuorum(ctx context.Context, cluster diagnosis.Original) (boo
 	}
 	asking.Wait()
 	return led.Load() > 0 || int(listening.Load()) > len(cluster.Endpoints)/2, cmp.Or(errs...)
-}
-
-// findWriter finds an original behind a firewall: its continuous backup still grows. It waits only if
-// the last write is recent.
-func (c *reader) findWriter(ctx context.Context) {
-	interval := min(c.Setup.BackupEvery*3/2, time.Minute) + time.Second
-	recent := slices.DeleteFunc(c.foreignEnds(), func(span archive.Span) bool { return time.Since(span.To) > 2*interval })
-	if len(recent) == 0 || clock.Pause(ctx, interval) != nil {
-		return
-	}
-	c.readStore(ctx)
-	for _, now := range c.foreignEnds() {
-		if slices.ContainsFunc(recent, func(then archive.Span) bool { return then.Name() == now.Name() && then.Index < now.Index }) {
-			c.Original = readingOf(originalOf(now), nil)
-		}
-	}
 }

@@ -38,9 +38,6 @@ func (c *reader) readSources(ctx context.Context, seen *Result) {
 	if c.o.Rebuilding || !c.o.IsCopy {
 		c.Original = readingOf(c.findOriginal(ctx))
 	}
-	if c.o.Rebuilding && c.Original.State != Present {
-		c.findWriter(ctx)
-	}
 	if _, rebuilds := seen.Findings.Rebuild(); !rebuilds && !c.o.Rebuilding {
 		return
 	}

@@ -19,7 +19,7 @@ type Outage struct {
 	Voters          int
 	// Repaired is a machine whose kube-apiserver gets its files before the outage.
 	Repaired string
-	// Accept is asked about a refusal that only means a pause. It returns nil to go on.
+	// Accept is asked about a refusal that has a harm. It returns nil to go on.
 	Accept func(*diagnosis.Refusal) error
 }
 
@@ -39,22 +39,22 @@ func (p Plane) interruption(o Outage) harm {
 	return h
 }
 
-// WarnOfPause tells the reader of a plan that an outage would pause Kubernetes.
-func (p Plane) WarnOfPause(ctx context.Context, o Outage) (warned bool) {
+// WarnOfPause tells the reader of a plan that an outage would pause Kubernetes. It returns that refusal, or nil.
+func (p Plane) WarnOfPause(ctx context.Context, o Outage) error {
 	_, err := p.judge(ctx, p.interruption(o))
 	var refusal *diagnosis.Refusal
-	if !errors.As(err, &refusal) || !refusal.Pause {
-		return false
+	if !errors.As(err, &refusal) || refusal.Harm == "" {
+		return nil
 	}
 	p.Run.Report(engine.Warning, "plan", "", refusal.Cause+"; to avoid that, "+refusal.Fix)
-	return true
+	return refusal
 }
 
 // BeforeOutage returns when Kubernetes can do without a member or a machine, or the operator has accepted the pause.
 func (p Plane) BeforeOutage(ctx context.Context, o Outage) (Working, error) {
 	s, err := p.guard(ctx, p.interruption(o))
 	var refusal *diagnosis.Refusal
-	if errors.As(err, &refusal) && refusal.Pause {
+	if errors.As(err, &refusal) && refusal.Harm != "" {
 		err = o.Accept(refusal)
 	}
 	w := Working{plane: p}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"path"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/version"
 
@@ -37,20 +38,29 @@ type formerData struct {
 func (r *Reader) SaveReplaced(ctx context.Context, s *converge.State, begun observed.Restoring, place snapshot.Place) (_ *snapshot.Saved, complete bool, err error) {
 	found, state := make([]formerData, len(s.Hosts)), subject.Of(s.Run).Phase()
 	err = s.On(s.Hosts, func(h *engine.Host) (err error) {
-		found[slices.Index(s.Hosts, h)], err = r.inspectFormer(ctx, s, h, state)
+		found[slices.Index(s.Hosts, h)], err = r.inspectFirst(ctx, s, h, formerPlaces(h, state))
 		return err
 	})
 	if errors.Is(err, remote.ErrConnectionLost) {
 		return nil, false, err
 	}
 	copies := rankFormer(found, begun.Unsaved)
+	if len(copies) == 0 {
+		return nil, false, cmp.Or(err, errors.New("no host has data that can be read"))
+	}
+	return r.saveBest(ctx, s, copies, begun.Begun, place)
+}
+
+// saveBest saves the first of some copies that can be read, as the state at a time.
+func (r *Reader) saveBest(
+	ctx context.Context, s *converge.State, copies []formerData, at time.Time, place snapshot.Place,
+) (saved *snapshot.Saved, complete bool, err error) {
 	for _, c := range copies {
-		var saved *snapshot.Saved
-		if saved, err = r.saveFormer(ctx, s, c, begun, place); !errors.Is(err, ErrUnreadable) {
+		if saved, err = r.saveFormer(ctx, s, c, at, place); !errors.Is(err, ErrUnreadable) {
 			return saved, c.hasAllOf(copies), err
 		}
 	}
-	return nil, false, cmp.Or(err, errors.New("no host has data that can be read"))
+	return nil, false, err
 }
 
 // firstScript prints the first path that exists.
@@ -58,8 +68,8 @@ const firstScript = `for path in "$@"; do
 	if [ -e "$path" ]; then printf %s "$path"; break; fi
 done`
 
-func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine.Host, restore phase.State) (formerData, error) {
-	var places []string
+// formerPlaces returns where a host may have the data from before a restore.
+func formerPlaces(h *engine.Host, restore phase.State) (places []string) {
 	record, dir := h.Facts.Restoring, h.Want.Member.DataDir
 	if back := phase.Back(record); record.Of(restore.Record.Snapshot) && back != "" {
 		places = []string{back, path.Join(dir, path.Base(back))} // put_aside may have moved the data into the data directory
@@ -67,6 +77,11 @@ func (r *Reader) inspectFormer(ctx context.Context, s *converge.State, h *engine
 	if restore.StageOf(h.Facts) == phase.Former && !restore.HasNoHistory(h.Facts) {
 		places = append(places, dir)
 	}
+	return places
+}
+
+// inspectFirst reads the first of some directories that exists.
+func (r *Reader) inspectFirst(ctx context.Context, s *converge.State, h *engine.Host, places []string) (formerData, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the old data", Script: firstScript, Args: places})
 	if err != nil || result.Stdout == "" {
 		return formerData{}, err
@@ -118,7 +133,7 @@ func (c formerData) hasAllOf(copies []formerData) bool {
 	return c.Voters > 0 && 2*covered >= c.Voters
 }
 
-func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData, begun observed.Restoring, place snapshot.Place) (*snapshot.Saved, error) {
+func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData, at time.Time, place snapshot.Place) (*snapshot.Saved, error) {
 	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member, ServerVersion: version.Version}
 	if err := makeBackupDir(place.Dir); err != nil {
 		return nil, err
@@ -130,7 +145,7 @@ func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData
 		}
 		c.args = slices.Insert(c.args, 0, "--etcd", etcd)
 	}
-	saved, err := place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return r.stream(ctx, c, place.Dir, w) })
+	saved, err := place.Receive(ctx, origin, at, func(w io.Writer) error { return r.stream(ctx, c, place.Dir, w) })
 	if err == nil || ctx.Err() != nil {
 		return saved, err
 	}
@@ -141,7 +156,7 @@ func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData
 	if _, err := r.salvage(ctx, c.Host, append(slices.Clone(c.args), file)...); err != nil {
 		return nil, err
 	}
-	return place.Receive(ctx, origin, begun.Begun, func(w io.Writer) error { return Held{c.Host, file}.download(ctx, place.Dir, w) })
+	return place.Receive(ctx, origin, at, func(w io.Writer) error { return Held{c.Host, file}.download(ctx, place.Dir, w) })
 }
 
 // stream copies the snapshot of a data directory while the host produces it. The writer writes into dir.

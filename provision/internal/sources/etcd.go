@@ -16,7 +16,7 @@ import (
 
 // Only etcd can apply its own log, so salvage needs the etcd that has written the data.
 
-// etcdCopy is where a host gets the etcd of its static pod.
+// etcdCopy is where a host gets the etcd that it cannot run otherwise, such as that of its static pod.
 func etcdCopy(h *engine.Host) string {
 	program, _ := Temporary(h)
 	return program + "-etcd"
@@ -28,6 +28,9 @@ func (r *Reader) etcd(ctx context.Context, s *converge.State, h *engine.Host) (s
 		return uploadEtcd(ctx, s, h)
 	}
 	installed := standby.Installed(converge.ProgramPath(h, converge.ServerProgram))
+	if _, exists := h.Facts.Files[installed]; !exists { // a reset has removed it, and kept the data
+		return uploadEtcd(ctx, s, h)
+	}
 	if subject.Of(s.Run).Phase().Operation != phase.Restore { // a copy can be left from an earlier upgrade of etcd
 		return installed, nil
 	}
@@ -39,7 +42,7 @@ func (r *Reader) etcd(ctx context.Context, s *converge.State, h *engine.Host) (s
 
 func uploadEtcd(ctx context.Context, s *converge.State, h *engine.Host) (string, error) {
 	if h.Server.Binary == "" {
-		cause := errors.New("the data of an etcd in a static pod cannot be read without that etcd")
+		cause := errors.New("the data of an etcd cannot be read without that etcd, which the host lacks or has only in a pod")
 		return "", hint.Add(cause, "write its path as server.binary into the inventory, or restore the last backup: muster restore FILE")
 	}
 	program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())

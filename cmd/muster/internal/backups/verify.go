@@ -159,6 +159,7 @@ func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir 
 	if o.Reporter != nil {
 		o.Reporter = withoutKeyWarnings{o.Reporter}
 	}
+	o.Accept = func(context.Context, provision.Harm) (bool, error) { return true, nil } // the simulated host has nothing to lose
 	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(restore.Loss) (bool, error) { return true, nil }})
 	if err != nil {
 		return loaded{}, fmt.Errorf("restore %s to a simulated host: %w", file, err)

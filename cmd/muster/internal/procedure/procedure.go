@@ -68,11 +68,13 @@ func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error)
 	v.Stacked, v.Yes = c.Topology == inventory.Stacked, yes
 	v.SavesKeys = c.Kubernetes != nil && c.Kubernetes.SaveKeys
 	v.Muster = shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", c.Name})...)
-	v.Apply = "m apply"
-	v.Renewals, v.CannotSign = []string{"m certs renew --all"}, c.PKI.External || c.Ignores("ca-key-missing")
+	// A script is often the repair of a problem, or has to pass through one.
+	v.Apply = "m apply --allow-problems"
+	v.Renewals, v.CannotSign = []string{"m certs renew --all --allow-problems"}, c.PKI.External || c.Ignores("ca-key-missing")
 	for _, sibling := range c.Siblings() {
 		v.Apply += " --cluster " + sibling.Name
-		v.Renewals = append(v.Renewals, shellword.Join(slices.Concat(program, []string{"-f", c.File(), "--cluster", sibling.Name, "certs", "renew", "--all"})...))
+		renew := []string{"-f", c.File(), "--cluster", sibling.Name, "certs", "renew", "--all", "--allow-problems"}
+		v.Renewals = append(v.Renewals, shellword.Join(slices.Concat(program, renew)...))
 	}
 	if yes {
 		v.Apply += " --yes"

@@ -1,59 +1,34 @@
 package question
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/shellword"
 )
 
-// Effect is what a command does to the member of a host, as far as its text shows.
-type Effect int
-
-// The effects, from the mildest.
-const (
-	Harmless Effect = iota
-	Restarts
-	Stops
-)
-
-// Exec is the form for a command that takes several members down at once. rolling is the same command with --rolling.
-func Exec(c *inventory.Cluster, hosts []string, effect Effect, rolling string) Form {
-	down := named(c, hosts...)
-	f := Form{
-		Title: fmt.Sprintf("Take down %d of %s of %s at once", len(down), count(len(c.Hosts), "member"), c.Name), Hosts: down,
-		Lost: []string{"the quorum"}, Pause: "until a majority runs again",
-		Notes: []string{"to take one host at a time, run " + rolling},
-	}
-	if effect == Stops { // --rolling would wait for the first member in vain
-		f.Notes[0] = "--rolling takes one host at a time, if the command also starts the member again"
-		f.Undo = "when the hosts are on, run muster apply"
-	}
-	if len(c.Hosts) < 3 { // then one host at a time costs the quorum, too
-		f.Notes = nil
-	}
-	return f
+// Effect is what a command takes down, as far as its text shows.
+type Effect struct {
+	// Member is set for the member of a host, and Machine if the whole host goes away with it.
+	Member, Machine bool
+	// Lasts is set if it does not come back by itself.
+	Lasts bool
 }
 
-// CostsQuorum reports whether a cluster loses its quorum without the members of some hosts. Unless
-// the status tells which members serve, all count as serving. The status may be nil.
-func CostsQuorum(c *inventory.Cluster, hosts []string, s *provision.Status) bool {
-	if s == nil || s.Verdict.Writes == "unknown" {
-		return spare(len(c.Hosts), len(c.Hosts)-len(named(c, hosts...))) < 0
-	}
-	down := 0
-	for _, m := range s.Members {
-		if answers := m.RaftTerm > 0; answers && !m.Learner && slices.Contains(hosts, m.Name) {
-			down++
-		}
-	}
-	return s.Verdict.Writes == "yes" && down > s.Verdict.MayFail
+func (e Effect) plus(other Effect) Effect {
+	return Effect{e.Member || other.Member, e.Machine || other.Machine, e.Lasts || other.Lasts}
+}
+
+func ofMachine(reboots, halts bool) Effect {
+	return Effect{Member: reboots || halts, Machine: reboots || halts, Lasts: halts && !reboots}
+}
+
+func ofMember(restarts, stops bool) Effect {
+	return Effect{Member: restarts || stops, Lasts: stops && !restarts}
 }
 
 // EffectOf reads the command of exec. It finds the usual slips, and cannot see what a script on the host does.
@@ -71,7 +46,7 @@ func EffectOf(c *inventory.Cluster, command []string) Effect {
 func ofScript(server, script string) (effect Effect) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
 	if err != nil { // the shell of the host reports it
-		return Harmless
+		return Effect{}
 	}
 	for node := range syntax.Preorder(file) {
 		if call, ok := node.(*syntax.CallExpr); ok {
@@ -79,7 +54,7 @@ func ofScript(server, script string) (effect Effect) {
 			for _, arg := range call.Args {
 				words = append(words, literal(arg.Parts))
 			}
-			effect = max(effect, ofCall(server, words))
+			effect = effect.plus(ofCall(server, words))
 		}
 	}
 	return effect
@@ -102,7 +77,7 @@ func literal(parts []syntax.WordPart) (text string) {
 
 func ofCall(server string, words []string) Effect {
 	if len(words) == 0 {
-		return Harmless
+		return Effect{}
 	}
 	args := words[1:]
 	has := func(wanted ...string) bool {
@@ -121,16 +96,17 @@ func ofCall(server string, words []string) Effect {
 		}
 	case "reboot", "poweroff", "halt", "shutdown":
 		isDry := has("--help", "-c", "-k", "--show", "-w", "--wtmp-only")
-		return either(!isDry && (program == "reboot" || has("-r", "--reboot")), !isDry)
+		return ofMachine(!isDry && (program == "reboot" || has("-r", "--reboot")), !isDry)
 	case "init", "telinit":
-		return either(has("6"), has("0"))
+		return ofMachine(has("6"), has("0"))
 	case "systemctl", "service":
-		return either(has("reboot", "soft-reboot", "kexec") || hitsMember && has("restart", "try-restart", "reload-or-restart", "kill"),
-			has("poweroff", "halt") || hitsMember && (has("stop") || has("disable", "mask") && has("--now")))
+		restarts := has("restart", "try-restart", "reload-or-restart", "kill")
+		stops := has("stop") || has("disable", "mask") && has("--now")
+		return ofMachine(has("reboot", "soft-reboot", "kexec"), has("poweroff", "halt")).plus(ofMember(hitsMember && restarts, hitsMember && stops))
 	case "pkill", "killall":
-		return either(has(server, "etcd") && !has("-0"), false)
+		return ofMember(has(server, "etcd") && !has("-0"), false)
 	}
-	return Harmless
+	return Effect{}
 }
 
 // wrapped returns the command that follows the flags, variables and durations of a program such as sudo.
@@ -142,14 +118,4 @@ func wrapped(args []string) []string {
 		}
 	}
 	return nil
-}
-
-func either(restarts, stops bool) Effect {
-	switch {
-	case restarts:
-		return Restarts
-	case stops:
-		return Stops
-	}
-	return Harmless
 }

@@ -23,6 +23,8 @@ type Form struct {
 	Pause, After string
 	Notes        []string
 	Undo         string
+	// Instead is the safe way.
+	Instead string
 	// Details are whole lines for -o wide and for logs. They come first, so that the facts stay beside the question.
 	Details string
 	// Name is the answer that continues; empty if that is y.
@@ -54,6 +56,7 @@ func (f Form) Text() string {
 	add("after", f.After)
 	add("note", f.Notes...)
 	add("undo", f.Undo)
+	add("safer", f.Instead)
 	return text
 }
 
@@ -78,6 +81,28 @@ func tolerance(voters, working int) string {
 }
 
 func allWork(c *inventory.Cluster) string { return tolerance(len(c.Hosts), len(c.Hosts)) }
+
+const noPause = "none"
+
+// Pauses reports whether the form states a pause.
+func (f Form) Pauses() bool { return !strings.HasPrefix(f.Pause, noPause) }
+
+// withKubernetes adds the restart of the kube-apiservers, one at a time, to the pause of the members.
+func withKubernetes(pause string, apiServers int) string {
+	const stops = "KUBERNETES STOPS while its only kube-apiserver restarts"
+	switch {
+	case apiServers != 1:
+		return pause
+	case strings.HasPrefix(pause, noPause):
+		return stops
+	}
+	return pause + "; " + stops
+}
+
+// apiServersOf is the number of machines on which the inventory expects a kube-apiserver.
+func apiServersOf(c *inventory.Cluster) int {
+	return len(strings.FieldsFunc(ControlPlane(c), func(r rune) bool { return r == ',' }))
+}
 
 // restartPause is the pause of restarts one at a time. Fewer than three members have no quorum meanwhile.
 func restartPause(members int) string {

@@ -31,6 +31,7 @@ func Remove(c *inventory.Cluster, host string, o provision.Outlook, data bool) F
 	}
 	if len(o.APIServers) > 0 {
 		f.Notes = []string{"the kube-apiserver restarts without this member on " + strings.Join(o.APIServers, ", ")}
+		f.Pause = withKubernetes(f.Pause, apiServersOf(c))
 	}
 	return f
 }
@@ -44,7 +45,7 @@ func Reset(c *inventory.Cluster, o provision.Outlook, data bool) Form {
 	f := Form{Title: "Uninstall " + subject, Hosts: c.Hosts, Lost: []string{"no write; the data stays on the hosts"}}
 	f.Undo = "to start it again, run muster apply"
 	if data {
-		f.Title, f.Lost[0], f.Undo = "Erase "+subject, "all data on these hosts", "only from a backup; no member can send a snapshot"
+		f.Title, f.Lost[0], f.Undo = "Erase "+subject, "all data on these hosts", "only from a backup"
 	}
 	if data && !o.Copy {
 		f.Name = c.Name
@@ -54,8 +55,8 @@ func Reset(c *inventory.Cluster, o provision.Outlook, data bool) Form {
 	} else if o.Silent {
 		f.Pause = "it may serve, but does not answer; any clients lose their database"
 	}
-	if o.Serves && data {
-		f.Undo = "from a snapshot that muster saves first; writes after it are lost"
+	if data && !o.Copy {
+		f.Undo = "from a snapshot with all writes, which muster saves first"
 	}
 	if o.Elsewhere {
 		// A command in the text would get the flags of this run, and so the wrong inventory.
@@ -109,6 +110,9 @@ func Replace(c *inventory.Cluster, hosts []string, p *plan.Plan) (f Form, rest *
 	}
 	if slices.ContainsFunc(rest.Changes, func(c plan.Change) bool { return c.Action == plan.Restart }) {
 		f.Pause = "possible during the restarts above"
+	}
+	if slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return c.Task == plan.FollowMembers && c.Action == plan.Update }) {
+		f.Pause = withKubernetes(f.Pause, apiServersOf(c))
 	}
 	if !rest.Empty() {
 		rest.Overview.Server = p.Overview.Server

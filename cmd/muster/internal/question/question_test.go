@@ -27,6 +27,8 @@ func clusterOf(names ...string) *inventory.Cluster {
 func TestFacts(t *testing.T) {
 	three, one := clusterOf("a", "b", "c"), clusterOf("a")
 	one.Server.Binary = "etcd"
+	stacked := clusterOf("a", "b", "c")
+	stacked.Topology = inventory.Stacked
 	restoring := func(origin string, now *restore.Current, l restore.Loss) Form {
 		l.Snapshot, l.Origin, l.Current = snapshot.Contents{Revision: 40, Keys: 2}, snapshot.Origin{ClusterID: origin}, now
 		return Restore(three, l, "", 1000)
@@ -58,7 +60,7 @@ func TestFacts(t *testing.T) {
 		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 4}, false), "after:  4 members; 1 may fail"},
 		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 3}, false), "4 members, 3 known to work: ONE FAILURE"},
 		{Remove(three, "c", provision.Outlook{Others: 3, Working: 3}, true), "no member of prod\n  hosts:  c\n  lost:   the data on this host"},
-		{Reset(three, provision.Outlook{}, true), "undo:   only from a backup"},
+		{Reset(three, provision.Outlook{}, true), "undo:   from a snapshot with all writes"},
 		{Reset(three, provision.Outlook{Silent: true}, true), "pause:  it may serve"},
 		{Reset(one, provision.Outlook{Copy: true, Serves: true}, true), "Erase this copy of prod\n"},
 		{Reset(one, provision.Outlook{Elsewhere: true, Voters: 2, Others: 1, Working: 1}, true), "TOO FEW FOR A QUORUM\n  note:   THEIR MEMBERS"},
@@ -67,7 +69,11 @@ func TestFacts(t *testing.T) {
 		{replacing(plan.Change{Action: plan.Note, Kind: plan.Member, Name: "a"}), "3 members, 2 known to work"},
 		{Adopt(one, adoption.Takeover{InPlace: true}, false), "pause:  while a member restarts"},
 		{Adopt(three, adoption.Takeover{InPlace: true, Hosts: unit}, false), "undo:   none once the adoption has ended"},
-		{Rotate([]*inventory.Cluster{three, one}, pki.Issuing), "pause:  while a member restarts\n  after:  1 member;"},
+		{Rotate([]*inventory.Cluster{three, one}, pki.Dropping, 0), "pause:  while a member restarts\n  after:  1 member;"},
+		{Rotate([]*inventory.Cluster{stacked}, pki.Trusting, 1), "pause:  KUBERNETES STOPS"},
+		{Rotate([]*inventory.Cluster{stacked}, pki.Issuing, 1), "pause:  none\n"},
+		{Rotate([]*inventory.Cluster{stacked}, pki.Dropping, 2), "pause:  none\n"},
+		{Recover(stacked, recovery.Find{Copies: copies}), "for Kubernetes, until a kube-apiserver has restarted"},
 	} {
 		if got := test.form.Text(); !strings.Contains(got, test.want) {
 			t.Errorf("%q is not in\n%s", test.want, got)
@@ -95,52 +101,29 @@ func TestFiles(t *testing.T) {
 
 func TestEffectOf(t *testing.T) {
 	for want, scripts := range map[Effect][]string{
-		Harmless: {
+		{}: {
 			"uptime", "last reboot", "echo reboot", "grep 'a; reboot' log", "test -e /run/reboot-required", "shutdown -c", "reboot --help",
 			"systemctl status musterd", "systemctl restart musterd-backup.timer", "systemctl restart kubelet", "systemctl disable musterd",
 			"sudo last reboot", "needs-restarting -r", "pkill -0 musterd", "systemctl stop musterd-events", "'",
 		},
-		Restarts: {
+		{Member: true, Machine: true}: {
 			"reboot", "/sbin/reboot -f", "apt-get upgrade && reboot", "if test -e /run/reboot-required; then reboot; fi", "shutdown -r +1",
 			"systemctl reboot", "init 6", "sudo -n reboot", "sudo -u root reboot", "nohup sh -c 'sleep 1; reboot' &", "A=b reboot",
-			"systemd-run --on-active=5 reboot", "timeout 5 systemctl restart musterd.service", "service musterd restart", "pkill -9 etcd",
+			"systemd-run --on-active=5 reboot",
 		},
-		Stops: {"poweroff", "shutdown now", "systemctl stop 'muster*'", "systemctl disable --now musterd", "bash -ec \"halt\""},
+		{Member: true}: {"timeout 5 systemctl restart musterd.service", "service musterd restart", "pkill -9 etcd"},
+		{Member: true, Machine: true, Lasts: true}: {"poweroff", "shutdown now", "bash -ec \"halt\""},
+		{Member: true, Lasts: true}:                {"systemctl stop 'muster*'", "systemctl disable --now musterd"},
 	} {
 		for _, script := range scripts {
 			if got := EffectOf(clusterOf("a"), []string{script}); got != want {
-				t.Errorf("%q has effect %d, want %d", script, got, want)
+				t.Errorf("%q has effect %+v, want %+v", script, got, want)
 			}
 		}
 	}
 	events := &inventory.Cluster{Instance: "events"}
-	if EffectOf(events, []string{"systemctl", "stop", "musterd-events"}) != Stops ||
-		EffectOf(events, []string{"echo", "; reboot"}) != Harmless {
+	if EffectOf(events, []string{"systemctl", "stop", "musterd-events"}) != (Effect{Member: true, Lasts: true}) ||
+		EffectOf(events, []string{"echo", "; reboot"}) != (Effect{}) {
 		t.Error("a program with arguments is misread")
-	}
-}
-
-func TestCostsQuorum(t *testing.T) {
-	status := func(writes string, mayFail int) *provision.Status {
-		members := []provision.MemberStatus{{Name: "a", RaftTerm: 2}, {Name: "b", RaftTerm: 2}, {Name: "c"}}
-		return &provision.Status{Members: members, Verdict: &provision.Verdict{Writes: writes, MayFail: mayFail}}
-	}
-	for name, test := range map[string]struct {
-		hosts  string
-		status *provision.Status
-		want   bool
-	}{
-		"a minority":            {"a", status("yes", 1), false},
-		"a majority":            {"a b", status("yes", 1), true},
-		"the second failure":    {"a", status("yes", 0), true},
-		"a member that is down": {"c", status("yes", 0), false},
-		"no quorum to lose":     {"a b c", status("no", 0), false},
-		"an unknown state":      {"a b", status("unknown", 0), true},
-		"no status":             {"a b", nil, true},
-		"a kube-apiserver":      {"a api", nil, false},
-	} {
-		if got := CostsQuorum(clusterOf("a", "b", "c"), strings.Fields(test.hosts), test.status); got != test.want {
-			t.Errorf("%s: %t", name, got)
-		}
 	}
 }

@@ -28,7 +28,7 @@ func Restore(c *inventory.Cluster, l restore.Loss, age string, margin int64) For
 		f.Undo = "muster saves the present state, and prints the way back"
 		f.Details = fmt.Sprintf("cluster %s (%s) is at revision %d\n", c.Name, now.ClusterID, now.Revision)
 		if l.PauseSeconds > 0 {
-			f.Pause = fmt.Sprintf("about %.0f s", l.PauseSeconds)
+			f.Pause = fmt.Sprintf("about %.0f s", l.PauseSeconds) + untilControlPlane(c)
 		}
 		if l.Begins > l.Snapshot.Revision && l.Begins <= now.Revision {
 			f.Notes = append(f.Notes, fmt.Sprintf("clients have already seen revision %d, at which the cluster would start: "+
@@ -106,11 +106,27 @@ func copyText(c recovery.Copy) string {
 	return text + "\n"
 }
 
+// untilControlPlane ends the pause of a cluster that is created again.
+func untilControlPlane(c *inventory.Cluster) string {
+	if apiServersOf(c) == 0 {
+		return ""
+	}
+	return "; for Kubernetes, until a kube-apiserver has restarted"
+}
+
 // rebuild has what a restore and a recovery share.
 func rebuild(c *inventory.Cluster, title string) Form {
-	f := Form{Title: title, Hosts: c.Hosts, Pause: "until the new cluster runs", After: allWork(c), Name: c.Name}
+	f := Form{Title: title, Hosts: c.Hosts, Pause: "until the new cluster runs" + untilControlPlane(c), After: allWork(c), Name: c.Name}
 	if machines := controlPlaneOn(c); machines != "" {
 		f.Notes = []string{"its control plane restarts on " + machines}
 	}
 	return f
+}
+
+// CopyOrReplacement is the form of a restore on other hosts that cannot see the original.
+func CopyOrReplacement(c *inventory.Cluster, cause string) Form {
+	return Form{
+		Title: "Restore " + c.Name + ": " + cause, Hosts: c.Hosts,
+		Instead: "a copy, as for a drill, is a separate cluster, and leaves the original alone",
+	}
 }

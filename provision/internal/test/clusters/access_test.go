@@ -69,6 +69,7 @@ func newRepository(t *testing.T, seed int) *repository {
 		r.check(err)
 		r.people = append(r.people, &contributor{identity: identity, listed: i == 0, keys: map[string]tls.Certificate{}})
 	}
+	r.accepts(provision.Outage) // of clients that a foreign CA has signed
 	r.writeInventory()
 	r.mustApply()
 	if len(r.access()) != 2 {

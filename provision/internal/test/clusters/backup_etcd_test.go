@@ -17,7 +17,6 @@ import (
 
 	"muster/provision"
 	"muster/provision/archive"
-	"muster/provision/snapshot"
 )
 
 // refusingBucket returns the section backup of an inventory. The bucket refuses the keys while the flag is set.
@@ -112,11 +111,11 @@ func TestChangeOfTheServerKeepsTheBackupLocation(t *testing.T) {
 	backup, etcd := l.refusingBucket(s3mem.New(), new(atomic.Bool)), "server: {binary: "+buildEtcd(t)+"}\n"
 	l.load(etcd + backup)
 	l.mustApply()
+	l.accepts(provision.Outage)
 	for i, server := range []string{"", etcd} {
 		l.put(0, fmt.Sprint("k", i), "v")
-		saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: fmt.Sprint(i, ".db")})
 		l.load(server + backup)
-		l.restoreByDefault(saved.Path)
+		l.mustApply()
 		l.mustBeDone()
 		if _, err := os.Stat(l.hosts[0].Path("/usr/local/bin/muster-send")); (err == nil) != (server == etcd) {
 			t.Errorf("with %q, the sender: %v", server, err)
@@ -125,6 +124,7 @@ func TestChangeOfTheServerKeepsTheBackupLocation(t *testing.T) {
 			t.Errorf("with %q: %+v", server, s.Backups)
 		}
 	}
+	l.mustHaveKeys("k0", "k1")
 	spans := l.spans()
 	newest, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts,
 		provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster)})

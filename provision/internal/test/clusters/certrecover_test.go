@@ -57,6 +57,7 @@ func TestDirectoryIsLostWhileHostsAreInDifferentPhases(t *testing.T) {
 			if s := l.status(); !s.Healthy {
 				t.Errorf("%+v", s.Findings)
 			}
+			l.accepts(provision.Outage) // the hosts trust two earlier CAs, and the records of the exports are lost
 			l.rotate("")
 			if c := l.checkCertificates(); !c.OK {
 				t.Errorf("after a new rotation: %q", certificateProblems(c))

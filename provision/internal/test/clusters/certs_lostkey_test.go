@@ -31,6 +31,7 @@ func TestRestoreWithoutCAKey(t *testing.T) {
 	l.hosts[0] = l.newMachine("controller-0", "new")
 	l.load("")
 	l.loseCAKey("controller-0")
+	l.accepts(provision.LostWrites)
 	how := provision.RestoreOptions{File: saved.Path, Confirm: agree}
 	if _, err := provision.Restore(l.context(), l.cluster, l.opts, how); !strings.Contains(hint.Of(err), "--new-ca") {
 		t.Fatalf("error %v, hint %q", err, hint.Of(err))

@@ -105,8 +105,7 @@ func TestExecRolling(t *testing.T) {
 		l.load(fmt.Sprintf("kubernetes: {apiservers: [{address: 127.0.0.1, ssh: {port: %d}}]}\n", l.hosts[2].Ports().SSH))
 		apiServer{l, 2}.uses(l.cluster.Hosts[0].ClientURL())
 		defer l.console(l.hosts[2], "rm -r /proc/7")
-		declines := provision.RollingOptions{Hosts: all[:1], ConfirmOutage: func(string) (bool, error) { return false, nil }}
-		stops(t, "true", declines, "the kube-apiserver on controller-2 reaches no other member", 0, all[0])
+		stops(t, "true", provision.RollingOptions{Hosts: all[:1]}, "the kube-apiserver on controller-2 reaches no other member", 0, all[0])
 	})
 	change(t, &l.opts.ReadyTimeout, 3*time.Second)
 	l.row("the member stays down", func(t *testing.T) {

@@ -89,6 +89,11 @@ func (l *lab) row(name string, test func(t *testing.T)) {
 	})
 }
 
+// accepts lets all later operations do some kinds of harm.
+func (l *lab) accepts(kinds ...provision.HarmKind) {
+	l.opts.Accept = func(_ context.Context, h provision.Harm) (bool, error) { return slices.Contains(kinds, h.Kind), nil }
+}
+
 // change sets a variable until the end of a test.
 func change[T any](t *testing.T, variable *T, value T) {
 	before := *variable

@@ -144,6 +144,7 @@ func TestPlanNamesAClientThatARestartLocksOut(t *testing.T) {
 	if l.load(otherFlag); !names() {
 		t.Errorf("the plan does not name the client: %v", l.mustPlan().Changes)
 	}
+	l.accepts(provision.Outage)
 	l.mustApply()
 	l.await("the report of the refusal", says("plugin at controller-0 is locked out"))
 }

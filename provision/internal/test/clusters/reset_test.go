@@ -90,12 +90,12 @@ func TestResetSavesASnapshot(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(obstacle), 0o700), os.WriteFile(obstacle, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if changes, err := l.reset(erase); changes > 0 || !strings.Contains(hint.Of(err), "--yes") {
+	if changes, err := l.reset(erase); changes > 0 || !strings.Contains(hint.Of(err), "--yes-lose-writes test") {
 		t.Fatalf("without a snapshot: %d changes, error %v", changes, err)
 	}
-	erase.MayLackSnapshot = true
+	l.accepts(provision.LostWrites)
 	l.mustReset(erase)
-	l.mustHaveWarned("no snapshot was saved")
+	l.accepts()
 
 	if err := os.Remove(obstacle); err != nil {
 		t.Fatal(err)
@@ -106,6 +106,43 @@ func TestResetSavesASnapshot(t *testing.T) {
 	if report, _ := l.restoreByDefault(saved); report.Snapshot.Keys == 0 {
 		t.Errorf("%s has no key", saved)
 	}
+}
+
+// The members have stopped when it turns out that their data cannot be read.
+func TestResetStartsTheMembersAgain(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.put(0, "k1", "v")
+	l.opts.Reporter = reporterOf(func(e engine.Event) {
+		if e.Kind == engine.Changed && strings.HasPrefix(e.Text, "stopped ") {
+			dir := filepath.Join(workstation.BackupsBesidePKI(l.cluster), "before-reset")
+			l.must(errors.Join(os.Remove(dir), os.WriteFile(dir, nil, 0o600)))
+		}
+	})
+	if _, err := l.reset(provision.ResetOptions{Data: true}); !strings.Contains(hint.Of(err), "nothing was deleted") {
+		t.Fatalf("got %v", err)
+	}
+	l.mustHaveKeys("k1")
+}
+
+type reporterOf func(engine.Event)
+
+func (r reporterOf) Report(e engine.Event) { r(e) }
+
+// After a reset without --data the hosts have no server that could read their data.
+func TestSecondResetSavesTheKeptData(t *testing.T) {
+	servers(t, func(t *testing.T, server string) {
+		l := newLab(t, 1)
+		l.load(server)
+		l.mustApply()
+		l.put(0, "k1", "v")
+		l.mustReset(provision.ResetOptions{})
+		var saved string
+		l.mustReset(provision.ResetOptions{Data: true, Saved: func(file string) { saved = file }})
+		l.restoreByDefault(saved)
+		l.mustHaveKeys("k1")
+	})
 }
 
 func TestOutlookOfARemoval(t *testing.T) {

@@ -43,6 +43,7 @@ func TestChangeOfTheServerIsGivenUp(t *testing.T) {
 		l.put(0, "k1", "v")
 		before, running := l.installation(), l.processes()
 		l.load(next)
+		l.accepts(provision.Outage)
 		if l.cutRestore(saved.Path, "build", 1); l.installation() != before || !slices.Equal(running, l.processes()) {
 			t.Fatal("the old member was touched before the switch")
 		}

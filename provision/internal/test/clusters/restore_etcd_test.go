@@ -21,6 +21,7 @@ func TestRestoreOfEtcd(t *testing.T) {
 	l := newLab(t, *etcdMembers)
 	etcd := "server: {binary: " + buildEtcd(t) + "}\n"
 	l.load(etcd)
+	l.accepts(provision.Outage)
 	before := l.mustApply().Status.ClusterID
 	l.put(0, "k1", "old")
 	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})

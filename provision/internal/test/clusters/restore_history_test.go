@@ -146,6 +146,7 @@ func TestRestoreLeavesNothingToDo(t *testing.T) {
 	if err := os.RemoveAll(l.cluster.PKI.Dir); err != nil {
 		t.Fatal(err)
 	}
+	l.accepts(provision.LostWrites)
 	report, err := provision.Restore(l.context(), l.cluster, l.opts, provision.RestoreOptions{File: saved.Path, Confirm: agree})
 	if err != nil {
 		l.fatal(err)
@@ -218,8 +219,8 @@ func TestApplyKnowsThatTheClusterExisted(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.load(fmt.Sprintf("backup: {to: s3://backups/test, endpoint: %s, credentials: %s}\n", store.URL, keys))
-	l.mustPlan()
-	l.mustHaveWarned("it is unknown whether this cluster existed before")
+	_, err := l.apply()
+	l.mustSay(err, "--new-cluster")
 }
 
 // All is lost, and somebody insists on an empty cluster before the restore. Only the host can read

@@ -35,6 +35,7 @@ func newLostLab(t *testing.T) (l *lab, former, backup string) {
 	l.forget()
 	l.hosts[0] = l.newMachine("controller-0", "new")
 	l.load(backup)
+	l.accepts(provision.LostWrites)
 	return l, former, backup
 }
 

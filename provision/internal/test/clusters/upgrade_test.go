@@ -23,7 +23,7 @@ func TestUnsafeUpgradeOfEtcd(t *testing.T) {
 		"plan":  func() error { _, err := provision.Plan(l.context(), l.cluster, l.opts); return err },
 		"apply": func() error { _, err := provision.Apply(l.context(), l.cluster, l.opts); return err },
 	} {
-		if err := run(); err == nil || !strings.Contains(err.Error(), "removed members can return") {
+		if err := run(); err == nil || !strings.Contains(hint.Of(err), "3.5.26") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -37,8 +37,8 @@ func TestUnsafeUpgradeOfEtcd(t *testing.T) {
 
 	installed := "server: {binary: " + testenv.EtcdLauncher(t, "3.6.7")
 	for server, want := range map[string]string{
-		"server: {binary: " + testenv.EtcdLauncher(t, "3.5.26") + "}": "muster restore",
-		"": "muster restore",
+		"server: {binary: " + testenv.EtcdLauncher(t, "3.5.26") + "}": "--yes-outage test",
+		"": "--yes-outage test",
 		installed + ", flags: {auto-compaction-mode: revision, auto-compaction-retention: 5}}":      "",
 		"server: {binary: " + buildEtcd(t) + ", flags: {experimental-initial-corrupt-check: true}}": "not defined: -experimental-initial",
 	} {

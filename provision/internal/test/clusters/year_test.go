@@ -76,6 +76,9 @@ func TestExportFromBeforeANewCAIsNamed(t *testing.T) {
 	export("old") // as a release before 0.9.0 did
 	expect("at first", false, false)
 	_, err := provision.RotateCA(l.context(), l.cluster, l.opts, "")
+	l.mustSay(err, "muster certs export --client app "+dir)
+	l.accepts(provision.Outage)
+	_, err = provision.RotateCA(l.context(), l.cluster, l.opts, "")
 	l.must(err)
 	expect("with a new CA", true, true)
 	exportApp()

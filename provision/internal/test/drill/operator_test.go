@@ -296,9 +296,9 @@ func (e *episode) answer(args []string) result {
 	if flags != nil && args[0] != "certs" && (args[0] != "apply" || slices.Contains(args, "--new-cluster")) {
 		first := e.run(e.killAfter, e.programs.muster, args...)
 		asks := first.code > 0 && strings.Contains(hints(first.text), "--yes")
-		// A restore on bare hosts only warns, and can fail after it has replaced the data.
-		replaces := first.code <= 0 || strings.Contains(first.text, engine.Event{Step: "stop"}.Display().Activity)
-		if warning := lossWarning.FindString(first.text); warning != "" && (asks || replaces) {
+		// A restore of the best source on the emptied hosts of the cluster only warns, and can fail after it has replaced the data.
+		showsLoss := asks && !strings.Contains(hints(first.text), "to accept the loss")
+		if warning := lossWarning.FindString(first.text); warning != "" && (showsLoss || stopsMembers(first)) {
 			e.note("  %s", warning)
 			announced = e.model.announcedIn(first.text, e.writesOn)
 		}
@@ -306,7 +306,16 @@ func (e *episode) answer(args []string) result {
 			return first
 		}
 	}
-	return e.run(e.killAfter, e.programs.muster, slices.Concat(args, flags)...)
+	r := e.run(e.killAfter, e.programs.muster, slices.Concat(args, flags)...)
+	// A restore on bare hosts refuses before it has compared anything, and says what is lost only with the flag.
+	if announced == nil && args[0] == "restore" && lossWarning.MatchString(r.text) && stopsMembers(r) {
+		announced = e.model.announcedIn(r.text, e.writesOn)
+	}
+	return r
+}
+
+func stopsMembers(r result) bool {
+	return r.code <= 0 || strings.Contains(r.text, engine.Event{Step: "stop"}.Display().Activity)
 }
 
 // succeeded tells the model what a command has done.

@@ -42,6 +42,9 @@ func restoreTo(fromEtcd, toEtcd bool) func(*episode) []string {
 		e.etcd, e.changesServer = toEtcd, toEtcd != fromEtcd
 		e.writeInventory()
 		e.oldWrites = e.model.required()
+		if e.changesServer {
+			return []string{"restore", e.savedSnapshot(), "--yes-outage", clusterName}
+		}
 		return []string{"restore", e.savedSnapshot()}
 	}
 }
@@ -67,6 +70,10 @@ func resumables() []resumable {
 		{"recover-etcd", recoverWith(true), [3]ending{noLoss, noLoss | majorityLost | givesUp, noLoss}},
 		{"etcd-to-musterd", restoreTo(true, false), [3]ending{givesUp, noLoss | givesUp, noLoss}},
 		{"musterd-to-etcd", restoreTo(false, true), [3]ending{givesUp, noLoss | givesUp, noLoss}},
+		{"apply-to-etcd", changeServer(true), [3]ending{repeats | givesUp, repeats | noLoss | givesUp, repeats}},
+		{"apply-to-musterd", changeServer(false), [3]ending{repeats | givesUp, repeats | noLoss | givesUp, repeats}},
+		{"reset-data", resetWith(false), [3]ending{repeats}},
+		{"reset-data-etcd", resetWith(true), [3]ending{repeats}},
 		{"restore" + begunByRelease, restoreTo(false, false), [3]ending{1: noLoss | hostReturns | givesUp}},
 		{"restore-etcd" + begunByRelease, restoreTo(true, true), [3]ending{1: noLoss | givesUp | allReboot}},
 		{"remove", func(e *episode) []string {
@@ -153,6 +160,9 @@ func (e *episode) runUpTo(last change, args []string) (changes []change) {
 		e.model.announced = e.model.required().within(e.model.announcedIn(e.muster(args...).text, e.writesOn))
 	}
 	e.note("muster %s", strings.Join(args, " "))
+	if args[0] == "reset" || slices.Equal(args[:min(2, len(args))], []string{"apply", "--yes-outage"}) { // they promise to keep every write
+		defer e.client.keepWriting()()
+	}
 	cmd := exec.CommandContext(e.t.Context(), e.programs.muster, slices.Concat(args, flags, []string{"-o", "json", "--concurrency", "1"})...)
 	cmd.Dir, cmd.SysProcAttr = e.workstation.dir, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Env = append(strings.Fields(testenv.Thrifty), "HOME="+cmd.Dir, "TMPDIR="+filepath.Join(e.dir, "tmp"))
@@ -215,7 +225,7 @@ func TestUnfinished(t *testing.T) {
 	inParallel(t, operations, func(o resumable) string { return o.name }, func(t *testing.T, o resumable) {
 		var cases []killCase
 		t.Run("whole", func(t *testing.T) {
-			play(t, o, func(e *episode) { cases = killCases(o, killPoints(e.runUpTo(change{}, o.prepare(e)))) })
+			play(t, o, func(e *episode) { cases = killCases(o, e.runUpTo(change{}, o.prepare(e))) })
 		})
 		if !*everyKillFlag && len(cases) > 0 {
 			drawn := cases[choice%len(cases)].name
@@ -260,14 +270,16 @@ func hasStep(changes []change, step string) bool {
 	return slices.ContainsFunc(changes, func(c change) bool { return c.Step == step })
 }
 
-func killCases(o resumable, points []change) (cases []killCase) {
-	part := 0
+// killCases has the ending repeats after each change, and the others at the kill points.
+func killCases(o resumable, changes []change) (cases []killCase) {
+	part, points := 0, killPoints(changes)
 	// After these steps the hosts differ from the step before in nothing that the server, the release or the way back depends on.
 	routine := []string{"certificates", "account", "directories", "files", "snapshot", "unit", "data directory", "backups"}
-	for _, c := range points {
+	for _, c := range changes {
 		switch {
 		case o.endings[1] == 0:
-		case c.Step == "stop" && !strings.HasPrefix(o.name, "recover"), c.Step == "put aside": // recover stops the members to read their data
+		case c.Step == "stop" && !strings.HasPrefix(o.name, "recover") && !strings.HasPrefix(o.name, "apply"), c.Step == "put aside":
+			// Those two stop the members to read their data
 			part = 1
 		case c.Step == "verify":
 			part = 2
@@ -275,7 +287,8 @@ func killCases(o resumable, points []change) (cases []killCase) {
 		for i, name := range endingNames {
 			e := ending(1 << i)
 			isBasic := e <= majorityLost && !strings.Contains(o.name, "etcd") && !strings.HasSuffix(o.name, begunByRelease)
-			if o.endings[part]&e != 0 && (isBasic || !slices.Contains(routine, c.Step)) {
+			isDue := e == repeats || (slices.Contains(points, c) && (isBasic || !slices.Contains(routine, c.Step)))
+			if o.endings[part]&e != 0 && isDue {
 				cases = append(cases, killCase{c.String() + "," + name, c, e})
 			}
 		}

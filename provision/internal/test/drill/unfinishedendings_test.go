@@ -22,9 +22,11 @@ const (
 	givesUpWithout
 	// allReboot lets the old members serve again if they can.
 	allReboot
+	// repeats runs the same command again, as a pipeline does.
+	repeats
 )
 
-var endingNames = []string{"none", "one", "majority", "returns", "gives-up", "gives-up-without", "reboot"}
+var endingNames = []string{"none", "one", "majority", "returns", "gives-up", "gives-up-without", "reboot", "repeats"}
 
 // progress is how far a killed operation has come.
 type progress struct {
@@ -45,6 +47,8 @@ func (e *episode) afterKill(args []string, how ending, reached progress) {
 		e.noteOldWrites(serving)
 	}
 	switch how {
+	case repeats:
+		e.repeat(args)
 	case allReboot:
 		e.insist(args)
 	case givesUpWithout:

@@ -185,7 +185,10 @@ func (s *scene) expectInMail(f provision.Finding) {
 	if f.Command == "certs renew" { // the members may need time for the repair
 		job = "timeout 300 muster certs renew --quiet 2>&1"
 	}
-	mail, _ := s.workstation.Run(job) // the exit code is that of the renewal
+	mail, failed := s.workstation.Run(job)
+	if hasProblem := regexp.MustCompile(`(?m)^\S+: problem: `); hasProblem.MatchString(mail) && failed == nil {
+		s.t.Errorf("the daily job has exited with 0 after a problem:\n%s", mail)
+	}
 	has := func(f provision.Finding) bool {
 		cause, text := strings.TrimSuffix(f.What, "; "+f.Quote), figures.ReplaceAllString(mail, "N")
 		return strings.Contains(text, figures.ReplaceAllString(cause, "N")) && strings.Contains(text, figures.ReplaceAllString(f.Remedy, "N"))

@@ -20,10 +20,12 @@ var (
 	inPart = flag.Bool("lab.part", false, "set by TestManual for the process that runs one of its parts")
 )
 
-// question is answered with the name of the cluster if the page shows it, and yesOrNo with y.
-const question, yesOrNo = "Type the name of the cluster to continue: ", "Continue? [y/N] "
+// yesOrNo is answered with y.
+const yesOrNo = "Continue? [y/N] "
 
 var (
+	// question is answered with the name of the cluster if the page shows it.
+	question = regexp.MustCompile(`Type the name of the cluster to [a-z ]+: `)
 	// waiting matches lines that depend on the moment at which muster has looked.
 	waiting = regexp.MustCompile(`(?m)^.* waiting: .*\n`)
 	// caution matches a warning and an open point.
@@ -164,7 +166,7 @@ func (r *reader) shell(s manual.Step) (output string, code int) {
 	switch {
 	case r.onTerminal: // it is so wide that no line is wrapped, whatever the name of the directory is
 		script = `: >.errors; TERM=xterm script -qe -E never -c "stty cols 999 rows 99; $1" /dev/null <<<y`
-	case strings.Contains(s.Output, question):
+	case question.MatchString(s.Output):
 		script = `trap 'cat .output' EXIT; script -qec "exec >.output 2>&1; $1" /dev/null <<<prod >.errors`
 	}
 	output, err := r.Run(script, s.Command)
@@ -174,7 +176,8 @@ func (r *reader) shell(s manual.Step) (output string, code int) {
 	} else if err != nil {
 		r.t.Fatalf("%s: %v", s.Command, err)
 	}
-	output = manual.OnScreen(strings.NewReplacer(r.Dir, "/srv/etcd", question, question+"prod\n", yesOrNo, yesOrNo+"y\n").Replace(output))
+	output = question.ReplaceAllString(output, "${0}prod\n")
+	output = manual.OnScreen(strings.NewReplacer(r.Dir, "/srv/etcd", yesOrNo, yesOrNo+"y\n").Replace(output))
 	if ofBusyMachine.MatchString(output) {
 		output = strings.ReplaceAll(ofBusyMachine.ReplaceAllString(output, ""), " degraded ", " ok       ")
 	}

@@ -34,7 +34,7 @@ func (c *cluster) restoreFromTheArchive() {
 	}
 	c.Must(`(umask 077; printf %s "$1" >keys)`, bucketKeys)
 	c.contains(c.Must("muster status 2>&1 || true"), "run muster restore")
-	c.contains(c.Must("muster restore"), "must stay off", lost.Address)
+	c.contains(c.Must("muster restore --yes-lose-writes kubernetes"), "must stay off", lost.Address)
 	plane.Must(kubectl + "get configmap before && " + kubectl + "create configmap after")
 	c.Must("muster status")
 

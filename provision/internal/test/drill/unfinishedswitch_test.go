@@ -1,0 +1,50 @@
+//go:build linux
+
+package drill
+
+import (
+	"regexp"
+	"slices"
+)
+
+// changeServer is an apply that gives the members the other server.
+func changeServer(toEtcd bool) func(*episode) []string {
+	return func(e *episode) []string {
+		e.etcd = !toEtcd
+		e.install()
+		e.etcd, e.changesServer = toEtcd, true
+		e.writeInventory()
+		return []string{"apply", "--yes-outage", clusterName}
+	}
+}
+
+func resetWith(etcd bool) func(*episode) []string {
+	return func(e *episode) []string {
+		e.etcd = etcd
+		e.install()
+		return []string{"reset", "--data"}
+	}
+}
+
+var resetWayBack = regexp.MustCompile(`muster restore (\S*/before-reset/[\w.-]+)`)
+
+// repeat runs a killed command again while the client writes. It must end well, and lose nothing.
+func (e *episode) repeat(args []string) {
+	stop := e.client.keepWriting()
+	defer stop()
+	e.note("the operator repeats the command")
+	r := e.muster(slices.Concat(args, confirmation(args))...)
+	if r.code != 0 {
+		e.fail(adviceRefused, "%s", r.problem())
+	}
+	if args[0] == "apply" {
+		e.changesServer = false
+		return
+	}
+	// If the first run had removed everything, only status can name the snapshot.
+	back := resetWayBack.FindStringSubmatch(r.text + describe(e.status().Findings...))
+	if back == nil {
+		e.fail(lastCopy, "the reset has deleted the data, and nothing names a way back: %s", r.text)
+	}
+	e.mustRun("restore", back[1])
+}

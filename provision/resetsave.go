@@ -1,0 +1,164 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"muster/provision/engine"
+	"muster/provision/hint"
+	"muster/provision/install"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/plural"
+	"muster/provision/internal/seal"
+	"muster/provision/internal/sources"
+	"muster/provision/internal/space"
+	"muster/provision/internal/workstation"
+	"muster/provision/observed"
+	"muster/provision/removal"
+	"muster/provision/service"
+	"muster/provision/snapshot"
+)
+
+// lastSave saves all data of a cluster before a reset deletes it. It deletes no snapshot of an earlier reset:
+// each may be the last one of its cluster.
+type lastSave struct {
+	*removal.Removal
+	tools sources.Reader
+	// stopped and sealed are what it has done to the members.
+	stopped stoppedMembers
+	sealed  bool
+	// file is empty if nothing was saved.
+	file string
+}
+
+func (l *lastSave) run(ctx context.Context) error {
+	if !l.MayHaveOnlyCopy() {
+		return nil
+	}
+	if l.file = l.savedEarlier(); l.file != "" {
+		return nil
+	}
+	defer l.tools.TidyAll(ctx, l.Run)
+	err := l.save(ctx)
+	if err != nil && ctx.Err() == nil {
+		cause := "no snapshot can be saved: " + strings.ReplaceAll(err.Error(), "\n", "; ")
+		err = l.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Erase, Unsaved: cause, Instead: hint.Of(err)}, diagnosis.Observation{}))
+	}
+	if err != nil {
+		l.resume(ctx)
+		return err
+	}
+	return l.record(ctx)
+}
+
+// savedEarlier returns the snapshot of a reset that was interrupted while it removed files. The data that
+// is left then may be that of a follower, or half deleted.
+func (l *lastSave) savedEarlier() string {
+	recorded := l.Only(func(h *engine.Host) bool { return h.Facts.Record.Saved != "" })
+	installed := l.Only(func(h *engine.Host) bool { return h.Facts.Unit.Loaded })
+	runs := slices.ContainsFunc(l.Hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	if len(recorded) == 0 || runs || len(installed) == len(l.Hosts) {
+		return ""
+	}
+	file := recorded[0].Facts.Record.Saved
+	if _, err := os.Stat(file); err != nil {
+		return ""
+	}
+	return file
+}
+
+func (l *lastSave) save(ctx context.Context) error {
+	place := snapshot.Place{Dir: l.Members.BackupDir("before-reset"), Recipient: l.Cluster.Backup.EncryptTo()}
+	if err := os.MkdirAll(place.Dir, 0o700); err != nil {
+		return err
+	}
+	serving := l.Only(func(h *engine.Host) bool { return l.Roster.Views[h.Name].Leader != 0 })
+	for _, h := range serving {
+		size := l.Roster.Views[h.Name].DBSize
+		if err := space.Check(place.Dir, size); err != nil { // the members need not stop for that
+			return err
+		}
+		if !l.canReadLater(ctx, h, size) {
+			return l.saveFromMember(ctx, place, serving)
+		}
+	}
+	if !slices.ContainsFunc(l.Hosts, removal.HasStoredData) {
+		return errors.New("the members have their data only in memory, and have no leader")
+	}
+	l.stopped.hosts = l.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	if err := l.On(l.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
+		return err
+	}
+	all, err := l.tools.SaveStopped(ctx, l.State, place)
+	for _, saved := range slices.Backward(all) {
+		l.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
+			saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
+		l.note(saved)
+	}
+	return err
+}
+
+func (l *lastSave) canReadLater(ctx context.Context, h *engine.Host, size int64) bool {
+	if h.Facts.Data != observed.DataFilled || !sources.CanSaveLater(ctx, l.State, h, size, 0) {
+		return false
+	}
+	_, err := l.tools.Program(ctx, l.State, h)
+	return err == nil
+}
+
+// saveFromMember is for data that only a running member can read. No write follows the snapshot.
+func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, serving []*engine.Host) error {
+	c, err := l.Members.Converse()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	l.sealed = true // also if the answer is lost
+	if err := seal.Raise(ctx, c, serving...); err != nil {
+		return fmt.Errorf("block writes: %w", err)
+	}
+	l.Changed("save", "blocked writes on all members")
+	saved, err := l.Members.Save(ctx, place)
+	if err == nil {
+		l.note(saved)
+	}
+	return err
+}
+
+// note lets status name the snapshot, should the run end before it has printed the way back.
+func (l *lastSave) note(saved *snapshot.Saved) {
+	l.file = saved.Path
+	l.Note(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
+}
+
+// resume lets the cluster serve again, also after the operator has interrupted.
+func (l *lastSave) resume(ctx context.Context) {
+	l.stopped.startAgain(ctx, l.State)
+	if !l.sealed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.Members.Ready.Timeout)
+	defer cancel()
+	if err := liftSeal(ctx, l.State); err != nil {
+		l.Report(engine.Warning, "save", "", fmt.Sprintf("writes may still be blocked (%v); run muster status", err))
+	}
+}
+
+// record disables all members first. Otherwise a reboot could let some take writes that the recorded snapshot lacks.
+func (l *lastSave) record(ctx context.Context) error {
+	if err := l.On(l.Hosts, func(h *engine.Host) error { return removal.StopMember(ctx, h) }); err != nil || l.file == "" {
+		return err
+	}
+	return l.On(l.Only(func(h *engine.Host) bool { return h.Facts.Record.CA != "" }), func(h *engine.Host) error {
+		record := h.Facts.Record
+		record.Saved = l.file
+		if err := install.Record(ctx, h, record, "recorded the snapshot in "+h.Want.Paths.Record); err != nil {
+			l.Log.Info("cannot record the snapshot", "host", h.Name, "error", err) // a full disk may be the reason for the reset
+		}
+		return ctx.Err()
+	})
+}
