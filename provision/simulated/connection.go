@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 )
 
@@ -234,7 +233,9 @@ func (s *userShell) asked(ctx context.Context, conn net.Conn, r *ssh.Request, ch
 		}
 		return func() {
 			defer channel.Close() //nolint:errcheck // the other end may have been first
-			s.host.ssh.serveSFTP(conn, s, channel)
+			if err := s.serveSFTP(stdio{in: &upload{Reader: channel, host: s.host, conn: conn}, out: channel, err: io.Discard}); err != nil {
+				s.host.log.Debug("sftp ended", "error", err)
+			}
 		}
 	}
 	return func() {
@@ -309,19 +310,6 @@ func (u *upload) Read(p []byte) (int, error) {
 		return n, errors.Join(errors.New("simulated host: the connection was closed by a fault"), u.conn.Close())
 	}
 	return n, err
-}
-
-func (s *sshServer) serveSFTP(conn net.Conn, sh *userShell, channel ssh.Channel) {
-	files := &sftpFiles{host: s.host, files: sh.files, conn: conn}
-	server := sftp.NewRequestServer(channel,
-		sftp.Handlers{FileGet: files, FilePut: files, FileCmd: files, FileList: files},
-		sftp.WithStartDirectory(sh.env["HOME"]))
-	if err := server.Serve(); err != nil && !errors.Is(err, io.EOF) {
-		s.host.log.Debug("sftp ended", "error", err)
-	}
-	if err := server.Close(); err != nil && !errors.Is(err, io.EOF) {
-		s.host.log.Debug("sftp ended", "error", err)
-	}
 }
 
 // forward serves direct-tcpip: a connection from the host to a loopback

@@ -9,8 +9,8 @@ import (
 // Faults make a host fail. The zero value is a healthy host. A fault marked
 // "once" is removed when it has occurred.
 type Faults struct {
-	// DropUploadAfter cuts the connection when this many bytes of file data
-	// have arrived by SFTP, in one connection or several. Once; 0 is never.
+	// DropUploadAfter cuts the connection when this many bytes of input for commands
+	// and SFTP have arrived, in one connection or several. Once; 0 is never.
 	DropUploadAfter int64
 	// DiskFullAfter is the number of bytes after which writes fail with ENOSPC.
 	// Writes of units do not count. 0 is never.

@@ -1,22 +1,59 @@
 package simulated
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"os"
 	"path"
+	"sync"
 
 	"github.com/pkg/sftp"
 )
 
 // sftpFiles serves the files of a host over SFTP.
 type sftpFiles struct {
-	host  *Host
 	files *view
-	conn  net.Conn
+	// log gets the cause of the first write that fails.
+	log    io.Writer
+	logged sync.Once
 }
+
+// sftpServerTool is sftp-server [-e] of OpenSSH.
+func sftpServerTool(c *call) error {
+	f := c.flags()
+	logs := f.BoolP("stderr", "e", false, "")
+	if err := c.parse(f); err != nil {
+		return err
+	}
+	std := c.stdio
+	if !*logs {
+		std.err = io.Discard
+	}
+	return c.serveSFTP(std)
+}
+
+// serveSFTP serves one client until its input ends.
+func (s *userShell) serveSFTP(std stdio) error {
+	files := &sftpFiles{files: s.files, log: std.err}
+	server := sftp.NewRequestServer(sftpStream{std.in, std.out},
+		sftp.Handlers{FileGet: files, FilePut: files, FileCmd: files, FileList: files},
+		sftp.WithStartDirectory(s.env["HOME"]))
+	if err := server.Serve(); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) { // with open files
+		return err
+	}
+	return nil
+}
+
+// sftpStream leaves the input and output open for the rest of a script.
+type sftpStream struct {
+	io.Reader
+	io.Writer
+}
+
+func (sftpStream) Close() error { return nil }
 
 var (
 	_ sftp.FileReader           = (*sftpFiles)(nil)
@@ -31,7 +68,7 @@ func (s *sftpFiles) Fileread(r *sftp.Request) (io.ReaderAt, error) { return s.fi
 
 func (s *sftpFiles) Filewrite(r *sftp.Request) (io.WriterAt, error) {
 	p := r.Pflags()
-	flags := os.O_RDWR
+	flags := os.O_WRONLY
 	for flag, asked := range map[int]bool{os.O_CREATE: p.Creat, os.O_TRUNC: p.Trunc, os.O_EXCL: p.Excl} {
 		if asked {
 			flags |= flag
@@ -41,22 +78,49 @@ func (s *sftpFiles) Filewrite(r *sftp.Request) (io.WriterAt, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sftpUpload{file: f, host: s.host, conn: s.conn}, nil
+	if info, err := f.os.Stat(); err == nil && p.Append && info.Mode()&fs.ModeNamedPipe != 0 {
+		return &sftpPipe{pipe: f.os, early: map[int64][]byte{}}, nil
+	}
+	return sftpUpload{f, s}, nil
 }
 
 // sftpUpload is a file that an SFTP client writes.
 type sftpUpload struct {
 	*file
-	host *Host
-	conn net.Conn
+	server *sftpFiles
 }
 
-func (u *sftpUpload) WriteAt(p []byte, off int64) (int, error) {
-	if u.host.faults.upload(len(p)) {
-		return 0, errors.Join(errors.New("simulated host: the connection was closed by a fault"), u.conn.Close())
+func (u sftpUpload) WriteAt(p []byte, off int64) (int, error) {
+	n, err := u.file.WriteAt(p, off)
+	if err != nil {
+		u.server.logged.Do(func() { fmt.Fprintf(u.server.log, "process_write: write %q: %s\n", u.name, reason(err)) })
 	}
-	return u.file.WriteAt(p, off)
+	return n, err
 }
+
+// sftpPipe is a named pipe that an SFTP client writes. OpenSSH does the writes in their order, and the library does not.
+type sftpPipe struct {
+	mu    sync.Mutex
+	pipe  *os.File
+	next  int64
+	early map[int64][]byte // by offset
+}
+
+func (w *sftpPipe) WriteAt(p []byte, off int64) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.early[off] = bytes.Clone(p)
+	for piece, ok := w.early[w.next]; ok; piece, ok = w.early[w.next] {
+		if _, err := w.pipe.Write(piece); err != nil {
+			return 0, err
+		}
+		delete(w.early, w.next)
+		w.next += int64(len(piece))
+	}
+	return len(p), nil
+}
+
+func (w *sftpPipe) Close() error { return w.pipe.Close() }
 
 func (s *sftpFiles) Filecmd(r *sftp.Request) error {
 	switch r.Method {

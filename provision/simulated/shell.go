@@ -143,6 +143,7 @@ func (s *userShell) open(ctx context.Context, name string, flags int, mode fs.Fi
 	case "/dev/null", "/dev/zero", "/dev/urandom":
 		return os.OpenFile(name, flags&^os.O_CREATE&^os.O_TRUNC, 0)
 	}
+	defer s.interruptOpen(ctx, name)()
 	if flags&(os.O_WRONLY|os.O_RDWR) == 0 {
 		f, err := s.files.open(name)
 		if err != nil {

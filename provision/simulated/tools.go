@@ -27,6 +27,8 @@ func tools() map[string]tool {
 		"cat": catTool, "chmod": chmodTool, "chown": chownTool, "dd": ddTool, "df": dfTool, "du": duTool,
 		"flock": flockTool, "install": installTool, "ln": lnTool, "ls": lsTool, "mkdir": mkdirTool, "mktemp": mktempTool,
 		"cp": cpTool, "mv": mvTool, "readlink": readlinkTool, "rm": rmTool, "rmdir": rmdirTool, "stat": statTool, "sync": syncTool, "touch": touchTool,
+		// uploads
+		"mkfifo": mkfifoTool, "sftp-server": sftpServerTool,
 		// text
 		"cut": cutTool, "grep": grepTool, "gzip": gzipTool,
 		"head": headTool, "sha256sum": sha256sumTool, "tail": tailTool, "tee": teeTool, "wc": wcTool,
