@@ -30,7 +30,7 @@ require (
 	github.com/kevinburke/ssh_config v1.6.0 // reads ~/.ssh/config as ssh does
 	github.com/klauspost/compress v1.20.3 // gzip that keeps up with the network; zstd for the raft log and the backups
 	github.com/minio/minio-go/v7 v7.4.1 // the continuous backup in S3-compatible services
-	github.com/pkg/sftp v1.13.13 // uploads with concurrent writes; the simulated hosts' server
+	github.com/pkg/sftp v1.13.13 // uploads binaries and snapshots with concurrent writes; the SFTP server of simulated hosts
 	github.com/prometheus/client_golang v1.25.0 // /metrics
 	github.com/prometheus/client_model v0.6.3 // reads metrics back, in the tests
 	github.com/prometheus/common v0.72.0 // reads the metrics of members

@@ -12,6 +12,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,6 +33,8 @@ const maxSessions = 6
 
 // OutputLimit is the number of bytes that are kept of each output of a command.
 const OutputLimit = 4 << 20
+
+const diskFull = "No space left on device"
 
 // Host is the connection to one host. It may be used from many goroutines.
 type Host struct {
@@ -55,6 +58,9 @@ type Host struct {
 	keptAs     string
 	boot       *patience     // nil for none
 	leaveTo    *serverLogins // nil unless Close leaves the connection to the next Dialer
+
+	sftpDirs    string
+	refusesSFTP atomic.Bool
 }
 
 func newHost(name, address string, client *ssh.Client, login loginAgain, log *slog.Logger) *Host {
@@ -65,6 +71,7 @@ func newHost(name, address string, client *ssh.Client, login loginAgain, log *sl
 		log:        log.With("host", name),
 		sessions:   make(chan struct{}, maxSessions),
 		stallLimit: stallLimit,
+		sftpDirs:   sftpDirs,
 		conns:      newConnections(client, login),
 	}
 }
@@ -188,7 +195,7 @@ func (h *Host) runInSession(ctx context.Context, c Command) (Result, error) {
 		if asLogin := c.AsLogin || len(h.privilege.Become) == 0; asLogin && !stdout.begun && failed.Err == nil {
 			failed.Err = errLoginShell
 		}
-		if strings.Contains(failed.Stderr, "No space left on device") {
+		if strings.Contains(failed.Stderr, diskFull) {
 			return Result{}, hint.Add(failed, "free disk space on "+h.name)
 		}
 		if killed(err) {

@@ -37,6 +37,8 @@ type server struct {
 	path     string                // goes before $PATH, for fake commands
 	shell    string                // the login shell
 	greeting string                // what its startup files print
+	// sftp serves the subsystem; nil for none.
+	sftp func(ssh.Channel)
 
 	// cutAfter, when positive, closes a connection after it has received
 	// that many bytes.
@@ -216,6 +218,10 @@ func (s *server) session(ch ssh.NewChannel) {
 			continue
 		}
 		switch {
+		case r.Type == "subsystem" && s.sftp != nil:
+			_ = r.Reply(true, nil)
+			s.sftp(channel)
+			return
 		case r.Type == "exec":
 			_ = r.Reply(true, nil)
 			_, _ = io.WriteString(channel, s.greeting)

@@ -1,8 +1,10 @@
 package remote
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"path"
 
@@ -14,9 +16,13 @@ type Origin struct {
 	// Script prints the content. It may use the path $1 for a temporary file, which it removes.
 	Script string
 	Stdin  io.Reader
+	// upload is set if Stdin is the content, and Script only unpacks it. SFTP can then carry it.
+	upload bool
 }
 
-func (o Origin) function() string { return "content() {\n" + o.Script + "\n}\n" }
+func (o Origin) function() string {
+	return "origin() {\n" + o.Script + "\n}\n" + `content() { origin "$1.tmp" >"$1"; }` + "\n"
+}
 
 const readPlain, readCompressed = "cat", "gzip -dc"
 
@@ -25,9 +31,9 @@ const readPlain, readCompressed = "cat", "gzip -dc"
 // File.Check must find out whether the file is complete.
 func (h *Host) WriteFrom(ctx context.Context, f File, sum string, content io.Reader) error {
 	plain := &countingReader{Reader: content}
-	from := Origin{readPlain, plain}
+	from := Origin{readPlain, plain, true}
 	if h.Slow() {
-		from = Origin{readCompressed, compressing(plain)}
+		from = Origin{readCompressed, compressing(plain), true}
 	}
 	return h.write(ctx, f, sum, from, func() int64 { return plain.read })
 }
@@ -42,22 +48,35 @@ func (h *Host) write(ctx context.Context, f File, sum string, from Origin, size 
 	if sum == "" {
 		hash = "true"
 	}
-	return h.transfer(ctx, size, Command{
-		Label: "write " + f.Path, Functions: ChecksumFunction + from.function(),
-		Script: installScript(`content "$new.tmp"`, hash, f.Check), Args: f.args(sum), Stdin: from.Stdin,
+	return h.transfer(ctx, size, from, Command{
+		Label: "write " + f.Path, Functions: ChecksumFunction, Script: installScript(`content "$new"`, hash, f.Check), Args: f.args(sum),
 	})
 }
 
-// transfer runs a command that writes a large file.
-func (h *Host) transfer(ctx context.Context, size func() int64, c Command) error {
+// transfer runs a command that writes a large file, and defines the function content for it. That fills the file $1 from the origin.
+func (h *Host) transfer(ctx context.Context, size func() int64, from Origin, c Command) error {
 	ctx, watch, stop := h.watchTransfer(ctx)
 	defer stop()
-	if c.Stdin == nil {
+	if from.Stdin == nil {
 		watch.allow(size())
 	} else {
-		c.Stdin = watch.reading(c.Stdin, size)
+		c.Stdin = watch.reading(from.Stdin, size)
 	}
+	if from.upload && !h.refusesSFTP.Load() {
+		content := bufio.NewReader(c.Stdin)
+		err := h.bySFTP(ctx, c, from.Script, content)
+		if !errors.Is(err, errNoSFTP) {
+			h.log.Debug("sent", "command", c.Label, "carrier", "sftp", "error", err)
+			return err
+		}
+		h.log.Debug("the command carries the file", "command", c.Label, "reason", err)
+		c.Stdin = content
+	}
+	c.Functions += from.function()
 	_, err := h.Run(ctx, c)
+	if from.upload {
+		h.log.Debug("sent", "command", c.Label, "carrier", "command", "error", err)
+	}
 	return err
 }
 
@@ -70,9 +89,9 @@ func (h *Host) Upload(ctx context.Context, f File, p *Payload, progress func(sen
 		return err
 	}
 	h.stage.sums.Delete(staged)
-	return h.transfer(ctx, p.Size, Command{
+	return h.transfer(ctx, p.Size, Origin{Script: "cat " + quote(staged)}, Command{
 		Label: "install " + f.Path, Functions: ChecksumFunction,
-		Script: installScript(`cat "$5"`, "checksum", f.Check) + `rm -f "$5"`, Args: append(f.args(p.sum), staged),
+		Script: installScript(`content "$new"`, "checksum", f.Check) + `rm -f "$5"`, Args: append(f.args(p.sum), staged),
 	})
 }
 
@@ -84,9 +103,9 @@ func (h *Host) Stage(ctx context.Context, target string, p *Payload, progress fu
 			progress(sent, p.Size())
 		}
 	}
-	from := Origin{readPlain, &countingReader{Reader: bytes.NewReader(p.content), report: func(sent int64, _ bool) { report(sent) }}}
+	from := Origin{readPlain, &countingReader{Reader: bytes.NewReader(p.content), report: func(sent int64, _ bool) { report(sent) }}, true}
 	if p.Size() > 2*pieceBytes && h.Slow() {
-		from = Origin{readCompressed, p.compressed(report)}
+		from = Origin{readCompressed, p.compressed(report), true}
 	}
 	return h.receive(ctx, target, p, from, "")
 }
@@ -105,9 +124,9 @@ func (h *Host) receive(ctx context.Context, target string, p *Payload, from Orig
 	}
 	staged := path.Join(dir, path.Base(target))
 	if sum, _ := h.stage.sums.LoadAndDelete(staged); sum != p.sum {
-		err = h.transfer(ctx, p.Size, Command{
-			Label: "upload " + target, Functions: ChecksumFunction + from.function(),
-			Script: `content "$1.tmp" >"$1" || exit` + "\n" + check, Args: []string{staged, p.sum}, Stdin: from.Stdin, AsLogin: true,
+		err = h.transfer(ctx, p.Size, from, Command{
+			Label: "upload " + target, Functions: ChecksumFunction,
+			Script: `umask 077; content "$1" || exit` + "\n" + check, Args: []string{staged, p.sum}, AsLogin: true,
 		})
 	}
 	if err == nil {

@@ -17,22 +17,27 @@ func setSlow(h *Host, slow bool) {
 }
 
 func TestTransferWithoutProgressFails(t *testing.T) {
-	h, _ := testHost(t)
-	name, group := owner(t)
-	dir := t.TempDir()
-	hanging := filepath.Join(dir, ".muster-new-file")
-	if err := syscall.Mkfifo(hanging, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	pipe, err := os.OpenFile(hanging, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pipe.Close()
-	h.stallLimit = 100 * time.Millisecond
-	setSlow(h, false)
-	if err := h.WriteFrom(testContext(t), File{Path: filepath.Join(dir, "file"), Owner: name, Group: group}, "sum", bytes.NewReader(make([]byte, 16<<20))); !errors.Is(err, errStalled) {
-		t.Errorf("upload: %v", err)
+	for name, equip := range map[string]func(*server){"command": func(*server) {}, "sftp-server": withProgram, "subsystem": withSubsystem} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h, s := testHost(t)
+			equip(s)
+			hanging := filepath.Join(t.TempDir(), "hanging")
+			if err := syscall.Mkfifo(hanging, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			pipe, err := os.OpenFile(hanging, os.O_RDWR, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer pipe.Close()
+			s.program("gzip", "#!/bin/sh\nexec cat >"+hanging+"\n")
+			h.stallLimit, h.sftpDirs = 400*time.Millisecond, t.TempDir()
+			setSlow(h, true)
+			if err := h.WriteFrom(testContext(t), oldFile(t), "sum", bytes.NewReader(noise(16<<20))); !errors.Is(err, errStalled) {
+				t.Errorf("upload: %v", err)
+			}
+		})
 	}
 }
 

@@ -37,10 +37,11 @@ const ChecksumFunction = `checksum() {
 }
 `
 
-// installScript replaces $1 by the output of the command %s. The new file is written
+// installScript replaces $1 by the file $new, which the command content writes. It is written
 // beside the old one, checked, flushed to disk and renamed, so that $1 is complete at
 // any time. The file of an interrupted run has the same name and is overwritten. The
-// name has the suffix of $1, because systemd-analyze needs it.
+// name has the suffix of $1, because systemd-analyze needs it. A wrong file is removed before the
+// message: without a connection that ends the shell by SIGPIPE, and dash then skips its trap.
 func installScript(content, hash, check string) string {
 	return strings.NewReplacer("@content@", content, "@hash@", hash, "@check@", check).Replace(installSource)
 }
@@ -54,7 +55,7 @@ func (h *Host) WriteFile(ctx context.Context, f File, content []byte) error {
 	sum := sha256.Sum256(content)
 	_, err := h.Run(ctx, Command{
 		Label:  "write " + f.Path,
-		Script: installScript("cat", "sha256sum", f.Check),
+		Script: installScript(`cat > "$new"`, "sha256sum", f.Check),
 		Args:   f.args(hex.EncodeToString(sum[:])),
 		Stdin:  bytes.NewReader(content),
 	})

@@ -4,10 +4,11 @@ target=$1 mode=$2 owner=$3 want=$4
 dir=${target%/*}
 new=$dir/.muster-new-${target##*/}
 trap 'rm -f "$new"' EXIT
-@content@ > "$new"
+@content@
 got=$(@hash@ < "$new")
 got=${got%% *}
 if [ "$got" != "$want" ]; then
+	rm -f "$new"
 	echo "$target: sha256 is $got after the transfer, not $want" >&2
 	exit 1
 fi

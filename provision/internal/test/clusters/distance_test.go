@@ -58,7 +58,10 @@ func (l *lab) takeTraffic() (sum simulated.Traffic) {
 }
 
 // pollCounter is a debug log that counts the sessions of the wait for a member or a copy. Their number depends on the load.
-type pollCounter struct{ atomic.Int64 }
+type pollCounter struct {
+	atomic.Int64
+	bySFTP atomic.Int64 // files
+}
 
 func (c *pollCounter) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte(`command="read the journal"`)) {
@@ -66,6 +69,9 @@ func (c *pollCounter) Write(line []byte) (int, error) {
 	}
 	if bytes.Contains(line, []byte(`command="read the size of /var/lib/.muster-new-`)) {
 		c.Add(1)
+	}
+	if bytes.Contains(line, []byte("carrier=sftp")) {
+		c.bySFTP.Add(1)
 	}
 	return len(line), nil
 }
@@ -91,19 +97,22 @@ func TestTraffic(t *testing.T) {
 	}
 	l.useLargePrograms()
 	l.mustApply()
-	check("first apply", 66, 16, 6000, 125)
+	check("first apply", 66, 16, 6000, 140)
 	l.mustApply()
 	check("apply without changes", 17, 17, 108, 180)
 	l.status()
 	check("status", 13, 17, 102, 130)
 	l.useLargePrograms()
 	l.mustApply()
-	check("upgrade", 44, 29, 6000, 240)
+	check("upgrade", 44, 29, 6000, 255)
 	l.putLargeValues()
 	saved := l.saveSnapshot()
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
-	check("restore", 93, 40, 240, 350)
+	check("restore", 93, 40, 243, 350)
+	if got := polls.bySFTP.Load(); got != 5 {
+		t.Errorf("SFTP has carried %d files, want two binaries twice and one snapshot", got)
+	}
 	l.mustBeTidy()
 }
 
