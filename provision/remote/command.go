@@ -26,6 +26,8 @@ type Command struct {
 	// OfUser keeps the variables with which the login configures etcd and its client. The programs that
 	// muster runs would take them for their own settings.
 	OfUser bool
+	// feed takes the place of Stdin. It writes to the session itself, which saves two copies of each byte.
+	feed func(stdin io.WriteCloser)
 }
 
 // Result is the outcome of a command that exited with status 0.

@@ -165,7 +165,10 @@ func (h *Host) runInSession(ctx context.Context, c Command) (Result, error) {
 
 	stdout, stderr := output{live: c.Stdout}, output{live: c.Stderr}
 	l := h.launch(c)
-	session.Stdin = io.MultiReader(l.opening, cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
+	started, err := c.connectInput(session, l.opening)
+	if err != nil {
+		return Result{}, h.commandError(ctx, c, err, "", "")
+	}
 	session.Stdout, session.Stderr = &stdout, &stderr
 	if l.dialog != nil {
 		defer l.dialog.end()
@@ -175,6 +178,7 @@ func (h *Host) runInSession(ctx context.Context, c Command) (Result, error) {
 	go func() {
 		err := startCommand(session, l.line)
 		if err == nil {
+			go started()
 			err = session.Wait()
 		}
 		ended <- err
@@ -204,6 +208,19 @@ func (h *Host) runInSession(ctx context.Context, c Command) (Result, error) {
 		return Result{}, failed
 	}
 	return Result{Stdout: stdout.String(), Stderr: stderr.String(), Lost: stdout.lost + stderr.lost, Elapsed: time.Since(begin)}, nil
+}
+
+// connectInput gives a session its input, and returns what to run once the command has started.
+func (c Command) connectInput(session *ssh.Session, opening io.Reader) (started func(), err error) {
+	if c.feed == nil {
+		session.Stdin = io.MultiReader(opening, cmp.Or[io.Reader](c.Stdin, strings.NewReader("")))
+		return func() {}, nil
+	}
+	stdin, err := session.StdinPipe()
+	return func() {
+		_, _ = io.Copy(stdin, opening) // the command reports its end
+		c.feed(stdin)
+	}, err
 }
 
 // Process is a command that keeps running.
@@ -289,7 +306,7 @@ func killed(err error) bool {
 }
 
 func (h *Host) commandError(ctx context.Context, c Command, err error, stdout, stderr string) *CommandError {
-	c.Stdin, c.Stdout, c.Stderr = nil, nil, nil
+	c.Stdin, c.Stdout, c.Stderr, c.feed = nil, nil, nil, nil
 	out := &CommandError{Host: h.name, Command: c, ExitStatus: -1, Stdout: stdout, Stderr: stderr}
 	var exit *ssh.ExitError
 	switch {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
@@ -36,8 +37,8 @@ var sftpScript string
 const (
 	// sftpDirs are where distributions install sftp-server.
 	sftpDirs = "/usr/lib/openssh:/usr/libexec/openssh:/usr/lib/ssh:/usr/libexec/ssh:/usr/libexec:/usr/lib/misc:/usr/lib64/misc"
-	// Every server accepts smallPacket. largePacket needs less CPU time, and is within the 256 KiB of OpenSSH.
-	smallPacket, largePacket = 32 << 10, 128 << 10
+	// Every server accepts smallPacket. largePacket is the limit of OpenSSH, and needs a fifth less CPU time.
+	smallPacket, largePacket = 32 << 10, 255 << 10
 	// writesUnderway small packets are twice the window of sshd, so that only the window limits a far transfer.
 	writesUnderway = 128
 )
@@ -55,16 +56,16 @@ func (h *Host) bySFTP(ctx context.Context, c Command, unpack string, content *bu
 		login = h.privilege.User
 	}
 	c.Functions += fmt.Sprintf("content() (\nset -- \"$1\" %s %s %s\n%s)\n", quote(unpack), quote(login), quote(h.sftpDirs), sftpScript)
-	stdin, requests := io.Pipe()
 	answers, stdout := io.Pipe()
-	c.Stdin, c.Stdout = stdin, stdout
 	written := make(chan error, 1)
-	go func() {
+	c.Stdout = stdout
+	c.feed = func(stdin io.WriteCloser) {
+		requests := closedOnce{stdin, sync.OnceValue(stdin.Close)}
 		written <- h.writeSFTP(ctx, bufio.NewReader(answers), requests, content)
-		_, _ = requests.Close(), answers.Close() // pipes have no errors
-	}()
+		_, _ = requests.Close(), answers.Close() // the command reports a lost connection
+	}
 	result, ran := h.Run(ctx, c)
-	_, _ = stdin.Close(), stdout.Close() // as above
+	_ = stdout.Close() // a pipe has no errors
 	failed := &CommandError{Stderr: result.Stderr}
 	if errors.As(ran, &failed) && strings.Contains(failed.Stdout, "\x00") {
 		failed.Stdout = "" // the answers of the server are no message
@@ -79,6 +80,14 @@ func (h *Host) bySFTP(ctx context.Context, c Command, unpack string, content *bu
 		return cmp.Or[error](ran, h.commandError(ctx, c, ctx.Err(), "", ""))
 	}
 }
+
+// closedOnce is the input of a session, which the SFTP client also closes.
+type closedOnce struct {
+	io.Writer
+	close func() error
+}
+
+func (c closedOnce) Close() error { return c.close() }
 
 // sftpOutcome chooses between the errors of the client and of the command. One is mostly the result of the other.
 func (h *Host) sftpOutcome(ctx context.Context, c Command, written, ran error, stderr string) error {
@@ -95,7 +104,7 @@ func (h *Host) sftpOutcome(ctx context.Context, c Command, written, ran error, s
 			return hint.Add(failed, "free disk space on "+h.name)
 		}
 		return hint.Add(failed, "check the disks of "+h.name+" and their free space, then run the same command again")
-	case ran != nil && (errors.Is(written, sftp.ErrSSHFxConnectionLost) || errors.Is(written, io.ErrClosedPipe) || errors.Is(written, io.EOF)):
+	case ran != nil && (errors.Is(written, sftp.ErrSSHFxConnectionLost) || errors.Is(written, io.EOF)):
 		return ran
 	}
 	return h.commandError(ctx, c, written, "", "")
