@@ -448,6 +448,9 @@ bench-provision: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab
 	examples/lab/require ansible-playbook:ansible openssl:openssl
 	$(LAB_TEST) -timeout 3h -run TestProvisionSpeed -lab.released $(abspath $(RELEASED_PROGRAMS)) $(BENCHFLAGS)
 
+bench-upload: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab
+	$(LAB_TEST) -timeout 3h -run TestUploadSpeed -lab.released $(abspath $(RELEASED_PROGRAMS)) $(BENCHFLAGS)
+
 # Tools and programs that the targets above fetch.
 
 $(ROOTFS)/lab: PACKAGES := iptables python3

@@ -11,8 +11,8 @@ import (
 )
 
 // savePods fills the cluster with made-up Pods, and saves a snapshot of about 200 MB. It does not use SSH.
-func (h *hosts) savePods(file string) {
-	h.fillWithPods(185e6)
+func (h *hosts) savePods(file string, bytes int) {
+	h.fillWithPods(bytes * 37 / 40) // the rest is keys and pages
 	client := h.connect(0)
 	defer client.Close() //nolint:errcheck // nothing is lost
 	_, err := snapshot.PlaceFor(file, 0).Save(h.t.Context(), client, snapshot.Origin{Cluster: "lab", Member: h.names[0]})

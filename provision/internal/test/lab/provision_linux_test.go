@@ -80,7 +80,7 @@ func (h *hosts) operate(dir string, measure func(command string, do func())) {
 	next, snapshot := h.t.TempDir(), filepath.Join(h.state, "pods.db")
 	h.workstation.Must(`for name in musterd musterctl; do { cat "$1/$name"; echo; } >"$2/$name"; done`, dir, next)
 	measure(upgrade, muster("apply", "--yes", "--binary-dir", next))
-	h.savePods(snapshot)
+	h.savePods(snapshot, 200e6)
 	h.t.Log("bytes of the snapshot, plain and with gzip -1: ", strings.Fields(h.workstation.Must(`wc -c <"$1"; gzip -1 <"$1" | wc -c`, snapshot)))
 	measure(restorePods, muster("restore", snapshot, "--yes-lose-writes", "lab", "--binary-dir", next))
 }
