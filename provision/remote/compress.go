@@ -11,6 +11,8 @@ const (
 	// pieceBytes are compressed at a time, while the link carries the pieces before them. gzip reads a
 	// row of compressed pieces as one file.
 	pieceBytes = 1 << 20
+	// piecesAhead are compressed together, also while the transfer waits for the host.
+	piecesAhead = 4
 	// gzipLevel still compresses faster than a slow link sends.
 	gzipLevel = 7
 )
@@ -44,10 +46,20 @@ func (r *pieceReader) Read(p []byte) (int, error) {
 
 // compressing returns content in the format of gzip.
 func compressing(content io.Reader) io.Reader {
-	var plain bytes.Buffer
+	var ahead []chan []byte
+	var err error
 	return &pieceReader{next: func() ([]byte, error) {
-		plain.Reset()
-		_, err := io.CopyN(&plain, content, pieceBytes)
-		return compress(plain.Bytes()), err
+		for err == nil && len(ahead) < piecesAhead {
+			plain, piece := bytes.NewBuffer(make([]byte, 0, pieceBytes+bytes.MinRead)), make(chan []byte, 1)
+			_, err = io.CopyN(plain, content, pieceBytes)
+			go func() { piece <- compress(plain.Bytes()) }()
+			ahead = append(ahead, piece)
+		}
+		if len(ahead) == 0 {
+			return nil, err
+		}
+		piece := <-ahead[0]
+		ahead = ahead[1:]
+		return piece, nil
 	}}
 }
