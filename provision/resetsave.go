@@ -36,10 +36,7 @@ type lastSave struct {
 }
 
 func (l *lastSave) run(ctx context.Context) error {
-	if !l.MayHaveOnlyCopy() {
-		return nil
-	}
-	if l.file = l.savedEarlier(); l.file != "" {
+	if l.file = l.savedEarlier(); l.file != "" || !l.MayHaveOnlyCopy() {
 		return nil
 	}
 	defer l.tools.TidyAll(ctx, l.Run)

@@ -181,6 +181,9 @@ func (e *episode) giveUp(command string, reached progress) {
 	if !slices.ContainsFunc(findings, says) { // before the switch
 		e.rebootAll()
 		e.settle(e.machines)
+		if e.status().first().Code == "writes-blocked" { // only the operator knows that the command will not be repeated
+			e.mustRun("ctl", "--", "alarm", "disarm")
+		}
 		return
 	}
 	if r := e.runNamed(back); r.code != 0 {

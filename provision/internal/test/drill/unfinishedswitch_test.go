@@ -5,6 +5,7 @@ package drill
 import (
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // changeServer is an apply that gives the members the other server.
@@ -26,7 +27,9 @@ func resetWith(etcd bool) func(*episode) []string {
 	}
 }
 
-var resetWayBack = regexp.MustCompile(`muster restore (\S*/before-reset/[\w.-]+)`)
+const recordFile = "/etc/muster/cluster.json"
+
+var resetWayBack = regexp.MustCompile(`\S*/before-reset/[\w.-]+\.db`)
 
 // repeat runs a killed command again while the client writes. It must end well, and lose nothing.
 func (e *episode) repeat(args []string) {
@@ -41,10 +44,12 @@ func (e *episode) repeat(args []string) {
 		e.changesServer = false
 		return
 	}
-	// If the first run had removed everything, only status can name the snapshot.
-	back := resetWayBack.FindStringSubmatch(r.text + describe(e.status().Findings...))
-	if back == nil {
+	if !strings.Contains(r.text, "removed "+recordFile) { // the first run had deleted all that remembers the snapshot
+		r = e.muster("backup", "list", "-o", "wide")
+	}
+	back := resetWayBack.FindString(r.text)
+	if back == "" {
 		e.fail(lastCopy, "the reset has deleted the data, and nothing names a way back: %s", r.text)
 	}
-	e.mustRun("restore", back[1])
+	e.mustRun("restore", back)
 }

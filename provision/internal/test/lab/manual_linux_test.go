@@ -167,7 +167,7 @@ func (r *reader) shell(s manual.Step) (output string, code int) {
 	case r.onTerminal: // it is so wide that no line is wrapped, whatever the name of the directory is
 		script = `: >.errors; TERM=xterm script -qe -E never -c "stty cols 999 rows 99; $1" /dev/null <<<y`
 	case question.MatchString(s.Output):
-		script = `trap 'cat .output' EXIT; script -qec "exec >.output 2>&1; $1" /dev/null <<<prod >.errors`
+		script = `trap 'cat .output' EXIT; script -qec "exec >.output 2>&1; $1" /dev/null <<<$'prod\nprod' >.errors` // it may ask twice
 	}
 	output, err := r.Run(script, s.Command)
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
