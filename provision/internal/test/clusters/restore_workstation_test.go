@@ -81,3 +81,27 @@ func TestDrillUnderAnotherNameReplacesNothing(t *testing.T) {
 		t.Errorf("the result has %+v", report.Moves)
 	}
 }
+
+func TestCopyLeavesAnOriginalAloneThatIsOutOfSight(t *testing.T) {
+	t.Parallel()
+	l, _, _ := newLostLab(t)
+	l.accepts()
+	before := l.spans()
+	state, err := provision.SaveFromArchive(l.context(), l.cluster, l.opts, provision.ArchiveRequest{Place: provision.ArchivePlace(l.cluster)})
+	l.must(err)
+	how := provision.RestoreOptions{File: state.File, BumpRevision: bumpRevision, Confirm: agree}
+	_, err = provision.Restore(l.context(), l.cluster, l.opts, how)
+	l.mustSay(err, "--copy", "--yes-lose-writes test")
+
+	how.Copy = true
+	report, err := provision.Restore(l.context(), l.cluster, l.opts, how)
+	l.must(err)
+	l.mustHaveKeys("k1")
+	l.mustApply() // it would complete a backup
+	if after := l.spans(); len(after) != len(before) || !after[0].Replaced.IsZero() || len(report.Gone) > 0 {
+		t.Errorf("the backup had %+v, and has %+v; the result has %+v", before, after, report.Moves)
+	}
+	if unit := l.sh(0, "cat /etc/systemd/system/musterd.service"); strings.Contains(unit, "s3://") {
+		t.Errorf("the copy has the location of its original:\n%s", unit)
+	}
+}
