@@ -33,7 +33,7 @@ func monitoredFiles(t *testing.T) (tlsfiles.Files, *tls.Config) {
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	bundle, _, err := pki.Ensure(t.Context(), dir, spec)
+	bundle, _, err := pki.Open(dir, pki.Keys{}).Ensure(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -84,7 +84,7 @@ func TestDamagedClientOfTheNewCAIsReplaced(t *testing.T) {
 
 func TestEveryNewDirectoryKeepsKeysOutOfGit(t *testing.T) {
 	from, spec := filepath.Join(t.TempDir(), "pki"), specFor()
-	bundle, _, err := Ensure(t.Context(), from, spec)
+	bundle, _, err := Open(from, Keys{}).Ensure(t.Context(), spec)
 	must(t, err)
 	recovered, copied, requested := t.TempDir(), t.TempDir(), t.TempDir()
 	_, _, err = Open(recovered, Keys{}).Restore(t.Context(), spec, Found{CA: bundle.CA, Hosts: bundle.Hosts})

@@ -67,12 +67,12 @@ func TestCompanyCAWithItsKey(t *testing.T) {
 			issuing, key := companyCA(t, c.issuing, &root)
 			os.WriteFile(filepath.Join(dir, "ca.pem"), slices.Concat(issuing.bundle, root.bundle), 0o600)
 			os.WriteFile(filepath.Join(dir, "ca-key.pem"), key, 0o600)
-			_, _, err := Examine(dir, spec)
+			_, _, err := Open(dir, Keys{}).Examine(spec)
 			if _, rename, found := strings.Cut(hint.Of(err), ": "); !found || exec.Command("sh", "-c", rename).Run() != nil {
 				t.Fatalf("the names of cfssl: %v; %s", err, hint.Of(err))
 			}
-			_, _, planned := Examine(dir, spec)
-			bundle, _, applied := Ensure(t.Context(), dir, spec)
+			_, _, planned := Open(dir, Keys{}).Examine(spec)
+			bundle, _, applied := Open(dir, Keys{}).Ensure(t.Context(), spec)
 			for _, err := range []error{planned, applied} {
 				if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 					t.Fatalf("%v, want %q", err, c.refusal)

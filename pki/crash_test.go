@@ -93,7 +93,7 @@ func TestConcurrentRunsMakeOneCA(t *testing.T) {
 	for i := range bundles {
 		wg.Go(func() {
 			var err error
-			if bundles[i], _, err = Ensure(t.Context(), dir, spec); err != nil {
+			if bundles[i], _, err = Open(dir, Keys{}).Ensure(t.Context(), spec); err != nil {
 				t.Error(err)
 			}
 		})
@@ -114,6 +114,6 @@ func TestLockNamesItsHolder(t *testing.T) {
 	defer unlock()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	_, _, err = Ensure(ctx, dir, threeHosts())
+	_, _, err = Open(dir, Keys{}).Ensure(ctx, threeHosts())
 	wantError(t, err, "held by process ", "wait until that process ends")
 }

@@ -39,11 +39,6 @@ func Open(dir string, keys Keys) *Store {
 // look returns the directory for reading without a lock.
 func (s *Store) look() directory { return directory{root: s.dir, ring: s.ring, lookOnly: true} }
 
-// Ensure is the Ensure of a Store whose CA's key is not encrypted.
-func Ensure(ctx context.Context, dir string, spec Spec) (Bundle, []Change, error) {
-	return Open(dir, Keys{}).Ensure(ctx, spec)
-}
-
 // Ensure makes the directory hold every certificate of the spec and returns
 // them, with the list of what it had to make: empty when all of it was there
 // and fit.

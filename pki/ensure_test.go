@@ -37,7 +37,7 @@ func threeHosts() Spec {
 
 func mustEnsure(t *testing.T, dir string, spec Spec) (Bundle, []Change) {
 	t.Helper()
-	bundle, changes, err := Ensure(t.Context(), dir, spec)
+	bundle, changes, err := Open(dir, Keys{}).Ensure(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -407,16 +407,16 @@ func TestForeignCA(t *testing.T) {
 	must(t, err)
 
 	copyFile(t, filepath.Join(other, caCert), filepath.Join(dir, caCert))
-	_, _, err = Ensure(t.Context(), dir, threeHosts())
+	_, _, err = Open(dir, Keys{}).Ensure(t.Context(), threeHosts())
 	wantError(t, err, "ca.crt and ca.key do not match", "restore the ca.crt")
 
 	copyFile(t, filepath.Join(dir, "healthcheck-client.crt"), filepath.Join(dir, caCert))
 	copyFile(t, filepath.Join(dir, "healthcheck-client.key"), filepath.Join(dir, caKey))
-	_, _, err = Ensure(t.Context(), dir, threeHosts())
+	_, _, err = Open(dir, Keys{}).Ensure(t.Context(), threeHosts())
 	wantError(t, err, "is not a CA", "restore the ca.crt")
 
 	must(t, os.WriteFile(filepath.Join(dir, caCert), nil, 0o644))
-	_, _, err = Ensure(t.Context(), dir, threeHosts())
+	_, _, err = Open(dir, Keys{}).Ensure(t.Context(), threeHosts())
 	wantError(t, err, "contains no certificate", "restore the ca.crt")
 
 	// The key alone is enough to go on with the same CA.
@@ -439,7 +439,7 @@ func TestCAKeyAway(t *testing.T) {
 		t.Errorf("made %v without the CA's key", changes)
 	}
 	spec.Hosts = append(spec.Hosts, Host{Name: "controller-3"})
-	_, _, err := Ensure(t.Context(), dir, spec)
+	_, _, err := Open(dir, Keys{}).Ensure(t.Context(), spec)
 	wantError(t, err, "ca.key does not exist", "put the key back")
 }
 
@@ -447,7 +447,7 @@ func TestForeignDirectoryIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.Chmod(dir, 0o755))
 	must(t, os.WriteFile(filepath.Join(dir, "thesis.tex"), nil, 0o644))
-	_, _, err := Ensure(t.Context(), dir, threeHosts())
+	_, _, err := Open(dir, Keys{}).Ensure(t.Context(), threeHosts())
 	wantError(t, err, "it contains thesis.tex, but no CA", "pki.dir")
 	info, err := os.Stat(dir)
 	must(t, err)
@@ -487,7 +487,7 @@ func TestBadSpecs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir, spec := filepath.Join(t.TempDir(), "pki"), threeHosts()
 			spoil(&spec)
-			if _, _, err := Ensure(t.Context(), dir, spec); err == nil {
+			if _, _, err := Open(dir, Keys{}).Ensure(t.Context(), spec); err == nil {
 				t.Error("accepted")
 			}
 			if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {

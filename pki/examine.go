@@ -9,11 +9,6 @@ import (
 // Examine says what Ensure would make, and returns what there is meanwhile: a
 // certificate that Ensure would make is empty in the Bundle. It writes nothing
 // and needs no CA key; a directory that does not exist holds nothing.
-func Examine(dir string, spec Spec) (Bundle, []Change, error) {
-	return Open(dir, Keys{}).Examine(spec)
-}
-
-// Examine is the function Examine for a directory whose keys may be encrypted for recipients.
 func (s *Store) Examine(spec Spec) (Bundle, []Change, error) {
 	if err := spec.check(); err != nil {
 		return Bundle{}, nil, err

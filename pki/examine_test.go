@@ -32,7 +32,7 @@ func TestExamineSaysWhatEnsureDoes(t *testing.T) {
 		if statErr == nil {
 			before = listing(t, dir)
 		}
-		bundle, planned, err := Examine(dir, threeHosts())
+		bundle, planned, err := Open(dir, Keys{}).Examine(threeHosts())
 		must(t, err)
 		if _, err := os.Stat(dir); (err == nil) != (statErr == nil) || err == nil && !slices.Equal(before, listing(t, dir)) {
 			t.Errorf("%s: Examine changed the directory", what)
@@ -56,7 +56,7 @@ func TestExamineSaysWhatEnsureDoes(t *testing.T) {
 		t.Errorf("the pair whose key is missing is not the one that is empty")
 	}
 	must(t, os.Rename(filepath.Join(dir, caKey), filepath.Join(dir, "..", caKey)))
-	if _, planned, err := Examine(dir, threeHosts()); err != nil || len(planned) > 0 {
+	if _, planned, err := Open(dir, Keys{}).Examine(threeHosts()); err != nil || len(planned) > 0 {
 		t.Errorf("without the CA's key: %v, error %v", planned, err)
 	}
 }

@@ -45,9 +45,6 @@ func (s *Store) OpenClient() (ca []byte, client Pair, err error) {
 
 // ValidClient returns the healthcheck client's pair, or why no member can accept
 // it. Unlike Examine, it also returns a pair that Ensure would replace.
-func ValidClient(dir string) (Pair, error) { return Open(dir, Keys{}).ValidClient() }
-
-// ValidClient is the function ValidClient for a directory whose keys may be encrypted for recipients.
 func (s *Store) ValidClient() (Pair, error) {
 	_, client, err := s.OpenClient()
 	if err != nil {

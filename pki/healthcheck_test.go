@@ -27,7 +27,7 @@ func TestValidClient(t *testing.T) {
 			if c.spoil != nil {
 				must(t, c.spoil(filepath.Join(dir, "healthcheck-client.key")))
 			}
-			pair, err := ValidClient(dir)
+			pair, err := Open(dir, Keys{}).ValidClient()
 			if c.wantErr == "" && (err != nil || !samePair(pair, bundle.HealthcheckClient)) {
 				t.Errorf("not the pair in the directory, error %v", err)
 			}

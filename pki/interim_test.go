@@ -10,11 +10,11 @@ func TestOnlyNamesThatTheCAHasSignedForTheHostAreFormerOnes(t *testing.T) {
 	at := func(address string) Spec {
 		return Spec{Algorithm: ECDSAP256, CALifetime: 100 * time.Hour, LeafLifetime: 10 * time.Hour, Hosts: []Host{{Name: "a", SANs: []string{address}}, {Name: "b"}}}
 	}
-	ours, _, err := Ensure(t.Context(), t.TempDir(), at("192.0.2.1"))
+	ours, _, err := Open(t.TempDir(), Keys{}).Ensure(t.Context(), at("192.0.2.1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	foreign, _, err := Ensure(t.Context(), t.TempDir(), at("192.0.2.1"))
+	foreign, _, err := Open(t.TempDir(), Keys{}).Ensure(t.Context(), at("192.0.2.1"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func TestKeyUnderAPassphrase(t *testing.T) {
 		t.Errorf("made %v", changes)
 	}
 	spec.Hosts = append(spec.Hosts, Host{Name: "controller-3"})
-	_, _, err := Ensure(t.Context(), dir, spec)
+	_, _, err := Open(dir, Keys{}).Ensure(t.Context(), spec)
 	wantError(t, err, "there is no terminal", "MUSTER_CA_PASSPHRASE")
 	_, _, err = Open(dir, Keys{Passphrase: answers("wrong", new(int))}).Ensure(t.Context(), spec)
 	wantError(t, err, "the passphrase is wrong", "again")
@@ -82,7 +82,7 @@ func TestKeyForRecipients(t *testing.T) {
 	must(t, Open(dir, Keys{}).EncryptKey(t.Context(), []string{mine.Recipient().String()}, nil))
 
 	spec.Hosts = append(spec.Hosts, Host{Name: "controller-3"})
-	_, _, err = Ensure(t.Context(), dir, spec)
+	_, _, err = Open(dir, Keys{}).Ensure(t.Context(), spec)
 	wantError(t, err, "encrypted for an age identity", "MUSTER_CA_IDENTITY")
 	_, _, err = Open(dir, Keys{IdentityFile: identityFile(t, other)}).Ensure(t.Context(), spec)
 	wantError(t, err, "no identity in", "--ca-identity")

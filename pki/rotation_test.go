@@ -196,7 +196,7 @@ func TestRotationWithoutTheKey(t *testing.T) {
 	before, _ := mustEnsure(t, dir, spec)
 	must(t, os.Remove(filepath.Join(dir, caKey)))
 	must(t, os.Remove(filepath.Join(dir, "apiserver-etcd-client.key")))
-	_, _, err := Ensure(t.Context(), dir, spec)
+	_, _, err := Open(dir, Keys{}).Ensure(t.Context(), spec)
 	wantError(t, err, "ca.key does not exist", "muster certs rotate-ca")
 	must(t, rotate(t, Open(dir, Keys{}), spec))
 	after, changes := mustEnsure(t, dir, spec)

@@ -106,7 +106,7 @@ func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options,
 			}
 			want.History = named[0].History
 		}
-		all, err = r.ChangesBeside(ctx, key, want.Related, want.History, want.At)
+		all, err = r.Changes(ctx, key, want.Related, want.History, want.At)
 		return err
 	})
 	return all, err
@@ -129,7 +129,7 @@ type ArchiveRequest struct {
 	// ForRestore lets the state stay on a host that can read the backup. Its File has the form HOST:PATH
 	// then, and its Keys are not counted. Restore must follow, and removes it.
 	ForRestore bool
-	// Related is for ArchivedChanges, as in archive.Reader.ChangesBeside.
+	// Related is for ArchivedChanges, as in archive.Reader.Changes.
 	Related string
 	// Choose returns the position of one of several histories that could have the state. If it is
 	// nil, the one that began last is taken, unless another one was written at the same time.

@@ -128,9 +128,6 @@ func Panels() (all []Panel) {
 	return all
 }
 
-// Dashboard returns the dashboard for Grafana, with all panels.
-func Dashboard() ([]byte, error) { return Monitoring{}.Dashboard() }
-
 // The sizes of panels, on a grid with 24 columns.
 const columns, answerHeight, graphWidth, graphHeight = 24, 4, 12, 8
 

@@ -1,7 +1,6 @@
 package templates
 
 import (
-	"strconv"
 	"strings"
 	"text/template"
 )
@@ -12,21 +11,8 @@ import (
 type KubeadmConfig struct {
 	APIVersion string   // of kubeadm.k8s.io: v1beta3 or v1beta4
 	Endpoints  []string // client URLs, one for each member
-	// Local says that kubeadm is to take a stacked cluster for its own; Endpoints
-	// are then of no meaning. muster does not set it: kubeadm would replace the member.
-	Local *KubeadmLocalEtcd
 	// Overrides are the further clusters, for some resources each.
 	Overrides []EtcdOverride
-}
-
-// KubeadmLocalEtcd is what kubeadm writes into the manifest of a static pod, where
-// it differs from what it does by itself.
-type KubeadmLocalEtcd struct {
-	ImageRepository string // without etcd, which kubeadm appends
-	ImageTag        string
-	DataDir         string
-	Args            []Argument // of the inventory
-	ExtraSANs       []string
 }
 
 // EtcdOverride says which cluster has a resource.
@@ -55,9 +41,5 @@ func (c KubeadmConfig) MapArguments() bool { return c.APIVersion == "v1beta3" }
 
 // Render returns the text of the document.
 func (c KubeadmConfig) Render() ([]byte, error) {
-	return render("kubeadm.yaml.tmpl", template.FuncMap{
-		"yaml": yamlScalar,
-		// kubeadm copies the values into the manifest.
-		"value": func(s string) string { return strconv.Quote(escapeVariables(s)) },
-	}, c)
+	return render("kubeadm.yaml.tmpl", template.FuncMap{"yaml": yamlScalar}, c)
 }

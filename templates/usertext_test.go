@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"golang.org/x/net/html"
-	"gopkg.in/yaml.v3"
 
 	"muster/kvserver/test/support/randomtest"
 )
@@ -46,9 +45,6 @@ func TestUserText(t *testing.T) {
 		unit.Args = args
 		sameWords(t, want, unit.Render, ReadUnit)
 		sameWords(t, want, (EtcdPod{Args: args}).Render, ReadPod)
-		for _, version := range []string{"v1beta4", "v1beta3"} {
-			sameInKubeadm(t, args[0].Value, version)
-		}
 		sameOnPage(t, unusualText(r, "äß€"+printable.String()))
 	}
 }
@@ -62,36 +58,6 @@ func sameWords(t *testing.T, want []string, render func() ([]byte, error), read 
 	got, _, err := read(string(text))
 	if err != nil || len(got) == 0 || !slices.Equal(got[1:], want) {
 		t.Errorf("wrote %q, read %q, error %v:\n%s", want, got, err, text)
-	}
-}
-
-// sameInKubeadm follows a value through the configuration of kubeadm, which copies it into
-// the manifest, and through the kubelet.
-func sameInKubeadm(t *testing.T, value, version string) {
-	t.Helper()
-	text, err := KubeadmConfig{APIVersion: version, Local: &KubeadmLocalEtcd{Args: []Argument{{Flag: "flag", Value: value}}}}.Render()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var config struct {
-		Etcd struct {
-			Local struct {
-				ExtraArgs any `yaml:"extraArgs"`
-			}
-		}
-	}
-	if err := yaml.Unmarshal(text, &config); err != nil {
-		t.Fatalf("%v:\n%s", err, text)
-	}
-	var copied string
-	switch args := config.Etcd.Local.ExtraArgs.(type) {
-	case []any:
-		copied, _ = args[0].(map[string]any)["value"].(string)
-	case map[string]any:
-		copied, _ = args["flag"].(string)
-	}
-	if got := containerVariables(copied); got != value {
-		t.Errorf("%s: %q is read as %q", version, value, got)
 	}
 }
 

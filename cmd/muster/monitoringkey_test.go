@@ -28,7 +28,7 @@ func TestMonitoringKeyIsRestrictedOrWarns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := pki.Ensure(t.Context(), cluster.PKI.Dir, desired.Certificates(cluster)); err != nil {
+		if _, _, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Ensure(t.Context(), desired.Certificates(cluster)); err != nil {
 			t.Fatal(err)
 		}
 		var warnings bytes.Buffer

@@ -126,7 +126,7 @@ func addPlaceFlags(flags *flag.FlagSet, place *archive.Place) {
 
 // saveChanges writes a file, because the values are secret and can be large.
 func saveChanges(ctx context.Context, store archive.Store, from archive.Point, key string, related *regexp.Regexp, file string, identities []age.Identity) (any, error) {
-	spans, err := from.ChangesBeside(ctx, store, []byte(key), related, file+".work", identities)
+	spans, err := from.Changes(ctx, store, []byte(key), related, file+".work", identities)
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func awaitArchived(t *testing.T, store archive.Store, servers []*kvserver.Server
 func restored(t *testing.T, store archive.Store, at time.Time, identities ...age.Identity) (*clientv3.Client, *archive.State) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "snapshot.db")
-	state, err := archive.Save(context.Background(), store, at, file, identities)
+	state, err := (archive.Point{At: at}).Save(context.Background(), store, file, identities)
 	check(t, err)
 	servers, client := start(t, func(c *kvserver.Config) { c.RestoreSnapshot = file }, filepath.Join(t.TempDir(), "restored"))
 	t.Cleanup(func() { _ = servers[0].Close() })

@@ -80,7 +80,7 @@ func TestRestoreNamesTheNewestReadableState(t *testing.T) {
 		if s.key != nil {
 			identities = append(identities, s.key)
 		}
-		changes, err := archive.Point{}.Changes(s.Context(), store, []byte("k1"), filepath.Join(s.TempDir(), "work"), identities)
+		changes, err := archive.Point{}.Changes(s.Context(), store, []byte("k1"), nil, filepath.Join(s.TempDir(), "work"), identities)
 		if err != nil || len(changes) != 1 || !changes[0].To.Equal(last) || !strings.Contains(changes[0].Stopped, "/log-") {
 			s.Errorf("the changes of a key: %+v, %v", changes, err)
 		}

@@ -60,13 +60,8 @@ type KeyChanges struct {
 // With a time, it begins at the last snapshot before that time. It applies every entry of the
 // log, because a range or the end of a lease deletes a key without naming it. It needs a directory
 // for its files, which it creates and deletes.
-func (p Point) Changes(ctx context.Context, store Store, key []byte, dir string, identities []age.Identity) ([]KeyChanges, error) {
-	return p.ChangesBeside(ctx, store, key, nil, dir, identities)
-}
-
-// ChangesBeside is Changes that also sets Change.Related for the other keys that match a pattern,
-// unless that is nil.
-func (p Point) ChangesBeside(ctx context.Context, store Store, key []byte, related *regexp.Regexp, dir string, identities []age.Identity) ([]KeyChanges, error) {
+// It sets Change.Related for the other keys that match a pattern, unless that is nil.
+func (p Point) Changes(ctx context.Context, store Store, key []byte, related *regexp.Regexp, dir string, identities []age.Identity) ([]KeyChanges, error) {
 	series, err := allSeries(ctx, store)
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ func TestChangesOfAKey(t *testing.T) {
 	check(t, err)
 	awaitArchived(t, store, servers)
 
-	spans, err := archive.Point{}.ChangesBeside(ctx, store, []byte("/a/key"), regexp.MustCompile("2$"), filepath.Join(t.TempDir(), "work"), nil)
+	spans, err := archive.Point{}.Changes(ctx, store, []byte("/a/key"), regexp.MustCompile("2$"), filepath.Join(t.TempDir(), "work"), nil)
 	check(t, err)
 	if c := spans[0].Changes; c[0].Related.LastCreation.IsZero() || c[1].Related != (archive.Activity{}) || !c[2].Related.FirstDeletion.Equal(c[2].Time) {
 		t.Errorf("the related key: %+v", c)
@@ -47,7 +47,7 @@ func TestChangesOfAKey(t *testing.T) {
 	var got []string
 	for _, c := range spans[0].Changes {
 		got = append(got, c.Kind+string(c.Value))
-		state, err := archive.Save(ctx, store, c.Time, filepath.Join(t.TempDir(), "state.db"), nil)
+		state, err := (archive.Point{At: c.Time}).Save(ctx, store, filepath.Join(t.TempDir(), "state.db"), nil)
 		if err != nil || state.Revision != c.Revision {
 			t.Errorf("the state at the time of revision %d: %+v, %v", c.Revision, state, err)
 		}

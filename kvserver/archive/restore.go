@@ -245,13 +245,7 @@ func restoreSnapshot(ctx context.Context, store Store, o object, dir string, ide
 	return m.Install(built)
 }
 
-// Save writes the state at a time to a file, as an etcd snapshot. It needs space beside the
-// file. A zero time is the newest state.
-func Save(ctx context.Context, store Store, at time.Time, file string, identities []age.Identity) (*State, error) {
-	return Point{At: at}.Save(ctx, store, file, identities)
-}
-
-// Save is the function Save for a time in one of several histories.
+// Save writes the state at the point to a file, as an etcd snapshot. It needs space beside the file.
 func (p Point) Save(ctx context.Context, store Store, file string, identities []age.Identity) (*State, error) {
 	work := file + ".work"
 	if err := os.RemoveAll(work); err != nil { // an earlier run was killed

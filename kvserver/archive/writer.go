@@ -125,15 +125,6 @@ func (w *Writer) uploader() *uploader {
 	return &uploader{Config: w.config, store: w.store, watchdog: objectstore.Watchdog{Pause: w.stall}}
 }
 
-// Run is NewWriter and Writer.Run.
-func Run(ctx context.Context, c Config) error {
-	w, err := NewWriter(c)
-	if err == nil {
-		w.Run(ctx)
-	}
-	return err
-}
-
 // Run writes the archive until the context ends. What fails is repeated.
 func (w *Writer) Run(ctx context.Context) {
 	var others sync.WaitGroup

@@ -36,8 +36,6 @@ const (
 type Config struct {
 	// TLS is nil for connections without TLS. It negotiates one of Protocols.
 	TLS *tls.Config
-	// Admit, unless nil, is called with each new connection, which gets no answer until it returns.
-	Admit func(from net.Addr)
 	// Secured, unless nil, is called with each connection after its TLS handshake.
 	Secured func(*tls.Conn)
 	// Refused, unless nil, is called with each connection whose TLS handshake has failed.
@@ -233,9 +231,6 @@ func (l *openingListener) open(raw net.Conn) {
 	l.opening[raw] = struct{}{}
 	l.mu.Unlock()
 
-	if l.config.Admit != nil {
-		l.config.Admit(raw.RemoteAddr())
-	}
 	conn := raw
 	deadline := time.Now().Add(l.config.OpenTimeout)
 	_ = conn.SetDeadline(deadline)

@@ -63,10 +63,11 @@ func start(t *testing.T, config *tls.Config, openTimeout time.Duration) *Port {
 // serverAndClient are TLS configurations of one CA; the client's has a certificate.
 func serverAndClient(t *testing.T) (server, client *tls.Config) {
 	t.Helper()
-	bundle, _, err := pki.Ensure(t.Context(), filepath.Join(t.TempDir(), "pki"), pki.Spec{
+	bundle, _, err := pki.Open(filepath.Join(t.TempDir(), "pki"), pki.Keys{}).Ensure(t.Context(), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 		Hosts: []pki.Host{{Name: "m1", SANs: []string{"127.0.0.1"}}},
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}

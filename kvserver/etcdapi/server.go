@@ -22,7 +22,6 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/internal/beat"
 	"muster/kvserver/internal/budget"
 	"muster/kvserver/internal/relay"
@@ -123,10 +122,8 @@ type Config struct {
 	Store   Store
 	Leases  LeaseKeeper
 	Watches *watch.Registry
-	// Deprecated: Exporter is not used. Snapshots are sent without a file.
-	Exporter *etcdsnap.Exporter
-	Limits   Limits
-	Access   Access
+	Limits  Limits
+	Access  Access
 	// Credentials return the result of the TLS handshake, which the listener has
 	// already done.
 	Credentials credentials.TransportCredentials

@@ -2,10 +2,8 @@ package etcdsnap_test
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -163,25 +161,12 @@ func export(t testing.TB, m *machine.Machine) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	database, err := etcdsnap.NewExporter(dir).Export(context.Background(), image)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-		t.Errorf("the exporter's files can be seen: %v, %v", left, err)
-	}
 	path := filepath.Join(dir, "snapshot.db")
 	file, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := sha256.New()
-	n, err := database.WriteTo(io.MultiWriter(file, sum))
-	if n != database.Size() {
-		t.Errorf("%d bytes were written, the size is %d", n, database.Size())
-	}
-	_, sumErr := file.Write(sum.Sum(nil))
-	if err := errors.Join(err, sumErr, file.Close(), database.Close(), image.Close()); err != nil {
+	if err := errors.Join(etcdsnap.Write(context.Background(), image, file), file.Close(), image.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return path

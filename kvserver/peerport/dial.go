@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -49,18 +48,8 @@ func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn
 	return conn, err
 }
 
-// Knock connects to the member that listens at address, whichever it is,
-// with the protocol Join. clientTLS is as in Config. The error can be ErrRefused.
-func Knock(ctx context.Context, clientTLS *tls.Config, address string) (net.Conn, error) {
-	return KnockFrom(ctx, netip.Addr{}, clientTLS, address)
-}
-
-// KnockFrom is Knock with Config.Source.
-func KnockFrom(ctx context.Context, source netip.Addr, clientTLS *tls.Config, address string) (net.Conn, error) {
-	return Config{ClientTLS: clientTLS, Source: source}.Knock(ctx, address)
-}
-
-// Knock is the function Knock with ClientTLS, Source and Platform.
+// Knock connects to the member that listens at address, whichever it is, with the protocol Join.
+// It uses ClientTLS, Source and Platform. The error can be ErrRefused.
 func (c Config) Knock(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()

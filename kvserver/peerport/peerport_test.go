@@ -320,10 +320,11 @@ type certificates struct {
 func makeCertificates(t *testing.T) certificates {
 	t.Helper()
 	issue := func(dir string) pki.Bundle {
-		bundle, _, err := pki.Ensure(t.Context(), dir, pki.Spec{
+		bundle, _, err := pki.Open(dir, pki.Keys{}).Ensure(t.Context(), pki.Spec{
 			Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 			Hosts: []pki.Host{{Name: "m1", SANs: []string{"127.0.0.1"}}, {Name: "m2", SANs: []string{"127.0.0.1"}}, {Name: "stranger"}},
 		})
+
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -443,7 +444,7 @@ func TestCertificatesAreJudged(t *testing.T) {
 func TestKnock(t *testing.T) {
 	server, _ := open(t, Config{Cluster: 7, Member: 1, Removed: func(uint64) bool { return false }})
 	echo(t, server, Join)
-	conn, err := Knock(t.Context(), nil, server.Addr().String())
+	conn, err := (Config{ClientTLS: nil}).Knock(t.Context(), server.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -467,12 +468,12 @@ func TestKnockWithACertificate(t *testing.T) {
 		return nil
 	}})
 	_, clientTLS := configs(t, certs.own.CA, &m2)
-	if _, err := Knock(t.Context(), clientTLS, server.Addr().String()); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `the certificate of "m2" belongs to no member`) {
+	if _, err := (Config{ClientTLS: clientTLS}).Knock(t.Context(), server.Addr().String()); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `the certificate of "m2" belongs to no member`) {
 		t.Errorf("before it is added: %v", err)
 	}
 	added.Store(true)
 	echo(t, server, Join)
-	conn, err := Knock(t.Context(), clientTLS, server.Addr().String())
+	conn, err := (Config{ClientTLS: clientTLS}).Knock(t.Context(), server.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -481,7 +482,7 @@ func TestKnockWithACertificate(t *testing.T) {
 		t.Error(err)
 	}
 	_, strangerTLS := configs(t, certs.own.CA, &foreign)
-	if _, err := Knock(t.Context(), strangerTLS, server.Addr().String()); err == nil || errors.Is(err, ErrRefused) {
+	if _, err := (Config{ClientTLS: strangerTLS}).Knock(t.Context(), server.Addr().String()); err == nil || errors.Is(err, ErrRefused) {
 		t.Errorf("with another CA's certificate: %v", err)
 	}
 }

@@ -40,10 +40,11 @@ func TestConnectionsComeFromTheAdvertisedAddress(t *testing.T) {
 // Every source is wrong here, as behind NAT.
 func TestOtherSourcesNeedTheKeyOfTheRunningMember(t *testing.T) {
 	local := []string{"127.0.0.1"}
-	bundle, _, err := pki.Ensure(t.Context(), t.TempDir(), pki.Spec{
+	bundle, _, err := pki.Open(t.TempDir(), pki.Keys{}).Ensure(t.Context(), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 		Hosts: []pki.Host{{Name: "a", SANs: local}, {Name: "b", SANs: local}, {Name: "former", SANs: local}},
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,10 +28,11 @@ import (
 // nobody else's, although one CA signs them all.
 func TestOnlyMembersAreAuthorized(t *testing.T) {
 	t.Parallel()
-	bundle, _, err := pki.Ensure(t.Context(), filepath.Join(t.TempDir(), "pki"), pki.Spec{
+	bundle, _, err := pki.Open(filepath.Join(t.TempDir(), "pki"), pki.Keys{}).Ensure(t.Context(), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 		Hosts: []pki.Host{{Name: "m0"}, {Name: "renamed", SANs: []string{"10.9.9.9"}}, {Name: "stranger", SANs: []string{"10.1.1.1"}}},
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +112,7 @@ func tlsCluster(t *testing.T, founders, all int) *testCluster {
 	for i := range all {
 		spec.Hosts = append(spec.Hosts, pki.Host{Name: fmt.Sprintf("m%d", i), SANs: []string{loopback.Numbered(i)}})
 	}
-	bundle, _, err := pki.Ensure(t.Context(), filepath.Join(t.TempDir(), "pki"), spec)
+	bundle, _, err := pki.Open(filepath.Join(t.TempDir(), "pki"), pki.Keys{}).Ensure(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -89,7 +89,6 @@ func (p peerSpeed) tells() bool { return p.GetDelay() > 0 }
 type peerSpeeds struct {
 	peers  []peerSpeed
 	quorum int
-	votes  bool // this member
 }
 
 // bestOfQuorum returns the fit voter with the longest log, if the fit ones are a quorum without this member.

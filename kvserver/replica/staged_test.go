@@ -209,7 +209,7 @@ func TestStoppedMemberWithAnUnusableSnapshotIsRefused(t *testing.T) {
 	stage(t, c.members[0].snapshots, m.snapshots)
 	c.stop(learner)
 	removeMatches(t, m.stagedPath())
-	if _, err := OpenStopped(m.config.Dir, t.TempDir(), slog.New(slog.DiscardHandler)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := OpenStopped(t.Context(), m.config.Dir, t.TempDir(), slog.New(slog.DiscardHandler)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the error is %v, want one about the missing snapshot", err)
 	}
 }

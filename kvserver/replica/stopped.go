@@ -63,12 +63,7 @@ func Inspect(dir, copied string, logger *slog.Logger) (*Extent, error) {
 
 // OpenStopped copies the data directory of a member that does not run to a new directory,
 // and opens the copy. The data itself is not changed.
-func OpenStopped(dir, copied string, logger *slog.Logger) (_ *Stopped, err error) {
-	return OpenStoppedContext(context.Background(), dir, copied, logger)
-}
-
-// OpenStoppedContext is OpenStopped for a copy that ends with a context.
-func OpenStoppedContext(ctx context.Context, dir, copied string, logger *slog.Logger) (*Stopped, error) {
+func OpenStopped(ctx context.Context, dir, copied string, logger *slog.Logger) (*Stopped, error) {
 	lock, err := pebble.LockDirectory(filepath.Join(dir, "kv"), vfs.Default)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("the member is running: %w", err), "stop it first")

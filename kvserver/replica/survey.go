@@ -100,7 +100,6 @@ func (s *survey) askAll(ctx context.Context) (speeds peerSpeeds) {
 		return speeds
 	}
 	speeds.quorum = raftconfig.Quorum(len(voters))
-	_, speeds.votes = voters[s.Member()]
 	for member := range voters {
 		if member != s.Member() {
 			speeds.peers = append(speeds.peers, peerSpeed{member: member})

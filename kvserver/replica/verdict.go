@@ -53,16 +53,6 @@ func (v verdict) next(own bottleneck, others peerSpeeds, electionTimeout time.Du
 // That is never true for a majority.
 func (r *Replica) Slow() bool { return r.survey.verdict().slow }
 
-// SlowAlone is Slow, if this member votes and no other voter can be slow.
-// That is true for at most one member.
-//
-// Deprecated: musterd uses only Slow.
-func (r *Replica) SlowAlone() bool {
-	others := r.survey.speeds()
-	doubtful := func(p peerSpeed) bool { return p.TermResponse == nil || p.GetSuspect() }
-	return r.Slow() && others.votes && (len(others.peers) == others.quorum || !slices.ContainsFunc(others.peers, doubtful))
-}
-
 // Starved reports whether this member keeps waiting for a processor, and not mainly for its disk.
 func (r *Replica) Starved() bool {
 	return starved(&r.survey.starvation.Operations, &r.log.Writes, time.Now())

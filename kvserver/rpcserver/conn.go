@@ -49,9 +49,6 @@ type conn struct {
 
 	untaken        atomic.Int64 // bytes of unary responses outside the budget that wait for the client
 	fewerAbandoned chan struct{}
-	pong           chan struct{} // the answer to roundTripPing
-	// setsPush is whether the first SETTINGS have ENABLE_PUSH, as those of proxies do.
-	setsPush bool
 
 	mu     sync.Mutex
 	output output
@@ -70,7 +67,7 @@ type conn struct {
 func newConn(s *Server, raw net.Conn) *conn {
 	c := &conn{
 		server: s, raw: raw, streams: map[uint32]*stream{}, left: requestWindow, fewerAbandoned: make(chan struct{}, 1),
-		window: defaultWindow, newWindow: defaultWindow, pings: pingRule{shortest: s.config.MinPing}, pong: make(chan struct{}, 1),
+		window: defaultWindow, newWindow: defaultWindow, pings: pingRule{shortest: s.config.MinPing},
 	}
 	from := &peer.Peer{Addr: raw.RemoteAddr(), LocalAddr: raw.LocalAddr()}
 	if state := tlsState(raw); state != nil {
@@ -151,7 +148,6 @@ func (c *conn) greet() error {
 	if !ok || settingsFrame.IsAck() {
 		return http2.ConnectionError(http2.ErrCodeProtocol)
 	}
-	_, c.setsPush = settingsFrame.Value(http2.SettingEnablePush)
 	return c.applySettings(settingsFrame)
 }
 

@@ -32,9 +32,6 @@ type pingRule struct {
 // ping answers a ping.
 func (c *conn) ping(f *http2.PingFrame) error {
 	if f.IsAck() {
-		if f.Data == roundTripPing && len(c.pong) == 0 {
-			c.pong <- struct{}{}
-		}
 		return nil
 	}
 	c.mu.Lock()

@@ -136,7 +136,7 @@ func (o Options) stream(ctx context.Context, to io.Writer) (err error) {
 
 // withImage calls use with the state after the whole log, and the size of its snapshot.
 func (o Options) withImage(ctx context.Context, use func(image *machine.Image, size int64) error) (_ *replica.Extent, err error) {
-	stopped, err := replica.OpenStoppedContext(ctx, o.Dir, o.workDir(), o.Logger)
+	stopped, err := replica.OpenStopped(ctx, o.Dir, o.workDir(), o.Logger)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func TestCopySparesTheDisk(t *testing.T) {
 	}
 	check(t, server.Close())
 	before := sumOf(t, dir)
-	copied, err := replica.OpenStopped(dir, dir+workSuffix, logger)
+	copied, err := replica.OpenStopped(t.Context(), dir, dir+workSuffix, logger)
 	check(t, err)
 	segments, _ := filepath.Glob(filepath.Join(dir, "log", "*.wal"))
 	if len(segments) != 2 {

@@ -21,10 +21,11 @@ import (
 func lay(t *testing.T) (server, client Files) {
 	t.Helper()
 	dir := t.TempDir()
-	bundle, _, err := pki.Ensure(t.Context(), filepath.Join(dir, "pki"), pki.Spec{
+	bundle, _, err := pki.Open(filepath.Join(dir, "pki"), pki.Keys{}).Ensure(t.Context(), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 		Hosts: []pki.Host{{Name: "m0", SANs: []string{"127.0.0.1"}}},
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,17 +35,3 @@ func TestProgressWaitsForADispatcherThatAScanHasOvertaken(t *testing.T) {
 		t.Errorf("after the event of revision 3 comes %+v", got)
 	}
 }
-
-func TestIdleWatcherCannotResumeAfterACompaction(t *testing.T) {
-	b := newBed(t, Options{})
-	s := b.stream()
-	s.create(key("a"))
-	b.apply("put b 2", "put b 3", "compact 3")
-	if s.Resumable() {
-		t.Error("resumable at a compacted revision")
-	}
-	b.apply("put a 4")
-	if s.collect(1); !s.Resumable() {
-		t.Error("not resumable after an event")
-	}
-}

@@ -118,9 +118,6 @@ func (q *queue) take() (taken []Response, passed []*watcher) {
 		if w := next.watcher; w != nil {
 			given[w.ID] += next.size + next.loaded
 			w.queued -= next.size
-			if n := len(next.Events); n > 0 {
-				w.resume = max(w.resume, next.Events[n-1].Kv.ModRevision+1)
-			}
 			q.load(next, -next.loaded)
 		}
 	}

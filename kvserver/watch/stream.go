@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -153,7 +152,7 @@ func (s *Stream) Create(ctx context.Context, request Request) error {
 	w := &watcher{Request: request, stream: s, topic: s.registry.join(selectorOf(request))}
 	s.watchers[w.ID] = w
 	s.say(Response{WatchID: w.ID, Revision: current, Created: true})
-	w.next, w.resume = w.Start, cmp.Or(w.Start, current)
+	w.next = w.Start
 	switch {
 	case w.Start == 0:
 		w.next = current + 1
@@ -239,9 +238,6 @@ func (s *Stream) RequestProgress(ctx context.Context) error {
 				return
 			}
 		}
-		for _, w := range s.watchers {
-			w.resume = rev + 1
-		}
 		if len(s.watchers) > 0 {
 			s.say(Response{WatchID: noID, Revision: rev})
 		}
@@ -255,7 +251,6 @@ func (s *Stream) NotifyProgress(ctx context.Context) error {
 		for id, w := range s.watchers {
 			if w.Progress && !w.active && s.isCurrent(w, rev) {
 				s.say(Response{WatchID: id, Revision: rev})
-				w.resume = rev + 1
 			}
 			w.active = false
 		}
@@ -352,24 +347,6 @@ func (s *Stream) take() (responses []Response, due []*watcher, err error) {
 		})
 	}
 	return responses, due, nil
-}
-
-// Resumable reports whether the history still has what the watchers need to continue on another stream.
-// It never waits, and is false while the stream is busy.
-//
-// Deprecated: musterd moves no watcher to another stream.
-func (s *Stream) Resumable() bool {
-	compacted := s.registry.source.CompactedRevision()
-	if !s.mu.TryLock() {
-		return false
-	}
-	defer s.mu.Unlock()
-	for _, w := range s.watchers {
-		if !w.gone && w.resume < compacted {
-			return false
-		}
-	}
-	return true
 }
 
 // Close ends the watchers and Next.

@@ -72,7 +72,6 @@ type watcher struct {
 	queued, loaded int     // its bytes in the queue
 	unread         []*item // wait for a reader
 	readers        int
-	resume         int64 // the revision that its client would ask for on another stream
 }
 
 func smallestIfEmpty(key []byte) []byte {

@@ -74,12 +74,7 @@ func (r Reader) List(ctx context.Context) ([]Span, error) {
 	return spans, err
 }
 
-// Save saves the state at a time as a snapshot. A zero time is the newest state.
-func (r Reader) Save(ctx context.Context, at time.Time, file string) (*State, error) {
-	return r.SaveOf(ctx, Span{}, at, file)
-}
-
-// SaveOf is Save for the history of a span; for any history with the zero span.
+// SaveOf saves the state at a time as a snapshot. A zero time is the newest state, and the zero span is any history.
 func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string) (*State, error) {
 	var flags []string
 	if span.History != "" {

@@ -50,13 +50,8 @@ type KeyChanges struct {
 
 // Changes returns the changes of a key in a history, or in all if that is empty. With a time, it
 // begins at the last snapshot before that time.
-func (r Reader) Changes(ctx context.Context, key, history string, since time.Time) ([]KeyChanges, error) {
-	return r.ChangesBeside(ctx, key, "", history, since)
-}
-
-// ChangesBeside is Changes that also sets Change.Related for the other keys that match a regular
-// expression, unless that is empty.
-func (r Reader) ChangesBeside(ctx context.Context, key, related, history string, since time.Time) (all []KeyChanges, err error) {
+// It sets Change.Related for the other keys that match a regular expression, unless that is empty.
+func (r Reader) Changes(ctx context.Context, key, related, history string, since time.Time) (all []KeyChanges, err error) {
 	dir, remove, err := scratch.Dir(scratch.OnDisk(), "muster-changes-")
 	if err != nil {
 		return nil, err

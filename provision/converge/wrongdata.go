@@ -2,7 +2,6 @@ package converge
 
 import (
 	"context"
-	"fmt"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -11,9 +10,6 @@ import (
 	"muster/provision/remote"
 	"muster/provision/runner"
 )
-
-// CorruptAlarm is how a member reports the alarm about another one, or itself, with wrong data.
-func CorruptAlarm(member uint64) string { return fmt.Sprintf("memberID:%d alarm:CORRUPT", member) }
 
 // Isolate stops the members with wrong data that are to be replaced. Without them the cluster
 // accepts writes again.

@@ -20,13 +20,6 @@ type Name struct {
 	Prefix              string
 }
 
-// Parse returns what a key belongs to: /registry/pods/default/web-0 to the resource pods and the
-// namespace default, /config/web to the prefix /config/.
-func Parse(key string) Name { return ParseBelow("", key) }
-
-// ParseBelow is Parse for a key that begins with parent. A Prefix then has one part more than parent.
-func ParseBelow(parent, key string) Name { return Layout{}.ParseBelow(parent, key) }
-
 func parse(root, parent, key string) Name {
 	resource, rest, _ := strings.Cut(key[len(root):], "/")
 	if root == "" || resource == "" {

@@ -23,7 +23,7 @@ func TestParseBelow(t *testing.T) {
 		{"", "greeting", Name{}},
 		{"", "/", Name{}},
 	} {
-		if got := ParseBelow(c.parent, c.key); got != c.want {
+		if got := (Layout{}).ParseBelow(c.parent, c.key); got != c.want {
 			t.Errorf("%q below %q: %#v, want %#v", c.key, c.parent, got, c.want)
 		}
 	}

@@ -28,11 +28,12 @@ func (l Layout) Root(key string) (longest string) {
 	return longest
 }
 
-// Parse is the function Parse for the roots of the layout.
+// Parse returns what a key belongs to: /registry/pods/default/web-0 to the resource pods and the
+// namespace default, /config/web to the prefix /config/.
 func (l Layout) Parse(key string) Name { return l.ParseBelow("", key) }
 
-// ParseBelow is the function ParseBelow for the roots of the layout. If there are several, the
-// Prefix of a resource is its root.
+// ParseBelow is Parse for a key that begins with parent. A Prefix then has one part more than parent.
+// If the layout has several roots, the Prefix of a resource is its root.
 func (l Layout) ParseBelow(parent, key string) Name {
 	root := l.Root(key)
 	name := parse(root, parent, key)

@@ -20,7 +20,7 @@ func authorities(t *testing.T) (own, other pki.Bundle) {
 	bundles := make([]pki.Bundle, 2)
 	for i := range bundles {
 		var err error
-		if bundles[i], _, err = pki.Ensure(t.Context(), filepath.Join(t.TempDir(), "pki"), spec); err != nil {
+		if bundles[i], _, err = pki.Open(filepath.Join(t.TempDir(), "pki"), pki.Keys{}).Ensure(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}
 	}

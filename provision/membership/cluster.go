@@ -204,12 +204,3 @@ func (c *Cluster) Status(ctx context.Context, h *engine.Host) (*clientv3.StatusR
 	defer cancel()
 	return askOwn(ctx, c, h, statusOf)
 }
-
-// Content asks the member on a host, without a leader, for its revision and its number of keys.
-func (c *Cluster) Content(ctx context.Context, h *engine.Host) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
-	defer cancel()
-	return askOwn(ctx, c, h, func(ctx context.Context, client *clientv3.Client) (*clientv3.GetResponse, error) {
-		return client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
-	})
-}

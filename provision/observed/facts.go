@@ -108,9 +108,6 @@ type FileFact struct {
 	Text string
 }
 
-// SymbolicLink is the Type of a link that leads nowhere.
-const SymbolicLink = "symbolic link"
-
 // DataState says what a host has for a data directory.
 type DataState string
 

@@ -26,7 +26,7 @@ func wanted(t *testing.T, extra string) desired.Host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bundle, _, err := pki.Ensure(t.Context(), t.TempDir()+"/pki", desired.Certificates(cluster))
+	bundle, _, err := pki.Open(t.TempDir()+"/pki", pki.Keys{}).Ensure(t.Context(), desired.Certificates(cluster))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func wantedPod(t *testing.T) desired.Host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bundle, _, err := pki.Ensure(t.Context(), t.TempDir()+"/pki", desired.Certificates(cluster))
+	bundle, _, err := pki.Open(t.TempDir()+"/pki", pki.Keys{}).Ensure(t.Context(), desired.Certificates(cluster))
 	if err != nil {
 		t.Fatal(err)
 	}

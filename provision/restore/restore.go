@@ -163,12 +163,6 @@ func (s *Restore) AwaitService(ctx context.Context) error {
 	return nil
 }
 
-// AsideFunction is the shell function put_aside, which moves the data in the directory $1 to $2, once.
-const AsideFunction = hostdata.MoveFunctions
-
-// AsideScript is AsideFunction for its arguments.
-const AsideScript = AsideFunction + `put_aside "$1" "$2"`
-
 // AsideMark is in the names of data that a restore has put aside, and AsideTime is how the time is
 // written behind it.
 const (

@@ -17,10 +17,11 @@ import (
 func Certificates(t *testing.T) (files tlsfiles.Files, client *tls.Config, name string) {
 	t.Helper()
 	dir := t.TempDir()
-	bundle, _, err := pki.Ensure(t.Context(), filepath.Join(dir, "pki"), pki.Spec{
+	bundle, _, err := pki.Open(filepath.Join(dir, "pki"), pki.Keys{}).Ensure(t.Context(), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour,
 		Hosts: []pki.Host{{Name: "m1", SANs: []string{"127.0.0.1"}}},
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,14 +26,6 @@ import (
 	"muster/kvserver/disk"
 )
 
-// Repair repairs the last segment in dir, and returns the list of segments
-// that describes the files then. The caller stores the list when it changed.
-// Everything that Repair relies on is synced when it returns. The error is
-// disk.ErrDamaged for a file whose content changed after it was written.
-func Repair(dir string, files types.VFS, state types.PersistentState) (repaired types.PersistentState, changed bool, err error) {
-	return RepairAndReport(dir, files, state, func(Cut) {})
-}
-
 // Cut is an incomplete write that was removed from the end of the log.
 type Cut struct {
 	File          string
@@ -42,8 +34,12 @@ type Cut struct {
 	Index uint64
 }
 
-// RepairAndReport is Repair, and calls report before it removes an incomplete write.
-func RepairAndReport(
+// Repair repairs the last segment in dir, and returns the list of segments
+// that describes the files then. The caller stores the list when it changed.
+// Everything that Repair relies on is synced when it returns. The error is
+// disk.ErrDamaged for a file whose content changed after it was written.
+// It calls report before it removes an incomplete write.
+func Repair(
 	dir string, files types.VFS, state types.PersistentState, report func(Cut),
 ) (repaired types.PersistentState, changed bool, err error) {
 	if len(state.Segments) == 0 || !state.Segments[len(state.Segments)-1].SealTime.IsZero() {

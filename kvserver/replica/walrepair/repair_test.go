@@ -42,7 +42,7 @@ func (r repairing) Load(dir string) (types.PersistentState, error) {
 	if err != nil {
 		return state, err
 	}
-	state, changed, err := walrepair.Repair(dir, fs.New(), state)
+	state, changed, err := walrepair.Repair(dir, fs.New(), state, func(walrepair.Cut) {})
 	if err == nil && changed {
 		err = r.CommitState(state)
 	}
@@ -196,7 +196,7 @@ func TestLastWriteIsWrittenAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := writtenFiles{fs.New(), map[int64]int{}}
-	if _, _, err := walrepair.Repair(dir, files, state); err != nil {
+	if _, _, err := walrepair.Repair(dir, files, state, func(walrepair.Cut) {}); err != nil {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(segmentFiles(t, dir)[0])

@@ -67,7 +67,7 @@ func (l *writtenLog) must(err error) {
 func (l *writtenLog) repair(content []byte) (writes int, cuts []walrepair.Cut) {
 	l.Helper()
 	l.must(os.WriteFile(l.file, content, 0o600))
-	_, _, err := walrepair.RepairAndReport(filepath.Dir(l.file), fs.New(), l.state, func(c walrepair.Cut) { cuts = append(cuts, c) })
+	_, _, err := walrepair.Repair(filepath.Dir(l.file), fs.New(), l.state, func(c walrepair.Cut) { cuts = append(cuts, c) })
 	after, readErr := os.ReadFile(l.file)
 	l.must(readErr)
 	if errors.Is(err, disk.ErrDamaged) {

@@ -49,7 +49,7 @@ func TestEveryFormatOpens(t *testing.T) {
 			store, err := archive.Place{URL: place}.Open()
 			check(t, err)
 			config.RestoreSnapshot = filepath.Join(t.TempDir(), "snapshot.db")
-			_, err = archive.Save(bounded(t), store, time.Time{}, config.RestoreSnapshot, nil)
+			_, err = (archive.Point{At: time.Time{}}).Save(bounded(t), store, config.RestoreSnapshot, nil)
 			check(t, err)
 			same(t, run(t, config), want)
 		})

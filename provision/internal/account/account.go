@@ -12,9 +12,6 @@ import (
 	"muster/provision/remote"
 )
 
-// Create creates the planned account of one host, which chooses its IDs.
-func Create(ctx context.Context, h *engine.Host) error { return create(ctx, h, ids{}) }
-
 // CreateShared returns Create for the hosts of a run, which get the same IDs. An account that exists keeps its own.
 func CreateShared(r *engine.Run) func(context.Context, *engine.Host) error {
 	choice := &idChoice{run: r}

@@ -46,7 +46,7 @@ func (c Cluster) Install(ctx context.Context) (pki.Bundle, error) {
 	for _, h := range c.Hosts {
 		spec.Hosts = append(spec.Hosts, pki.Host{Name: h.Name(), SANs: append([]string{h.Address()}, c.ExtraSANs...)})
 	}
-	bundle, _, err := pki.Ensure(ctx, c.PKI, spec)
+	bundle, _, err := pki.Open(c.PKI, pki.Keys{}).Ensure(ctx, spec)
 	if err != nil {
 		return bundle, err
 	}

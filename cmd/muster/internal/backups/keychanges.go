@@ -70,7 +70,7 @@ func (s Source) KeyChanges(ctx context.Context, cluster *inventory.Cluster, o pr
 	})
 }
 
-// changeReader replays the backup, as archive.Reader.ChangesBeside does.
+// changeReader replays the backup, as archive.Reader.Changes does.
 type changeReader func(key, related string) ([]archive.KeyChanges, error)
 
 func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Moment) (keyname.Layout, error)) (*KeyChanges, error) {

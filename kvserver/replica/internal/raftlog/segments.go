@@ -87,7 +87,7 @@ func (l segmentList) Load(dir string) (types.PersistentState, error) {
 	if plant.SealedSegment {
 		return state, nil
 	}
-	state, changed, err := walrepair.RepairAndReport(dir, l.files, state, func(cut walrepair.Cut) {
+	state, changed, err := walrepair.Repair(dir, l.files, state, func(cut walrepair.Cut) {
 		// The member's log shows the errors of raft's libraries as warnings.
 		l.logger.Error("removing an incomplete write from the end of the raft log",
 			"file", filepath.Join(dir, cut.File), "offset", cut.Offset, "bytes", cut.Bytes, "index", cut.Index)

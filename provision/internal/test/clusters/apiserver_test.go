@@ -165,7 +165,7 @@ func (l *lab) foreign(master *simulated.Host) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	other, _, err := pki.Ensure(l.context(), filepath.Join(l.dir, "other-pki"), desired.Certificates(l.cluster))
+	other, _, err := pki.Open(filepath.Join(l.dir, "other-pki"), pki.Keys{}).Ensure(l.context(), desired.Certificates(l.cluster))
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func TestLostDirectoryBesideWrongCertificates(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
-	other, _, err := pki.Ensure(t.Context(), filepath.Join(l.dir, "other-pki"), desired.Certificates(l.cluster))
+	other, _, err := pki.Open(filepath.Join(l.dir, "other-pki"), pki.Keys{}).Ensure(t.Context(), desired.Certificates(l.cluster))
 	ours, unread := os.ReadFile(filepath.Join(l.cluster.PKI.Dir, "ca.crt"))
 	if err := errors.Join(err, unread); err != nil {
 		t.Fatal(err)

@@ -179,9 +179,10 @@ func TestDoctor(t *testing.T) {
 	l.sh(0, `echo x >> /etc/muster/pki/server.crt; printf 'no certificate' > /etc/muster/pki/peer.crt; systemctl disable musterd`)
 	l.sh(1, "systemctl stop musterd; rm /usr/local/bin/musterd /etc/muster/pki/peer.key")
 	// Another CA's certificate, for another host.
-	other, _, err := pki.Ensure(t.Context(), filepath.Join(l.dir, "other-pki"), pki.Spec{
+	other, _, err := pki.Open(filepath.Join(l.dir, "other-pki"), pki.Keys{}).Ensure(t.Context(), pki.Spec{
 		Algorithm: pki.ECDSAP256, CALifetime: time.Hour, LeafLifetime: time.Hour, Hosts: []pki.Host{{Name: "stranger"}},
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func (a apiServer) install() string {
 	a.t.Helper()
 	dir, spec := a.t.TempDir(), desired.Certificates(a.cluster)
 	spec.Recipients = nil
-	bundle, _, err := pki.Ensure(a.context(), dir, spec)
+	bundle, _, err := pki.Open(dir, pki.Keys{}).Ensure(a.context(), spec)
 	key, unread := os.ReadFile(filepath.Join(dir, "ca.key"))
 	if err := errors.Join(err, unread); err != nil {
 		a.t.Fatal(err)

@@ -166,7 +166,7 @@ func TestInstalledHostIsRefused(t *testing.T) {
 	content[len(content)/2] ^= 1
 	applied := time.Now().Unix() // a CA of the same second would count as outdated
 	l.await("the next second", func() bool { return time.Now().Unix() > applied })
-	_, _, err = pki.Ensure(t.Context(), otherCA, desired.Certificates(l.cluster))
+	_, _, err = pki.Open(otherCA, pki.Keys{}).Ensure(t.Context(), desired.Certificates(l.cluster))
 	if err := errors.Join(err, os.WriteFile(damaged, content, 0o600)); err != nil {
 		t.Fatal(err)
 	}

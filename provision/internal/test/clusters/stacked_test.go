@@ -344,7 +344,7 @@ func TestStackedRefuses(t *testing.T) {
 
 	// kubeadm was there first, with a CA or with an etcd.
 	l = newStackedLab(t, 1)
-	other, _, err := pki.Ensure(l.context(), filepath.Join(l.dir, "other"), desired.Certificates(l.cluster))
+	other, _, err := pki.Open(filepath.Join(l.dir, "other"), pki.Keys{}).Ensure(l.context(), desired.Certificates(l.cluster))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,3 +1,2 @@
-// Package released tests that programs written against the released commits still compile and run.
-// testdata has one program for each commit.
+// Package released tests that a program of another module compiles and runs as the manual says.
 package released

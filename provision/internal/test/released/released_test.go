@@ -40,21 +40,14 @@ func ownModule(t *testing.T, commit string) string {
 	return dir
 }
 
-func TestProgramsOfReleasedCommits(t *testing.T) {
-	commits := []string{"537527d", "191a323"}
+func TestProgramOfAReleasedCommit(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it builds programs and installs clusters")
+		t.Skip("it builds a program and installs a cluster")
 	}
-	programs := testenv.Launchers(t)
-	for _, commit := range commits {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			program := filepath.Join(t.TempDir(), "program")
-			goTool(t, "build", "-C", ownModule(t, commit), "-mod=mod", "-ldflags=-s -w", "-o", program, ".")
-			const want = "refused: 1 controller-0\napplied: true true\nasked: practice controller-0\ndeclined: true\nhealthy: true\n"
-			if out, err := exec.CommandContext(t.Context(), program, t.TempDir(), programs).CombinedOutput(); err != nil || string(out) != want {
-				t.Errorf("%v\n%s\nwant:\n%s", err, out, want)
-			}
-		})
+	program := filepath.Join(t.TempDir(), "program")
+	goTool(t, "build", "-C", ownModule(t, "191a323"), "-mod=mod", "-ldflags=-s -w", "-o", program, ".")
+	const want = "refused: 1 controller-0\napplied: true true\nasked: practice controller-0\ndeclined: true\nhealthy: true\n"
+	if out, err := exec.CommandContext(t.Context(), program, t.TempDir(), testenv.Launchers(t)).CombinedOutput(); err != nil || string(out) != want {
+		t.Errorf("%v\n%s\nwant:\n%s", err, out, want)
 	}
 }

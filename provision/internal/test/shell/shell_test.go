@@ -19,8 +19,7 @@ import (
 
 const maxLines = 10
 
-// constants are parts of released constants, which an embedded file cannot be: restore.AsideFunction,
-// runner.ImageFunctions and runner.PodFunctions.
+// constants are parts of other constants, which an embedded file cannot be.
 var constants = map[string]string{
 	"hostdata.ImageFunctions":   hostdata.ImageFunctions,
 	"hostdata.LookFunctions":    hostdata.LookFunctions,
