@@ -35,11 +35,6 @@ type MonitoredCluster struct {
 	CertificatesEnd time.Time
 }
 
-// ScrapeConfig returns the configuration of a Prometheus that watches nothing else.
-func (m Monitoring) ScrapeConfig() ([]byte, error) {
-	return render("prometheus.yml.tmpl", template.FuncMap{"quote": strconv.Quote}, m)
-}
-
 // Jobs returns what a user adds to the configuration of a Prometheus. It stays the same when members and certificates change.
 func (m Monitoring) Jobs() ([]byte, error) {
 	return render("prometheus-jobs.yml.tmpl", template.FuncMap{"quote": strconv.Quote, "literal": regexp.QuoteMeta}, m)

@@ -28,8 +28,7 @@ func newApplyCommand(a *app) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:        "apply",
-		Aliases:    []string{"up"},
-		SuggestFor: []string{"install", "upgrade", "update", "deploy"},
+		SuggestFor: []string{"install", "upgrade", "update", "up", "deploy"},
 		Short:      "install or update the cluster as the inventory says, and verify it",
 		Example:    "  muster apply\n  muster apply -f prod.yaml --yes",
 		Long: `apply installs the server and its certificates on every host of the inventory,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -23,7 +22,6 @@ import (
 
 func newBackupHistoryCommand(a *app) *cobra.Command {
 	var source backups.Source
-	var keep int
 	var etcdPrefix string
 	cmd := &cobra.Command{
 		Use:   "history KEY [LOCATION]",
@@ -38,11 +36,7 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 		Example: "  muster backup history /registry/namespaces/bank --since \"1d ago\"",
 		Args:    cobra.MaximumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// In released versions, this command line saves a snapshot in the directory "history".
-			if info, err := os.Stat(cmd.Name()); len(args) == 0 && err == nil && info.IsDir() {
-				return a.backup(cmd.Context(), []string{cmd.Name()}, keep)
-			}
-			if len(args) == 0 || args[0] == "" || keep != 0 {
+			if len(args) == 0 || args[0] == "" {
 				return usage.Error(errors.New("history needs a key"), "pass one, such as /registry/namespaces/bank; muster backup ./history saves a snapshot in that directory")
 			}
 			if len(args) > 1 {
@@ -56,8 +50,6 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 	f.StringVar(&source.History, "history", "", historyUsage)
 	f.StringVar(&source.Identity, "identity", "", identityUsage)
 	f.StringVar(&etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
-	f.IntVar(&keep, "keep", 0, "")
-	f.Lookup("keep").Hidden = true
 	return cmd
 }
 

@@ -280,7 +280,7 @@ rotate-ca creates is encrypted in the same way.`,
 			}
 			return c.key(cmd.Context(), func(ctx context.Context, s *pki.Store) error {
 				return s.EncryptKey(ctx, recipients, c.newPassphrase(ctx))
-			}, keyState{"the CA key is encrypted", "the CA's key is encrypted"})
+			}, "the CA key is encrypted")
 		},
 	}
 	cmd.Flags().StringArrayVar(&recipients, "recipient", nil, "encrypt for this age recipient; can be repeated")
@@ -298,16 +298,12 @@ pki.recipients, remove that list from the inventory first: all keys are then
 stored without encryption, and git ignores them.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.key(cmd.Context(), func(ctx context.Context, s *pki.Store) error { return s.DecryptKey(ctx) }, keyState{"the CA key is not encrypted", "the CA's key is in clear"})
+			return c.key(cmd.Context(), func(ctx context.Context, s *pki.Store) error { return s.DecryptKey(ctx) }, "the CA key is not encrypted")
 		},
 	}
 }
 
-// keyState is what encrypt-key and decrypt-key report. Scripts may match the text
-// in JSON output: do not change it.
-type keyState struct{ text, json string }
-
-func (c certs) key(ctx context.Context, do func(context.Context, *pki.Store) error, done keyState) error {
+func (c certs) key(ctx context.Context, do func(context.Context, *pki.Store) error, done string) error {
 	cluster, err := c.loadInventory(inventory.WithoutSSH())
 	if err != nil {
 		return err
@@ -318,7 +314,7 @@ func (c certs) key(ctx context.Context, do func(context.Context, *pki.Store) err
 	if err := do(ctx, c.certificates(ctx, cluster)); err != nil {
 		return err
 	}
-	return c.print.Line(map[string]any{"time": time.Now(), "kind": "result", "text": done.json}, output.Textf("%s\n", done.text))
+	return c.print.Line(map[string]any{"time": time.Now(), "kind": "result", "text": done}, output.Textf("%s\n", done))
 }
 
 // lifetimeVar defines a flag with the duration format of the inventory.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -11,7 +10,6 @@ import (
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/procedure"
 	"muster/cmd/muster/internal/usage"
-	"muster/provision"
 	"muster/provision/inventory"
 )
 
@@ -27,7 +25,7 @@ func newKubeadmCommand(a *app) *cobra.Command {
 		Args:    noArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	version, architecture := kubeadmVersions()[0], runtime.GOARCH
+	version := kubeadmVersions()[0]
 	config := &cobra.Command{
 		Use:     "config",
 		Short:   "print a kubeadm configuration that uses this cluster as etcd",
@@ -56,26 +54,21 @@ in the kube-apiserver.
 A stacked cluster is an external etcd to kubeadm, too, at 127.0.0.1. kubeadm then
 leaves the static pod of the member alone.`,
 		Args: noArguments,
-		RunE: func(*cobra.Command, []string) error { return a.kubeadmConfig(version, architecture) },
+		RunE: func(*cobra.Command, []string) error { return a.kubeadmConfig(version) },
 	}
-	config.Flags().String("binary-dir", "", "has no effect: the configuration names no image")
-	config.Flags().StringVar(&architecture, "arch", architecture, "has no effect: the configuration names no image")
 	config.Flags().StringVar(&version, "api-version", version, "API version of kubeadm.k8s.io: "+strings.Join(kubeadmVersions(), " or "))
 	cmd.AddCommand(config)
 	cmd.AddCommand(newProcedureCommands(a)...)
 	return cmd
 }
 
-func (a *app) kubeadmConfig(version, architecture string) error {
+func (a *app) kubeadmConfig(version string) error {
 	if !slices.Contains(kubeadmVersions(), version) {
 		return usage.Error(fmt.Errorf("invalid --api-version %q", version), "use "+strings.Join(kubeadmVersions(), " or "))
 	}
 	cluster, err := a.mainStore()
 	if err != nil {
 		return err
-	}
-	if cluster.Topology == inventory.Stacked && !slices.Contains(provision.ImageArchitectures(), architecture) {
-		return usage.Error(fmt.Errorf("invalid --arch %q", architecture), "use "+strings.Join(provision.ImageArchitectures(), " or "))
 	}
 	text, err := procedure.Config(cluster, version)
 	if err != nil {

@@ -47,16 +47,14 @@ func newMonitoringCommand(a *app) *cobra.Command {
     alerts.yml              alerts for quorum, leader, disks, quota, certificates, backups
     CLUSTER/                the CA certificate, and a client certificate for Prometheus
     dashboard.json          a dashboard for Grafana
-    prometheus.yml          for a Prometheus that watches nothing else; it pages nobody
 
-Copy all but prometheus.yml to /etc/prometheus/muster on the Prometheus server, and
+Copy the directory to /etc/prometheus/muster on the Prometheus server, and
 import dashboard.json into Grafana. Run the command and copy the files again after you
 have changed the members or the times of backups, and when status or certs renew says
 that its certificate is due.
 
 It replaces only files that are as muster has written them. It keeps those that you
-have changed, and your own prometheus.yml. If another file of yours has one of these
-names, it writes nothing.
+have changed. If another file of yours has one of these names, it writes nothing.
 
 The key of Prometheus gives access to metrics and health only. Members of older releases
 refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
@@ -135,28 +133,20 @@ func checkPrometheusPair(store *pki.Store, dir string) error {
 }
 
 func (a *app) printMonitoring(dir string, clusters int, result promfiles.Result) {
-	config, jobs := filepath.Join(dir, promfiles.Config), filepath.Join(dir, promfiles.Jobs)
 	except := ""
 	if len(result.Changed) > 0 {
 		except = ", except " + strings.Join(result.Changed, ", ")
 	}
 	fmt.Fprintf(a.out, "wrote the files for Prometheus and Grafana to %s, for %s%s\n", dir, count(clusters, "cluster"), except)
-	if result.Kept {
-		fmt.Fprintf(a.out, "kept %s, which is yours or has your changes\n", config)
-	}
 	for _, name := range result.Changed {
 		fmt.Fprintf(a.err, "warning: kept %s, which has your changes; it no longer follows the inventory and this release\n"+
 			"hint: rename it, run this command again, and carry your changes over\n", filepath.Join(dir, name))
-	}
-	if len(result.Unscraped) > 0 {
-		fmt.Fprintf(a.err, "warning: %s does not scrape %s\nhint: give it the entries of %s, which follow the members\n",
-			config, strings.Join(result.Unscraped, ", "), jobs)
 	}
 	for _, name := range result.Dropped {
 		fmt.Fprintf(a.err, "warning: these files no longer watch cluster %s\n"+
 			"hint: if it is gone, remove the job muster-%[1]s from Prometheus; otherwise select all clusters in one run\n", name)
 	}
-	fmt.Fprintf(a.out, "next: copy all but %s to /etc/prometheus/muster on the server, and reload Prometheus\n", promfiles.Config)
+	fmt.Fprintln(a.out, "next: copy the directory to /etc/prometheus/muster on the server, and reload Prometheus")
 	fmt.Fprintf(a.out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", promfiles.Jobs, promfiles.Dashboard)
 }
 

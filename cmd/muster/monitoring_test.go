@@ -26,11 +26,7 @@ func (w *workstation) monitored(t *testing.T) {
 	if output, err := w.command("monitoring", dir, "-f", file).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
-	config := filepath.Join(dir, "prometheus.yml")
-	if output, err := exec.Command("promtool", "check", "config", config).CombinedOutput(); err != nil {
-		t.Fatalf("promtool check config: %v\n%s", err, output)
-	}
-	config = filepath.Join(server, "prometheus.yml")
+	config := filepath.Join(server, "prometheus.yml")
 	text, err := os.ReadFile(filepath.Join(dir, "add-to-prometheus.yml"))
 	if err != nil {
 		t.Fatal(err)

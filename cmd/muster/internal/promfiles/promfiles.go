@@ -2,7 +2,6 @@
 package promfiles
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,15 +21,11 @@ const (
 	Targets   = "muster-targets.json"
 	Jobs      = "add-to-prometheus.yml"
 	Dashboard = "dashboard.json"
-	Config    = "prometheus.yml"
 )
 
 // Result says what the user may not expect.
 type Result struct {
-	// Kept reports a Config that is not as muster has written it. Unscraped are the targets that it lacks.
-	Kept      bool
-	Unscraped []string
-	// Changed are the other files of muster that somebody has changed. They are kept, too.
+	// Changed are the files of muster that somebody has changed. They are kept.
 	Changed []string
 	// Dropped are the clusters that the files had before, and have no longer.
 	Dropped []string
@@ -48,20 +43,20 @@ func Check(dir string) error {
 	return err
 }
 
-// inspect returns the content of the files that must be kept.
-func inspect(dir string) (map[string][]byte, error) {
-	kept := map[string][]byte{}
-	for _, name := range []string{Alerts, Targets, Jobs, Dashboard, Config} {
+// inspect returns the files that must be kept.
+func inspect(dir string) (map[string]bool, error) {
+	kept := map[string]bool{}
+	for _, name := range []string{Alerts, Targets, Jobs, Dashboard} {
 		path := filepath.Join(dir, name)
 		content, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, hint.Add(fmt.Errorf("no file was written: %w", err), "pass a directory that you can read and write")
 		}
 		switch from := originOf(name, content); {
-		case from == foreign && name != Config:
+		case from == foreign:
 			return nil, Taken(path)
 		case from != ours:
-			kept[name] = content
+			kept[name] = true
 		}
 	}
 	return kept, nil
@@ -85,15 +80,10 @@ func Write(dir string, watched templates.Monitoring, runbook string) (Result, er
 	}
 	result := Result{Dropped: dropped(dir, watched)}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		switch content, keep := kept[name]; {
-		case keep && name == Config:
-			result.Kept, result.Unscraped = true, unscraped(content, watched)
-		case keep:
+		if kept[name] {
 			result.Changed = append(result.Changed, name)
-		default:
-			if err := os.WriteFile(filepath.Join(dir, name), files[name], 0o644); err != nil {
-				return Result{}, fmt.Errorf("write the monitoring files: %w", err)
-			}
+		} else if err := os.WriteFile(filepath.Join(dir, name), files[name], 0o644); err != nil {
+			return Result{}, fmt.Errorf("write the monitoring files: %w", err)
 		}
 	}
 	return result, nil
@@ -112,7 +102,6 @@ func render(watched templates.Monitoring, runbook string) (map[string][]byte, er
 		}
 	}
 	targets, targetsErr := renderTargets(groups)
-	config, configErr := watched.ScrapeConfig()
 	jobs, jobsErr := watched.Jobs()
 	dashboard, dashboardErr := watched.Dashboard()
 	rules := watched.Alerts()
@@ -120,9 +109,9 @@ func render(watched templates.Monitoring, runbook string) (map[string][]byte, er
 		rules = templates.LinkRunbook(rules, runbook)
 	}
 	files := map[string][]byte{
-		Alerts: stamped(rules), Targets: targets, Jobs: stamped(jobs), Dashboard: stamped(dashboard), Config: stamped(config),
+		Alerts: stamped(rules), Targets: targets, Jobs: stamped(jobs), Dashboard: stamped(dashboard),
 	}
-	return files, errors.Join(targetsErr, configErr, jobsErr, dashboardErr)
+	return files, errors.Join(targetsErr, jobsErr, dashboardErr)
 }
 
 func dropped(dir string, watched templates.Monitoring) (names []string) {
@@ -139,14 +128,4 @@ func dropped(dir string, watched templates.Monitoring) (names []string) {
 		}
 	}
 	return names
-}
-
-func unscraped(config []byte, watched templates.Monitoring) (targets []string) {
-	if bytes.Contains(config, []byte(Targets)) {
-		return nil
-	}
-	for _, c := range watched.Clusters {
-		targets = append(targets, c.Targets...)
-	}
-	return slices.DeleteFunc(targets, func(target string) bool { return bytes.Contains(config, []byte(target)) })
 }

@@ -56,8 +56,6 @@ func isOursWithoutStamp(name string, content []byte) bool {
 	switch name {
 	case Targets:
 		return areOurTargets(content)
-	case Config:
-		return earlierConfig.Match(content)
 	case Jobs:
 		return earlierJobs.Match(content)
 	case Alerts:
@@ -116,23 +114,3 @@ scrape_configs:
     relabel_configs:
       - \{action: keep, source_labels: \[cluster\], regex: "[^"]+"\}
 )+$`)
-
-// earlierConfig matches the files of releases before 0.10.0, which have no checksum.
-var earlierConfig = regexp.MustCompile(`^# Scrapes the members of the clusters\. Copy this directory to the Prometheus server and
-# start it with this file, or copy rule_files and scrape_configs into its configuration\.
-rule_files: \[alerts\.yml\]
-
-scrape_configs:
-(  - job_name: "muster-[^"]+"
-    scheme: https
-    tls_config:
-      ca_file: "[^"/]+/ca\.crt"
-      cert_file: "[^"/]+/prometheus\.crt"
-      key_file: "[^"/]+/prometheus\.key"
-    static_configs:
-((      - targets: \["[^"]+"\]
-        labels: \{cluster: "[^"]+", host: "[^"]+"\}
-)+|      - labels: \{cluster: "[^"]+"\}
-        targets:
-(          - "[^"]+"
-)+))+$`)

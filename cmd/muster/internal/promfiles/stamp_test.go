@@ -45,7 +45,7 @@ func TestOnlyUnchangedFilesAreReplaced(t *testing.T) {
 		for release, content := range map[string]string{"this one": string(present[name]), "0.10.0": string(earlier)} {
 			for edited, before := range map[bool]string{false: content, true: strings.Replace(content, edit[0], edit[1], 1)} {
 				dir := dirWith(t, name, before)
-				result, _ := write(t, dir, cluster("b", "b:1"))
+				result := write(t, dir, cluster("b", "b:1"))
 				after := string(must(os.ReadFile(filepath.Join(dir, name)))(t))
 				asExpected := edited && after == before || !edited && strings.Contains(after, stampText)
 				if slices.Contains(result.Changed, name) != edited || !asExpected {
