@@ -68,7 +68,7 @@ func (s *State) FindServerChange(ctx context.Context) error {
 			return engine.Local(hint.Add(cause, "give all hosts the same server.binary"))
 		}
 	}
-	change.Cost = s.surveyor().costOfTotalLoss()
+	change.Cost, change.RestartsKubernetes = s.surveyor().costOfTotalLoss(), len(s.Cluster.Callers()) > 0 && !s.Copy.Is
 	s.ServerChange = change
 	return nil
 }

@@ -27,6 +27,8 @@ type ServerChange struct {
 	Instead string
 	// Cost is what the loss of all hosts would cost afterwards.
 	Cost string
+	// RestartsKubernetes reports that muster restarts the control plane. A kube-apiserver learns the features of etcd when it starts.
+	RestartsKubernetes bool
 	// DropsV2 reports that the present server has the v2 API, whose keys are in no snapshot.
 	DropsV2 bool
 }
@@ -138,8 +140,11 @@ func (d *diagnosis) unreadLedger() string {
 }
 
 func (c ServerChange) mayChange() error {
-	cause := fmt.Sprintf("the server changes from %s to %s, so all members stop until the new ones run; afterwards, the loss of all hosts costs %s",
-		c.From, c.To, c.Cost)
+	pause := "all members stop until the new ones run"
+	if c.RestartsKubernetes {
+		pause += ", and the control plane restarts"
+	}
+	cause := fmt.Sprintf("the server changes from %s to %s, so %s; afterwards, the loss of all hosts costs %s", c.From, c.To, pause, c.Cost)
 	return foresee(Outage, ServerChanges, cause, c.Instead)
 }
 

@@ -321,8 +321,8 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).sealed, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
 			{Code: WritesBlocked, Alerts: []string{"MusterCorruptAlarm"},
-				Cause: "`recover` has blocked writes, and was killed.",
-				Fix:   "`recover` again, or `ctl -- alarm disarm`"},
+				Cause: "`recover`, `reset` or a change of the server has blocked writes, and was killed.",
+				Fix:   "the same command, or `ctl -- alarm disarm`"},
 		}},
 		{find: (*diagnosis).backupDirs, kinds: []Kind{
 			{Code: BackupNotShared, Effects: PassesDoctor, Alerts: []string{"MusterBackupNotShared"},
