@@ -50,7 +50,7 @@ func (r *reader) boot(machines ...int) {
 
 // lose destroys machines, after apply has had the leader complete the continuous backup.
 func (r *reader) lose(machines ...int) {
-	r.Must("muster apply --yes")
+	r.Must("muster apply --yes --allow-problems") // an earlier accident may have left one
 	for _, number := range machines {
 		r.machines[number].Remove()
 		delete(r.machines, number)
