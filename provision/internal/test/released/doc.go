@@ -1,2 +1,3 @@
-// Package released tests that a program of another module compiles and runs as the manual says.
+// Package released tests what earlier releases have left: a program of another module, certificate directories,
+// ledgers and the records of hosts. testdata/write archives those of a further release.
 package released
