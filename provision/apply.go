@@ -22,6 +22,8 @@ import (
 	"muster/provision/internal/kube"
 	"muster/provision/internal/kube/kubekeys"
 	"muster/provision/internal/observe"
+	"muster/provision/internal/phase"
+	"muster/provision/internal/subject"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
@@ -72,7 +74,11 @@ func changeSteps(s *converge.State) []engine.Step {
 	steps = append(steps, installSteps(s)...)
 	steps = append(steps,
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),
-		engine.Together("start", s.StartMembers),
+		engine.Together("start", func(ctx context.Context) error {
+			// A change of the server, or a recovery, that was killed before its switch may have left writes blocked.
+			s.Members.Ready.Blocked = subject.Of(s.Run).Phase().Phase == phase.Preparing
+			return s.StartMembers(ctx)
+		}),
 		engine.Together("isolate", s.Isolate),
 		engine.Together("prune members", s.Prune),
 		engine.EachHost("make room", converge.MakeRoom),
@@ -82,7 +88,12 @@ func changeSteps(s *converge.State) []engine.Step {
 	}
 	steps = append(steps,
 		engine.Together("roll", s.Roll),
-		engine.Together("ready", s.Members.AwaitReady),
+		engine.Together("ready", func(ctx context.Context) error {
+			if err := s.Members.AwaitReady(ctx); err != nil || !s.Members.Ready.Blocked {
+				return err
+			}
+			return liftSeal(ctx, s)
+		}),
 		engine.EachHost("backups", install.Backup),
 		engine.Together("members", s.ChangeMembers),
 		engine.Together("verify", s.Verify),

@@ -25,7 +25,9 @@ func (s *Restore) decideCopy(ctx context.Context, seen *evidence.Result) (err er
 		s.becomeCopy(seen)
 	case told:
 		err = s.refuseOwnHosts(seen)
-	case s.plan().LosesWrites && !workstation.IsSeparate(s.Cluster):
+	case workstation.IsSeparate(s.Cluster):
+		s.Report(engine.Note, "examine", "", "these hosts get a COPY again, as this inventory has made one before")
+	case s.plan().LosesWrites:
 		s.Copy = converge.Copy{}
 		told, err = s.copyOrReplacement(ctx, seen)
 	}

@@ -172,8 +172,8 @@ func (d *diagnosis) unfinished() {
 		f.What = "the record of a restore that was given up is left on " + names(outdated, ", ") + "; that blocks nothing"
 		f.Remedy = apply.run() + " to delete it"
 	case d.heldSpace() != "":
-		f.What = "a restore or a recovery has ended before it replaced any data; that blocks nothing"
-		f.Remedy = "unless it still runs, " + apply.run() + " to delete those files"
+		f.What = "a restore, a recovery or a change of the server has ended before it replaced any data"
+		f.Remedy = "unless that command still runs, " + apply.run() + " to give it up and delete those files"
 		f = d.afterServerChange(f)
 	default:
 		return

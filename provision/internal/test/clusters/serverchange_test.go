@@ -8,6 +8,25 @@ import (
 	"muster/provision"
 )
 
+func TestApplyGivesUpAChangeThatHasBlockedWrites(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.put(0, "k1", "v")
+	l.accepts(provision.Outage)
+	for _, stopped := range []bool{true, false} {
+		l.load("server: {binary: " + buildEtcd(t) + "}\n")
+		l.crash("systemctl stop", func() error { _, err := l.apply(); return err })
+		if l.systemctl("restart", 0); stopped {
+			l.systemctl("stop", 0)
+		}
+		l.load("")
+		l.mustApply()
+		l.put(0, "k1", "again")
+		l.mustBeDone()
+	}
+}
+
 func TestApplyChangesTheServerOfStaticPods(t *testing.T) {
 	t.Parallel()
 	l := newStackedLab(t, 3)

@@ -182,7 +182,7 @@ func (e *episode) giveUp(command string, reached progress) {
 		e.rebootAll()
 		e.settle(e.machines)
 		if e.status().first().Code == "writes-blocked" { // only the operator knows that the command will not be repeated
-			e.mustRun("ctl", "--", "alarm", "disarm")
+			e.mustRun("apply")
 		}
 		return
 	}
