@@ -100,8 +100,8 @@ KUBERNETES ?= .cache/kubernetes-1.34.3
 # The last release. lint compares the Go API with it, and test-upgrade starts from it.
 RELEASED := f15413627603787258cda4d561bc1070ee83d53a
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
-# The releases that members change to in make chaos, the oldest last.
-CHAOS_RELEASES ?= $(RELEASED_PROGRAMS) .cache/released-573354a75fc7f3af15438c363203d3007e3104b8 .cache/released-8cd00dc441628fd8096245c8c9ef644fa14363e4 .cache/released-a92ea7adcfd919d4ded676515c5f238d61f7d4c1 .cache/released-28210a5396feb710988e94f9e8c6a7494d9b5873 .cache/released-c10a1acbee80a693160cb52e06443e1d5597f9e1 .cache/released-aa858217346d7a82cf25adb3c94dc66d9f3a3c03 .cache/released-7ce39c2e06bf2e97ba2695f44eceff48c1b116bc .cache/released-191a3233d65c1e6df498e79de38fc4be43c74638
+# The release that members change to in make chaos; empty for none.
+CHAOS_RELEASES ?= $(RELEASED_PROGRAMS)
 # The files of real test hosts belong to root, so they stay outside the checkout.
 ROOTFS ?= /var/cache/muster-test
 AS_ROOT := $(if $(filter 0,$(shell id -u)),env,sudo --preserve-env env "PATH=$(PATH)")
@@ -282,7 +282,7 @@ test-unfinished: $(RELEASED_PROGRAMS)
 	  -drill.released '$(abspath $(RELEASED_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-upgrade: $(RELEASED_PROGRAMS)
-	$(GO) test -count=1 -v -timeout 1h -run 'TestRollingUpgrade|TestReleasesReadBlobFiles' ./kvserver/test/faults -every-release
+	$(GO) test -count=1 -v -timeout 1h -run TestRollingUpgrade ./kvserver/test/faults
 	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/test/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 

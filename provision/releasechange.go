@@ -8,9 +8,8 @@ import (
 	"muster/provision/hint"
 )
 
-// testedDistance is from how many minor versions before this release TestRollingUpgrade upgrades a
-// cluster, and goes back.
-const testedDistance = 10
+// lastToSkip is the minor version of the last release that replaces every earlier one in one step.
+const lastToSkip = 10
 
 // releaseChange is the replacement of the musterd of a member.
 type releaseChange struct {
@@ -35,19 +34,15 @@ func (c releaseChange) Check() error {
 		return hint.Add(fmt.Errorf("the member has musterd %s, and this muster (%s) would downgrade it to %s", c.From, c.Muster, c.To),
 			fmt.Sprintf("use release %s or later; to go back on purpose, pass --allow-downgrade to apply, recover or restore", c.From))
 	}
-	distance, limit := c.To.Minor-c.From.Minor, int64(testedDistance)
-	if max(c.From.Minor, c.To.Minor) > c.Muster.Minor { // a later release guarantees only its neighbours
-		limit = 1
-	}
 	switch {
 	case c.Rebuilds, c.Alone && !c.Downgrades(): // a release opens the data of every earlier one
 		return nil
 	case c.From.Major != c.To.Major:
 		return hint.Add(c.unsupported(), "follow docs/upgrading.md of the newer release, and use its binaries")
-	case distance > limit:
-		return c.through(c.From.Minor + limit)
-	case distance < -limit:
-		return c.through(c.From.Minor - limit)
+	case c.To.Minor > c.From.Minor+1:
+		return c.through(max(c.From.Minor+1, min(lastToSkip, c.To.Minor-1)))
+	case c.To.Minor < c.From.Minor-1:
+		return c.through(c.From.Minor - 1)
 	}
 	return nil
 }

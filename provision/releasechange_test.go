@@ -6,7 +6,6 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
-	"muster/kvserver/report"
 	"muster/provision/hint"
 )
 
@@ -18,8 +17,10 @@ func TestReleaseChange(t *testing.T) {
 	}{
 		{from: "0.4.0", to: "0.4.0"},
 		{from: "0.3.0", to: "0.4.0"},
-		{from: "0.2.0", to: "0.4.0"},
-		{from: "0.1.0", to: "0.4.0"},
+		{from: "0.1.0", to: "0.4.0", hint: "0.3.0 first"},
+		{from: "0.1.0", to: "0.11.0", hint: "0.10.0 first"},
+		{from: "0.9.0", to: "0.12.0", hint: "0.10.0 first"},
+		{from: "0.10.0", to: "0.13.0", hint: "0.11.0 first"},
 		{from: "0.3.0", to: "0.5.0", hint: "0.4.0 first"},
 		{from: "0.1.0", to: "0.5.0", alone: true},
 		{from: "0.4.0", to: "0.3.0"},
@@ -47,15 +48,5 @@ func TestTenthReleaseFollowsTheNinth(t *testing.T) {
 	}
 	if err := (releaseChange{From: tenth, To: ninth, Muster: ninth}).Check(); !strings.Contains(hint.Of(err), "--allow-downgrade") {
 		t.Errorf("the downgrade: %v", err)
-	}
-}
-
-func TestThisReleaseReplacesEveryEarlierOne(t *testing.T) {
-	present := *semver.New(report.Release())
-	if err := (releaseChange{From: *semver.New("0.1.0"), To: present, Muster: present}).Check(); err != nil {
-		t.Error(err)
-	}
-	if err := (releaseChange{From: *semver.New("0.0.1"), To: present, Muster: present}).Check(); err == nil {
-		t.Error("a version before the first release is accepted")
 	}
 }

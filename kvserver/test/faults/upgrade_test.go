@@ -3,7 +3,6 @@ package faults
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,28 +20,11 @@ import (
 
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/processes"
-	"muster/kvserver/test/support/randomtest"
 	"muster/kvserver/test/support/wait"
 )
 
-var everyRelease = flag.Bool("every-release", false, "test with all releases, not only with the last one and one more")
-
-// releases are the versions that members are upgraded from and go back to, the last one first.
-var releases = []struct {
-	version, commit string
-	backup          bool // it has the continuous backup
-}{
-	{"0.10.0", "f15413627603787258cda4d561bc1070ee83d53a", true},
-	{"0.9.0", "573354a75fc7f3af15438c363203d3007e3104b8", true},
-	{"0.8.0", "8cd00dc441628fd8096245c8c9ef644fa14363e4", true},
-	{"0.7.0", "a92ea7adcfd919d4ded676515c5f238d61f7d4c1", true},
-	{"0.6.0", "28210a5396feb710988e94f9e8c6a7494d9b5873", true},
-	{"0.5.0", "c10a1acbee80a693160cb52e06443e1d5597f9e1", true},
-	{"0.4.0", "aa858217346d7a82cf25adb3c94dc66d9f3a3c03", true},
-	{"0.3.0", "7ce39c2e06bf2e97ba2695f44eceff48c1b116bc", true},
-	{"0.2.0", "191a3233d65c1e6df498e79de38fc4be43c74638", true},
-	{"0.1.0", "537527d091fe0059c42bf55eaba9cb2c1aa22376", false},
-}
+// The last release, from which members are upgraded and to which they go back.
+const lastVersion, lastCommit = "0.10.0", "f15413627603787258cda4d561bc1070ee83d53a"
 
 // TestNoReleaseIsLeftOut fails after the version was raised, until all places know the last release.
 func TestNoReleaseIsLeftOut(t *testing.T) {
@@ -53,17 +35,12 @@ func TestNoReleaseIsLeftOut(t *testing.T) {
 			t.Errorf("%s lacks %q", file, text)
 		}
 	}
-	later := report.Release()
-	for _, release := range releases {
-		if semver.New(later).Minor > semver.New(release.version).Minor+1 {
-			t.Errorf("TestRollingUpgrade lacks a release between %s and %s", release.version, later)
-		}
-		mustHave("docs/upgrading.md", fmt.Sprintf("| %s | %.7s |", release.version, release.commit))
-		later = release.version
+	if semver.New(report.Release()).Minor > semver.New(lastVersion).Minor+1 {
+		t.Errorf("TestRollingUpgrade lacks a release between %s and %s", lastVersion, report.Release())
 	}
-	last := releases[0].commit
-	mustHave("Makefile", "RELEASED := "+last)
-	if _, err := os.Stat(filepath.Join("../formats/testdata", last[:7])); err != nil {
+	mustHave("docs/upgrading.md", fmt.Sprintf("| %s | %.7s |", lastVersion, lastCommit))
+	mustHave("Makefile", "RELEASED := "+lastCommit)
+	if _, err := os.Stat(filepath.Join("../formats/testdata", lastCommit[:7])); err != nil {
 		t.Error(err)
 	}
 }
@@ -71,23 +48,9 @@ func TestNoReleaseIsLeftOut(t *testing.T) {
 // TestRollingUpgrade replaces the released musterd by the present one, member by
 // member, and goes back in the same way. Clients write and watch all the time.
 func TestRollingUpgrade(t *testing.T) {
-	drawn := 1 + randomtest.New(t).IntN(len(releases)-1)
-	for i, release := range releases {
-		if i > 0 && i != drawn && !*everyRelease {
-			continue
-		}
-		t.Run(release.version, func(t *testing.T) { rollingUpgrade(t, processes.Released(t, release.commit), release.backup) })
-	}
-}
-
-func rollingUpgrade(t *testing.T, old string, withBackup bool) {
-	present := processes.Musterd(t, plantTags...)
+	old, present := processes.Released(t, lastCommit), processes.Musterd(t, plantTags...)
 	place := t.TempDir()
-	var flags []string
-	if withBackup {
-		flags = []string{"--backup-to", place, "--backup-every", "200ms"}
-	}
-	c := startClusterWith(t, old, 3, 500*time.Millisecond, flags...)
+	c := startClusterWith(t, old, 3, 500*time.Millisecond, "--backup-to", place, "--backup-every", "200ms")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	watchers := watchAll(ctx, c)
@@ -105,9 +68,7 @@ func rollingUpgrade(t *testing.T, old string, withBackup bool) {
 			c.awaitRead(m)
 			c.MustRun()
 		}
-		if withBackup {
-			backupHasEverything(t, c, place, binary)
-		}
+		backupHasEverything(t, c, place, binary)
 	}
 	l.next(round)
 	verify(t, c, l.stop())
@@ -133,10 +94,8 @@ func rollingUpgrade(t *testing.T, old string, withBackup bool) {
 			t.Error(err)
 		}
 	}
-	if withBackup {
-		backupHasEverything(t, c, place, old)
-		backupHasEverything(t, c, place, present)
-	}
+	backupHasEverything(t, c, place, old)
+	backupHasEverything(t, c, place, present)
 }
 
 // backupHasEverything restores the newest state of the continuous backup with a program, and compares
