@@ -2,12 +2,9 @@ package relay
 
 import (
 	"context"
-	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"muster/kvserver/mvcc"
 )
@@ -69,11 +66,7 @@ func (t *Route) addPrevious(ctx context.Context, lacking []*mvccpb.Event) (done 
 			break
 		}
 	}
-	err = t.conn.Invoke(ctx, previousMethod, request, response)
-	if status.Code(err) == codes.Unimplemented {
-		return t.addPreviousFromHistory(ctx, lacking)
-	}
-	if err != nil {
+	if err := t.conn.Invoke(ctx, previousMethod, request, response); err != nil {
 		return 0, 0, err
 	}
 	done = min(len(lacking), len(response.GetEvents()))
@@ -81,29 +74,4 @@ func (t *Route) addPrevious(ctx context.Context, lacking []*mvccpb.Event) (done 
 		event.PrevKv = response.GetEvents()[i].GetPrevKv()
 	}
 	return done, response.GetCompactRevision(), nil
-}
-
-// addPreviousFromHistory completes the events of the first revision with the help of a member of release 0.6.0.
-func (t *Route) addPreviousFromHistory(ctx context.Context, lacking []*mvccpb.Event) (done int, compacted int64, err error) {
-	rev := lacking[0].Kv.ModRevision
-	var keys []string
-	for ; done < len(lacking) && lacking[done].Kv.ModRevision == rev; done++ {
-		keys = append(keys, string(lacking[done].Kv.Key))
-	}
-	request := &pb.RangeRequest{Key: []byte(slices.Min(keys)), RangeEnd: []byte(slices.Max(keys) + "\x00"), MinModRevision: rev, MaxModRevision: rev}
-	past := &pb.WatchResponse{}
-	if err := t.conn.Invoke(ctx, HistoryMethod, request, past); err != nil {
-		return 0, 0, err
-	}
-	if max(past.GetHeader().GetRevision(), past.GetCompactRevision()) < rev {
-		return 0, 0, nil
-	}
-	versions := map[string]*mvccpb.KeyValue{}
-	for _, event := range past.GetEvents() {
-		versions[string(event.Kv.Key)] = event.PrevKv
-	}
-	for i, key := range keys {
-		lacking[i].PrevKv = versions[key]
-	}
-	return done, past.GetCompactRevision(), nil
 }

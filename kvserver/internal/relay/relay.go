@@ -172,7 +172,7 @@ func (r *Relay) choose() uint64 {
 	return chosen
 }
 
-// connected begins to connect, and does not wait. A member of a release before 0.6.0 refuses.
+// connected begins to connect, and does not wait.
 func (r *Relay) connected(member uint64) bool {
 	if r.conns[member] == nil {
 		conn, err := grpc.NewClient("passthrough:///member",

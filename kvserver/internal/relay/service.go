@@ -20,9 +20,9 @@ const (
 	// FollowMethod sends each new revision. The header has the last one, also if its events are left out.
 	FollowMethod = "/muster.Relay/Follow"
 	// HistoryMethod returns the first events in a range of keys and revisions, with their previous
-	// versions unless KeysOnly is set, which release 0.6.0 ignores. The header has the last revision that was read.
+	// versions unless KeysOnly is set. The header has the last revision that was read.
 	HistoryMethod = "/muster.Relay/History"
-	// previousMethod returns the previous versions of the first events of the request. Release 0.6.0 lacks it.
+	// previousMethod returns the previous versions of the first events of the request.
 	previousMethod = "/muster.Relay/Previous"
 )
 

@@ -154,7 +154,6 @@ func (s *stage) episode(ctx context.Context, number int) (*report.Episode, error
 		return nil, err
 	}
 	h := history.New(first, fmt.Sprintf("e%d-", number))
-	h.Mixed = s.mixed
 	e := &report.Episode{Number: number, Seed: s.options.seed, Members: len(s.cluster.Members()), History: h}
 	s.mu.Lock()
 	s.notify = func(member, what string) {

@@ -275,13 +275,6 @@ func (m *Member) Use(binary string) {
 	m.binary = binary
 }
 
-// RunsEarlierRelease reports whether Use has replaced the binary of the cluster.
-func (m *Member) RunsEarlierRelease() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.binary != m.cluster.options.Binary
-}
-
 // retire ends the member for good. Its data stays.
 func (m *Member) retire() error {
 	m.mu.Lock()

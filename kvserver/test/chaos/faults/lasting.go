@@ -80,15 +80,7 @@ func (t *trial) restart(m *cluster.Member) {
 	t.majority = append(t.majority, m)
 }
 
-// uncheckedLength is how long a fault lasts beside earlier releases, which must serve only after its repair.
-const uncheckedLength = 2 * time.Second
-
 func (t *trial) check(ctx context.Context) {
-	if slices.ContainsFunc(append(t.Cluster.Members(), t.leader), (*cluster.Member).RunsEarlierRelease) {
-		t.Happened(t.leader.Name, "led before "+t.Kind+" beside an earlier release")
-		wait(ctx, uncheckedLength)
-		return
-	}
 	situation := fmt.Sprintf("%q (%s)", t.Kind, strings.Join(t.events, ", "))
 	var checks sync.WaitGroup
 	checks.Go(func() { t.Live.Serve(ctx, t.majority, situation) })

@@ -140,9 +140,7 @@ type History struct {
 	First int64
 	// Prefix is what all its keys begin with, and no others.
 	Prefix string
-	// Mixed says that members may run earlier releases, whose leaders renew a revoked lease during a long apply.
-	Mixed bool
-	start time.Time
+	start  time.Time
 
 	mu         sync.Mutex
 	operations []*Operation

@@ -91,8 +91,6 @@ func TestJudge(t *testing.T) {
 		{"a request applied twice", func(s *scene) { s.events[5] = put(15, "eonce", "d", 14, 2, 0); s.kvs[2] = s.events[5].GetKv() }, "applied twice"},
 		{"a lease that ended early", func(s *scene) { s.lease.Renewed = 190 * ms }, "lease ended early"},
 		{"a revoked lease that came back", func(s *scene) { s.lease.Revoking, s.lease.Revived = 180*ms, 190*ms }, "lease revived"},
-		{"the same beside an earlier release", func(s *scene) { s.Mixed, s.lease.Revoking, s.lease.Revived = true, 180*ms, 190*ms }, ""},
-		{"an expired lease beside an earlier release", func(s *scene) { s.Mixed, s.lease.Revived = true, 190*ms }, "lease revived"},
 		{"a lease that came back", func(s *scene) { s.lease.Revived = 190 * ms }, "lease revived"},
 		{"a member without a key", func(s *scene) { s.kvs = s.kvs[1:] }, "contents"},
 		{"a watch with a gap of its own", func(s *scene) {

@@ -38,7 +38,7 @@ func (l *Lease) promised() time.Duration {
 // promised, and that none came back.
 func (h *History) judgeLeases(t *truth, v *violations) {
 	for _, l := range h.leases {
-		if l.Revived != 0 && (l.Revoking == 0 || !h.Mixed) {
+		if l.Revived != 0 {
 			v.add("lease revived", l.Revived, "lease %x was renewed at %v, after its end", l.ID, l.Revived.Round(time.Millisecond))
 		}
 		if l.Key == "" {

@@ -35,9 +35,7 @@ func newDisk(e *episode, dir, mountPoint string) *disk {
 	}
 	e.must(err)
 	e.must(os.Mkdir(d.content(), 0o700))
-	if !e.programs.onlyHints { // those releases cannot install a cluster on a new ext4 file system
-		e.must(os.Mkdir(filepath.Join(d.content(), "lost+found"), 0o700))
-	}
+	e.must(os.Mkdir(filepath.Join(d.content(), "lost+found"), 0o700))
 	e.must(d.mount())
 	return d
 }

@@ -57,29 +57,6 @@ func (e *episode) chooseHistory(hint string) (history string) {
 	return history
 }
 
-// followHints is a step with a release that has no findings. It does not name needs, so the operator
-// provides everything first.
-func (r *repair) followHints(s status) (verdict, string) {
-	for _, need := range []string{"machine", "pki", "disk", "disk-space", "clock", "quota", "backup-store"} {
-		if r.provide(need) == provided {
-			r.settle(r.machines)
-			return "", ""
-		}
-	}
-	args := r.suggestion(hints(s.text))
-	if args == nil {
-		args = r.suggestion(hints(r.muster("plan").text))
-	}
-	if args == nil {
-		args = r.suggestion(r.muster("doctor").text)
-	}
-	if args == nil {
-		return noWayOut, "status fails, and neither plan nor doctor suggests a command"
-	}
-	r.follow(args)
-	return "", ""
-}
-
 func TestCommandIn(t *testing.T) {
 	for text, want := range map[string]string{
 		"restore the directory, or run muster replace controller-1 to create the member": "replace controller-1",

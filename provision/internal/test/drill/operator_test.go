@@ -100,7 +100,7 @@ func (e *episode) repair() bool {
 // step asks muster and does what it says. If that is nothing, step returns the reason.
 func (r *repair) step() (verdict, string) {
 	s := r.status()
-	if r.hindered && (r.programs.onlyHints || s.namesObstacle()) {
+	if r.hindered && s.namesObstacle() {
 		r.note("muster status: %s", describe(s.Findings...))
 		r.removeObstacles()
 		r.followed = finding{}
@@ -115,9 +115,6 @@ func (r *repair) step() (verdict, string) {
 		}
 		r.finish(s)
 		return "", ""
-	}
-	if r.programs.onlyHints {
-		return r.followHints(s)
 	}
 	f := s.first()
 	if args := r.suggestion(hints(s.text)); len(s.Findings) == 0 && args != nil { // no certificates and no member

@@ -5,7 +5,6 @@ package drill
 import (
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"muster/provision/internal/test/testenv"
@@ -18,8 +17,6 @@ type programs struct {
 	musterd string
 	// etcd is a launcher.
 	etcd string
-	// onlyHints is set for releases whose status has no findings.
-	onlyHints bool
 }
 
 func preparePrograms(t *testing.T, dir string) programs {
@@ -52,7 +49,5 @@ func preparePrograms(t *testing.T, dir string) programs {
 		t.Fatal(err)
 	}
 	run("cp", filepath.Join(dir, "muster"), p.muster)
-	// The flag was released together with the findings.
-	p.onlyHints = !strings.Contains(run(p.muster, "apply", "--help"), "--new-cluster")
 	return p
 }
