@@ -71,6 +71,9 @@ func ReadIdentity(file string, passphrase func(file string) ([]byte, error)) (*I
 		}
 		return i.lockedBy(passphrase, func(secret []byte) ([]age.Identity, error) { return sshIdentity(DecryptSSH(text, secret)) }), nil
 	}
+	if errors.Is(err, ErrUnsupported) {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", file, errNoIdentity)
 	}

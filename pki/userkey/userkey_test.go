@@ -94,10 +94,7 @@ func TestAgeKeys(t *testing.T) {
 
 func TestSSHKeys(t *testing.T) {
 	tier.Need(t, "ssh-keygen")
-	for _, options := range []string{
-		"-t ed25519", "-t ed25519 -Z aes256-gcm@openssh.com", "-t ed25519 -Z aes128-ctr", "-t ed25519 -Z aes192-cbc",
-		"-t ed25519 -Z chacha20-poly1305@openssh.com", "-t rsa -b 2048 -m PKCS8",
-	} {
+	for _, options := range []string{"-t ed25519", "-t ed25519 -Z aes256-cbc", "-t rsa -b 2048 -m PKCS8"} {
 		t.Run(options, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "id")
 			must(exec.Command("ssh-keygen", append(strings.Fields(options), "-a", "2", "-N", "secret", "-f", file)...).Output())
@@ -105,6 +102,16 @@ func TestSSHKeys(t *testing.T) {
 				checkLocked(t, string(must(os.ReadFile(file+".pub"))), private)
 			}
 		})
+	}
+}
+
+func TestOtherCipherIsRefusedBeforeThePassphrase(t *testing.T) {
+	tier.Need(t, "ssh-keygen")
+	file := filepath.Join(t.TempDir(), "id")
+	must(exec.Command("ssh-keygen", "-t", "ed25519", "-Z", "aes128-ctr", "-a", "2", "-N", "secret", "-f", file).Output())
+	var explained *Error
+	if _, err := ReadIdentity(file, nil); !errors.As(err, &explained) || !strings.Contains(explained.Hint(), "ssh-keygen -p") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -127,6 +127,7 @@ func (d *document) checkIdentityFile(field, path string) {
 	var encrypted *ssh.PassphraseMissingError
 	switch {
 	case err != nil && agent != "": // the agent may have the key
+	case errors.Is(err, userkey.ErrUnsupported): // the login goes through ssh
 	case errors.As(err, &encrypted):
 		if !d.canPrompt {
 			d.problem(field, name+" is encrypted, and there is no ssh-agent and no terminal to ask for the passphrase",

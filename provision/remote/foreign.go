@@ -5,17 +5,18 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"muster/pki/userkey"
 )
 
 // This file recognizes the keys that ssh can use and the own client cannot.
-
-const dsaCertificate = "ssh-dss-cert-v01@openssh.com"
 
 var errKnownByDSA = errors.New("known_hosts has a DSA key for the host, which the built-in client cannot verify")
 
 // isForeignKey compares texts, because x/crypto has no type for these errors.
 func isForeignKey(err error) bool {
-	return strings.Contains(err.Error(), "unknown key algorithm") || strings.Contains(err.Error(), "unhandled key type")
+	return errors.Is(err, userkey.ErrUnsupported) ||
+		strings.Contains(err.Error(), "unknown key algorithm") || strings.Contains(err.Error(), "unhandled key type")
 }
 
 // hasForeign reports whether ssh has a key that a login has not offered.
@@ -26,11 +27,11 @@ func (k *keyring) hasForeign(l *login) bool {
 			return true
 		}
 	}
-	return !l.hop.settings.is("pkcs11provider", "", "none") || len(foreignCertificates(l.hop)) > 0
+	return !l.hop.settings.is("pkcs11provider", "", "none") || hasForeignCertificate(l.hop)
 }
 
-// foreignCertificates returns the types of the certificates that x/crypto cannot read, such as those of a DSA key or CA.
-func foreignCertificates(h hop) (types []string) {
+// hasForeignCertificate reports one that x/crypto cannot read, such as that of a DSA key or CA.
+func hasForeignCertificate(h hop) bool {
 	files := slices.Clone(h.certificateFiles)
 	for _, path := range h.identityFiles {
 		files = append(files, path, path+".pub", path+"-cert.pub")
@@ -41,10 +42,10 @@ func foreignCertificates(h hop) (types []string) {
 		}
 		text, _ := os.ReadFile(path) // ssh could not read it either
 		if kind, _, _ := strings.Cut(string(text), " "); strings.HasSuffix(kind, "-cert-v01@openssh.com") && readPublic(path) == nil {
-			types = append(types, kind)
+			return true
 		}
 	}
-	return types
+	return false
 }
 
 // knownByDSA reports whether ssh would verify the host with a DSA key of known_hosts.

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"bytes"
-	"crypto/dsa" //nolint:staticcheck // earlier releases log in with such keys
 	"errors"
 	"fmt"
 	"io"
@@ -114,15 +113,14 @@ func signerOf(private any, err error) (ssh.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if key, ok := private.(*dsa.PrivateKey); ok {
-		return newDSASigner(key)
-	}
 	return ssh.NewSignerFromKey(private)
 }
 
 // formatProblem names the format of a file that is no usable private key.
 func formatProblem(path string, text []byte, err error) error {
 	switch {
+	case errors.Is(err, userkey.ErrUnsupported):
+		return fmt.Errorf("identity file %s: %w", path, err)
 	case len(bytes.TrimSpace(text)) == 0:
 		return hint.Add(fmt.Errorf("identity file %s is empty", path), "restore it, or use another key")
 	case bytes.HasPrefix(text, []byte("PuTTY-User-Key-File")):

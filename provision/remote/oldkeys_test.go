@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,7 +9,6 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/pki/userkey"
 	"muster/provision/internal/test/testenv"
 )
 
@@ -22,31 +20,6 @@ func keygen(t *testing.T, args ...string) {
 	}
 	if err != nil {
 		t.Fatalf("ssh-keygen %s: %v\n%s", args, err, out)
-	}
-}
-
-func TestLoginWithDSA(t *testing.T) {
-	c := &randomConfig{t: t, dir: t.TempDir(), alias: "127.0.0.1"}
-	keygen(t, "-t", "dsa", "-m", "PEM", "-N", "", "-f", c.path("key"))
-	c.lab = newSSHLab(t, "-o", "PubkeyAcceptedKeyTypes=+ssh-dss", "-o", "AuthorizedKeysFile="+c.path("key.pub"))
-	c.target = Target{Name: "controller-0", Address: c.alias}
-	c.write("known_hosts", "")
-	c.write("config", fmt.Sprintf("Port %d\nUser %s\nNoHostAuthenticationForLocalhost yes\nIdentityFile %s\n", c.lab.host.port, c.lab.user, c.path("key")))
-	if got, err := c.muster(); got.login == "" {
-		t.Errorf("no login: %s", err)
-	}
-
-	keygen(t, "-p", "-m", "PEM", "-N", "secret", "-f", c.path("key"))
-	text, err := os.ReadFile(c.path("key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := userkey.DecryptSSH(text, []byte("wrong")); err == nil {
-		t.Error("a wrong passphrase opens the key")
-	}
-	id := newKeyring(Options{Prompt: func(string) ([]byte, error) { return []byte("secret"), nil }}).read(c.path("key"))
-	if key, err := id.unlock(); err != nil || !sameKey(key.PublicKey(), id.public) {
-		t.Errorf("the decrypted key is not the one of key.pub: %v", err)
 	}
 }
 

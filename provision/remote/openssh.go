@@ -91,10 +91,6 @@ func (d *Dialer) sshOptions(h hop, s seen) []string {
 	if s.FileAccepted { // the keys of the agent would come first, and might exceed MaxAuthTries
 		options = append(options, "-oIdentitiesOnly=yes")
 	}
-	if slices.Contains(foreignCertificates(h), dsaCertificate) { // 0.6.0 has offered it without being told to
-		accepted := cmp.Or(h.settings.get("pubkeyacceptedalgorithms"), h.settings.get("pubkeyacceptedkeytypes"))
-		options = append(options, "-oPubkeyAcceptedKeyTypes="+accepted+",ssh-dss*")
-	}
 	return append(options, h.settings.override("ForkAfterAuthentication=no", "RemoteCommand=none", "StdinNull=no")...)
 }
 

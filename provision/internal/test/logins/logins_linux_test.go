@@ -127,6 +127,10 @@ func TestSameLoginsAsSSH(t *testing.T) {
 		{name: "DSA host key, not allowed", host: allowDSA, prepare: dsaHost + knownAs("dsa"), refusal: "ssh-dss"},
 		{name: "only the DSA key is known", host: allowDSA + "HostKey @/dsa", client: allowDSA, prepare: dsaKeys + knownAs("dsa")},
 		{name: "DSA CA", host: allowDSA, prepare: dsaKeys + certifiedBy("dsa")},
+		{
+			name: "DSA key in PEM", host: allowDSA, client: allowDSA,
+			prepare: dsaKeys + "ssh-keygen -q -p -m PEM -N '' -f dsa; cp dsa user; cp dsa.pub user.pub; cp dsa.pub authorized",
+		},
 		{name: "certified DSA key", host: allowDSA, client: allowDSA, prepare: dsaKeys + "cp dsa user; cp dsa.pub user.pub; " + certifiedBy("other")},
 		{name: "pin before known_hosts", host: secondFactor, prepare: knownAs("other"), pin: "host", questions: 1},
 		{name: "changed key", prepare: knownAs("other"), refusal: changed, connections: 1},
