@@ -21,7 +21,7 @@ var builds = map[string][]string{
 	"provision/internal/test/drill":      {"cmd/muster"},
 	"provision/internal/test/kubernetes": {"cmd/muster", "cmd/musterd", "cmd/musterctl"},
 	"provision/internal/test/lab":        {"cmd/muster"},
-	"provision/internal/test/released":   {"provision", "provision/practice", "provision/simulated", "provision/step"},
+	"provision/internal/test/released":   {"provision", "provision/simulated"},
 	"provision/internal/test/testenv":    {"cmd/musterd", "cmd/musterctl"},
 }
 
