@@ -27,7 +27,6 @@ require (
 	github.com/jedib0t/go-pretty/v6 v6.8.3 // tables, and one live line per host
 	github.com/johannesboyne/gofakes3 v1.2.0 // an S3 service for the tests
 	github.com/jonboulle/clockwork v0.5.0 // a clock that tests move, for what happens by the hour
-	github.com/kevinburke/ssh_config v1.6.0 // reads ~/.ssh/config as ssh does
 	github.com/klauspost/compress v1.20.3 // gzip that keeps up with the network; zstd for the raft log and the backups
 	github.com/minio/minio-go/v7 v7.4.1 // the continuous backup in S3-compatible services
 	github.com/pkg/sftp v1.13.13 // uploads binaries and snapshots with concurrent writes; the SFTP server of simulated hosts

@@ -208,9 +208,7 @@ func sshIdentity(private any, err error) ([]age.Identity, error) {
 // tidy undoes what editors, password managers and Windows do to a text: UTF-16, a byte order mark,
 // other line ends, and spaces around lines.
 func tidy(text []byte) []byte {
-	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
-		text = decoded
-	}
+	text, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), text) // it replaces invalid UTF-16, and has no error
 	var lines []byte
 	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
 		if line = bytes.TrimSpace(line); len(line) > 0 {

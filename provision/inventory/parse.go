@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -10,9 +9,10 @@ import (
 	"sort"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 	"gopkg.in/yaml.v3"
 )
 
@@ -26,23 +26,10 @@ const noBreakSpace = '\u00A0'
 // noBreakAfterKey finds one where YAML needs a space.
 var noBreakAfterKey = regexp.MustCompile(`^ *(- *)?([\w-]+:|-)\x{00A0}`)
 
-// decoded returns a text in UTF-16 with a byte order mark as UTF-8, and any other text
-// as it is.
+// decoded returns a text as UTF-8 without a byte order mark.
 func decoded(text []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(text, []byte{0xFF, 0xFE}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(text, []byte{0xFE, 0xFF}):
-		order = binary.BigEndian
-	default:
-		return text
-	}
-	units := make([]uint16, 0, len(text)/2)
-	for rest := text[2:]; len(rest) >= 2; rest = rest[2:] {
-		units = append(units, order.Uint16(rest))
-	}
-	return []byte(string(utf16.Decode(units)))
+	text, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), text) // it replaces invalid UTF-16, and has no error
+	return text
 }
 
 // parse turns the text into the root nodes of its documents. It returns none
@@ -91,7 +78,7 @@ func (d *document) checkCharacters(text []byte) bool {
 			d.problems = append(d.problems, Problem{File: d.file, Line: line, Column: column, Text: what, Hint: hint})
 		}
 	}
-	lines := bytes.Split(bytes.TrimPrefix(text, []byte("\uFEFF")), []byte("\n"))
+	lines := bytes.Split(text, []byte("\n"))
 	for i, line := range lines {
 		line = bytes.TrimSuffix(line, []byte("\r"))
 		content := bytes.TrimLeft(line, " \t")

@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/pem"
 	"fmt"
@@ -108,7 +107,7 @@ func (d *document) readStoreCA(b *Backup, field string) {
 		d.problem(field, err.Error(), fix)
 		return
 	}
-	text = bytes.TrimPrefix(decoded(text), []byte("\uFEFF"))
+	text = decoded(text)
 	for _, cert := range pemfile.Certificates(text) {
 		b.roots += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
 	}

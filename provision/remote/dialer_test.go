@@ -381,6 +381,8 @@ func TestRoute(t *testing.T) {
 	w := newWorkstation(t)
 	w.write("config", `
 Host loop
+  ProxyJump back
+Host back
   ProxyJump loop
 Host chain
   ProxyJump a@one:2201,two
@@ -568,13 +570,6 @@ func TestRefusedConnectionIsRetried(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-}
-
-func TestUnparsableConfigIsLeftOut(t *testing.T) {
-	w := newWorkstation(t)
-	w.write("config", "NoSuchKeyword yes\n")
-	_, target := pinned(t, w)
-	dialed(t, w, target)
 }
 
 // Without an ssh_config, known_hosts is where ssh has it.

@@ -6,20 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"log/slog"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/kevinburke/ssh_config"
+	"muster/provision/hint"
 )
 
 // settings are the SSH configuration of one host: the values of each keyword, in
@@ -55,8 +51,7 @@ func sshDir(homes ...string) string {
 // systemConfig is the configuration that ssh reads after the user's own.
 const systemConfig = "/etc/ssh/ssh_config"
 
-// clientConfig is the SSH configuration of the workstation. The program ssh
-// evaluates it; without that program, muster reads the files.
+// clientConfig is the SSH configuration of the workstation. The program ssh evaluates it.
 type clientConfig struct {
 	home   string // what ~ means
 	sshDir string
@@ -66,16 +61,12 @@ type clientConfig struct {
 	// passwdHome is what ~ means for ssh, which ignores $HOME.
 	passwdHome string
 	localUser  string
-	log        *slog.Logger
-	warn       *sync.Once
-	parsed     func() []*ssh_config.Config
 }
 
 func readClientConfig(opts Options) clientConfig {
-	c := clientConfig{sshDir: opts.SSHDir, home: filepath.Dir(opts.SSHDir), files: opts.ConfigFiles, log: opts.Log, warn: new(sync.Once)}
+	c := clientConfig{sshDir: opts.SSHDir, home: filepath.Dir(opts.SSHDir), files: opts.ConfigFiles}
 	c.localUser, c.passwdHome = account()
 	c.program, _ = exec.LookPath("ssh") // empty if it is missing
-	c.parsed = sync.OnceValue(c.parse)
 	return c
 }
 
@@ -92,16 +83,22 @@ func account() (name, home string) {
 // resolve returns the settings of a host. The user and the port are those of the
 // inventory, or empty; without them, the settings have those of the configuration.
 func (c clientConfig) resolve(ctx context.Context, t Target, defaultUser string) (settings, error) {
+	cause, fix := errors.New("ssh is not installed"), "install it (openssh-client on Debian, openssh-clients on RHEL)"
 	if c.program != "" {
 		s, err := c.ask(ctx, t, defaultUser)
 		if err == nil || ctx.Err() != nil {
 			return s, err
 		}
-		c.warn.Do(func() {
-			c.log.Warn("ssh cannot read the SSH configuration; muster uses the parts that it understands", "reason", err)
-		})
+		if !strings.Contains(err.Error(), "No user exists for uid") { // as in a container, where ssh does not run at all
+			return nil, hint.Add(err, "correct the configuration until ssh -G "+quote(t.Address)+" works")
+		}
+		cause, fix = err, "add your user to /etc/passwd"
 	}
-	return c.read(t, defaultUser), nil
+	// A file that is ignored may name a bastion, or another machine.
+	if i := slices.IndexFunc(c.files, func(file string) bool { return file != systemConfig && exists(file) }); i >= 0 {
+		return nil, hint.Add(fmt.Errorf("%s cannot be evaluated: %w", c.files[i], cause), fix)
+	}
+	return c.standard(t, defaultUser), nil
 }
 
 // ask has ssh evaluate its configuration. ssh logs in as the local user when
@@ -257,84 +254,17 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// Without ssh, muster evaluates "Match all" and "Match host PATTERN" only.
-var (
-	anyMatch    = regexp.MustCompile(`(?mi)^[ \t]*match\b.*$`)
-	simpleMatch = regexp.MustCompile(`(?i)^[ \t]*match[ \t=]+(?:all|host[ \t]+(?:"[^"]*"|\S+))\s*$`)
-)
-
-// parse reads the files without ssh. A file with errors is left out.
-func (c clientConfig) parse() []*ssh_config.Config {
-	var configs []*ssh_config.Config
-	for _, file := range c.files {
-		text, err := os.ReadFile(file)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		text = anyMatch.ReplaceAllFunc(text, func(line []byte) []byte {
-			if simpleMatch.Match(line) {
-				return line
-			}
-			c.log.Warn("muster ignores a block of the SSH configuration because ssh is not installed", "hint", "add its settings to the inventory", "file", file, "line", string(line))
-			return []byte("Host !*")
-		})
-		var config *ssh_config.Config
-		if err == nil {
-			config, err = ssh_config.Decode(bytes.NewReader(text))
-		}
-		if err != nil {
-			c.log.Warn("muster ignores an SSH configuration file that it cannot read", "hint", "add its settings to the inventory", "file", file, "reason", err)
-			continue
-		}
-		configs = append(configs, config)
-	}
-	return configs
-}
-
-// read is ask without ssh.
-func (c clientConfig) read(t Target, defaultUser string) settings {
-	s := settings{}
-	for _, keyword := range []string{
-		"AddressFamily", "BindAddress", "CertificateFile", "ConnectionAttempts", "GlobalKnownHostsFile", "HostKeyAlias", "HostKeyAlgorithms",
-		"HostName", "IdentitiesOnly", "IdentityAgent", "IdentityFile", "Port", "ProxyCommand", "ProxyJump", "RevokedHostKeys",
-		"StrictHostKeyChecking", "User", "UserKnownHostsFile",
-	} {
-		for _, config := range c.parsed() {
-			if values, err := config.GetAll(t.Address, keyword); err == nil {
-				for _, value := range values {
-					s[strings.ToLower(keyword)] = append(s[strings.ToLower(keyword)], strings.Trim(value, `"`))
-				}
-			}
-		}
-	}
-	if t.User != "" {
-		s["user"] = []string{t.User}
-	}
-	if t.Port != 0 {
-		s["port"] = []string{strconv.Itoa(t.Port)}
-	}
-	for keyword, value := range map[string]string{"hostname": strings.ToLower(t.Address), "user": defaultUser, "port": strconv.Itoa(defaultPort)} {
-		if s.get(keyword) == "" {
-			s[keyword] = []string{value}
-		}
-	}
-	s["hostname"] = []string{strings.NewReplacer("%%", "%", "%h", t.Address).Replace(s.get("hostname"))}
-	if len(s["identityfile"]) == 0 {
-		for _, name := range defaultIdentities {
-			s["identityfile"] = append(s["identityfile"], filepath.Join(c.sshDir, name))
-		}
-	}
-	for keyword, standard := range map[string][]string{
+// standard returns the settings that ssh has without a configuration.
+func (c clientConfig) standard(t Target, defaultUser string) settings {
+	s := settings{
+		"hostname":             {strings.ToLower(t.Address)},
+		"user":                 {cmp.Or(t.User, defaultUser)},
+		"port":                 {strconv.Itoa(cmp.Or(t.Port, defaultPort))},
 		"userknownhostsfile":   {filepath.Join(c.sshDir, "known_hosts"), filepath.Join(c.sshDir, "known_hosts2")},
 		"globalknownhostsfile": {"/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"},
-	} {
-		if files := strings.Fields(s.get(keyword)); len(files) > 0 {
-			for i, file := range files {
-				files[i] = c.tokens(s, t.Address).file(file)
-			}
-			standard = files
-		}
-		s[keyword] = standard
+	}
+	for _, name := range defaultIdentities {
+		s["identityfile"] = append(s["identityfile"], filepath.Join(c.sshDir, name))
 	}
 	return s
 }

@@ -34,50 +34,20 @@ func TestConfiguredUser(t *testing.T) {
 	}
 }
 
-// Without the program ssh, muster reads the files itself. Where it can, the result is
-// the same.
-func TestWithoutSSH(t *testing.T) {
+func TestNoConfigurationIsIgnored(t *testing.T) {
 	testenv.Need(t, "ssh")
 	w := newWorkstation(t)
-	w.write("more", "Host inner\n IdentityFile ~/.ssh/%r_%h\n IdentityFile \"~/.ssh/a key\"\n")
-	w.write("config", `
-Include `+filepath.Join(w.sshDir, "more")+`
-Host inner
-  HostName %h.example.com
-  Port 2201
-  User alice
-  ProxyJump bob@gate:2202
-Match all
-  HostKeyAlias other
-  StrictHostKeyChecking accept-new
-Host *
-  UserKnownHostsFile ~/.ssh/known_hosts ~/.ssh/more_hosts
-  HostKeyAlgorithms ssh-ed25519,rsa-sha2-512
-`)
-	routes := [2]string{}
-	for i := range routes {
-		d := w.dialer()
-		if i == 1 {
-			d.config.program = ""
-		}
-		route, err := d.route(testContext(t), Target{Name: "controller-0", Address: "inner"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, h := range route {
-			routes[i] += strings.Join(append(append([]string{h.user, h.address(), h.trust.alias, h.trust.policy}, h.identityFiles[:min(2, len(h.identityFiles))]...),
-				strings.Join(append(h.trust.userFiles, h.trust.algorithms...), " ")), "|") + "\n"
-		}
+	withoutSSH, target := w.dialer(), Target{Name: "controller-0", Address: "inner"}
+	withoutSSH.config.program = ""
+	route, err := withoutSSH.route(t.Context(), target)
+	if err != nil || route[0].user != "root" || route[0].address() != "inner:22" || route[0].trust.userFiles[0] != w.sshDir+"/known_hosts" {
+		t.Errorf("without ssh and without a file: %+v, %v", route, err)
 	}
-	if routes[0] != routes[1] || !strings.Contains(routes[0], "alice|inner.example.com:2201|other|accept-new|"+w.sshDir+"/alice_inner.example.com|"+w.sshDir+"/a key|") {
-		t.Errorf("with ssh:\n%s\nwithout:\n%s", routes[0], routes[1])
-	}
-
-	w.write("config", "Match host inner exec \"false\"\n User wrong\nMatch all\n User right\n")
-	d := w.dialer()
-	d.config.program = ""
-	if s, err := d.config.resolve(testContext(t), Target{Address: "inner"}, "root"); err != nil || s.get("user") != "right" {
-		t.Errorf("user %q, %v", s.get("user"), err)
+	w.write("config", "NoSuchOption yes\nProxyJump gate\n")
+	for d, want := range map[*Dialer]string{withoutSSH: "ssh is not installed", w.dialer(): "nosuchoption"} {
+		if _, err := d.route(t.Context(), target); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }
 

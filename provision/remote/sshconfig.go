@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"mvdan.cc/sh/v3/shell"
+
 	"muster/provision/hint"
 )
 
@@ -48,7 +50,6 @@ func (d *Dialer) routeWithin(ctx context.Context, t Target, defaultUser string, 
 	if limit == 0 {
 		return nil, hint.Add(fmt.Errorf("%s: more than %d bastions in a row", t.Name, maxHops), "check ProxyJump in the SSH configuration for a loop")
 	}
-	t.Address = d.config.spelling(ctx, t, defaultUser)
 	last, s, err := d.hop(ctx, t, defaultUser)
 	if err != nil {
 		return nil, err
@@ -173,7 +174,11 @@ func (d *Dialer) hop(ctx context.Context, t Target, defaultUser string) (hop, se
 		h.trust.revoked = tokens.file(file)
 	}
 	if command := s.get("knownhostscommand"); command != "" && !strings.EqualFold(command, "none") {
-		for _, word := range splitWords(command) {
+		words, err := shell.Fields(command, os.Getenv)
+		if err != nil {
+			return hop{}, nil, hint.Add(fmt.Errorf("KnownHostsCommand: %w", err), "correct it in the SSH configuration, or move the command into a script")
+		}
+		for _, word := range words {
 			h.trust.command = append(h.trust.command, tokens.percent(word))
 		}
 	}
@@ -246,39 +251,4 @@ func (t tokens) file(name string) string {
 		expanded.WriteString(t.percent(before) + os.Getenv(variable))
 		name = after
 	}
-}
-
-// splitWords splits a command that is not run by a shell. Quotes and backslashes
-// protect spaces.
-func splitWords(text string) []string {
-	var words []string
-	var word strings.Builder
-	var quoted rune
-	inWord, escaped := false, false
-	for _, r := range text {
-		switch {
-		case escaped:
-			word.WriteRune(r)
-			escaped = false
-		case r == '\\':
-			escaped, inWord = true, true
-		case quoted != 0 && r == quoted:
-			quoted = 0
-		case quoted == 0 && (r == '"' || r == '\''):
-			quoted, inWord = r, true
-		case quoted == 0 && (r == ' ' || r == '\t'):
-			if inWord {
-				words = append(words, word.String())
-			}
-			word.Reset()
-			inWord = false
-		default:
-			word.WriteRune(r)
-			inWord = true
-		}
-	}
-	if inWord {
-		words = append(words, word.String())
-	}
-	return words
 }

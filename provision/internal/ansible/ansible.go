@@ -29,7 +29,6 @@ type Inventory struct {
 // Read returns nil for a text that is no inventory of Ansible, in INI or in YAML.
 func Read(text string) *Inventory {
 	in := &Inventory{groups: map[string]*group{}, hosts: map[string]variables{}}
-	text = strings.TrimPrefix(text, "\uFEFF")
 	var groups map[string]yamlGroup
 	if yaml.Unmarshal([]byte(text), &groups) == nil {
 		for name, g := range groups {
