@@ -43,7 +43,8 @@ func (l *lastSave) run(ctx context.Context) error {
 	err := l.save(ctx)
 	if err != nil && ctx.Err() == nil {
 		cause := "no snapshot can be saved: " + strings.ReplaceAll(err.Error(), "\n", "; ")
-		err = l.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Erase, Unsaved: cause, Instead: hint.Of(err)}, diagnosis.Observation{}))
+		erase := diagnosis.Operation{Action: diagnosis.Erase, Unsaved: cause, Instead: hint.Of(err)}
+		err = l.Permit(ctx, diagnosis.Allow(erase, diagnosis.Observation{}))
 	}
 	if err != nil {
 		l.resume(ctx)

@@ -228,7 +228,9 @@ func afterPhase(clusters []*inventory.Cluster, phase pki.Phase) string {
 	cluster, delivered := clusters[0], question.ControlPlane(clusters[0])
 	switch {
 	case phase == pki.Trusting && delivered != "":
-		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\nnext: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\nthen run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
+		return fmt.Sprintf("every member trusts both CAs. ca.crt on %s contains both.\n"+
+			"next: copy %s/ca.crt to all other clients, and restart those that read it only when they start;\n"+
+			"then run muster certs rotate-ca to continue", delivered, cluster.PKI.Dir)
 	case phase == pki.Trusting:
 		return fmt.Sprintf("every member trusts both CAs.\n"+
 			"next: copy %s/ca.crt, which contains both, to all other clients"+whichExports+

@@ -185,7 +185,8 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 // done prints the result of an operation on certificates.
 func (c certs) done(cluster *inventory.Cluster, report *provision.CertificateReport) error {
 	return c.print.Line(map[string]any{
-		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(), "phase": report.Phase, "status": report.Status,
+		"time": time.Now(), "kind": "result", "changes": report.Changes, "seconds": report.Elapsed.Seconds(),
+		"phase": report.Phase, "status": report.Status,
 	}, func(w io.Writer) {
 		state := "is verified"
 		if !report.Status.Healthy {

@@ -9,7 +9,8 @@ import (
 )
 
 func (f *operationFlags) addAllowProblems(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.problemsOK, "allow-problems", false, "exit with 0 if the command has done its work, although status still reports problems")
+	cmd.Flags().BoolVar(&f.problemsOK, "allow-problems", false,
+		"exit with 0 if the command has done its work, although status still reports problems")
 }
 
 // remainingError fails a command that has done its work, and has printed the problems that remain. It is nil for none.

@@ -61,7 +61,9 @@ type KeyChanges struct {
 // log, because a range or the end of a lease deletes a key without naming it. It needs a directory
 // for its files, which it creates and deletes.
 // It sets Change.Related for the other keys that match a pattern, unless that is nil.
-func (p Point) Changes(ctx context.Context, store Store, key []byte, related *regexp.Regexp, dir string, identities []age.Identity) ([]KeyChanges, error) {
+func (p Point) Changes(
+	ctx context.Context, store Store, key []byte, related *regexp.Regexp, dir string, identities []age.Identity,
+) ([]KeyChanges, error) {
 	series, err := allSeries(ctx, store)
 	if err != nil {
 		return nil, err

@@ -468,7 +468,8 @@ func TestKnockWithACertificate(t *testing.T) {
 		return nil
 	}})
 	_, clientTLS := configs(t, certs.own.CA, &m2)
-	if _, err := (Config{ClientTLS: clientTLS}).Knock(t.Context(), server.Addr().String()); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `the certificate of "m2" belongs to no member`) {
+	_, err := Config{ClientTLS: clientTLS}.Knock(t.Context(), server.Addr().String())
+	if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `the certificate of "m2" belongs to no member`) {
 		t.Errorf("before it is added: %v", err)
 	}
 	added.Store(true)

@@ -176,7 +176,7 @@ func (d *Dialer) hop(ctx context.Context, t Target, defaultUser string) (hop, se
 	if command := s.get("knownhostscommand"); command != "" && !strings.EqualFold(command, "none") {
 		words, err := shell.Fields(command, os.Getenv)
 		if err != nil {
-			return hop{}, nil, hint.Add(fmt.Errorf("KnownHostsCommand: %w", err), "correct it in the SSH configuration, or move the command into a script")
+			return hop{}, nil, hint.Add(fmt.Errorf("KnownHostsCommand: %w", err), "correct it, or move the command into a script")
 		}
 		for _, word := range words {
 			h.trust.command = append(h.trust.command, tokens.percent(word))

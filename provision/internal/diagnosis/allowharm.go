@@ -110,10 +110,12 @@ func (l Leavers) mayUninstall() error {
 	if len(l.Voters) == 0 || l.Others == 0 || l.Working >= need {
 		return nil
 	}
-	cause := fmt.Sprintf("the cluster has members on other hosts, and would lose its quorum: without %s, %d of %d voters work, and %d are needed",
+	cause := fmt.Sprintf("the cluster has members on other hosts, and would lose its quorum: "+
+		"without %s, %d of %d voters work, and %d are needed",
 		strings.Join(l.Voters, ", "), l.Working, len(l.Voters)+l.Others, need)
 	// A whole command in the text would get the flags of this run, and so the wrong inventory.
-	return foresee(Outage, QuorumAtRisk, cause, "first take out "+strings.Join(l.Voters, ", ")+", each with the command remove HOST, "+withWhole)
+	fix := "first take out " + strings.Join(l.Voters, ", ") + ", each with the command remove HOST, " + withWhole
+	return foresee(Outage, QuorumAtRisk, cause, fix)
 }
 
 // mayCreate refuses an empty cluster while a place is unreadable that would show an earlier one. That has the same ID,

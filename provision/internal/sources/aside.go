@@ -133,7 +133,9 @@ func (c formerData) hasAllOf(copies []formerData) bool {
 	return c.Voters > 0 && 2*covered >= c.Voters
 }
 
-func (r *Reader) saveFormer(ctx context.Context, s *converge.State, c formerData, at time.Time, place snapshot.Place) (*snapshot.Saved, error) {
+func (r *Reader) saveFormer(
+	ctx context.Context, s *converge.State, c formerData, at time.Time, place snapshot.Place,
+) (*snapshot.Saved, error) {
 	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member, ServerVersion: version.Version}
 	if err := makeBackupDir(place.Dir); err != nil {
 		return nil, err

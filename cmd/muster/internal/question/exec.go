@@ -102,7 +102,8 @@ func ofCall(server string, words []string) Effect {
 	case "systemctl", "service":
 		restarts := has("restart", "try-restart", "reload-or-restart", "kill")
 		stops := has("stop") || has("disable", "mask") && has("--now")
-		return ofMachine(has("reboot", "soft-reboot", "kexec"), has("poweroff", "halt")).plus(ofMember(hitsMember && restarts, hitsMember && stops))
+		machine := ofMachine(has("reboot", "soft-reboot", "kexec"), has("poweroff", "halt"))
+		return machine.plus(ofMember(hitsMember && restarts, hitsMember && stops))
 	case "pkill", "killall":
 		return ofMember(has(server, "etcd") && !has("-0"), false)
 	}

@@ -54,7 +54,8 @@ func (c *cluster) comeBack() {
 	if c.stacked { // the script adds the flag that somebody had written into the manifest
 		c.Write("kubeadm.yaml", c.kubeadmConfig(""))
 	}
-	c.follow("cluster-down.md", "A lost control plane", "--restore", "--restore --yes", "sh init.sh", "sh init.sh last.db --yes-lose-writes kubernetes")
+	c.follow("cluster-down.md", "A lost control plane", "--restore", "--restore --yes",
+		"sh init.sh", "sh init.sh last.db --yes-lose-writes kubernetes")
 	served := c.nodes[:1]
 	if c.stacked {
 		c.list(c.nodes)

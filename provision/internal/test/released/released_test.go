@@ -47,7 +47,8 @@ func TestProgramOfAReleasedCommit(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "program")
 	goTool(t, "build", "-C", ownModule(t, "191a323"), "-mod=mod", "-ldflags=-s -w", "-o", program, ".")
 	const want = "refused: 1 controller-0\napplied: true true\nasked: practice controller-0\ndeclined: true\nhealthy: true\n"
-	if out, err := exec.CommandContext(t.Context(), program, t.TempDir(), testenv.Launchers(t)).CombinedOutput(); err != nil || string(out) != want {
+	out, err := exec.CommandContext(t.Context(), program, t.TempDir(), testenv.Launchers(t)).CombinedOutput()
+	if err != nil || string(out) != want {
 		t.Errorf("%v\n%s\nwant:\n%s", err, out, want)
 	}
 }
