@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -55,21 +54,9 @@ func (d *deletion) AddPrevious(_ context.Context, event *mvccpb.Event) error {
 	return nil
 }
 
-// release060 leaves out the method that this release lacks.
-type release060 struct{ *grpc.Server }
-
-func (s release060) RegisterService(service *grpc.ServiceDesc, implementation any) {
-	service.Methods = slices.DeleteFunc(service.Methods, func(m grpc.MethodDesc) bool { return m.MethodName == "Previous" })
-	s.Server.RegisterService(service, implementation)
-}
-
-func relayedTo(t *testing.T, healthy *deletion, earlierRelease bool) *events {
+func relayedTo(t *testing.T, healthy *deletion) *events {
 	server := grpc.NewServer()
-	var registrar grpc.ServiceRegistrar = server
-	if earlierRelease {
-		registrar = release060{server}
-	}
-	RegisterEvents(registrar, healthy, nil, budget.New(1))
+	RegisterEvents(server, healthy, nil, budget.New(1))
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +94,7 @@ func TestHealthyMemberReadsOnlyWantedValues(t *testing.T) {
 		healthy := &deletion{revision: deletedAt, compacted: c.compacted}
 		c.query.From = deletedAt
 		var got []*mvccpb.Event
-		_, err := relayedTo(t, healthy, false).Events(t.Context(), c.query, func(_ int64, events []*mvccpb.Event) (bool, error) {
+		_, err := relayedTo(t, healthy).Events(t.Context(), c.query, func(_ int64, events []*mvccpb.Event) (bool, error) {
 			got = events
 			return true, nil
 		})
@@ -118,12 +105,10 @@ func TestHealthyMemberReadsOnlyWantedValues(t *testing.T) {
 }
 
 func TestPreviousValuesTakeLinearTime(t *testing.T) {
-	for _, earlierRelease := range []bool{false, true} {
-		healthy, all := &deletion{revision: deletedAt}, deletions()
-		err := relayedTo(t, healthy, earlierRelease).AddAllPrevious(t.Context(), all)
-		if err != nil || withPrevious(all) != deletedKeys || healthy.scans.Load() > 1 {
-			t.Errorf("earlier release %v: %d values after %d scans (%v)", earlierRelease, withPrevious(all), healthy.scans.Load(), err)
-		}
+	healthy, all := &deletion{revision: deletedAt}, deletions()
+	err := relayedTo(t, healthy).AddAllPrevious(t.Context(), all)
+	if err != nil || withPrevious(all) != deletedKeys || healthy.scans.Load() > 1 {
+		t.Errorf("%d values after %d scans (%v)", withPrevious(all), healthy.scans.Load(), err)
 	}
 }
 
@@ -144,7 +129,7 @@ func TestOnlyAStarvedMemberReadsItsOwnPreviousValues(t *testing.T) {
 		"starved and behind": {starved: true, revision: deletedAt - 1, relayed: deletedKeys},
 	} {
 		healthy, all := &deletion{revision: deletedAt}, deletions()
-		e := relayedTo(t, healthy, false)
+		e := relayedTo(t, healthy)
 		e.relay.member, e.local = slowMember{starved: c.starved}, &deletion{revision: c.revision}
 		err := e.AddAllPrevious(t.Context(), all)
 		if err != nil || withPrevious(all) != deletedKeys || healthy.values.Load() != c.relayed {
