@@ -40,7 +40,7 @@ func ParseSSH(text []byte) (any, error) {
 		return nil, &ssh.PassphraseMissingError{}
 	case block.Type == "DSA PRIVATE KEY":
 		return nil, &Error{fmt.Errorf("a DSA key is %w", ErrUnsupported), "create another key with ssh-keygen"}
-	case otherCipher(block): // nobody should type a passphrase in vain
+	case otherCipher(block): // refuse before the prompt for the passphrase
 		return nil, unsupported("its cipher is not aes256-ctr")
 	}
 	return ssh.ParseRawPrivateKey(text)

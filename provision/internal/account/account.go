@@ -12,7 +12,8 @@ import (
 	"muster/provision/remote"
 )
 
-// CreateShared returns Create for the hosts of a run, which get the same IDs. An account that exists keeps its own.
+// CreateShared returns the step that creates the planned accounts, with the same IDs on all hosts of a run.
+// An account that exists keeps its own.
 func CreateShared(r *engine.Run) func(context.Context, *engine.Host) error {
 	choice := &idChoice{run: r}
 	return func(ctx context.Context, h *engine.Host) error {

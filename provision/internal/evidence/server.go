@@ -42,10 +42,11 @@ func ServerAt(ctx context.Context, from Host, config *tls.Config, name, clientUR
 	view, err := ask(ctx, through(&from), config, clientURL, func(ctx context.Context, client *memberconn.Client) (member.View, error) {
 		return member.Look(ctx, client.Client)
 	})
-	if err != nil {
-		return Server{Name: name, Unknown: err.Error()}
+	server := serverOf(name, view, metricsOf(through(&from).get(ctx, config, clientURL+"/metrics")))
+	if err != nil && !server.Musterd && server.Version == nil { // the metrics alone can show a musterd
+		server.Unknown = err.Error()
 	}
-	return serverOf(name, view, metricsOf(through(&from).get(ctx, config, clientURL+"/metrics")))
+	return server
 }
 
 func serverOf(name string, view member.View, metrics Reading[Metrics]) Server {

@@ -13,7 +13,7 @@ import (
 type origin int
 
 const (
-	ours    origin = iota // muster, or nobody
+	ours    origin = iota // muster; also a missing file
 	changed               // muster, and then somebody else
 	foreign
 )
@@ -80,18 +80,9 @@ func areOurTargets(content []byte) bool {
 var earlierChecksums = []string{
 	"ad9ade0e296b327e", "da5d8caa419f3ce6", // 0.10.0
 	"17f02c4073251f52", "d78472d901942a47", // 0.10.0 for etcd
-	"541743d624d8bdeb", "dd818aab0abef0a9", // 0.9.0
-	"10c2784799cb57a8", "91db50024f430b18", // 0.9.0 for etcd
-	"4a86a8d7663f9dc4", "82b28a76a95eea00", // 0.8.0
-	"a937e1a7fa783043", "82b28a76a95eea00", // 0.7.0
-	"a937e1a7fa783043", "82b28a76a95eea00", // 0.6.0
-	"031f328676a731b0", "82b28a76a95eea00", // 0.5.0
-	"031f328676a731b0", "82b28a76a95eea00", // 0.4.0
-	"cb44273cef7486e2", "82b28a76a95eea00", // 0.3.0
-	"efea9693dfe4ec73", "5fbd100813cb6e83", // 0.2.0
 }
 
-// ofClusters matches what the inventory and --runbook-url have added to the rules of these releases.
+// ofClusters matches what the inventory and --runbook-url have added to the rules of 0.10.0.
 var ofClusters = regexp.MustCompile(`, cluster!="[^"]+"|\n {10}or .*, cluster="[^"]+"\}.* [<>] \d+|\n +runbook_url: ".*#.*"|` +
 	`  - name: "muster-[^"]+"\n    rules:\n {6}- record: muster:known_certificate_expiry:timestamp_seconds\n( {8}.*\n){3}` +
 	` {6}- alert: MusterCertificateExpires\n {8}expr: .*\n {8}labels: \{severity: warning\}\n {8}annotations:\n( {10}.*\n){3,4}`)
