@@ -43,6 +43,7 @@ func (l *lastSave) run(ctx context.Context) error {
 	err := l.save(ctx)
 	if err != nil && ctx.Err() == nil {
 		cause := "no snapshot can be saved: " + strings.ReplaceAll(err.Error(), "\n", "; ")
+		l.file = "" // a snapshot that was saved before the failure may lack writes, so it is no way back with all of them
 		erase := diagnosis.Operation{Action: diagnosis.Erase, Unsaved: cause, Instead: hint.Of(err)}
 		err = l.Permit(ctx, diagnosis.Allow(erase, diagnosis.Observation{}))
 	}
