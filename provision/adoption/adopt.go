@@ -1,7 +1,5 @@
 // Package adoption takes over an etcd that another installer has installed on the hosts, and
 // returns to it.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package adoption
 
 import (

@@ -1,7 +1,5 @@
 // Package apiserver brings the CA certificate and the client certificate of a kube-apiserver to
 // the machines that run one, and verifies that the members can be reached from there.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package apiserver
 
 import (

@@ -1,7 +1,5 @@
 // Package calendar checks calendar events of systemd (systemd.time(7)) on machines without
 // systemd.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package calendar
 
 import (

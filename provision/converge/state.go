@@ -1,7 +1,5 @@
 // Package converge makes the hosts of a cluster what the inventory says. It surveys the hosts
 // and the members, makes a plan, and carries out the changes of the plan and no others.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package converge
 
 import (

@@ -1,8 +1,6 @@
 // Package desired works out, without touching a host, exactly what every
 // host of a cluster should have: accounts, directories, files, links, units
 // and the member it runs. The same input gives the same output, byte by byte.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package desired
 
 import "io/fs"

@@ -1,6 +1,4 @@
 // Package durable makes files and changes of a directory survive a power failure.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package durable
 
 import (

@@ -1,6 +1,4 @@
 // Package etcdversion knows which versions of etcd may follow each other on the same data.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package etcdversion
 
 import (

@@ -1,7 +1,5 @@
 // Package found describes an etcd that muster did not install: how its member is started, and with
 // which flags, data and certificates.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package found
 
 import (

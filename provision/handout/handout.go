@@ -4,8 +4,6 @@
 // The server makes a key and a secret for each file, and tells its certificate and the secrets only to muster,
 // over SSH. A receiver trusts only that certificate, sends a secret and gets the file. It needs only
 // openssl, because it may have no program of muster yet.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package handout
 
 import (

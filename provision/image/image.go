@@ -1,8 +1,6 @@
 // Package image makes the container image of the server, for hosts whose
 // kubelet runs it: etcd, etcdctl, etcdutl and sh, and nothing else. There is no
 // registry: the image is a file that is imported into the container runtime.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package image
 
 import (

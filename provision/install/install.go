@@ -1,7 +1,5 @@
 // Package install makes the planned changes of a host: it takes them from Host.Planned and
 // does not compare the host with anything itself.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package install
 
 import (

@@ -1,7 +1,5 @@
 // Package journal reads what systemd's journals of several hosts say, and puts
 // it in one order.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package journal
 
 import (

@@ -1,6 +1,4 @@
 // Package keyname says what a key belongs to, by its name alone, and makes names safe to print.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package keyname
 
 import (

@@ -1,7 +1,5 @@
 // Package member talks to the members of a cluster as etcd's own client does,
 // each one through the SSH connection of its host.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package member
 
 import (

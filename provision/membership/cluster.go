@@ -1,8 +1,6 @@
 // Package membership asks the members of a cluster for their state and changes who is a
 // member: it adds, promotes, updates and removes members and verifies the result. It never
 // takes more members away than the quorum allows.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package membership
 
 import (

@@ -1,6 +1,4 @@
 // Package mesh measures the network between the hosts of a cluster and their disks.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package mesh
 
 import (

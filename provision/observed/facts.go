@@ -1,7 +1,5 @@
 // Package observed is what a host is and has, as one script run there tells
 // it. Nothing is changed by looking.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package observed
 
 import (

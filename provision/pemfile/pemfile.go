@@ -1,7 +1,5 @@
 // Package pemfile names the format of certificate and key files that muster cannot read,
 // and how to convert them.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package pemfile
 
 import (

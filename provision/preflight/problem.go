@@ -1,7 +1,5 @@
 // Package preflight determines from the facts of the hosts, before any of them is changed,
 // whether an operation can succeed. It reports every problem of every host at once.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package preflight
 
 import (

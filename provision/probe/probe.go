@@ -2,8 +2,6 @@
 // be reached how fast, and how long the disk takes to flush a write. Several
 // hosts measure at the same time and accept each other's connections; muster
 // leads them over the standard streams, one line of JSON at a time.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package probe
 
 import (

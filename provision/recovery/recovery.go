@@ -1,7 +1,5 @@
 // Package recovery finds the most complete copy of the data of a cluster that has lost its
 // quorum for good, and saves it as a snapshot.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package recovery
 
 import (

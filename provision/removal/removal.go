@@ -1,6 +1,4 @@
 // Package removal removes what the installer has installed on hosts.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package removal
 
 import (

@@ -1,6 +1,4 @@
 // Package restore creates a cluster again from a snapshot.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package restore
 
 import (

@@ -1,7 +1,5 @@
 // Package rotation renews the certificates of a running cluster and replaces its CA without an
 // interruption.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package rotation
 
 import (

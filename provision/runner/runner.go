@@ -11,8 +11,6 @@
 //	unit_disable      undoes it; a pod is forgotten
 //	unit_reload       after a change of the unit's file
 //	unit_log LINES    the last lines of the member's output
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package runner
 
 import (

@@ -1,7 +1,5 @@
 // Package scratch makes temporary files and directories that are deleted when the process ends,
 // also by SIGKILL or SIGPIPE. They hold decrypted data and keys.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package scratch
 
 import (

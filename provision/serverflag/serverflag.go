@@ -1,8 +1,6 @@
 // Package serverflag checks flags of musterd on the workstation, before a host is
 // contacted. It does not import the server: a test compares its answers with those of
 // the program.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package serverflag
 
 import (

@@ -1,7 +1,5 @@
 // Package service starts, stops and observes the member on a host, whether systemd or the
 // kubelet runs it.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package service
 
 import (

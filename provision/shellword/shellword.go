@@ -1,6 +1,4 @@
 // Package shellword writes the words of commands that people copy from muster's output.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package shellword
 
 import (

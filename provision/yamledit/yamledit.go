@@ -1,7 +1,5 @@
 // Package yamledit adds a value to a YAML file that a person has written. Comments, order,
 // quotes and line ends remain.
-//
-// It is a frozen part of the implementation. Programs use package provision.
 package yamledit
 
 import (
